@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/ctype"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -143,7 +144,7 @@ func (d *alteration) change(t *tables.Table, c syntax.Change) error {
 		if column.Computed == "" {
 			return d.session.unless(c.Optional, sqlstate.New(sqlstate.NotInState, "column %q of relation %q is not a stored generated column", column.Name, t.Name))
 		}
-		column.Computed = ""
+		column.Computed, column.Ctype = "", ctype.C
 	case "rename column":
 		if t.Column(c.To) != nil {
 			return sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", c.To, t.Name)

@@ -19,7 +19,7 @@ func (d *alteration) newColumn(t *tables.Table, c syntax.Change) error {
 	if len(t.Columns) >= maxColumns {
 		return sqlstate.New(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
-	if err := addColumn(t, c.Def); err != nil {
+	if err := d.addColumn(t, c.Def); err != nil {
 		return err
 	}
 	added := &t.Columns[len(t.Columns)-1]
@@ -210,7 +210,7 @@ func (d *alteration) mayRetype(t *tables.Table, column *tables.Column, c syntax.
 	refused := func(why string) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of column %q: %s", column.Name, why)
 	}
-	if err := addColumn(&tables.Table{}, syntax.ColumnDef{Name: column.Name, Type: to}); err != nil { // not every type can be stored
+	if err := d.addColumn(&tables.Table{}, syntax.ColumnDef{Name: column.Name, Type: to}); err != nil { // not every type can be stored
 		return err
 	}
 	if slices.Contains(d.typed, column.Number) {

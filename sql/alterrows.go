@@ -134,7 +134,7 @@ func (d *alteration) stillHolds(t *tables.Table, k tables.Check) bool {
 			expr = renamedIn(expr, name, was.Name)
 		}
 	}
-	return slices.ContainsFunc(d.was.Checks, func(o tables.Check) bool { return o.Expr == expr && !o.NotValid })
+	return slices.ContainsFunc(d.was.Checks, func(o tables.Check) bool { return o.Expr == expr && o.Ctype == k.Ctype && !o.NotValid })
 }
 
 // stillRefers reports whether all rows are known to satisfy a foreign key, without reading any.

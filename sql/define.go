@@ -72,6 +72,8 @@ func (s *Session) define(ctx context.Context, r *tables.Reader, st syntax.Statem
 		tag, err = "CREATE EXTENSION", d.createExtension(st)
 	case *syntax.Move:
 		tag, err = "ALTER "+strings.ToUpper(st.Kind), d.move(st)
+	case *syntax.AlterDatabase:
+		tag, err = "ALTER DATABASE", d.alterDatabase(st)
 	case *syntax.Comment:
 		tag, err = "COMMENT", d.comment(st)
 	default:
@@ -240,7 +242,7 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 			}
 			continue
 		}
-		if err := addColumn(t, c); err != nil {
+		if err := d.addColumn(t, c); err != nil {
 			return err
 		}
 		if err := d.numbered(t, &t.Columns[len(t.Columns)-1], &c); err != nil {
@@ -282,7 +284,7 @@ func inCreationOrder(list []syntax.Constraint) []syntax.Constraint {
 func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 	if v := d.catalog.Views.Get(l.Table.Name); v != nil {
 		for _, a := range d.session.viewColumns(d.catalog, v) {
-			if err := addColumn(t, syntax.ColumnDef{Name: a.Name, Type: a.Typ}); err != nil {
+			if err := d.addColumn(t, syntax.ColumnDef{Name: a.Name, Type: a.Typ}); err != nil {
 				return err
 			}
 		}
@@ -304,7 +306,7 @@ func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 			q := d.catalog.SequenceOf(from, c.Number)
 			def.Identity, def.Sequence = c.Identity, syntax.Sequenced{Start: &q.Start, Increment: &q.Increment, Min: &q.Min, Max: &q.Max}
 		}
-		if err := addColumn(t, def); err != nil {
+		if err := d.addColumn(t, def); err != nil {
 			return err
 		}
 		if err := d.numbered(t, &t.Columns[len(t.Columns)-1], &def); err != nil {
@@ -328,7 +330,7 @@ func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 }
 
 // addColumn adds a column. Its member in the documents of rows has a name that no column has had.
-func addColumn(t *tables.Table, def syntax.ColumnDef) error {
+func (d *definer) addColumn(t *tables.Table, def syntax.ColumnDef) error {
 	if t.Column(def.Name) != nil || def.Name == bind.RowID {
 		return sqlstate.New(sqlstate.DuplicateColumn, "column %q of relation %q already exists", def.Name, t.Name)
 	}
@@ -340,6 +342,7 @@ func addColumn(t *tables.Table, def syntax.ColumnDef) error {
 		Number: t.Last, Name: def.Name, Member: def.Name, NotNull: def.NotNull, Default: def.Default, Identity: def.Identity, Computed: def.Computed,
 	}
 	c.SetType(def.Type, def.Domain)
+	c.Ctype = ctypeOf(d.catalog, c.Computed)
 	if slices.Contains(t.Members, c.Member) {
 		c.Member += "#" + itoa(c.Number)
 	}
@@ -365,7 +368,8 @@ func (d *definer) addRule(t *tables.Table, k syntax.Constraint) error {
 		return sqlstate.New(sqlstate.DuplicateObject, "constraint %q for relation %q already exists", name, t.Name)
 	}
 	if k.Kind == "check" {
-		t.Checks = append(t.Checks, tables.Check{Name: name, Expr: d.session.withExactLiterals(d.catalog, t, k.Check), NotValid: k.NotValid})
+		text := d.session.withExactLiterals(d.catalog, t, k.Check)
+		t.Checks = append(t.Checks, tables.Check{Name: name, Expr: text, NotValid: k.NotValid, Ctype: ctypeOf(d.catalog, text)})
 		return nil
 	}
 	if k.Kind != "foreign" && (t.HasIndex(name) || d.freeIndex(t, name) != nil) {

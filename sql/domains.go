@@ -40,7 +40,7 @@ func (d *definer) createDomain(st *syntax.CreateDomain) error {
 	if inner != nil {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a domain over the domain %s is not supported", inner.Name)
 	}
-	if err := addColumn(&tables.Table{}, syntax.ColumnDef{Name: "value", Type: base}); err != nil {
+	if err := d.addColumn(&tables.Table{}, syntax.ColumnDef{Name: "value", Type: base}); err != nil {
 		return err
 	}
 	m := &tables.Domain{Number: d.number(name), Name: name, NotNull: st.Def.NotNull, Typ: base}
@@ -74,7 +74,8 @@ func (d *definer) addDomainCheck(m *tables.Domain, k syntax.Constraint) error {
 		err = d.session.pinDomainText(d.catalog, m, &text, false)
 	}
 	text = d.session.withExactLiterals(d.catalog, valueTable(m.Typ), text)
-	m.Checks = append(m.Checks, tables.Check{Name: cmp.Or(k.Name, chooseName(d.catalog.Local(m.Name), "", "check", taken)), Expr: text})
+	name := cmp.Or(k.Name, chooseName(d.catalog.Local(m.Name), "", "check", taken))
+	m.Checks = append(m.Checks, tables.Check{Name: name, Expr: text, Ctype: ctypeOf(d.catalog, text)})
 	return err
 }
 
@@ -155,7 +156,7 @@ func withDomains(c *tables.Catalog, t *tables.Table) *tables.Table {
 			k.Default = cmp.Or(k.Default, m.Default)
 		}
 		for _, check := range m.Checks {
-			checks = append(checks, tables.Check{Name: check.Name, Expr: renamedIn(check.Expr, "value", k.Name), Domain: m.Name})
+			checks = append(checks, tables.Check{Name: check.Name, Expr: renamedIn(check.Expr, "value", k.Name), Domain: m.Name, Ctype: check.Ctype})
 		}
 	}
 	t.Checks = append(checks, t.Checks...)
@@ -178,23 +179,28 @@ func (b *planner) CastToUserType(n *bind.Node, to types.Type, how int) (*bind.No
 	if n, err = b.Cast(n, t, how); err != nil || m == nil || b.Late || !m.NotNull && len(m.Checks) == 0 {
 		return n, err
 	}
-	var texts []string
-	for _, k := range m.Checks {
-		texts = append(texts, k.Expr)
-	}
-	checks, err := b.rowProgram(valueTable(t), texts)
-	if err != nil {
-		return nil, err
+	checks, in := make([]*rowProgram, len(m.Checks)), b.sub()
+	in.NumericLiterals = nil // the offsets would be those of another text
+	for i, k := range m.Checks {
+		in.Ctype = k.Ctype
+		if checks[i], err = in.rowProgram(valueTable(t), []string{k.Expr}); err != nil {
+			return nil, err
+		}
 	}
 	checked := bind.Apply("domain "+m.Name, t, func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil && m.NotNull {
 			return nil, sqlstate.New(sqlstate.NotNullViolation, "domain %s does not allow null values", m.Name)
 		}
-		truths, err := checks.run(a)
-		if i := slices.Index(truths, any(false)); i >= 0 {
-			return nil, domainViolated(m.Name, m.Checks[i].Name)
+		for i, check := range checks {
+			truths, err := check.run(a)
+			if err != nil {
+				return nil, err
+			}
+			if truths[0] == false {
+				return nil, domainViolated(m.Name, m.Checks[i].Name)
+			}
 		}
-		return a[0], err
+		return a[0], nil
 	}, n)
 	checked.Lenient, checked.At = true, n.At
 	return checked, nil

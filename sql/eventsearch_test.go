@@ -106,6 +106,22 @@ func TestFastSearchesOfEventsEqualThePlainScan(t *testing.T) {
 	}
 }
 
+func TestNeedlesKeepUnicodeMatches(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	for _, user := range []string{"ÜBERWEISUNG", "\u212aELVİN", `\u212aELV\u0130N`, "kelvin", "other"} {
+		k.fileEvents("a", `{"user":"`+user+`"}`)
+	}
+	k.must(k.chooseLocale("C.UTF-8"))
+	k.db.fast = &fastpath.Switches{}
+	for pattern, want := range map[string]string{"%überw%": "1", "kelvin": "3", "\u212aelvİn": "3"} {
+		k.wants(want, "SELECT count(*) FROM graven.events WHERE event->>'user' ILIKE $1", pattern)
+	}
+	if k.db.fast.Taken(fastpath.EventNeedles) == 0 {
+		t.Error("no search has used needles")
+	}
+}
+
 func TestTheNewestEventsNeedOnlyTheirHours(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)

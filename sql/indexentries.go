@@ -30,7 +30,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 	b := s.planner(c, "")
 	b.ReadStored(true)
 	b.EarlierTypes, b.Env.EarlierRegexps = !x.PostgresTypes, bind.HasEarlierRegexps(x)
-	b.RoundsLiterals = true
+	b.RoundsLiterals, b.Ctype = true, x.Ctype
 	p, err := b.rowProgram(t, texts)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,8 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 
 // fits reports whether the program was bound for these definitions. ALTER TABLE changes them in place.
 func (p *indexProgram) fits(t *tables.Table, x *tables.Index) bool {
-	return p.index.Where == x.Where && p.index.PostgresTypes == x.PostgresTypes && slices.Equal(p.index.Keys, x.Keys) && !slices.ContainsFunc(p.inputs, func(at int) bool {
+	sameRules := p.index.PostgresTypes == x.PostgresTypes && p.index.Ctype == x.Ctype
+	return sameRules && p.index.Where == x.Where && slices.Equal(p.index.Keys, x.Keys) && !slices.ContainsFunc(p.inputs, func(at int) bool {
 		return at >= len(t.Columns) || t.Columns[at].Name != p.columns[at].Name || t.Columns[at].Typ != p.columns[at].Typ
 	})
 }
@@ -203,7 +204,7 @@ func (b *planner) matchingIndex(t *tables.Table, target tables.Index, s *bind.Sc
 		if err != nil {
 			return nil, err
 		}
-		target.PostgresTypes = x.PostgresTypes
+		target.PostgresTypes, target.Ctype = x.PostgresTypes, x.Ctype
 		given, err := meaning(&target, s)
 		if err != nil { // it is valid only in the other types
 			continue

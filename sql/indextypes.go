@@ -14,7 +14,7 @@ import (
 // compileNewIndex binds an index that has no entries yet, and marks it if necessary.
 func (s *Session) compileNewIndex(c *tables.Catalog, t *tables.Table, x *tables.Index) (*indexProgram, error) {
 	editIndex(x, func(text string) string { return s.withExactLiterals(c, t, text) })
-	x.PostgresTypes = false
+	x.PostgresTypes, x.Ctype = false, ctypeOf(c, indexExpressions(*x)...)
 	earlier, err := s.compileIndex(c, t, x)
 	if err == nil && (x.Unbuilt || !earlier.dependsOnEarlierTypes()) {
 		return earlier, nil

@@ -295,6 +295,7 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	if err := p.checkArgs(args); err != nil {
 		return "", err
 	}
+	s.warnOfLooseCollation(&p.parsed)
 	if tag, done, err := s.control(ctx, p.parsed.Statement, give); done {
 		return tag, err
 	}

@@ -76,6 +76,7 @@ var privilegeCases = [][2]string{
 	{"", "SELECT count(*) FROM information_schema.columns"},
 	{"", "CREATE TEMP TABLE t (a int); INSERT INTO t VALUES (1); UPDATE t SET a = a + 1; SELECT * FROM t; DROP TABLE t"},
 	{"", "WITH secret AS (SELECT 1) SELECT * FROM secret"},
+	{"*=ddl", "ALTER DATABASE main SET lc_ctype = 'C.UTF-8'"},
 	{"t=select", "SELECT v FROM t WHERE id = 1"},
 	{"t=select", "SELECT count(*), sum(v) FROM public.t"},
 	{"t=select", "TABLE t"},

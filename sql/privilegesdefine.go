@@ -58,6 +58,8 @@ func definitionCheck(st syntax.Statement) func(*definitionRights) {
 		return func(k *definitionRights) { k.createIn(st.Schema) }
 	case *syntax.AlterEnum:
 		return func(k *definitionRights) { k.own("type", st.Name) }
+	case *syntax.AlterDatabase:
+		return func(k *definitionRights) { k.requireEverywhere(ActionDDL) }
 	case *syntax.AlterDomain: // it applies to the rows of every table that has the domain
 		return func(k *definitionRights) { k.requireEverywhere(ActionDDL | ActionSelect) }
 	}

@@ -61,6 +61,7 @@ func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, erro
 	p.binder.ReadStored(b.Env.Fixed)
 	p.binder.EarlierTypes, p.binder.Env.EarlierRegexps = b.EarlierTypes, b.Env.EarlierRegexps
 	p.binder.RoundsLiterals, p.binder.NumericLiterals = b.RoundsLiterals, b.NumericLiterals
+	p.binder.Ctype = b.Ctype
 	s := &bind.Scope{Merged: map[string]*bind.Node{}, NoAggs: "index expressions", NoWindows: "index expressions"}
 	p.scope = s
 	for _, text := range texts {

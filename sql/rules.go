@@ -70,6 +70,7 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 	var texts []string
 	var columns []*bind.Attribute
 	for _, k := range t.Checks {
+		in.Ctype = k.Ctype
 		n, err := in.storedCheck(k.Expr, s)
 		if err != nil {
 			return nil, err
@@ -106,6 +107,7 @@ func (b *planner) computedColumns(r *rules) error {
 				return sqlstate.New(sqlstate.InvalidDefinition, "cannot use generated column %q in column generation expression", name)
 			}
 		}
+		in.Ctype = c.Ctype
 		n, err := in.standing(c.Computed, s)
 		if err == nil {
 			n, err = in.assign(n, c, builtin.Assigned)

@@ -75,8 +75,11 @@ func (s *Session) setting(name string) (string, bool) {
 		return v, true
 	}
 	v, ok := s.settings[name]
-	if name == "session_authorization" {
+	switch name {
+	case "session_authorization":
 		v = s.actor
+	case "lc_ctype":
+		v = s.locale()
 	}
 	return v, ok
 }
@@ -97,7 +100,11 @@ func (s *Session) set(st *syntax.Set) error {
 		}
 		return nil
 	case slices.Contains(toldSettings, st.Name):
-		return sqlstate.New("55P02", "parameter %q cannot be changed", st.Name)
+		e := sqlstate.New("55P02", "parameter %q cannot be changed", st.Name)
+		if st.Name == "lc_ctype" {
+			e.Hint = "Choose it for the whole vault, with ALTER DATABASE name SET lc_ctype = 'C.UTF-8'."
+		}
+		return e
 	case !ok && (!strings.Contains(st.Name, ".") || strings.HasPrefix(st.Name, "graven.") && !slices.Contains(gravenSettings, st.Name)):
 		return sqlstate.New(sqlstate.UndefinedObject, "unrecognized configuration parameter %q", st.Name)
 	case st.Default:

@@ -70,18 +70,7 @@ func toolFunctions(m builtin.Registry) {
 		}
 		return prettySize(n), nil
 	})
-	m.Add("initcap", "text", "text", func(_ *builtin.Env, a []any) (any, error) {
-		s := []byte(builtin.MapASCII(a[0].(string), 'A', 'Z', 32))
-		within := false
-		for i, c := range s {
-			letter := c >= 'a' && c <= 'z'
-			if letter && !within {
-				s[i] = c - 32
-			}
-			within = letter || c >= '0' && c <= '9'
-		}
-		return string(s), nil
-	})
+	m.Add("initcap", "text", "text", func(e *builtin.Env, a []any) (any, error) { return e.Ctype.Initcap(a[0].(string)), nil })
 	for _, t := range []string{"character", "text"} {
 		m.Add("similar_to", t+" text", "boolean", func(e *builtin.Env, a []any) (any, error) {
 			return builtin.Similar(e, a[0].(string), a[1].(string), `\`)

@@ -70,10 +70,11 @@ type document struct {
 		Keys          []struct{ Key, Class, Order string }
 		Include       []int
 		Where, Method string
+		Ctype         string
 	}
 	Checks []struct {
-		Name, Check string
-		NotValid    bool
+		Name, Check, Ctype string
+		NotValid           bool
 	}
 	Foreign []struct {
 		Name, References, OnDelete, OnUpdate, Match, Deferrable string
@@ -91,11 +92,11 @@ type document struct {
 }
 
 type column struct {
-	Column                                  int
-	Name, Type, Default, Identity, Computed string
-	NotNull                                 bool
-	Enum, Domain, Comment                   string
-	Missing                                 *string
+	Column                                         int
+	Name, Type, Default, Identity, Computed, Ctype string
+	NotNull                                        bool
+	Enum, Domain, Comment                          string
+	Missing                                        *string
 }
 
 // UnmarshalJSON also accepts a bare name, which is how a view lists its columns.
@@ -192,7 +193,7 @@ func (d *definition) lines() []string {
 	add := func(parts ...string) { lines = append(lines, strings.Join(parts, "")) }
 	for _, c := range d.Columns {
 		add("column ", proven.Quote(c.Name), clause(" ", c.typeName()), flag(" NOT NULL", c.NotNull), clause(" DEFAULT ", c.Default),
-			clause(" IDENTITY ", c.Identity), clause(" GENERATED AS ", c.Computed), clause(" COMMENT ", c.Comment))
+			clause(" IDENTITY ", c.Identity), clause(" GENERATED AS ", c.Computed), clause(" CTYPE ", c.Ctype), clause(" COMMENT ", c.Comment))
 	}
 	if len(d.Primary) > 0 {
 		add("primary key ", d.names(d.Primary))
@@ -207,10 +208,10 @@ func (d *definition) lines() []string {
 			keys = "(" + strings.Join(parts, ", ") + ")"
 		}
 		add(flag("unique ", x.Unique), "index ", proven.Quote(x.Name), clause(" USING ", x.Method), " ", keys,
-			flag(" INCLUDE "+d.names(x.Include), len(x.Include) > 0), clause(" WHERE ", x.Where), flag(", being built", x.Building))
+			flag(" INCLUDE "+d.names(x.Include), len(x.Include) > 0), clause(" WHERE ", x.Where), clause(" CTYPE ", x.Ctype), flag(", being built", x.Building))
 	}
 	for _, c := range d.Checks {
-		add("check ", proven.Quote(c.Name), " (", c.Check, ")", flag(" NOT VALID", c.NotValid))
+		add("check ", proven.Quote(c.Name), " (", c.Check, ")", clause(" CTYPE ", c.Ctype), flag(" NOT VALID", c.NotValid))
 	}
 	for _, f := range d.Foreign {
 		add("foreign key ", proven.Quote(f.Name), " ", d.names(f.Columns), " REFERENCES ", proven.Quote(f.References), clause(" MATCH ", f.Match),

@@ -50,9 +50,7 @@ func (p *parser) columnChange(c *Change) {
 	case p.takes("type"), p.takes("set data type"):
 		c.What, c.Def.Type = "type", p.typeName()
 		if at := p.peek().at; p.takes("collate") {
-			if n := p.qualified(); !slices.Contains([]string{"C", "POSIX", "default", "ucs_basic"}, n.Name) {
-				p.refuse(at, "a collation other than C")
-			}
+			p.columnCollation(at)
 			if t := c.Def.Type.Elem(); !t.IsText() && t.Def == nil {
 				panic(wrongAt(p.text, at, sqlstate.DatatypeMismatch, "collations are not supported by type %s", c.Def.Type.Plain()))
 			}

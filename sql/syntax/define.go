@@ -93,7 +93,7 @@ func (p *parser) createTableAs(t *CreateTable) Statement {
 // source reads an expression and returns its text.
 func (p *parser) source(read func() Expr) string {
 	from := p.peek().at
-	read()
+	p.collations.end(read())
 	return Plain(p.text[from:p.peek().at])
 }
 
@@ -134,7 +134,11 @@ func (p *parser) columnRules(c *ColumnDef) (rules []Constraint) {
 			if c.Default != "" {
 				panic(wrongAt(p.text, at, sqlstate.Syntax, "multiple default values specified for column %q", c.Name))
 			}
-			c.Default = p.source(func() Expr { return p.above(bindIn + 1) })
+			c.Default = p.source(func() Expr {
+				x := p.above(bindIn + 1)
+				p.collations.take(x) // a COLLATE at its end is the column's, and stays loose
+				return x
+			})
 		case p.is("generated"):
 			p.generated(c)
 		case p.takes("primary key"):
@@ -148,7 +152,7 @@ func (p *parser) columnRules(c *ColumnDef) (rules []Constraint) {
 		case p.takes("references"):
 			p.references(&rule)
 		case p.takes("collate"):
-			p.collation(at)
+			p.columnCollation(at)
 		default:
 			if name != "" {
 				p.fail(p.peek())

@@ -71,6 +71,7 @@ func (p *parser) do() Statement {
 	if t := body.peek(); t.kind != end {
 		body.fail(t)
 	}
+	p.collations = body.collations
 	return &Do{Block: block, Source: source.text}
 }
 

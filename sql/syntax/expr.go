@@ -61,7 +61,7 @@ func (p *parser) above(least int) Expr {
 		if y == nil {
 			return x
 		}
-		x = y
+		x = p.collations.follow(y)
 		p.taller()
 	}
 }
@@ -78,6 +78,7 @@ func (p *parser) signed(sign token) Expr {
 // postfix reads ::type, [i], .name and COLLATE.
 func (p *parser) postfix(x Expr) Expr {
 	for ; ; p.taller() {
+		p.collations.follow(x)
 		t := p.peek()
 		switch {
 		case p.takes("::"):
@@ -90,9 +91,7 @@ func (p *parser) postfix(x Expr) Expr {
 		case p.takes("["):
 			x = p.subscript(x, t.at)
 		case p.takes("collate"):
-			if c := p.qualified(); c.Name != "C" && c.Name != "default" && c.Name != "POSIX" && c.Name != "ucs_basic" {
-				p.refuse(t.at, "a collation other than C")
-			}
+			p.collations.collate(x, p.collation(t.at))
 		default:
 			return x
 		}
@@ -107,7 +106,7 @@ func (p *parser) infix(x Expr, least int) Expr {
 			return nil
 		}
 		p.next()
-		return &Binary{op, x, p.above(bind + 1), t.at}
+		return &Binary{Op: op, L: x, R: p.above(bind + 1), At: t.at}
 	}
 	if t.kind == word {
 		return p.infixWord(x, least)
@@ -151,12 +150,12 @@ func (p *parser) infixWord(x Expr, least int) Expr {
 	case "or":
 		if least <= bindOr {
 			p.next()
-			return &Binary{"or", x, p.above(bindOr + 1), t.at}
+			return &Binary{Op: "or", L: x, R: p.above(bindOr + 1), At: t.at}
 		}
 	case "and":
 		if least <= bindAnd {
 			p.next()
-			return &Binary{"and", x, p.above(bindAnd + 1), t.at}
+			return &Binary{Op: "and", L: x, R: p.above(bindAnd + 1), At: t.at}
 		}
 	case "overlaps":
 		if l, ok := x.(*Row); ok && p.ahead(1).text == "(" {
@@ -185,7 +184,7 @@ func (p *parser) infixWord(x Expr, least int) Expr {
 				if not {
 					op = "is not distinct from"
 				}
-				return &Binary{op, x, p.above(bindIs + 1), t.at}
+				return &Binary{Op: op, L: x, R: p.above(bindIs + 1), At: t.at}
 			}
 			what := p.next()
 			if what.text != "null" && what.text != "true" && what.text != "false" && what.text != "unknown" {
@@ -211,7 +210,7 @@ func (p *parser) infixWord(x Expr, least int) Expr {
 			if p.is("any (") || p.is("all (") || p.is("some (") {
 				return p.quantified(x, op)
 			}
-			return &Binary{op.text, x, p.above(bindOther + 1), t.at}
+			return &Binary{Op: op.text, L: x, R: p.above(bindOther + 1), At: t.at}
 		}
 	}
 	return nil
@@ -246,7 +245,7 @@ func (p *parser) membership(x Expr) Expr {
 			return p.quantified(x, op)
 		}
 		op := p.next().text
-		var y Expr = &Binary{op, x, p.above(bindIn + 1), t.at}
+		var y Expr = &Binary{Op: op, L: x, R: p.above(bindIn + 1), At: t.at}
 		if p.takes("escape") {
 			y = &Call{Name: Name{Name: op + "_escape"}, Args: []Expr{x, y.(*Binary).R, p.above(bindIn + 1)}, At: t.at}
 		}

@@ -61,7 +61,7 @@ func (p *parser) indexKey() (k IndexKey) {
 		k.Expr = p.source(func() Expr { x = p.expr(); return x })
 		p.want(")")
 	case p.ahead(1).text == "(" || p.ahead(1).text == ".":
-		k.Expr = p.source(func() Expr { x = p.primary(); return x })
+		k.Expr = p.source(func() Expr { x = p.collations.follow(p.primary()); return x })
 	default:
 		k.Expr = p.source(func() Expr { x = &Column{Name{Name: p.name()}}; return x })
 	}
@@ -88,13 +88,6 @@ func (p *parser) indexKey() (k IndexKey) {
 		k.Order = "nulls first"
 	}
 	return k
-}
-
-// collation reads the name after COLLATE, and refuses one that does not sort by bytes.
-func (p *parser) collation(at int) {
-	if n := p.qualified(); n.Name != "C" && n.Name != "POSIX" && n.Name != "default" && n.Name != "ucs_basic" {
-		p.refuse(at, "a collation other than C")
-	}
 }
 
 // indexDetails reads what may follow the keys of an index, a primary key or a UNIQUE constraint.

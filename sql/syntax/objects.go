@@ -152,6 +152,9 @@ func (p *parser) move() Statement {
 
 // alterObject reads the forms of ALTER that are not about the contents of a relation. It returns nil for the others.
 func (p *parser) alterObject() Statement {
+	if s := p.alterDatabase(); s != nil {
+		return s
+	}
 	if s := p.move(); s != nil {
 		return s
 	}
@@ -272,7 +275,8 @@ func (p *parser) refuseObject(verb string) {
 	case "trigger", "constraint trigger", "event trigger", "function", "procedure", "aggregate", "rule":
 		err.Hint = storedCodeHint
 	case "database":
-		err.Hint = "Each vault is a database. Create one with `graven vault create`."
+		err.Hint = "Each vault is a database. Create one with `graven vault create`. " +
+			"For Unicode's letter case, then run ALTER DATABASE name SET lc_ctype = 'C.UTF-8'."
 	}
 	panic(err)
 }

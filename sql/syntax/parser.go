@@ -18,6 +18,8 @@ type Parsed struct {
 	// NeedsInference is set if the type of a parameter may depend on more than the expression around it: the parameter
 	// is used several times, or is a whole output column.
 	NeedsInference bool
+	// LooseCollation is set if a COLLATE "C" may reach an operation that does not have CollateC, as that of a column does.
+	LooseCollation bool
 }
 
 // maxDepth bounds how deep expressions and queries may lie in each other.
@@ -74,11 +76,12 @@ func Parse(text string) (list []Parsed, err error) {
 		from := p.peek().at
 		p.params, first = 0, p.at
 		p.usedParams, p.needsInference = 0, false
+		p.collations = collations{}
 		s := p.statement()
 		if t := p.peek(); t.kind != end && !p.is(";") {
 			p.fail(t)
 		}
-		list = append(list, Parsed{s, strings.TrimSpace(text[from:p.peek().at]), p.params, p.needsInference})
+		list = append(list, Parsed{s, strings.TrimSpace(text[from:p.peek().at]), p.params, p.needsInference, p.collations.anyLoose(s)})
 	}
 }
 
@@ -110,6 +113,8 @@ type parser struct {
 	usedParams     uint64 // bit N is set for $N
 	afterParam     int    // an offset after the start of the last one
 	needsInference bool
+
+	collations collations
 }
 
 func (p *parser) peek() token { return p.tokens[p.at] }

@@ -162,6 +162,7 @@ func (p *parser) order() (list []Order) {
 			row = &Row{List: []Expr{o.Expr}}
 		}
 		for _, x := range row.List { // rows have the order of what is in them
+			p.collations.end(x)
 			list = append(list, Order{x, o.Desc, o.Nulls})
 		}
 		if !p.takes(",") {
@@ -413,6 +414,7 @@ func (p *parser) table() From {
 	name := p.qualified()
 	if p.takes("(") {
 		f := &FuncRef{Call: p.call(name)}
+		p.collations.follow(f.Call)
 		f.Ordinal = p.takes("with ordinality")
 		p.noAsOf("a function")
 		alias := p.peek().at
@@ -471,7 +473,7 @@ func (p *parser) sample(r *TableRef, at int) From {
 		p.refuse(p.peek().at, "this TABLESAMPLE method")
 	}
 	p.want("(")
-	part := &Binary{"/", p.expr(), &Const{NumberConst, "100.0", at}, at}
+	part := &Binary{Op: "/", L: p.expr(), R: &Const{NumberConst, "100.0", at}, At: at}
 	p.want(")")
 	if p.is("repeatable") {
 		p.refuse(p.peek().at, "REPEATABLE")
@@ -483,7 +485,7 @@ func (p *parser) sample(r *TableRef, at int) From {
 	r.Alias, r.Columns = "", nil
 	r.At.End, r.At.Sampled = p.peek().at, true
 	chance := &Call{Name: Name{Name: "random", At: at}, At: at}
-	s.Query = &Query{At: at, Body: &Select{At: at, Items: []Item{{Star: true, At: at}}, From: []From{r}, Where: &Binary{"<", chance, part, at}}}
+	s.Query = &Query{At: at, Body: &Select{At: at, Items: []Item{{Star: true, At: at}}, From: []From{r}, Where: &Binary{Op: "<", L: chance, R: part, At: at}}}
 	return s
 }
 

@@ -177,6 +177,8 @@ type (
 		Op   string
 		L, R Expr
 		At   int
+		// CollateC says that the result can depend on letter case, and that an operand has COLLATE "C".
+		CollateC bool
 	}
 	// Is is X IS [NOT] null, true, false or unknown.
 	Is struct {
@@ -200,12 +202,13 @@ type (
 	}
 	// Quantified is L Op ANY|ALL (R), R an array, or (Query).
 	Quantified struct {
-		Op    string
-		L     Expr
-		All   bool
-		R     Expr
-		Query *Query
-		At    int
+		Op       string
+		L        Expr
+		All      bool
+		R        Expr
+		Query    *Query
+		At       int
+		CollateC bool // as in [Binary]
 	}
 	// Exists is EXISTS (Query).
 	Exists struct{ Query *Query }
@@ -271,6 +274,7 @@ type (
 		Filter   Expr
 		Over     *Window // nil: it is none of a window
 		At       int
+		CollateC bool // as in [Binary]
 	}
 )
 

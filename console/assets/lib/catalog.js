@@ -64,7 +64,7 @@ export async function readCatalog(snapshot) {
       const [, kind, spelled = ''] = /^\/(\w+)(?: ([^ ]+) )?$/.exec(textOf(entry.key) ?? '') ?? [];
       if (kind === 'catalog') {
         const { v } = JSON.parse(textOf(await snapshot.vault.sqlValue(entry)) ?? '');
-        if (![1, 2, 3].includes(v)) throw new Error(`The tables are stored in format version ${v}, which this console cannot read. Upgrade the server.`);
+        if (![1, 2, 3, 4].includes(v)) throw new Error(`The tables are stored in format version ${v}, which this console cannot read. Upgrade the server.`);
       }
       if (kind === 'view') catalog.views.push(keyText(spelled));
       if (kind === 'schema') catalog.schemas.push(keyText(spelled));

@@ -85,7 +85,7 @@ func OfPut(op *record.Op, value []byte) (features []*Feature) {
 }
 
 // SQLVersion is the newest version of SQL tables that this program knows.
-const SQLVersion = 3
+const SQLVersion = 4
 
 const catalogKey = "/catalog"
 

@@ -107,6 +107,7 @@ var Table = []*Feature{
 	{Name: "appliance/1", Since: V040, Effect: Outside},
 
 	inPolicy("retention/2", V050, "destroyed versions, reopenings, own dates and the freeing of clear text"),
+	marked("sql/4", V050, Stops, "Unicode's letter case in SQL", catalogFrom(4)),
 	EventBatches3,
 	{Name: "event-doubts/1", Since: V050, Effect: Ignored},
 	{Name: "package/4", Since: V050, Effect: Outside},

@@ -22,6 +22,7 @@ func TestRaisesMatchTheOldestRelease(t *testing.T) {
 		{record.SpaceSQL, "/catalog", `{"v":1}`, "0.1.0"},
 		{record.SpaceSQL, "/catalog", `{"v":2}`, "0.2.0"},
 		{record.SpaceSQL, "/catalog", `{"v":3}`, "0.3.0"},
+		{record.SpaceSQL, "/catalog", `{"v":4}`, "0.5.0"},
 		{record.SpaceSQL, "/catalogue", `{"v":3}`, "0.1.0"},
 		{record.SpaceSQL, "/table 't ", `{"name":"postgresRegexps"}`, "0.1.0"},
 		{record.SpaceSQL, "/table 't ", `{"options":["fillfactor=90"]}`, "0.2.0"},

@@ -281,6 +281,13 @@ var scenarios = map[string]scenario{
 		prepare: "policy set --moves", needs: "prune/2",
 		store: "retention set notes --keep 1y --free-expired", use: "put a one\nretention list prints='expired clear text is freed'",
 	},
+	"sql/4": {
+		prepare: `sql "CREATE TABLE t (name text PRIMARY KEY)"`,
+		store: `sql "ALTER DATABASE $VAULT SET lc_ctype = 'C.UTF-8'"
+			sql "CREATE UNIQUE INDEX ON t (lower(name))"
+			sql "INSERT INTO t VALUES ('Müller')"`,
+		use: `sql "SELECT upper(name) FROM t WHERE lower(name) = lower('MÜLLER')" prints=MÜLLER`,
+	},
 	"events/3": {
 		prepare: "events set app", needs: "events/2", store: "events add app short-offset", use: "events search app prints=GMT+8",
 	},

@@ -116,8 +116,10 @@ func (b *Binder) quantify(op string, all bool, l, r *Node, at int) (*Node, error
 		if f.Ret != types.Of(types.Bool) {
 			return nil, b.Wrong(at, "42809", "op ANY/ALL (array) requires operator to yield boolean")
 		}
+		var do builtin.Function
+		op, do = b.ruled(op, f.Do)
 		fits = func(e *builtin.Env, x, y any) (bool, error) {
-			v, err := f.Do(e, []any{x, y})
+			v, err := do(e, []any{x, y})
 			return v == true, err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/ctype"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -37,6 +38,9 @@ type Binder struct {
 	FellBack     bool // a whole query was bound under these rules because it is invalid otherwise
 	retyped      int  // the expressions so far whose value may depend on that
 
+	Ctype     ctype.Rule // for letter case: the vault's, or that of the stored definition which is bound; see ctype.go
+	operation ctype.Rule // that of the operator or call which is being checked
+
 	RoundsLiterals  bool                   // quoted literals are rounded as in release 0.4.0, see literalscale.go
 	NumericLiterals map[int]NumericLiteral // collects those that this rule is about, by their offsets; nil: nobody asks
 
@@ -57,7 +61,11 @@ type Shown struct {
 
 // New returns a binder that gives names the meaning that they have in a catalogue.
 func New(h Host, conn Conn, r Resolver, c *tables.Catalog, text string) Binder {
-	return Binder{host: h, conn: conn, resolver: r, Env: &builtin.Env{Host: h}, text: text, Catalog: c, calls: map[string]int64{}}
+	b := Binder{host: h, conn: conn, resolver: r, Env: &builtin.Env{Host: h}, text: text, Catalog: c, calls: map[string]int64{}}
+	if c != nil {
+		b.Ctype = c.Ctype
+	}
+	return b
 }
 
 // Fork returns a binder for another query of the same statement, with its own functions in the engine.

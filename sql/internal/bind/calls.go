@@ -16,6 +16,7 @@ func itoa(n int) string { return strconv.Itoa(n) }
 
 // call checks a function, which may be an aggregate or one of a window.
 func (b *Binder) call(x *syntax.Call, s *Scope) (*Node, error) {
+	defer b.leave(b.enter(x))
 	name := x.Name.Name
 	if x.Slice {
 		return b.slice(x, s)

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"graven/sql/internal/ctype"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -94,8 +95,8 @@ type indexMeaning struct {
 
 // IndexMeaning binds an index by the rules that compute its entries.
 func (b *Binder) IndexMeaning(x *tables.Index, s *Scope) (indexMeaning, error) {
-	defer func(before bool) { b.RoundsLiterals = before }(b.RoundsLiterals)
-	b.RoundsLiterals = true
+	defer func(rounds bool, rule ctype.Rule) { b.RoundsLiterals, b.Ctype = rounds, rule }(b.RoundsLiterals, b.Ctype)
+	b.RoundsLiterals, b.Ctype = true, x.Ctype
 	return b.TargetMeaning(x, s)
 }
 

@@ -182,6 +182,7 @@ func (b *Binder) exists(q *syntax.Query, s *Scope) (*Node, error) {
 }
 
 func (b *Binder) quantified(x *syntax.Quantified, s *Scope) (*Node, error) {
+	defer b.leave(b.enter(x))
 	if x.Query != nil && b.Inferring() {
 		return b.inferSublink(x.Op, x.L, x.Query, s, x.At)
 	}

@@ -120,7 +120,8 @@ func (b *Binder) applied(name string, f *builtin.Overload, args []*Node) (*Node,
 	default:
 		t = keepingPadding(in[0].Typ)
 	}
-	n := Apply(name, t, f.Do, in...)
+	name, do := b.ruled(name, f.Do)
+	n := Apply(name, t, do, in...)
 	n.Lenient, n.Wild = f.Lenient, n.Wild || f.Wild
 	return n, nil
 }

@@ -184,6 +184,7 @@ func (b *Binder) nullRow(n *Node, not string) (*Node, error) {
 }
 
 func (b *Binder) binaryExpr(x *syntax.Binary, s *Scope) (*Node, error) {
+	defer b.leave(b.enter(x))
 	if l, ok := x.L.(*syntax.Row); ok {
 		switch r := x.R.(type) {
 		case *syntax.Row:

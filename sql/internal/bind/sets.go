@@ -30,6 +30,7 @@ func oneRow(name string, n *Node) *setCall {
 
 // setCalls finds the functions that one in a FROM means: several arrays are unnested beside each other.
 func (b *Binder) setCalls(f *syntax.FuncRef, s *Scope) ([]*setCall, error) {
+	defer b.leave(b.enter(f.Call))
 	name, at := f.Call.Name.Name, f.Call.At
 	if many, is := builtin.RecordFunctions[name]; is || f.Types != nil {
 		return b.recordCall(f, is, many, s)
@@ -105,7 +106,8 @@ func (b *Binder) setCall(name string, args []*Node, at int) (*setCall, error) {
 	if columns == nil {
 		columns = []builtin.Field{{Name: name, Type: f.Ret}}
 	}
-	return &setCall{args, f.Do, columns, f.Lenient}, err
+	_, do := b.ruled(name, f.Do)
+	return &setCall{args, do, columns, f.Lenient}, err
 }
 
 // set writes calls as a table of the engine.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"graven/sql/internal/ctype"
 	"graven/sql/internal/datetime"
 	"graven/sql/types"
 )
@@ -24,6 +25,8 @@ type Env struct {
 	Fixed bool
 	// EarlierRegexps says that regular expressions choose their matches and groups as in release 0.2.0.
 	EarlierRegexps bool
+	// Ctype is the rule for letter case and classes of characters. The binder gives each operation that needs one its own Env.
+	Ctype ctype.Rule
 	// Definition collects what is found in an expression that is about to be stored. It is nil for other expressions.
 	Definition *Definition
 

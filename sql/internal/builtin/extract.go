@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/ctype"
 	"graven/sql/internal/datetime"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -41,7 +42,7 @@ func unitName(word string) string {
 	if name, ok := datetime.Unit(word); ok {
 		return name
 	}
-	return MapASCII(word, 'A', 'Z', 32)
+	return ctype.C.Lower(word)
 }
 
 func isClockUnit(unit string) bool {

@@ -143,9 +143,8 @@ func texts(m Registry) {
 	text := func(name string, do func(s string) string) {
 		m.Add(name, "text", "text", func(_ *Env, a []any) (any, error) { return do(a[0].(string)), nil })
 	}
-	// With C collation only the letters of ASCII have another case.
-	text("upper", func(s string) string { return MapASCII(s, 'a', 'z', -32) })
-	text("lower", func(s string) string { return MapASCII(s, 'A', 'Z', 32) })
+	m.Add("upper", "text", "text", func(e *Env, a []any) (any, error) { return e.Ctype.Upper(a[0].(string)), nil })
+	m.Add("lower", "text", "text", func(e *Env, a []any) (any, error) { return e.Ctype.Lower(a[0].(string)), nil })
 	text("reverse", func(s string) string {
 		r := []rune(s)
 		for i, j := 0, len(r)-1; i < j; i, j = i+1, j-1 {
@@ -304,12 +303,12 @@ func texts(m Registry) {
 		f.Lenient, f.Shown = true, true
 	}
 	for name, fold := range map[string]bool{"like_escape": false, "ilike_escape": true} {
-		m.Add(name, "text text text", "boolean", func(_ *Env, a []any) (any, error) {
+		m.Add(name, "text text text", "boolean", func(e *Env, a []any) (any, error) {
 			escape := []rune(a[2].(string))
 			if len(escape) > 1 {
 				return nil, sqlstate.New(sqlstate.BadEscape, "invalid escape string")
 			}
-			return matches(a[0].(string), a[1].(string), append(escape, 0)[0], fold)
+			return matches(e, a[0].(string), a[1].(string), append(escape, 0)[0], fold)
 		})
 	}
 	m.Add("encode", "bytea text", "text", func(_ *Env, a []any) (any, error) {
@@ -342,16 +341,6 @@ func texts(m Registry) {
 
 // MaxValue bounds what a function makes, in bytes or characters.
 const MaxValue = 64 << 20
-
-func MapASCII(s string, from, to byte, by int) string {
-	b := []byte(s)
-	for i, c := range b {
-		if c >= from && c <= to {
-			b[i] = byte(int(c) + by)
-		}
-	}
-	return string(b)
-}
 
 // part is how many characters of n a length means; one below 0 leaves so many out.
 func part(n int, length int64) int {

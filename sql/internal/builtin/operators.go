@@ -119,8 +119,8 @@ var Operators = sync.OnceValue(func() map[string][]*Overload {
 	m.Add("||", "jsonb jsonb", "jsonb", joinJSON)
 
 	like := func(fold, not bool) Function {
-		return func(_ *Env, a []any) (any, error) {
-			ok, err := matches(a[0].(string), a[1].(string), '\\', fold)
+		return func(e *Env, a []any) (any, error) {
+			ok, err := matches(e, a[0].(string), a[1].(string), '\\', fold)
 			return ok != not, err
 		}
 	}
@@ -137,11 +137,8 @@ var Operators = sync.OnceValue(func() map[string][]*Overload {
 	pattern("!~~*", like(true, true))
 	for op, flags := range map[string]string{"~": "", "~*": "(?i)", "!~": "", "!~*": "(?i)"} {
 		pattern(op, func(e *Env, a []any) (any, error) {
-			re, err := compileToTest(e, flags, a[1].(string), a[0].(string))
-			if err != nil {
-				return nil, err
-			}
-			return re.MatchString(a[0].(string)) != strings.HasPrefix(op, "!"), nil
+			found, err := hasMatch(e, flags, a[1].(string), a[0].(string))
+			return found != strings.HasPrefix(op, "!"), err
 		})
 	}
 	for op, bit := range map[string]func(a, b int64) int64{"&": func(a, b int64) int64 { return a & b }, "|": func(a, b int64) int64 { return a | b }, "#": func(a, b int64) int64 { return a ^ b }} {
@@ -200,10 +197,10 @@ func power(_ *Env, a []any) (any, error) {
 }
 
 // matches reports whether text fits a pattern of LIKE.
-func matches(text, pattern string, escape rune, fold bool) (bool, error) {
-	lower := func(r rune) rune { // with C collation only the letters of ASCII have another case
-		if fold && r >= 'A' && r <= 'Z' {
-			return r + 'a' - 'A'
+func matches(e *Env, text, pattern string, escape rune, fold bool) (bool, error) {
+	lower := func(r rune) rune {
+		if fold {
+			return e.Ctype.LowerRune(r)
 		}
 		return r
 	}
@@ -219,11 +216,11 @@ func matches(text, pattern string, escape rune, fold bool) (bool, error) {
 			if i++; i == len(runes) {
 				return false, sqlstate.New(sqlstate.BadEscape, "LIKE pattern must not end with escape character")
 			}
-			parts = append(parts, part{r: runes[i]})
+			parts = append(parts, part{r: lower(runes[i])})
 		case r == '%' || r == '_':
 			parts = append(parts, part{any: byte(r)})
 		default:
-			parts = append(parts, part{r: r})
+			parts = append(parts, part{r: lower(r)})
 		}
 	}
 	// The last % seen can take more whenever what follows does not fit: no other choice must be made again.
@@ -237,7 +234,7 @@ func matches(text, pattern string, escape rune, fold bool) (bool, error) {
 		case j < len(parts) && parts[j].any == '%':
 			star, mark = j, i
 			j++
-		case j < len(parts) && (parts[j].any == '_' || parts[j].any == 0 && lower(parts[j].r) == lower(in[i])):
+		case j < len(parts) && (parts[j].any == '_' || parts[j].any == 0 && parts[j].r == lower(in[i])):
 			i, j = i+1, j+1
 		case star >= 0:
 			mark++

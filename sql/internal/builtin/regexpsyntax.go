@@ -6,6 +6,7 @@ import (
 	"regexp/syntax"
 	"strings"
 
+	"graven/sql/internal/ctype"
 	"graven/sql/internal/regex"
 	"graven/sql/sqlstate"
 )
@@ -34,7 +35,7 @@ func compileToExtract(e *Env, flags, pattern, text string) (finder, error) {
 		}
 		return finder{re.NumSubexp(), func(limit int) ([][]int, error) { return re.FindAllStringSubmatchIndex(text, limit), nil }}, nil
 	}
-	re, err := e.regexps.compile(flags, pattern, text)
+	re, err := e.regexps.compile(e.Ctype, flags, pattern, text)
 	if err != nil {
 		return finder{}, err
 	}
@@ -49,14 +50,14 @@ type checkedRegexp struct {
 	textBytes int // [Compile] has allowed it for a text of this length
 }
 
-func (c *regexpCache) compile(flags, pattern, text string) (*regex.Regexp, error) {
+func (c *regexpCache) compile(rule ctype.Rule, flags, pattern, text string) (*regex.Regexp, error) {
 	const maxPatterns, maxBytes = 8, 200
 	key := [2]string{flags, pattern}
 	cached, found := (*c)[key]
 	if found && len(text) <= cached.textBytes {
 		return cached.Regexp, nil
 	}
-	re, err := compileExact(flags, pattern, text)
+	re, err := compileExact(rule, flags, pattern, text)
 	if err == nil && (found || len(*c) < maxPatterns && len(pattern) <= maxBytes) {
 		if *c == nil {
 			*c = regexpCache{}
@@ -66,13 +67,17 @@ func (c *regexpCache) compile(flags, pattern, text string) (*regex.Regexp, error
 	return re, err
 }
 
-func compileExact(flags, pattern, text string) (*regex.Regexp, error) {
+func compileExact(rule ctype.Rule, flags, pattern, text string) (*regex.Regexp, error) {
 	pattern = regex.WithVerticalTab(pattern)
-	if _, err := Compile(flags, pattern, text); err != nil { // for its checks of syntax and size
+	checkedFlags, checked := flags, pattern
+	if rule != ctype.C { // letter case is then left to package regex alone
+		checkedFlags, checked = "", strings.TrimPrefix(pattern, "(?i)")
+	}
+	if _, err := Compile(checkedFlags, checked, text); err != nil { // for its checks of syntax and size
 		return nil, err
 	}
 	pattern, fold, _ := respellRegexp(pattern, flags != "")
-	re, err := regex.Compile(pattern, fold)
+	re, err := regex.Compile(pattern, fold, rule)
 	if err != nil {
 		return nil, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: %.300v", err)
 	}
@@ -81,19 +86,27 @@ func compileExact(flags, pattern, text string) (*regex.Regexp, error) {
 
 // MatchesAsBefore reports whether [Env.EarlierRegexps] is certain to make no difference for a pattern.
 func MatchesAsBefore(pattern string) bool {
-	re, err := compileExact("", pattern, "")
+	re, err := compileExact(ctype.C, "", pattern, "")
 	return err == nil && re.AgreesWithRegexp() && TestsAsBefore(pattern)
 }
 
 // TestsAsBefore is [MatchesAsBefore] for a caller that asks only whether there is a match.
 func TestsAsBefore(pattern string) bool { return regex.WithVerticalTab(pattern) == pattern }
 
-// compileToTest is [Compile] for such a caller.
-func compileToTest(e *Env, flags, pattern, text string) (*regexp.Regexp, error) {
+// hasMatch serves such a caller.
+func hasMatch(e *Env, flags, pattern, text string) (bool, error) {
+	if e.Ctype != ctype.C { // package regexp knows no other classes
+		re, err := e.regexps.compile(e.Ctype, flags, pattern, text)
+		if err != nil {
+			return false, err
+		}
+		return re.Matches(e.Context(), text)
+	}
 	if !e.EarlierRegexps {
 		pattern = regex.WithVerticalTab(pattern)
 	}
-	return Compile(flags, pattern, text)
+	re, err := Compile(flags, pattern, text)
+	return err == nil && re.MatchString(text), err
 }
 
 // compileEarlier serves [Env.EarlierRegexps].

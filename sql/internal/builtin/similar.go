@@ -13,11 +13,7 @@ func Similar(e *Env, text, pattern, escape string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	re, err := Compile("", pattern, text)
-	if err != nil {
-		return nil, err
-	}
-	return re.MatchString(text), nil
+	return hasMatch(e, "", pattern, text)
 }
 
 // SimilarAsBefore is [MatchesAsBefore] for a pattern of SIMILAR TO.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"graven/sql/internal/ctype"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -256,7 +257,7 @@ func NameParts(text string) (any, error) {
 			if end == 0 || rest[0] == '$' || rest[0] >= '0' && rest[0] <= '9' {
 				return nil, wrong
 			}
-			part, rest = MapASCII(rest[:end], 'A', 'Z', 32), rest[end:]
+			part, rest = ctype.C.Lower(rest[:end]), rest[end:]
 		}
 		list = append(list, part)
 		if rest = strings.TrimSpace(rest); rest == "" {

@@ -58,11 +58,29 @@ func Expr(list string, s Scope, pretty bool) ([]string, error) {
 	if !ok {
 		return nil, ErrUnknown
 	}
+	if hasCollateC(q) { // the tree does not say which operand has it
+		return nil, ErrUnknown
+	}
 	var texts []string
 	for _, item := range selected.Items {
 		texts = append(texts, lineBreaks().ReplaceAllString(p.expr(item.Expr).text, "\n"))
 	}
 	return texts, p.err
+}
+
+func hasCollateC(q *syntax.Query) (found bool) {
+	syntax.Walk(q, func(x any) bool {
+		switch x := x.(type) {
+		case *syntax.Binary:
+			found = found || x.CollateC
+		case *syntax.Quantified:
+			found = found || x.CollateC
+		case *syntax.Call:
+			found = found || x.CollateC
+		}
+		return !found
+	})
+	return found
 }
 
 // lineBreak stands for a line break of the layout until the text is complete. No literal can contain it, so indenting

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"graven/sql/internal/ctype"
 )
 
 const (
@@ -140,7 +142,7 @@ func Like(pattern string, contains func(string) Groups) (groups Groups) {
 func Caseless(contains func(string) Groups) func(string) Groups {
 	return func(text string) (groups Groups) {
 		for _, part := range strings.FieldsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf || strings.ContainsRune("iIkK", r) }) {
-			groups = append(groups, contains(strings.ToLower(part))...)
+			groups = append(groups, contains(ctype.C.Lower(part))...)
 		}
 		return All(groups)
 	}

@@ -1,12 +1,17 @@
 package regex
 
-import "slices"
+import (
+	"slices"
+
+	"graven/sql/internal/ctype"
+)
 
 // Regexp is a compiled pattern. It is safe for concurrent use.
 type Regexp struct {
 	Groups int
 
 	lazy  bool // it has a non-greedy quantifier
+	rule  ctype.Rule
 	root  *fragment
 	edges []edge
 	first [][2]int32 // by state and direction: its first edge, or 0
@@ -31,14 +36,14 @@ type fragment struct {
 }
 
 // Compile takes a pattern that package regexp has accepted, which limits its size and depth. The pattern has no flags,
-// and its dot matches every character. With fold, the case of ASCII letters is ignored.
-func Compile(pattern string, fold bool) (*Regexp, error) {
-	p := &parser{rest: pattern, fold: fold}
+// and its dot matches every character. With fold, letter case is ignored.
+func Compile(pattern string, fold bool, rule ctype.Rule) (*Regexp, error) {
+	p := &parser{rest: pattern, fold: fold, rule: rule}
 	tree := p.alternatives()
 	if p.err != nil {
 		return nil, p.err
 	}
-	re := &Regexp{Groups: p.groups, lazy: p.lazy, edges: make([]edge, 1, 2*len(pattern)+2)}
+	re := &Regexp{Groups: p.groups, lazy: p.lazy, rule: rule, edges: make([]edge, 1, 2*len(pattern)+2)}
 	root := re.build(tree, re.newState())
 	re.root = &root
 	return re, nil

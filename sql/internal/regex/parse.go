@@ -7,7 +7,7 @@
 // A pattern becomes one automaton, in which each subexpression has an entry and an exit. To divide a text, the left
 // part runs forward and the right part backward, so nothing backtracks.
 //
-//	re, err := regex.Compile(`(Mr|Mrs) *(.*)`, false)
+//	re, err := regex.Compile(`(Mr|Mrs) *(.*)`, false, ctype.C)
 //	found, err := re.Find(ctx, "Mrs Example", 1) // [[0 11 0 3 4 11]]
 package regex
 
@@ -21,6 +21,8 @@ import (
 	"sync"
 	"unicode"
 	"unicode/utf8"
+
+	"graven/sql/internal/ctype"
 )
 
 // preference says which of a subexpression's matches at one place wins. Zero means that they have one length.
@@ -84,6 +86,7 @@ var (
 type parser struct {
 	rest   string
 	fold   bool
+	rule   ctype.Rule
 	groups int
 	lazy   bool
 	err    error
@@ -151,6 +154,9 @@ func (p *parser) atom() *node {
 		return &node{op: assertion, asserts: syntax.EmptyWordBoundary}
 	case p.takes(`\B`):
 		return &node{op: assertion, asserts: syntax.EmptyNoWordBoundary}
+	}
+	if p.rule != ctype.C {
+		return &node{op: character, ranges: p.ruledRanges()}
 	}
 	class := &syntax.Regexp{Op: syntax.OpCharClass, Rune: p.ranges()}
 	if p.fold {

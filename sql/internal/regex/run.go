@@ -53,6 +53,17 @@ func (re *Regexp) Find(ctx context.Context, text string, limit int) (all [][]int
 	return all, m.err
 }
 
+// Matches reports whether there is a match. The only error is that of ctx.
+func (re *Regexp) Matches(ctx context.Context, text string) (bool, error) {
+	m := &matcher{Regexp: re, ctx: ctx, text: text, seen: make([]int, len(re.first))}
+	for m.begin(forward, m.root.exit, 0); m.err == nil; m.step() {
+		if m.reach(m.root.entry, m.at); m.arrived >= 0 || m.at == len(text) {
+			break
+		}
+	}
+	return m.arrived >= 0, m.err
+}
+
 // search returns the preferred one of the matches that start first, or -1.
 func (m *matcher) search(from int) (start, end int) {
 	start = -1
@@ -132,12 +143,17 @@ func (m *matcher) reach(state int32, start int) {
 }
 
 func (m *matcher) holds(asserted syntax.EmptyOp) bool {
-	before, after := rune(-1), rune(-1) // bytes will do, because words have only ASCII characters
-	if m.at > 0 {
-		before = rune(m.text[m.at-1])
-	}
-	if m.at < len(m.text) {
-		after = rune(m.text[m.at])
-	}
+	before, after := m.wordOrNot(utf8.DecodeLastRuneInString(m.text[:m.at])), m.wordOrNot(utf8.DecodeRuneInString(m.text[m.at:]))
 	return syntax.EmptyOpContext(before, after)&asserted != 0
+}
+
+// wordOrNot replaces a letter by one that package syntax knows as such. It returns -1 at either end of the text.
+func (m *matcher) wordOrNot(c rune, size int) rune {
+	switch {
+	case size == 0:
+		return -1
+	case m.rule.IsAlnum(c):
+		return 'a'
+	}
+	return c
 }

@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/format/formatgate"
 	"graven/record"
+	"graven/sql/internal/ctype"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -69,6 +70,8 @@ type Column struct {
 	Domain   string  `json:"domain,omitempty"`   // the catalogue name of its domain; Type is the base type then
 	Comment  string  `json:"comment,omitempty"`
 
+	Ctype ctype.Rule `json:"ctype,omitempty"` // of Computed, as that of an index
+
 	Typ types.Type `json:"-"` // of Type
 }
 
@@ -89,6 +92,8 @@ type Index struct {
 	PostgresRegexps bool `json:"postgresRegexps,omitempty"`
 	// PostgresTypes says that its expressions have PostgreSQL's types and padding. It is set only if that can change an entry.
 	PostgresTypes bool `json:"postgresTypes,omitempty"`
+	// Ctype is the rule for letter case in its expressions. It is set only if they depend on one.
+	Ctype ctype.Rule `json:"ctype,omitempty"`
 
 	// Keys are the keys as the statement gave them, if Columns does not say it all. An index that is partial, is on an
 	// expression or is Unbuilt has Keys and no Columns.
@@ -119,6 +124,8 @@ type Check struct {
 	NotValid bool   `json:"notValid,omitempty"` // rows from before it was there may break it
 	Comment  string `json:"comment,omitempty"`
 	Domain   string `json:"-"` // the domain that the check comes from, if any
+
+	Ctype ctype.Rule `json:"ctype,omitempty"` // as that of an index
 }
 
 // ForeignKey says that the values of some columns are those of a row of another table.
@@ -161,6 +168,8 @@ type Counters struct {
 	PublicComment *string `json:"publicComment,omitempty"` // nil: the standard comment
 	// NumberedDefaults: a column that this record adds with a default gives each row a version with a number of its own.
 	NumberedDefaults bool `json:"numberedDefaults,omitempty"`
+	// Ctype is the vault's rule for letter case.
+	Ctype ctype.Rule `json:"ctype,omitempty"`
 }
 
 // Format is the newest version of the format of the SQL key space. A vault stays at version 1 until a definition or a value needs more.

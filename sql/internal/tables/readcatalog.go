@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -71,9 +72,12 @@ func (c *Catalog) read(key string, text []byte, seq uint64) (err error) {
 		if err = json.Unmarshal(text, &c.Counters); err == nil && (c.V < 1 || c.V > Format) {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "the tables have format version %d, but this version of graven supports versions 1 to %d; a newer release wrote them, so upgrade Graven", c.V, Format)
 		}
-		return err
+		return cmp.Or(err, checkCtypes(&c.Counters))
 	}
 	doc, name, number, err := readDefinition(prefix, text)
+	if err == nil {
+		err = checkCtypes(doc)
+	}
 	if err != nil {
 		return err
 	}

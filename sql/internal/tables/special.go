@@ -83,7 +83,7 @@ func (r *Reader) RaiseVersion(newest View) (undo func(), err error) {
 			r.set(CatalogKey, nil)
 		}
 	}
-	c.V = specialVersion
+	c.V = max(c.V, specialVersion)
 	text, err := json.Marshal(c)
 	r.set(CatalogKey, &Write{Text: text})
 	return undo, err

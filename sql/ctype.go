@@ -1,0 +1,121 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+
+	"graven/sql/internal/bind"
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/ctype"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// The catalogue names the vault's rule for letter case. Queries, views and defaults follow it. An index, a check or a
+// generated column keeps the rule under which it was defined, because stored entries and rows depend on that.
+
+// alterDatabase chooses the vault's rule.
+func (d *definer) alterDatabase(st *syntax.AlterDatabase) error {
+	s := d.session
+	if s.databaseNamed(st.Name) != s.db.opts.Name {
+		e := sqlstate.New(sqlstate.NoDatabase, "database %q does not exist", st.Name)
+		e.Hint = "A session can alter only its own database, which is " + builtin.QuoteName(s.db.opts.Name) + "."
+		return e
+	}
+	rule, known := ctype.OfLocale(st.Locale)
+	if !known {
+		e := sqlstate.New(sqlstate.FeatureNotSupported, "locale %q is not supported", st.Locale)
+		e.Hint = "Use 'C.UTF-8' for Unicode's letter case, or 'C' for that of ASCII. Both sort by bytes."
+		return e
+	}
+	d.warnOfOtherCtypes(rule)
+	if rule == d.counters.Ctype {
+		_, _, err := d.reader.Get([]byte(tables.CatalogKey)) // another transaction may be changing the rule
+		return err
+	}
+	d.counters.Ctype, d.catalog.Ctype = rule, rule
+	d.counters.V = max(d.counters.V, tables.CtypeVersion)
+	return d.changed()
+}
+
+// ctypeOf returns the rule that a new definition with these expressions stores.
+func ctypeOf(c *tables.Catalog, texts ...string) ctype.Rule {
+	if c.Ctype != ctype.C && slices.ContainsFunc(texts, bind.DependsOnCtype) {
+		return c.Ctype
+	}
+	return ctype.C
+}
+
+// warnOfOtherCtypes names each definition that does not follow a rule.
+func (d *definer) warnOfOtherCtypes(rule ctype.Rule) {
+	warn := func(what string, own ctype.Rule, advice string, texts ...string) {
+		if own != rule && slices.ContainsFunc(texts, bind.DependsOnCtype) {
+			e := sqlstate.New(sqlstate.Warning, "%s keeps the letter case of locale %s", what, own.Locale())
+			e.Hint = advice
+			d.session.tell("WARNING", e)
+		}
+	}
+	const checkAdvice = "To change that, drop the constraint and add it again."
+	for _, t := range d.catalog.Tables.Values() {
+		for _, x := range t.Indexes {
+			if !x.Unbuilt {
+				warn(fmt.Sprintf("index %q of table %q", x.Name, t.Name), x.Ctype, "Queries do not use it where the letter case matters. Drop the index and create it again.", indexExpressions(x)...)
+			}
+		}
+		for _, k := range t.Checks {
+			warn(fmt.Sprintf("check constraint %q of table %q", k.Name, t.Name), k.Ctype, checkAdvice, k.Expr)
+		}
+		for _, c := range t.Columns {
+			warn(fmt.Sprintf("generated column %q of table %q", c.Name, t.Name), c.Ctype, "To change that, add a new generated column in its place.", c.Computed)
+		}
+	}
+	for _, m := range d.catalog.Domains.Values() {
+		for _, k := range m.Checks {
+			warn(fmt.Sprintf("check constraint %q of domain %q", k.Name, m.Name), k.Ctype, checkAdvice, k.Expr)
+		}
+	}
+	for _, v := range d.catalog.Views.Values() {
+		if list, err := syntax.Parse("CREATE VIEW v AS " + v.Query); rule != ctype.C && err == nil && len(list) == 1 && list[0].LooseCollation {
+			d.session.tell("WARNING", looseCollation(fmt.Sprintf("view %q", v.Name)))
+		}
+	}
+}
+
+// ctype returns the rule that the session's next statement gets.
+func (s *Session) ctype() (ctype.Rule, error) {
+	r, err := s.reader(false)
+	if err != nil {
+		return ctype.C, err
+	}
+	c, err := s.catalogOf(r)
+	if err != nil {
+		return ctype.C, err
+	}
+	return c.Ctype, nil
+}
+
+// locale returns the setting lc_ctype. It is empty if the catalogue cannot be read, which every query reports.
+func (s *Session) locale() string {
+	rule, err := s.ctype()
+	if err != nil {
+		return ""
+	}
+	return rule.Locale()
+}
+
+// warnOfLooseCollation warns if a statement has a COLLATE "C" that may not have PostgreSQL's effect.
+func (s *Session) warnOfLooseCollation(st *syntax.Parsed) {
+	if !st.LooseCollation {
+		return
+	}
+	if rule, err := s.ctype(); err == nil && rule != ctype.C { // the statement reports any error
+		s.tell("WARNING", looseCollation("the statement"))
+	}
+}
+
+func looseCollation(where string) *sqlstate.Error {
+	e := sqlstate.New(sqlstate.Warning, `COLLATE "C" in %s does not select the letter case of ASCII for later uses of the value`, where)
+	e.Hint = `Write it in each operation that needs it, as in lower(name COLLATE "C"). The order is that of C in any case.`
+	return e
+}
