@@ -143,7 +143,7 @@ func catalogTables() map[string]definition {
 		"pg_statio_all_indexes":           {indexBlocks, indexStatistics},
 		"pg_statio_user_indexes":          {indexBlocks, indexStatistics},
 		"pg_database": {`oid oid, datname name, datdba oid, encoding integer, datlocprovider "char", datistemplate boolean, datallowconn boolean, datconnlimit integer, dattablespace oid, datcollate text, datctype text, daticulocale text, datcollversion text, datacl text[], datfrozenxid oid, datminmxid oid`, func(c *Catalog) [][]any {
-			return [][]any{{DatabaseOID, c.Database(), UserOID, int64(6), "c", false, true, int64(-1), int64(1663), "C", "C", nil, nil, c.ACL(Object{Kind: "database"})}}
+			return [][]any{{DatabaseOID, c.Database(), UserOID, int64(6), "c", false, true, int64(-1), int64(1663), "C", c.Ctype.Locale(), nil, nil, c.ACL(Object{Kind: "database"})}}
 		}},
 		"pg_roles": {"oid oid, rolname name, rolsuper boolean, rolinherit boolean, rolcreaterole boolean, rolcreatedb boolean, rolcanlogin boolean, rolreplication boolean, rolconnlimit integer, rolvaliduntil timestamptz, rolbypassrls boolean, rolpassword text, rolconfig text[]", nil},
 		"pg_user":  {"usename name, usesysid oid, usecreatedb boolean, usesuper boolean, userepl boolean, usebypassrls boolean, passwd text, valuntil timestamptz, useconfig text[]", nil},
