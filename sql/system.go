@@ -232,6 +232,9 @@ func (h catalogSession) settingRows() (rows [][]any) {
 			source = "client"
 		}
 		value, _ := s.setting(name)
+		if name == "lc_ctype" { // it is the vault's, so RESET does not change it
+			reset = value
+		}
 		if mixed := map[string]string{"timezone": "TimeZone", "datestyle": "DateStyle", "intervalstyle": "IntervalStyle"}[name]; mixed != "" {
 			name = mixed
 		}
