@@ -489,4 +489,9 @@ func (s *Session) Writing() bool {
 }
 
 // Setting returns a setting; "" if there is none of that name.
-func (s *Session) Setting(name string) string { return s.settings[name] }
+func (s *Session) Setting(name string) string {
+	if name == "lc_ctype" {
+		return s.locale()
+	}
+	return s.settings[name]
+}

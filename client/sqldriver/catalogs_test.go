@@ -25,6 +25,8 @@ func TestQueriesAboutTheServer(t *testing.T) {
 	}
 	_, err = answer(t.Context(), nil, []byte(`{"sql":"CREATE TABLE t AS SELECT 7 AS id"}`))
 	f.Must(err)
+	_, err = answer(t.Context(), nil, []byte(`{"sql":"ALTER DATABASE main SET lc_ctype = 'C.UTF-8'"}`))
+	f.Must(err)
 	h, err := server.New(f.Store, server.Options{Token: token, SQL: answer})
 	f.Must(err)
 	defer h.Close()
@@ -39,6 +41,7 @@ func TestQueriesAboutTheServer(t *testing.T) {
 		"pg_has_role('pg_database_owner', 'USAGE') AND pg_database_size(5::oid) > pg_table_size('t')",
 		"EXISTS (SELECT FROM pg_stat_activity WHERE usename = 'admin' AND backend_start IS NOT NULL)",
 		"NOT EXISTS (SELECT FROM pg_locks)",
+		"upper('ü') = 'Ü' AND current_setting('lc_ctype') = 'C.UTF-8'",
 		"EXISTS (SELECT FROM pg_stat_gssapi WHERE pid = pg_backend_pid())",
 		"EXISTS (SELECT FROM information_schema.table_privileges WHERE table_name = 't' AND privilege_type = 'DELETE')",
 	} {

@@ -241,6 +241,20 @@ func TestReplan(t *testing.T) {
 	}
 }
 
+func TestCtypeReachesPreparedStatements(t *testing.T) {
+	address := listen(t)
+	c, other := connect(t, address, "admin", secret), connect(t, address, "admin", secret)
+	for _, step := range [][2]string{{"C", "MüLLER"}, {"C.UTF-8", "MÜLLER"}, {"C", "MüLLER"}} {
+		if _, err := other.Exec(t.Context(), "ALTER DATABASE main SET lc_ctype TO '"+step[0]+"'"); err != nil {
+			t.Fatal(err)
+		}
+		var got [2]string
+		if err := c.QueryRow(t.Context(), "SELECT current_setting('lc_ctype'), upper($1)", "müller").Scan(&got[0], &got[1]); err != nil || got != step {
+			t.Errorf("got %q and %v, expected %q", got, err, step)
+		}
+	}
+}
+
 // TestCancel ends a statement from outside, and by its time.
 func TestCancel(t *testing.T) {
 	address := listen(t)
