@@ -67,6 +67,7 @@ func TestCtypeIsChosenInATransaction(t *testing.T) {
 	k.fails(sqlstate.FeatureNotSupported, k.chooseLocale("de_DE.UTF-8"))
 	k.fails(sqlstate.NoDatabase, "ALTER DATABASE other SET lc_ctype TO 'C.UTF-8'")
 	k.fails(sqlstate.FeatureNotSupported, "ALTER DATABASE other SET timezone TO 'UTC'")
+	k.fails(sqlstate.Syntax, "ALTER DATABASE my-shop RESET lc_ctype")
 	k.fails("55P02", "SET lc_ctype = 'C.UTF-8'")
 }
 

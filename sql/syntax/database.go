@@ -1,5 +1,7 @@
 package syntax
 
+import "graven/sql/sqlstate"
+
 // AlterDatabase is ALTER DATABASE name SET lc_ctype, or RESET lc_ctype, whose Locale is "C".
 type AlterDatabase struct{ Name, Locale string }
 
@@ -8,6 +10,9 @@ func (p *parser) alterDatabase() Statement {
 	start := p.at
 	if p.takes("database") && !p.peek().ends() {
 		s := &AlterDatabase{Name: p.name(), Locale: "C"}
+		if p.is("-") { // many vaults have such a name
+			panic(wrongAt(p.text, p.peek().at, sqlstate.Syntax, `syntax error at or near "-"; write a name with a hyphen in double quotes`))
+		}
 		if p.takes("reset lc_ctype") {
 			return s
 		}

@@ -283,7 +283,7 @@ var scenarios = map[string]scenario{
 	},
 	"sql/4": {
 		prepare: `sql "CREATE TABLE t (name text PRIMARY KEY)"`,
-		store: `sql "ALTER DATABASE $VAULT SET lc_ctype = 'C.UTF-8'"
+		store: `sql "ALTER DATABASE \"$VAULT\" SET lc_ctype = 'C.UTF-8'"
 			sql "CREATE UNIQUE INDEX ON t (lower(name))"
 			sql "INSERT INTO t VALUES ('Müller')"`,
 		use: `sql "SELECT upper(name) FROM t WHERE lower(name) = lower('MÜLLER')" prints=MÜLLER`,
