@@ -19,7 +19,7 @@ func (d *alteration) newColumn(t *tables.Table, c syntax.Change) error {
 	if len(t.Columns) >= maxColumns {
 		return sqlstate.New(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
-	if err := addColumn(t, c.Def); err != nil {
+	if err := d.addColumn(t, c.Def); err != nil {
 		return err
 	}
 	added := &t.Columns[len(t.Columns)-1]
@@ -117,11 +117,7 @@ func indexReads(x tables.Index, c *tables.Column) bool {
 
 func renameInIndexes(t *tables.Table, from, to string) {
 	for i := range t.Indexes {
-		x := &t.Indexes[i]
-		x.Keys, x.Where = slices.Clone(x.Keys), renamedIn(x.Where, from, to)
-		for j := range x.Keys {
-			x.Keys[j].Expr = renamedIn(x.Keys[j].Expr, from, to)
-		}
+		editIndex(&t.Indexes[i], func(text string) string { return renamedIn(text, from, to) })
 	}
 }
 
@@ -181,6 +177,7 @@ func (d *alteration) retype(t *tables.Table, column *tables.Column, c syntax.Cha
 		d.using[column.Number], column.Missing = using, nil
 	}
 	d.typed = append(d.typed, column.Number)
+	d.keepLiterals(t, column, to)
 	stored := column.Type
 	column.SetType(to, c.Def.Domain)
 	if !appendonly.Widens(stored, column.Type, slices.Contains(t.Primary, column.Number)) {
@@ -213,7 +210,7 @@ func (d *alteration) mayRetype(t *tables.Table, column *tables.Column, c syntax.
 	refused := func(why string) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of column %q: %s", column.Name, why)
 	}
-	if err := addColumn(&tables.Table{}, syntax.ColumnDef{Name: column.Name, Type: to}); err != nil { // not every type can be stored
+	if err := d.addColumn(&tables.Table{}, syntax.ColumnDef{Name: column.Name, Type: to}); err != nil { // not every type can be stored
 		return err
 	}
 	if slices.Contains(d.typed, column.Number) {

@@ -30,6 +30,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 	b := s.planner(c, "")
 	b.ReadStored(true)
 	b.EarlierTypes, b.Env.EarlierRegexps = !x.PostgresTypes, bind.HasEarlierRegexps(x)
+	b.RoundsLiterals, b.Ctype = true, x.Ctype
 	p, err := b.rowProgram(t, texts)
 	if err != nil {
 		return nil, err
@@ -52,7 +53,8 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 
 // fits reports whether the program was bound for these definitions. ALTER TABLE changes them in place.
 func (p *indexProgram) fits(t *tables.Table, x *tables.Index) bool {
-	return p.index.Where == x.Where && p.index.PostgresTypes == x.PostgresTypes && slices.Equal(p.index.Keys, x.Keys) && !slices.ContainsFunc(p.inputs, func(at int) bool {
+	sameRules := p.index.PostgresTypes == x.PostgresTypes && p.index.Ctype == x.Ctype
+	return sameRules && p.index.Where == x.Where && slices.Equal(p.index.Keys, x.Keys) && !slices.ContainsFunc(p.inputs, func(at int) bool {
 		return at >= len(t.Columns) || t.Columns[at].Name != p.columns[at].Name || t.Columns[at].Typ != p.columns[at].Typ
 	})
 }
@@ -175,8 +177,23 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 		return nil, r.err
 	}
 	target := tables.Index{Keys: keys, Where: where, PostgresTypes: true}
-	if _, err := b.IndexMeaning(&target, s); err != nil {
+	if _, err := b.TargetMeaning(&target, s); err != nil {
 		return nil, err
+	}
+	for _, byOwnRules := range []bool{false, true} {
+		if x, err := b.matchingIndex(t, target, s, byOwnRules); x != nil || err != nil {
+			return x, err
+		}
+	}
+	return nil, b.Wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+}
+
+// matchingIndex returns the unique index that a conflict target describes, or nil. With byOwnRules, the target is read
+// by the rules of each index, so that it still names one that keeps an earlier rule.
+func (b *planner) matchingIndex(t *tables.Table, target tables.Index, s *bind.Scope, byOwnRules bool) (*tables.Index, error) {
+	meaning := b.TargetMeaning
+	if byOwnRules {
+		meaning = b.IndexMeaning
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -187,8 +204,8 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 		if err != nil {
 			return nil, err
 		}
-		target.PostgresTypes = x.PostgresTypes
-		given, err := b.IndexMeaning(&target, s)
+		target.PostgresTypes, target.Ctype = x.PostgresTypes, x.Ctype
+		given, err := meaning(&target, s)
 		if err != nil { // it is valid only in the other types
 			continue
 		}
@@ -196,5 +213,5 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 			return x, nil
 		}
 	}
-	return nil, b.Wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+	return nil, nil
 }

@@ -70,10 +70,8 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 	var texts []string
 	var columns []*bind.Attribute
 	for _, k := range t.Checks {
-		n, err := in.standing(k.Expr, s)
-		if err == nil {
-			n, err = in.Boolean(n, "CHECK")
-		}
+		in.Ctype = k.Ctype
+		n, err := in.storedCheck(k.Expr, s)
 		if err != nil {
 			return nil, err
 		}
@@ -109,6 +107,7 @@ func (b *planner) computedColumns(r *rules) error {
 				return sqlstate.New(sqlstate.InvalidDefinition, "cannot use generated column %q in column generation expression", name)
 			}
 		}
+		in.Ctype = c.Ctype
 		n, err := in.standing(c.Computed, s)
 		if err == nil {
 			n, err = in.assign(n, c, builtin.Assigned)

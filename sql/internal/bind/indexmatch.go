@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"graven/sql/internal/ctype"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -92,7 +93,15 @@ type indexMeaning struct {
 	Conditions []string // the keys of the conjuncts of its WHERE
 }
 
-func (b *Binder) IndexMeaning(x *tables.Index, s *Scope) (m indexMeaning, err error) {
+// IndexMeaning binds an index by the rules that compute its entries.
+func (b *Binder) IndexMeaning(x *tables.Index, s *Scope) (indexMeaning, error) {
+	defer func(rounds bool, rule ctype.Rule) { b.RoundsLiterals, b.Ctype = rounds, rule }(b.RoundsLiterals, b.Ctype)
+	b.RoundsLiterals, b.Ctype = true, x.Ctype
+	return b.TargetMeaning(x, s)
+}
+
+// TargetMeaning binds the expressions of an index as a statement means them, in the types of that index.
+func (b *Binder) TargetMeaning(x *tables.Index, s *Scope) (m indexMeaning, err error) {
 	defer func(before bool) { b.EarlierTypes = before }(b.EarlierTypes)
 	b.EarlierTypes = !x.PostgresTypes
 	for _, k := range x.Keys {
