@@ -118,7 +118,10 @@ func FitInt(t Type, n int64) (any, error) {
 }
 
 func parseInt(t Type, s string) (any, error) {
-	n, err := strconv.ParseInt(strings.Trim(s, blanks), 10, 64)
+	n, err := strconv.ParseInt(s, 10, 64)
+	if err != nil {
+		n, err = strconv.ParseInt(strings.Trim(s, blanks), 10, 64)
+	}
 	least, most := bounds(t)
 	if errorsIsRange(err) || err == nil && (n < least || n > most) {
 		return nil, sqlstate.New(sqlstate.OutOfRange, "value %q is out of range for type %s", s, t.Plain())

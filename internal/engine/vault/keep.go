@@ -149,7 +149,7 @@ func (c *compactor) makeAll(ctx context.Context) error {
 	if c.ledger.ReadOnly != "" {
 		return nil
 	}
-	return errors.Join(c.onlyDerived(c.keep()), c.onlyDerived(c.merge(ctx)))
+	return errors.Join(c.onlyDerived(c.keep()), c.onlyDerived(c.merge(ctx, nil)))
 }
 
 // keepLoop keeps what the open left, and then whenever settle has covered more or the
@@ -207,15 +207,18 @@ const keepPause = time.Second
 // an open that nobody writes through adds nothing to the log.
 func (c *compactor) mergeLoop(ctx context.Context) {
 	defer c.keepers.Done()
-	c.mergeOnce(ctx)
+	c.mergeOnce(ctx, nil)
 	c.vault.snapshots.fetchManifests(ctx)
+	delay := c.newValueDelay()
 	for {
 		select {
 		case <-c.sealed:
+		case <-delay.expiry():
+			delay.expire()
 		case <-ctx.Done():
 			return
 		}
-		c.mergeOnce(ctx)
+		c.mergeOnce(ctx, delay)
 		if err := c.vault.snapshots.tendSnapshots(ctx); err != nil && ctx.Err() == nil {
 			c.ledger.Options.Logger.Error("a snapshot could not be created; will retry when the next one is due", "vault", c.ledger.Name, "err", err)
 		}
@@ -223,8 +226,8 @@ func (c *compactor) mergeLoop(ctx context.Context) {
 }
 
 // mergeOnce merges what is due, and says if that failed.
-func (c *compactor) mergeOnce(ctx context.Context) {
-	if err := errors.Join(snapshot.RememberIDs(ctx, c.ledger), c.merge(ctx)); err != nil && ctx.Err() == nil {
+func (c *compactor) mergeOnce(ctx context.Context, delay *valueDelay) {
+	if err := errors.Join(snapshot.RememberIDs(ctx, c.ledger), c.merge(ctx, delay)); err != nil && ctx.Err() == nil {
 		c.ledger.Options.Logger.Error("index segments could not be merged; will retry", "vault", c.ledger.Name, "err", err)
 	}
 }
@@ -272,14 +275,19 @@ func (c *compactor) mergeAtEnd() error {
 const endWait = 125 * time.Millisecond
 
 // merge merges what is due. Each damaged file that it meets is made again, once.
-func (c *compactor) merge(ctx context.Context) error {
-	mended := map[string]bool{}
+func (c *compactor) merge(ctx context.Context, delay *valueDelay) error {
+	mended, step := map[string]bool{}, ledger.ValueStep
+	step.Yield = delay.waits
 	for {
 		made, err := c.ledger.Index.Merge(ctx, c.vault.committer.crashFrom)
 		c.ledger.RecordSegments(made)
 		c.ledger.TendCatalogue(ctx)
-		if c.ledger.TendValueIndex(ctx, ledger.ValueStep) && err == nil {
-			continue
+		if !delay.waits() {
+			if more := c.ledger.TendValueIndex(ctx, step); !more {
+				delay.caughtUp()
+			} else if err == nil {
+				continue
+			}
 		}
 		var d *index.DamageError
 		if !errors.As(err, &d) || mended[d.File] || !c.ledger.MendIndex(d) {

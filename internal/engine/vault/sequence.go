@@ -271,8 +271,8 @@ func (c *committer) backTo(g *group, m groupMark) {
 // mention lets an artifact enter its class's open block at its first mention. For
 // forgotten see block.Store.MentionedSince.
 func (c *committer) mention(g *group, class string, a block.Artifact, forgotten uint64) {
-	key := artifactKey{class, a.ID}
-	if _, ok := c.pending[key]; ok {
+	key, before := artifactKey{class, a.ID}, len(c.pending)
+	if c.pending[key] = struct{}{}; len(c.pending) == before { // most are new, and this searches the map only once
 		return
 	}
 	there, err := c.ledger.Blocks.MentionedSince(forgotten, class, a.ID)
@@ -280,9 +280,9 @@ func (c *committer) mention(g *group, class string, a block.Artifact, forgotten 
 		g.broken = c.ledger.Damaged(err)
 	}
 	if there || err != nil {
+		delete(c.pending, key)
 		return
 	}
-	c.pending[key] = struct{}{}
 	arts, known := g.artifacts[class]
 	if !known {
 		g.classes = append(g.classes, class)

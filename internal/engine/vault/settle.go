@@ -89,7 +89,7 @@ func (p *publisher) Settle() error {
 	p.vault.committer.wal.Forget(view.Height() - 1)
 	p.vault.compactor.settled.Store(view)
 	if p.ledger.Options.Scripted || p.vault.following { // nobody else keeps
-		err := errors.Join(p.vault.compactor.onlyDerived(p.vault.compactor.keep()), p.vault.compactor.onlyDerived(p.vault.compactor.merge(context.Background())))
+		err := errors.Join(p.vault.compactor.onlyDerived(p.vault.compactor.keep()), p.vault.compactor.onlyDerived(p.vault.compactor.merge(context.Background(), nil)))
 		if errors.Is(err, fsx.ErrNoSpace) {
 			err = p.behind("writing the index and state", err)
 		}

@@ -19,6 +19,8 @@ type Job struct {
 	To uint64
 	// Work is about how many records and ops the update may read from the log. 0 is no limit.
 	Work uint64
+	// Yield is asked before each run is read, and ends the update as Work does. It may be nil.
+	Yield func() bool
 	// MaxLevel is the highest level that merges may make. 0 is no limit.
 	MaxLevel uint64
 	// Again makes the update look at the folder even if the last one, with the same To, completed or failed.
@@ -29,8 +31,8 @@ type Job struct {
 }
 
 // Update writes the files that are missing, merges them, and removes those that are damaged or not needed. Only the
-// process that may write the vault calls it. done is false if it stopped because of [Job.Work]. Memory is bounded by
-// one run.
+// process that may write the vault calls it. done is false if it stopped because of [Job.Work] or [Job.Yield]. Memory
+// is bounded by one run.
 //
 // Each file appears complete or not at all, and a merged file is durable before its sources are removed. So a crash
 // leaves gaps or overlaps at worst, and the next update resolves both.
@@ -112,7 +114,7 @@ func (u *update) run() (done bool, err error) {
 			parts = parts[1:]
 		case last.To >= u.job.To:
 			return true, nil
-		case u.job.Work > 0 && u.work >= u.job.Work:
+		case u.job.Work > 0 && u.work >= u.job.Work, u.job.Yield != nil && u.job.Yield():
 			return false, nil
 		default:
 			if err := u.build(address{0, runs}, last.To, last.Commit); errors.Is(err, errOpenRun) {
