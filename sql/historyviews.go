@@ -20,6 +20,8 @@ func (s *Session) dumping() bool {
 
 func (s *Session) listsHistory() bool { return s.settings[listHistory] == "on" && !s.dumping() }
 
+func (h catalogSession) ListsHistories() bool { return h.session.listsHistory() }
+
 // ListsHistory leaves out a table that the user may not select from, or whose history's name would find another
 // relation in the search path.
 func (h catalogSession) ListsHistory(t *tables.Table) bool {
@@ -45,13 +47,13 @@ func (h catalogSession) HistoryColumns(t *tables.Table) (columns []tables.Column
 	return columns
 }
 
-// historyRows returns the rows of a system table that describe the columns of t's history. slot is the position.
-func (s *Session) historyRows(of *pgcatalog.Table, c *pgcatalog.Catalog, t *tables.Table, slot int) ([][]any, error) {
+// widened returns a table with the types that hold all versions of its rows. slot is the position.
+func (s *Session) widened(t *tables.Table, slot int) (*tables.Table, error) {
 	l, err := lineage.Read(s.readers[slot].View, t, s.catalogAt)
 	if err != nil {
 		return nil, err
 	}
-	return of.HistoryRows(c, l.Table), s.ctx.Err()
+	return l.Table, s.ctx.Err()
 }
 
 // historyOID returns the identifier of the history that a name after FROM would mean.

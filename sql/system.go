@@ -64,8 +64,9 @@ func (b *planner) systemTable(t *pgcatalog.Table) (string, []*bind.Attribute, er
 	text, as, err := b.known(columns, r)
 	if err == nil {
 		as[len(t.Columns)].Hidden = true
-		for _, a := range as {
+		for i, a := range as {
 			a.Database = namesDatabase(a.Name)
+			a.Indexed = i < len(t.Columns) && t.TakesRange(i)
 		}
 	}
 	return text, as, err

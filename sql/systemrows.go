@@ -3,6 +3,7 @@ package sql
 import (
 	"database/sql/driver"
 	"strconv"
+	"strings"
 
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
@@ -13,7 +14,7 @@ import (
 )
 
 // systemRows is a table of the system as the engine reads it. Programs join ten of these, so rows are found by any
-// column that is a number or a text, once for each time that the table is looked at.
+// column that is a number or a text. The rows of each [pgcatalog.Part] are computed when a scan first needs them.
 type systemRows struct {
 	session *Session
 	table   *pgcatalog.Table
@@ -21,54 +22,72 @@ type systemRows struct {
 	slot    int          // of the position that it shows
 	types   []types.Type // of the columns, and last of tableoid
 
-	rows [][]any
-	by   map[int]map[driver.Value][]int // column → its value → numbers of the rows
-
-	statement    int                    // that loaded the rows
-	listsHistory bool                   // as the session said then
-	histories    map[*tables.Table]bool // whose columns are among the rows
-	complete     bool                   // those of all histories are
+	statement    int  // that last read the rows
+	listsHistory bool // as the session said then
+	computedRows
 }
 
-func (t *systemRows) load() (err error) {
+// computedRows are the rows of a system table so far. Rows are only appended, so their numbers serve as ids.
+type computedRows struct {
+	rows           [][]any
+	parts          map[pgcatalog.Part]bool // whose rows are among them
+	hasDefinitions bool                    // all parts but the histories are
+	hasHistories   bool
+	indexes        map[int]*columnIndex
+}
+
+// columnIndex finds rows by the value of a column.
+type columnIndex struct {
+	numbers map[driver.Value][]int
+	covered int // how many rows it has seen
+}
+
+// dropStale forgets the rows of an earlier statement if they may have changed.
+func (t *systemRows) dropStale() {
 	s := t.session
 	now := s.observed.statement
-	if t.by == nil || t.statement != now && (t.table.Live || t.listsHistory != s.listsHistory()) {
-		if t.rows, err = t.table.Rows(t.catalog); err != nil {
-			t.by = nil
-			return err
-		}
-		t.by, t.histories = map[int]map[driver.Value][]int{}, map[*tables.Table]bool{}
-		t.listsHistory, t.complete = s.listsHistory(), !t.table.DescribesColumns()
+	if t.parts == nil || t.statement != now && (t.table.Live || t.listsHistory != s.listsHistory()) {
+		t.computedRows = computedRows{parts: map[pgcatalog.Part]bool{}, indexes: map[int]*columnIndex{}}
+		t.listsHistory = s.listsHistory()
 	}
 	t.statement = now
-	return nil
 }
 
-// addHistories adds the rows about the columns of histories that can have a value in a column; "": all such rows.
-func (t *systemRows) addHistories(column string, value any) error {
-	if t.complete {
+// compute adds at least the rows that are within some limits.
+func (t *systemRows) compute(limits []pgcatalog.Limit) error {
+	if t.hasDefinitions && t.hasHistories {
 		return nil
 	}
-	list, all := t.catalog.HistoriesWith(column, value)
-	for _, of := range list {
-		if t.histories[of] {
+	if parts, found := t.table.PartsWithin(t.catalog, limits); found && t.session.db.fast.Take(fastpath.CatalogParts) {
+		return t.add(parts)
+	}
+	if !t.hasDefinitions {
+		if err := t.add(t.table.DefinitionParts(t.catalog)); err != nil {
+			return err
+		}
+		t.hasDefinitions = true
+	}
+	if t.table.ExcludesHistories(limits) {
+		return nil
+	}
+	err := t.add(t.table.HistoryParts(t.catalog))
+	t.hasHistories = err == nil
+	return err
+}
+
+func (t *systemRows) add(parts []pgcatalog.Part) error {
+	widen := func(of *tables.Table) (*tables.Table, error) { return t.session.widened(of, t.slot) }
+	for _, part := range parts {
+		if t.parts[part] {
 			continue
 		}
-		rows, err := t.session.historyRows(t.table, t.catalog, of, t.slot)
+		rows, err := t.table.RowsOf(t.catalog, part, widen)
 		if err != nil {
 			return err
 		}
-		for _, row := range rows {
-			for i, x := range t.by {
-				v := bind.ToEngine(t.types[i], row[i])
-				x[v] = append(x[v], len(t.rows))
-			}
-			t.rows = append(t.rows, row)
-		}
-		t.histories[of] = true
+		t.rows = append(t.rows, rows...)
+		t.parts[part] = true
 	}
-	t.complete = all
 	return nil
 }
 
@@ -76,68 +95,102 @@ func (t *systemRows) indexable(column int) bool {
 	return column < len(t.table.Columns) && (t.types[column].IsText() || t.types[column].IsInteger())
 }
 
-// index is that of a column; nil: it can have none.
+// index is that of an indexable column over the rows so far. It is nil if the column has values that can change.
 func (t *systemRows) index(column int) map[driver.Value][]int {
-	if !t.indexable(column) {
-		return nil
+	x := t.indexes[column]
+	if x == nil {
+		x = &columnIndex{numbers: map[driver.Value][]int{}}
+		t.indexes[column] = x
 	}
-	if t.by[column] == nil {
-		x := map[driver.Value][]int{}
-		for i, row := range t.rows {
-			if _, lazy := row[column].(pgcatalog.Lazy); lazy {
-				return nil
-			}
-			v := bind.ToEngine(t.types[column], row[column])
-			x[v] = append(x[v], i)
+	for ; x.covered < len(t.rows); x.covered++ {
+		value := t.rows[x.covered][column]
+		if _, lazy := value.(pgcatalog.Lazy); lazy {
+			return nil
 		}
-		t.by[column] = x
+		v := bind.ToEngine(t.types[column], value)
+		x.numbers[v] = append(x.numbers[v], x.covered)
 	}
-	return t.by[column]
+	return x.numbers
 }
 
-// Choose implements [engine.Table]. The plan is the column.
-func (t *systemRows) Choose(q engine.Question) engine.Choice {
-	if t.table.Live || t.load() != nil { // its rows are known only when the statement runs
-		for i, l := range q.Limits {
-			if l.Op == "=" && t.indexable(l.Column) {
-				return engine.Choice{Plan: strconv.Itoa(l.Column), Uses: []int{i}, Rows: 2, Cost: 2}
-			}
-		}
-		return engine.Choice{Rows: 100, Cost: 100}
-	}
-	n := int64(len(t.rows)) + 1
-	best := engine.Choice{Rows: n, Cost: float64(n)}
+// Choose implements [engine.Table]. The plan has a column and an operator for each limit that it uses.
+func (t *systemRows) Choose(q engine.Question) (choice engine.Choice) {
+	var plan []string
+	var limits []pgcatalog.Limit
 	for i, l := range q.Limits {
-		if l.Op != "=" {
-			continue
-		}
-		if x := t.index(l.Column); x != nil {
-			if rows := n/int64(len(x)+1) + 1; rows < best.Rows {
-				best = engine.Choice{Plan: strconv.Itoa(l.Column), Uses: []int{i}, Rows: rows, Cost: float64(rows)}
-			}
+		isBound := strings.ContainsAny(l.Op, "<>")
+		if t.indexable(l.Column) && (l.Op == "=" || isBound && t.table.TakesRange(l.Column)) {
+			choice.Uses = append(choice.Uses, i)
+			plan = append(plan, strconv.Itoa(l.Column)+" "+l.Op)
+			limits = append(limits, pgcatalog.Limit{Column: l.Column, Op: l.Op})
 		}
 	}
-	return best
+	choice.Plan = strings.Join(plan, ",")
+	choice.Rows, choice.Cost = t.estimate(limits)
+	return choice
+}
+
+// estimate returns about how many rows are within limits, and the cost of finding them.
+func (t *systemRows) estimate(limits []pgcatalog.Limit) (rows int64, cost float64) {
+	if t.table.IsDivided() {
+		return t.table.Estimate(limits)
+	}
+	t.dropStale()
+	if t.table.Live || t.compute(nil) != nil { // its rows are known only when the statement runs
+		if len(limits) > 0 {
+			return 2, 2
+		}
+		return 100, 100
+	}
+	all := int64(len(t.rows)) + 1
+	rows = all
+	for _, l := range limits {
+		rows = min(rows, all/int64(len(t.index(l.Column))+1)+1)
+	}
+	return rows, float64(rows)
+}
+
+// limitsOf returns the limits of a plan with their values. It leaves to the engine those with a value of another type,
+// because 5 is 5.0. satisfiable is false if a value is NULL.
+func (t *systemRows) limitsOf(plan string, args []driver.Value) (limits []pgcatalog.Limit, satisfiable bool) {
+	for i, step := range strings.Split(plan, ",")[:len(args)] {
+		number, op, _ := strings.Cut(step, " ")
+		column, _ := strconv.Atoi(number) // Choose has written it
+		if args[i] == nil {
+			return nil, false
+		}
+		_, text := args[i].(string)
+		_, whole := args[i].(int64)
+		if text && t.types[column].IsText() || whole && t.types[column].IsInteger() {
+			limits = append(limits, pgcatalog.Limit{Column: column, Op: op, Value: args[i]})
+		}
+	}
+	return limits, true
 }
 
 // Scan implements [engine.Table].
 func (t *systemRows) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
-	if err := t.load(); err != nil {
+	t.dropStale()
+	if len(args) > 0 && !t.session.db.fast.Take(fastpath.CatalogSearch) {
+		args = nil
+	}
+	limits, satisfiable := t.limitsOf(plan, args)
+	if !satisfiable {
+		return &systemCursor{some: true, at: -1}, nil
+	}
+	if err := t.compute(limits); err != nil {
 		return nil, err
 	}
-	if column, err := strconv.Atoi(plan); err == nil && t.index(column) != nil && t.session.db.fast.Take(fastpath.CatalogSearch) {
-		_, text := args[0].(string)
-		_, whole := args[0].(int64)
-		if args[0] == nil {
-			return &systemCursor{some: true, at: -1}, nil
+	c := &systemCursor{table: t, rows: t.rows, at: -1}
+	for _, l := range limits {
+		if l.Op != "=" {
+			continue
 		}
-		if text && t.types[column].IsText() || whole && t.types[column].IsInteger() { // others are compared by the engine: 5 is 5.0
-			err := t.addHistories(t.table.Columns[column].Name, args[0])
-			return &systemCursor{table: t, rows: t.rows, at: -1, some: true, found: t.index(column)[args[0]]}, err
+		if x := t.index(l.Column); x != nil && (!c.some || len(x[l.Value]) < len(c.found)) {
+			c.some, c.found = true, x[l.Value]
 		}
 	}
-	err := t.addHistories("", nil)
-	return &systemCursor{table: t, rows: t.rows, at: -1}, err
+	return c, nil
 }
 
 type systemCursor struct {

@@ -55,6 +55,10 @@ func (b *Binder) bounded(j *joins, n *Node) *Node {
 		if column := n.args[0]; j.indexed(column) && column.column().Typ.Kind != types.Padded && n.args[1].Settled() {
 			bounds = b.prefixBounds(column, n.args[1], n.op != "^@")
 		}
+	case n.op == "~":
+		if column := n.args[0]; j.indexed(column) && column.column().Typ.Kind == types.Name && n.args[1].IsConst {
+			bounds = b.nameBound(column, n.args[1])
+		}
 	case Turned[n.op] != "":
 		for i, side := range n.operands {
 			if other := n.operands[1-i]; side.op == "cast" && j.indexed(side.args[0]) && other.Settled() && !other.Wild {
@@ -193,21 +197,55 @@ const AfterAllText = "\xff"
 
 // prefixBounds is the range of the texts that begin as a pattern does. Without wildcards, the pattern is a prefix.
 func (b *Binder) prefixBounds(column, pattern *Node, wildcards bool) []string {
-	prefix := func(v any) string {
+	prefixOf := func(v any) (prefix string, isExact bool) {
 		text, _ := v.(string)
-		if end := strings.IndexAny(text, `%_\`); wildcards && end >= 0 {
-			return text[:end]
+		if wildcards {
+			return likePrefix(text)
 		}
-		return text
+		return text, false
 	}
-	noPrefix := pattern.IsConst && prefix(pattern.Value) == ""
-	if noPrefix || !b.take(fastpath.PrefixBounds) {
+	prefix, _ := prefixOf(pattern.Value)
+	if pattern.IsConst && prefix == "" || !b.take(fastpath.PrefixBounds) {
 		return nil
 	}
 	name, text := map[bool]string{true: "pattern", false: "prefix"}[wildcards], types.Of(types.Text)
-	low := Apply(name+" from", text, func(_ *builtin.Env, a []any) (any, error) { return prefix(a[0]), nil }, pattern)
-	high := Apply(name+" to", text, func(_ *builtin.Env, a []any) (any, error) { return afterPrefix(prefix(a[0])), nil }, pattern)
+	low := Apply(name+" from", text, func(_ *builtin.Env, a []any) (any, error) {
+		prefix, _ := prefixOf(a[0])
+		return prefix, nil
+	}, pattern)
+	high := Apply(name+" to", text, func(_ *builtin.Env, a []any) (any, error) {
+		prefix, isExact := prefixOf(a[0])
+		if isExact {
+			return prefix + "\x01", nil // the next text, because none has a zero byte
+		}
+		return afterPrefix(prefix), nil
+	}, pattern)
 	return []string{column.Text + " >= " + b.Emit(low), column.Text + " < " + b.Emit(high)}
+}
+
+// likePrefix returns what all matches of a LIKE pattern begin with, and whether that is the only match.
+func likePrefix(pattern string) (prefix string, isExact bool) {
+	var text []byte
+	for i := 0; i < len(pattern); i++ {
+		if pattern[i] == '\\' && i+1 < len(pattern) {
+			i++
+		} else if strings.IndexByte(`%_\`, pattern[i]) >= 0 {
+			return string(text), false
+		}
+		text = append(text, pattern[i])
+	}
+	return string(text), true
+}
+
+// nameBound is the equality that a regular expression of the form ^(name)$ implies. That is how psql looks for a table.
+func (b *Binder) nameBound(column, pattern *Node) []string {
+	text, _ := pattern.Value.(string)
+	name, opens := strings.CutPrefix(text, "^(")
+	name, closes := strings.CutSuffix(name, ")$")
+	if !opens || !closes || strings.ContainsAny(name, `\^$.|?*+()[]{}`) || !b.take(fastpath.PrefixBounds) {
+		return nil
+	}
+	return []string{column.Text + " = " + b.Emit(Constant(types.Of(types.Text), name))}
 }
 
 // afterPrefix returns a text that is greater than all that begin with a prefix.

@@ -57,6 +57,7 @@ const (
 	LogByTime                     // the log is searched by time
 	LogByActor                    // the log is searched by actor
 	CatalogSearch                 // a system table is searched by a column
+	CatalogParts                  // and has only the rows of the definitions that the search can find
 	Count                         // the number of paths
 )
 

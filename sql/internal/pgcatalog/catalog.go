@@ -2,6 +2,7 @@
 //
 // Nothing is stored. A [Table] computes its rows from a [Catalog], which is the catalogue at one position of the log
 // as one session sees it. The methods of Catalog are what functions such as pg_get_indexdef and format_type return.
+// The rows of most tables can also be computed for one definition at a time; see [Part].
 //
 // Object identifiers follow from the number of a definition, so they are the same on every replica and survive a
 // rename or a TRUNCATE. A definition owns 4,096 identifiers, from [tables.OID] of its number:
@@ -28,6 +29,8 @@ import (
 type Catalog struct {
 	*tables.Catalog
 	Session
+
+	part Part // the one whose rows are being computed; the zero value stands for all
 }
 
 // Session supplies what depends on the session, or on binding an expression. Names are catalogue names.
@@ -36,6 +39,8 @@ type Session interface {
 	Owner() Lazy
 	ACL(o Object) Lazy
 	RowCount(t *tables.Table) Lazy
+	// ListsHistories reports whether the catalogues may show any history.
+	ListsHistories() bool
 	// ListsHistory reports whether the catalogues show a table's history, and HistoryColumns returns its columns.
 	ListsHistory(t *tables.Table) bool
 	HistoryColumns(t *tables.Table) []tables.Column

@@ -17,6 +17,7 @@ func (inPublic) ACL(Object) Lazy             { return func() (any, error) { retu
 func (inPublic) RowCount(*tables.Table) Lazy { return func() (any, error) { return int64(1), nil } }
 
 func (inPublic) DumpComment(t *tables.Table) string             { return t.Comment }
+func (inPublic) ListsHistories() bool                           { return true }
 func (inPublic) ListsHistory(*tables.Table) bool                { return true }
 func (inPublic) HistoryColumns(t *tables.Table) []tables.Column { return t.Columns }
 

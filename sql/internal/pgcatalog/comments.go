@@ -10,8 +10,10 @@ func descriptionRows(c *Catalog) (rows [][]any) {
 			rows = append(rows, []any{oid, knownOIDs[table], int64(column), comment})
 		}
 	}
-	for _, n := range c.namespaces() {
-		add(n.oid, "pg_namespace", 0, n.comment)
+	if c.lists(otherParts) {
+		for _, n := range c.namespaces() {
+			add(n.oid, "pg_namespace", 0, n.comment)
+		}
 	}
 	for _, r := range c.relations() {
 		if r.kind == "r" && c.Dumping() {
@@ -25,13 +27,13 @@ func descriptionRows(c *Catalog) (rows [][]any) {
 	for _, k := range c.constraints() {
 		add(k.oid, "pg_constraint", 0, k.comment)
 	}
-	for _, e := range c.Enums.Values() {
+	for _, e := range listed(c, c.Enums) {
 		add(tables.OID(e.Number), "pg_type", 0, e.Comment)
 	}
-	for _, d := range c.Domains.Values() {
+	for _, d := range listed(c, c.Domains) {
 		add(tables.OID(d.Number), "pg_type", 0, d.Comment)
 	}
-	for _, x := range c.Extensions.Values() {
+	for _, x := range listed(c, c.Extensions) {
 		add(tables.OID(x.Number), "pg_extension", 0, x.Comment)
 	}
 	return rows

@@ -68,10 +68,10 @@ func domainConstraints(d *tables.Domain) (list []constraint) {
 }
 
 func (c *Catalog) constraints() (list []constraint) {
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		list = append(list, c.tableConstraints(t)...)
 	}
-	for _, d := range c.Domains.Values() {
+	for _, d := range listed(c, c.Domains) {
 		list = append(list, domainConstraints(d)...)
 	}
 	return list

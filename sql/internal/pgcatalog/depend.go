@@ -53,7 +53,7 @@ func (d *dependencies) onNames(of object, text string, isQuery bool) {
 
 func dependRows(c *Catalog) [][]any {
 	d := &dependencies{Catalog: c}
-	for _, q := range c.Sequences.Values() {
+	for _, q := range listed(c, c.Sequences) {
 		sequence := object{"pg_class", tables.OID(q.Number), 0}
 		d.onSchema(sequence, q.Name)
 		if t := c.TableNumbered(q.Table); t != nil {
@@ -64,23 +64,23 @@ func dependRows(c *Catalog) [][]any {
 			d.add(sequence, object{"pg_class", TableOID(t), t.Place(q.Column) + 1}, how)
 		}
 	}
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		d.table(t)
 	}
-	for _, v := range c.Views.Values() {
+	for _, v := range listed(c, c.Views) {
 		d.view(v)
 	}
-	for _, e := range c.Enums.Values() {
+	for _, e := range listed(c, c.Enums) {
 		d.userType(e.Name, e.Number)
 	}
-	for _, domain := range c.Domains.Values() {
+	for _, domain := range listed(c, c.Domains) {
 		typ := d.userType(domain.Name, domain.Number)
 		d.onType(typ, domain.Enum)
 		if domain.Default != "" {
 			d.onNames(typ, domain.Default, false)
 		}
 	}
-	for _, x := range c.Extensions.Values() {
+	for _, x := range listed(c, c.Extensions) {
 		extension := object{"pg_extension", tables.OID(x.Number), 0}
 		d.add(extension, object{"pg_namespace", c.schemaOID(x.Schema), 0}, "n")
 		for _, k := range operatorClasses() {
@@ -154,10 +154,10 @@ func (c *Catalog) groupedTables(v *tables.ViewDef) (list []*tables.Table) {
 }
 
 func rewriteRows(c *Catalog) (rows [][]any) {
-	for _, v := range c.Views.Values() {
+	for _, v := range listed(c, c.Views) {
 		rows = append(rows, []any{tables.OID(v.Number) + 1, "_RETURN", tables.OID(v.Number), "1", "O", true})
 	}
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		if t.AppendOnly && c.Dumping() {
 			rows = append(rows, []any{TableOID(t) + 1, "append_only", TableOID(t), "4", "O", false})
 		}

@@ -1,8 +1,6 @@
 package pgcatalog
 
 import (
-	"strings"
-
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 )
@@ -19,7 +17,7 @@ func historyRelation(t *tables.Table) relation {
 }
 
 func (c *Catalog) histories() (list []relation) {
-	for _, t := range c.Tables.Values() {
+	for _, t := range listedAs(c, historyParts, c.Tables) {
 		if c.ListsHistory(t) {
 			list = append(list, historyRelation(t))
 		}
@@ -28,6 +26,9 @@ func (c *Catalog) histories() (list []relation) {
 }
 
 func (c *Catalog) hasHistories() bool {
+	if !c.ListsHistories() {
+		return false
+	}
 	for _, t := range c.Tables.All() {
 		if c.ListsHistory(t) {
 			return true
@@ -41,45 +42,24 @@ func historyDef(r relation) string {
 	return "SELECT * FROM " + HistorySchema + "." + builtin.QuoteName(r.name) + ";"
 }
 
-// DescribesColumns reports whether the table has rows for the columns of histories. Their types depend on all earlier
-// definitions, which takes reads of the ledger. So [Table.Rows] leaves them to [Table.HistoryRows].
-func (t *Table) DescribesColumns() bool {
+// describesColumns reports whether the table has rows for the columns of histories. Their types depend on all earlier
+// definitions, which takes reads of the ledger. So [Table.Rows] leaves them to [Table.RowsOf].
+func (t *Table) describesColumns() bool {
 	return t.Name == "pg_attribute" || t.Name == "columns" || t.Name == "column_udt_usage"
 }
 
-// HistoryRows returns the rows for the columns of one history. of has the types that hold all versions.
-func (t *Table) HistoryRows(c *Catalog, of *tables.Table) [][]any {
+// historyRows returns the rows for the columns of one history.
+func (t *Table) historyRows(c *Catalog, of *tables.Table, widen Widen) ([][]any, error) {
+	of, err := widen(of)
+	if err != nil {
+		return nil, err
+	}
 	list := []relation{historyRelation(of)}
 	if t.Name == "pg_attribute" {
-		return t.padded(c.attributesOf(list))
+		return t.padded(c.attributesOf(list)), nil
 	}
-	return arrange(t, c.columnFactsOf(list))
+	return arrange(t, c.columnFactsOf(list)), nil
 }
 
-// HistoriesWith returns the tables whose [Table.HistoryRows] can have a value in a column, and whether it had to
-// return all of them.
-func (c *Catalog) HistoriesWith(column string, value any) (list []*tables.Table, all bool) {
-	var t *tables.Table
-	name, _ := value.(string)
-	oid, _ := value.(int64)
-	switch {
-	case column == "attrelid":
-		if oid != ownerOf(oid) {
-			r, _ := c.relation(oid)
-			t = r.history
-		}
-	case column == "table_name":
-		if name, is := strings.CutSuffix(name, "_history"); is {
-			t = c.Tables.Get(name)
-		}
-	case column != "table_schema" || name == HistorySchema:
-		for _, r := range c.histories() {
-			list = append(list, r.history)
-		}
-		return list, true
-	}
-	if t == nil || !c.ListsHistory(t) {
-		return nil, false
-	}
-	return []*tables.Table{t}, false
-}
+// Widen returns a table with the types that hold all versions of its rows.
+type Widen func(*tables.Table) (*tables.Table, error)

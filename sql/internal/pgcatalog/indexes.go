@@ -63,7 +63,7 @@ func (c *Catalog) indexColumns(t *tables.Table, x *tables.Index) (columns []tabl
 
 func indexRows(c *Catalog) (rows [][]any) {
 	options := map[string]int64{"desc nulls last": 1, "nulls first": 2, "desc": 3}
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		for _, x := range t.AllIndexes() {
 			var places, collations, classes, orders []any
 			var exprs []string

@@ -32,13 +32,13 @@ func tableFacts(c *Catalog) (rows []facts) {
 		}
 		rows = append(rows, c.named(facts{"table_type": kind, "is_insertable_into": yes(insertable), "is_typed": "NO"}, "table", name))
 	}
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		add(t.Name, "BASE TABLE", true)
 	}
-	for _, v := range c.Views.Values() {
+	for _, v := range listed(c, c.Views) {
 		add(v.Name, "VIEW", false)
 	}
-	for _, r := range append(c.histories(), systemRelations()...) {
+	for _, r := range append(c.histories(), c.systemRelations()...) {
 		add(r.name, map[string]string{"r": "BASE TABLE", "v": "VIEW"}[r.kind], false)
 		c.namedRelation(rows[len(rows)-1], r)
 	}
@@ -52,7 +52,7 @@ func viewFacts(c *Catalog) (rows []facts) {
 			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
 		}, r))
 	}
-	for _, v := range c.Views.Values() {
+	for _, v := range listed(c, c.Views) {
 		add(viewRelation(v), c.ViewDef(tables.OID(v.Number)))
 	}
 	for _, r := range c.histories() {
@@ -62,7 +62,7 @@ func viewFacts(c *Catalog) (rows []facts) {
 }
 
 func viewTableFacts(c *Catalog) (rows []facts) {
-	for _, v := range c.Views.Values() {
+	for _, v := range listed(c, c.Views) {
 		relations, _ := c.Uses(v.Query, true)
 		for _, name := range relations {
 			if c.Tables.Get(name) != nil || c.Views.Get(name) != nil {
@@ -99,7 +99,7 @@ func (c *Catalog) eachColumn(relations []relation, visit func(r relation, positi
 }
 
 func columnFacts(c *Catalog) []facts {
-	return c.columnFactsOf(append(c.relations(), systemRelations()...))
+	return c.columnFactsOf(append(c.relations(), c.systemRelations()...))
 }
 
 func (c *Catalog) columnFactsOf(relations []relation) (rows []facts) {
@@ -153,7 +153,7 @@ func elementFacts(c *Catalog) (rows []facts) {
 }
 
 func domainFacts(c *Catalog) (rows []facts) {
-	for _, d := range c.Domains.Values() {
+	for _, d := range listed(c, c.Domains) {
 		f := c.named(c.typeFacts(d.Typ), "domain", d.Name)
 		f["dtd_identifier"] = "1"
 		if d.Default != "" {
@@ -166,7 +166,7 @@ func domainFacts(c *Catalog) (rows []facts) {
 
 // sequenceFacts leaves out the sequences of identity columns, as the standard requires.
 func sequenceFacts(c *Catalog) (rows []facts) {
-	for _, q := range c.Sequences.Values() {
+	for _, q := range listed(c, c.Sequences) {
 		if t := c.TableNumbered(q.Table); t != nil && t.ByNumber(q.Column).Identity != "" {
 			continue
 		}

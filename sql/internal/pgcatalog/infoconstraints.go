@@ -16,7 +16,7 @@ func (c *Catalog) constraintFacts(k constraint) facts {
 
 // notNulls returns NOT NULL columns as checks, which is how the standard lists them.
 func (c *Catalog) notNulls() (list []constraint) {
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		for i, a := range t.Columns {
 			if a.NotNull {
 				name := fmt.Sprintf("%d_%d_%d_not_null", c.namespaceOf(t.Name), TableOID(t), i+1)
@@ -39,7 +39,7 @@ func tableConstraintFacts(c *Catalog) (rows []facts) {
 }
 
 func domainConstraintFacts(c *Catalog) (rows []facts) {
-	for _, d := range c.Domains.Values() {
+	for _, d := range listed(c, c.Domains) {
 		for _, k := range domainConstraints(d) {
 			rows = append(rows, c.named(c.constraintFacts(k), "domain", d.Name))
 		}

@@ -41,21 +41,21 @@ func sequenceRelation(q *tables.Sequence) relation {
 }
 
 func (c *Catalog) relations() (list []relation) {
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		list = append(list, c.relationsOf(t)...)
 	}
-	for _, q := range c.Sequences.Values() {
+	for _, q := range listed(c, c.Sequences) {
 		list = append(list, sequenceRelation(q))
 	}
-	for _, v := range c.Views.Values() {
+	for _, v := range listed(c, c.Views) {
 		list = append(list, viewRelation(v))
 	}
 	return list
 }
 
 // systemRelations returns the tables and views of pg_catalog and information_schema.
-func systemRelations() (list []relation) {
-	for _, t := range sorted(Tables()) {
+func (c *Catalog) systemRelations() (list []relation) {
+	for _, t := range c.listedSystemTables() {
 		r := relation{oid: t.OID, name: t.Name, kind: "r", system: t}
 		if t.Schema != "pg_catalog" || strings.HasPrefix(t.Name, "pg_stat_") || strings.HasSuffix(t.Name, "s") && knownOIDs[t.Name] == 0 {
 			r.kind = "v"
@@ -67,12 +67,18 @@ func systemRelations() (list []relation) {
 
 // tableOwning returns the table that has an identifier, or whose index, constraint or default has it, or nil.
 func (c *Catalog) tableOwning(oid int64) *tables.Table {
-	for _, t := range c.Tables.All() {
-		if TableOID(t) == ownerOf(oid) {
-			return t
-		}
+	if t := definitionWith[*tables.Table](c, ownerOf(oid)); t != nil && TableOID(t) == ownerOf(oid) {
+		return t
 	}
 	return nil
+}
+
+// definitionWith returns the definition of type T with an identifier, or nil.
+func definitionWith[T any](c *Catalog, oid int64) (none T) {
+	if oid != ownerOf(oid) {
+		return none
+	}
+	return tables.Numbered[T](c.Catalog, tables.NumberOfOID(oid))
 }
 
 func (c *Catalog) relation(oid int64) (relation, bool) {
@@ -86,15 +92,11 @@ func (c *Catalog) relation(oid int64) (relation, bool) {
 			}
 		}
 	}
-	for _, q := range c.Sequences.All() {
-		if tables.OID(q.Number) == oid {
-			return sequenceRelation(q), true
-		}
+	if q := definitionWith[*tables.Sequence](c, oid); q != nil {
+		return sequenceRelation(q), true
 	}
-	for _, v := range c.Views.All() {
-		if tables.OID(v.Number) == oid {
-			return viewRelation(v), true
-		}
+	if v := definitionWith[*tables.ViewDef](c, oid); v != nil {
+		return viewRelation(v), true
 	}
 	return relation{}, false
 }
@@ -193,24 +195,15 @@ func (r classRow) values() []any {
 	}
 }
 
-// linkedTables returns the tables at either end of a foreign key. They have triggers in PostgreSQL, and clients
-// look for foreign keys only where relhastriggers is set.
-func (c *Catalog) linkedTables() map[string]bool {
-	linked := map[string]bool{}
-	for _, t := range c.Tables.All() {
-		for _, f := range t.Foreign {
-			linked[f.Table], linked[t.Name] = true, true
-		}
-	}
-	return linked
-}
+// isLinked reports whether a table is at either end of a foreign key. Such tables have triggers in PostgreSQL, and
+// clients look for foreign keys only where relhastriggers is set.
+func (c *Catalog) isLinked(t *tables.Table) bool { return len(t.Foreign) > 0 || c.IsReferred(t.Name) }
 
 func classRows(c *Catalog) (rows [][]any) {
-	linked := c.linkedTables()
 	for _, r := range append(c.relations(), c.histories()...) {
-		row := classRow{oid: r.oid, namespace: c.namespaceOf(r.name), name: c.Local(r.name), kind: r.kind, linked: linked[r.name]}
+		row := classRow{oid: r.oid, namespace: c.namespaceOf(r.name), name: c.Local(r.name), kind: r.kind, linked: r.kind == "r" && c.isLinked(r.table)}
 		if r.history != nil {
-			row.namespace, row.name, row.linked = historyOID, r.name, false
+			row.namespace, row.name = historyOID, r.name
 		}
 		if r.index == nil {
 			row.acl = c.ACL(c.objectOf(r))
@@ -228,7 +221,7 @@ func classRows(c *Catalog) (rows [][]any) {
 		}
 		rows = append(rows, row.values())
 	}
-	for _, r := range systemRelations() {
+	for _, r := range c.systemRelations() {
 		row := classRow{oid: r.oid, namespace: catalogOID, name: r.name, kind: r.kind, columns: len(r.system.Columns)}
 		if r.system.Schema == "information_schema" {
 			row.namespace = schemaOID
@@ -239,7 +232,7 @@ func classRows(c *Catalog) (rows [][]any) {
 }
 
 func attributeRows(c *Catalog) [][]any {
-	return c.attributesOf(append(c.relations(), systemRelations()...))
+	return c.attributesOf(append(c.relations(), c.systemRelations()...))
 }
 
 func (c *Catalog) attributesOf(relations []relation) (rows [][]any) {
@@ -282,7 +275,7 @@ func withType(text string, t types.Type) string {
 }
 
 func defaultRows(c *Catalog) (rows [][]any) {
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		for i := range t.Columns {
 			if text := c.storedDefault(&t.Columns[i]); text != "" {
 				rows = append(rows, []any{defaultOID(t, i), TableOID(t), int64(i + 1), text})

@@ -37,18 +37,7 @@ func (c *Catalog) namespaces() []namespace {
 }
 
 // HasTemp reports whether the session has temporary objects.
-func (c *Catalog) HasTemp() bool {
-	return anyTemp(c, c.Tables) || anyTemp(c, c.Views) || anyTemp(c, c.Sequences) || anyTemp(c, c.Enums) || anyTemp(c, c.Domains)
-}
-
-func anyTemp[V any](c *Catalog, m *tables.Ordered[V]) bool {
-	for name := range m.All() {
-		if c.SchemaOf(name) == tables.Temp {
-			return true
-		}
-	}
-	return false
-}
+func (c *Catalog) HasTemp() bool { return c.HasNamesUnder(tables.Temp) }
 
 func (c *Catalog) schemaOID(schema string) int64 {
 	switch s := c.Schemas.Get(schema); {

@@ -5,15 +5,14 @@ import "graven/sql/internal/tables"
 // This file has the views of pg_catalog that list objects by name.
 
 func tableSummaries(c *Catalog) (rows [][]any) {
-	linked := c.linkedTables()
-	for _, t := range c.Tables.Values() {
-		rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), c.Owner(), nil, len(t.AllIndexes()) > 0, false, linked[t.Name], false})
+	for _, t := range listed(c, c.Tables) {
+		rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), c.Owner(), nil, len(t.AllIndexes()) > 0, false, c.isLinked(t), false})
 	}
 	return rows
 }
 
 func viewSummaries(c *Catalog) (rows [][]any) {
-	for _, v := range c.Views.Values() {
+	for _, v := range listed(c, c.Views) {
 		rows = append(rows, []any{c.schemaName(v.Name), c.Local(v.Name), c.Owner(), c.ViewDef(tables.OID(v.Number))})
 	}
 	for _, r := range c.histories() {
@@ -23,7 +22,7 @@ func viewSummaries(c *Catalog) (rows [][]any) {
 }
 
 func indexSummaries(c *Catalog) (rows [][]any) {
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		for _, x := range t.AllIndexes() {
 			rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), x.Name, nil, c.indexDef(t, &x, false)})
 		}
@@ -32,7 +31,7 @@ func indexSummaries(c *Catalog) (rows [][]any) {
 }
 
 func sequenceRows(c *Catalog) (rows [][]any) {
-	for _, q := range c.Sequences.Values() {
+	for _, q := range listed(c, c.Sequences) {
 		rows = append(rows, []any{tables.OID(q.Number), int64(q.Typ().OID()), q.Start, q.Increment, q.Max, q.Min, int64(1), false})
 	}
 	return rows
@@ -40,7 +39,7 @@ func sequenceRows(c *Catalog) (rows [][]any) {
 
 // tableStatistics lists the tables. Graven keeps no statistics, so every counter is NULL.
 func tableStatistics(c *Catalog) (rows [][]any) {
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		rows = append(rows, []any{TableOID(t), c.schemaName(t.Name), c.Local(t.Name)})
 	}
 	return rows
@@ -49,7 +48,7 @@ func tableStatistics(c *Catalog) (rows [][]any) {
 // tableCounts is tableStatistics with n_live_tup.
 func tableCounts(c *Catalog) [][]any {
 	rows := tableStatistics(c)
-	for i, t := range c.Tables.Values() {
+	for i, t := range listed(c, c.Tables) {
 		const unknown = 8 // from seq_scan to n_tup_hot_upd
 		rows[i] = append(append(rows[i], make([]any, unknown)...), c.RowCount(t))
 	}
@@ -58,7 +57,7 @@ func tableCounts(c *Catalog) [][]any {
 
 // indexStatistics is tableStatistics for indexes.
 func indexStatistics(c *Catalog) (rows [][]any) {
-	for _, t := range c.Tables.Values() {
+	for _, t := range listed(c, c.Tables) {
 		for _, x := range t.AllIndexes() {
 			rows = append(rows, []any{TableOID(t), indexOID(t, x.Number), c.schemaName(t.Name), c.Local(t.Name), x.Name})
 		}

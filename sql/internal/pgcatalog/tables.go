@@ -18,6 +18,7 @@ type Table struct {
 	Live bool
 
 	rows func(*Catalog) [][]any
+	division
 }
 
 // Rows computes the rows. Each has a value for every column.
@@ -50,7 +51,7 @@ var (
 
 func defineTables() {
 	add := func(schema, name, columns string, rows func(*Catalog) [][]any) {
-		t := &Table{Schema: schema, Name: name, OID: knownOIDs[name], Live: rows == nil, rows: rows}
+		t := &Table{Schema: schema, Name: name, OID: knownOIDs[name], Live: rows == nil, rows: rows, division: divisionOf(name)}
 		for def := range strings.SplitSeq(columns, ",") {
 			words := strings.Fields(def)
 			t.Columns = append(t.Columns, builtin.Field{Name: words[0], Type: builtin.TypeNamed(words[1])})

@@ -74,14 +74,7 @@ func (c *Catalog) UserTypeOID(name string) (int64, bool) {
 	return 0, false
 }
 
-func (c *Catalog) domainWith(oid int64) *tables.Domain {
-	for _, d := range c.Domains.All() {
-		if tables.OID(d.Number) == oid {
-			return d
-		}
-	}
-	return nil
-}
+func (c *Catalog) domainWith(oid int64) *tables.Domain { return definitionWith[*tables.Domain](c, oid) }
 
 // userType returns the catalogue name and the comment of the enum or domain with an identifier, or of its array.
 func (c *Catalog) userType(oid int64) (name, comment string, found bool) {
@@ -91,10 +84,8 @@ func (c *Catalog) userType(oid int64) (name, comment string, found bool) {
 	if d := c.domainWith(ownerOf(oid)); d != nil {
 		return d.Name, d.Comment, true
 	}
-	for _, e := range c.Enums.All() {
-		if tables.OID(e.Number) == ownerOf(oid) {
-			return e.Name, e.Comment, true
-		}
+	if e := definitionWith[*tables.Enum](c, ownerOf(oid)); e != nil {
+		return e.Name, e.Comment, true
 	}
 	return "", "", false
 }
@@ -291,7 +282,7 @@ func ioOf(t types.Type) [4]int64 {
 	return ioFunctions()[name+"_"]
 }
 
-func typeRows(c *Catalog) (rows [][]any) {
+func builtinTypeRows(c *Catalog) (rows [][]any) {
 	for _, t := range builtinTypes() {
 		r := typeRow{typ: t, name: TypeLabel(t), kind: "b", oid: int64(t.OID()), namespace: catalogOID, io: ioOf(t)}
 		if t.Kind == types.Record || t.Kind == types.Void || t.Kind == types.Unknown {
@@ -307,15 +298,22 @@ func typeRows(c *Catalog) (rows [][]any) {
 		}
 		rows = append(rows, c.typeValues(r))
 	}
+	return rows
+}
+
+func typeRows(c *Catalog) (rows [][]any) {
+	if c.lists(otherParts) {
+		rows = builtinTypeRows(c)
+	}
 	add := func(name string, number int64, r typeRow) {
 		r.name, r.oid, r.namespace, r.array = c.Local(name), tables.OID(number), c.namespaceOf(name), tables.OID(number)+1
 		list := typeRow{typ: types.ArrayOf(r.typ), name: "_" + r.name, kind: "b", oid: r.array, namespace: r.namespace, elem: r.oid, io: ioFunctions()["array_"]}
 		rows = append(rows, c.typeValues(r), c.typeValues(list))
 	}
-	for _, e := range c.Enums.Values() {
+	for _, e := range listed(c, c.Enums) {
 		add(e.Name, e.Number, typeRow{typ: e.Typ, kind: "e", io: ioOf(e.Typ)})
 	}
-	for _, d := range c.Domains.Values() {
+	for _, d := range listed(c, c.Domains) {
 		io, own := ioOf(d.Typ), ioFunctions()["domain_"]
 		add(d.Name, d.Number, typeRow{typ: d.Typ, kind: "d", io: [4]int64{own[0], io[1], own[2], io[3]}, domain: d})
 	}
@@ -323,7 +321,7 @@ func typeRows(c *Catalog) (rows [][]any) {
 }
 
 func enumRows(c *Catalog) (rows [][]any) {
-	for _, e := range c.Enums.Values() {
+	for _, e := range listed(c, c.Enums) {
 		for i, label := range e.Labels {
 			rows = append(rows, []any{partOID(tables.OID(e.Number), i), tables.OID(e.Number), float64(i + 1), label})
 		}

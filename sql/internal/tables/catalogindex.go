@@ -19,6 +19,7 @@ const (
 	byOwner   = "o" // a sequence, by the identity of its table
 	byMention = "m" // a table or view, by the stem of each name that it uses
 	byLink    = "l" // any definition, by the key of its schema and of each type that it stores
+	byName    = "a" // any definition, by each name that pg_catalog may show for it, its history, indexes and constraints
 	byOption  = "t" // a table that is append-only or has ON COMMIT
 )
 
@@ -48,8 +49,10 @@ func (f *filed) entry(label string) string { return label + f.name + "\x00" + f.
 // file enters a definition into the index, in place of one with the same key.
 func (c *Catalog) file(prefix, name string, number int64, doc any) {
 	f := &filed{doc, prefix, name, number, []string{numberLabel(byNumber, number)}}
-	if schema, _, dotted := strings.Cut(name, "."); dotted {
+	f.named(name)
+	if schema, local, dotted := strings.Cut(name, "."); dotted {
 		f.links(SchemaPrefix, schema)
+		f.named(local)
 	}
 	switch doc := doc.(type) {
 	case *Table:
@@ -60,6 +63,9 @@ func (c *Catalog) file(prefix, name string, number int64, doc any) {
 		f.labels = append(f.labels, numberLabel(byOwner, doc.Table))
 	case *Domain:
 		f.links(EnumPrefix, doc.Enum)
+		for _, k := range doc.Checks {
+			f.named(k.Name)
+		}
 	}
 	key := f.key()
 	c.unfile(key)
@@ -86,11 +92,18 @@ func (f *filed) labelTable(t *Table) {
 	if t.OnCommit != "" {
 		f.labels = append(f.labels, label(byOption, "on commit"))
 	}
+	f.named(t.Name + "_history")
+	f.named(t.PrimaryName)
+	for _, k := range t.Checks {
+		f.named(k.Name)
+	}
 	for _, k := range t.Foreign {
 		f.labels = append(f.labels, label(byParent, k.Table))
+		f.named(k.Name)
 	}
 	for _, x := range t.Indexes {
 		f.labels = append(f.labels, label(byIndex, x.Name))
+		f.named(x.Name)
 	}
 	for _, c := range t.Columns {
 		f.mentions(c.Enum)
@@ -100,6 +113,12 @@ func (f *filed) labelTable(t *Table) {
 	}
 	for _, text := range t.Clone().Expressions() {
 		f.mentionsIn(refs.Expression, *text)
+	}
+}
+
+func (f *filed) named(name string) {
+	if name != "" {
+		f.labels = append(f.labels, label(byName, name))
 	}
 }
 
@@ -168,6 +187,20 @@ func (c *Catalog) WithIndex(name string) []*Table {
 
 // Referring returns the tables that have a foreign key to the table with a name.
 func (c *Catalog) Referring(name string) []*Table { return find[*Table](c, label(byParent, name)) }
+
+// IsReferred reports whether any table has a foreign key to the table with a name.
+func (c *Catalog) IsReferred(name string) bool {
+	return findFirst[*Table](c, label(byParent, name)) != nil
+}
+
+// NamedBetween returns the definitions that have a local name from one text to another, both included, and perhaps some
+// others. The names of a definition's history, indexes and constraints count too, so it may be listed several times.
+func (c *Catalog) NamedBetween(from, to string) (docs []any) {
+	for _, f := range c.index.between(byName+from, byName+to+"\x01", false) {
+		docs = append(docs, f.doc)
+	}
+	return docs
+}
 
 // SequencesOf returns the sequences that belong to the columns of a table.
 func (c *Catalog) SequencesOf(t *Table) []*Sequence {
