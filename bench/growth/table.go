@@ -19,6 +19,8 @@ const (
 
 const datedSearch = "events search app --since {begin} --until {end}"
 
+const columnsOfOrders = `POST /sql/main {"sql":"SELECT column_name FROM information_schema.columns WHERE table_name = 'orders'"}`
+
 // officeJobs is the table of the growth check. aging.Store.Office describes the data.
 var officeJobs = []job{
 	// Keys and the log.
@@ -215,6 +217,7 @@ var officeJobs = []job{
 	do(api, "GET /retention/main/inventory").grows(everyDataKey, records),
 	do(api, "GET /versions/main?key=config/hot&history=true&limit=10"),
 	do(api, `POST /graven.v1.LedgerService/GetStatus {"vault":"main"}`),
+	do(api, columnsOfOrders).after(`sql "ALTER TABLE rates ADD COLUMN c_{n} int"`).saying("customer"),
 	do(s3, "GET /"),
 	do(s3, "HEAD /main"),
 	do(s3, "GET /main?list-type=2&delimiter=/"),
