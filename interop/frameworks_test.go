@@ -49,7 +49,7 @@ func TestNode(t *testing.T) {
 	t.Parallel()
 	skipWithout(t, "npm", "npm", "--version")
 	dir := installNodePackages(t, "testdata/node")
-	for _, name := range []string{"Sequelize", "TypeORM", "Drizzle"} {
+	for _, name := range []string{"Sequelize", "TypeORM", "TypeORM-trees", "Drizzle"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runScript(t, dir, "node", strings.ToLower(name)+".js")
@@ -114,7 +114,7 @@ func emptyDatabase(t *testing.T) *url.URL {
 
 func emptyPostgresDatabase(t *testing.T) *url.URL {
 	t.Helper()
-	name := "graven_" + strings.ToLower(strings.ReplaceAll(t.Name(), "/", "_"))
+	name := "graven_" + strings.ToLower(strings.NewReplacer("/", "_", "-", "_").Replace(t.Name()))
 	psql := func(statement string) {
 		if out, err := exec.Command("psql", "-X", "-c", statement, *postgresURL).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", statement, err, out)
