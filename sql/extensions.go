@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/leftout"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -32,6 +33,11 @@ func (d *definer) createExtension(st *syntax.CreateExtension) error {
 	if !known {
 		e := sqlstate.New(sqlstate.FeatureNotSupported, "extension %q is not available", st.Name)
 		e.Hint = "The available extensions are " + strings.Join(slices.Sorted(maps.Keys(extensions)), ", ") + "."
+		if leftout.IsTextSearch(st.Name) {
+			e.Hint += " " + leftout.TextSearchHint
+		} else if leftout.IsLanguage(st.Name) {
+			e.Hint += " " + leftout.StoredCodeHint
+		}
 		return e
 	}
 	schema, err := st.Schema, error(nil)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/leftout"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -164,6 +165,8 @@ func (s *Session) userType(c *tables.Catalog, t types.Type) (types.Type, *tables
 	err := sqlstate.New(sqlstate.UndefinedObject, "type %q does not exist", syntax.Name{Schema: t.Def.Schema, Name: t.Def.Name})
 	if t.Def.Name == "blob" {
 		err.Hint = "The type for bytes is bytea."
+	} else if leftout.IsTextSearch(t.Def.Name) {
+		err.Hint = leftout.TextSearchHint
 	}
 	return t, nil, err
 }

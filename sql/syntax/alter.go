@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/leftout"
 	"graven/sql/sqlstate"
 )
 
@@ -152,6 +153,6 @@ func (p *parser) tableSetting(c *Change) {
 	case p.is("enable row level security"), p.is("force row level security"):
 		p.refuse(c.At, "row level security")
 	case p.is("enable"), p.is("disable"):
-		p.refuse(c.At, "enabling or disabling a trigger or a rule")
+		p.refuseWithHint(c.At, "enabling or disabling a trigger or a rule", leftout.StoredCodeHint)
 	}
 }

@@ -3,6 +3,7 @@ package syntax
 import (
 	"slices"
 
+	"graven/sql/internal/leftout"
 	"graven/sql/sqlstate"
 )
 
@@ -30,7 +31,7 @@ func (p *parser) hintDialect(err *sqlstate.Error, first int) {
 	if word := p.tokens[first].text; word == "grant" || word == "revoke" {
 		err.Hint = "Rights on tables are given with graven grant --table."
 	} else if word == "call" {
-		err.Hint = storedCodeHint
+		err.Hint = leftout.StoredCodeHint
 	}
 	const window = 8 // tokens around the failure
 	for p.at = max(first, failed-window); err.Hint == "" && p.at <= failed+window && !p.peek().ends(); p.at++ {

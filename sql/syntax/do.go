@@ -1,6 +1,9 @@
 package syntax
 
-import "graven/sql/sqlstate"
+import (
+	"graven/sql/internal/leftout"
+	"graven/sql/sqlstate"
+)
 
 // The part of PL/pgSQL that migrations use to make a statement repeatable. It has no variables and no loops.
 type (
@@ -82,7 +85,7 @@ func (p *parser) language() {
 		return
 	}
 	if t := p.next(); t.text != "plpgsql" {
-		p.refuse(t.at, "DO in the language "+t.text)
+		p.refuseWithHint(t.at, "DO in the language "+t.text, leftout.StoredCodeHint)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"graven/sql/internal/leftout"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -251,9 +252,6 @@ func (p *parser) columnName() (table Name, column string) {
 	return table, column
 }
 
-const storedCodeHint = "Graven runs no stored code. Every change is recorded without a trigger: see graven.TABLE_history. " +
-	"If an application needs stored code, keep it on PostgreSQL and record its changes with `graven ingest`."
-
 // refuseObject refuses a statement about a kind of object that Graven does not have, and names that kind.
 func (p *parser) refuseObject(verb string) {
 	t := p.peek()
@@ -269,8 +267,10 @@ func (p *parser) refuseObject(verb string) {
 	err := sqlstate.New(sqlstate.FeatureNotSupported, "%s %s is not supported", verb, strings.ToUpper(kind))
 	err.At = utf8.RuneCountInString(p.text[:t.at]) + 1
 	switch kind {
-	case "trigger", "constraint trigger", "event trigger", "function", "procedure", "aggregate", "rule":
-		err.Hint = storedCodeHint
+	case "trigger", "constraint trigger", "event trigger", "function", "procedure", "routine", "aggregate", "rule", "language", "operator", "cast":
+		err.Hint = leftout.StoredCodeHint
+	case "text search":
+		err.Hint = leftout.TextSearchHint
 	case "database":
 		err.Hint = "Each vault is a database. Create one with `graven vault create`."
 	}

@@ -141,6 +141,13 @@ func (p *parser) refuse(at int, what string) {
 	panic(wrongAt(p.text, at, sqlstate.FeatureNotSupported, "%s is not supported", what))
 }
 
+// refuseWithHint is refuse with advice.
+func (p *parser) refuseWithHint(at int, what, hint string) {
+	err := wrongAt(p.text, at, sqlstate.FeatureNotSupported, "%s is not supported", what).(*sqlstate.Error)
+	err.Hint = hint
+	panic(err)
+}
+
 // roles refuses statements about users, and says where theirs are kept.
 func (p *parser) roles(verb string) {
 	if t := p.peek(); p.is("user") && !p.is("user mapping") || p.is("role") || p.is("group") {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/leftout"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -69,9 +70,9 @@ func (p *parser) elementType() (t types.Type, implied bool) {
 	t, ok := types.Named(element)
 	switch own := n.Schema != "" && n.Schema != "pg_catalog" && n.Schema != "information_schema"; {
 	case !own && element == "money":
-		err := wrongAt(p.text, first.at, sqlstate.FeatureNotSupported, "type money is not supported").(*sqlstate.Error)
-		err.Hint = "Use numeric, for example numeric(19,2)."
-		panic(err)
+		p.refuseWithHint(first.at, "type money", "Use numeric, for example numeric(19,2).")
+	case !own && missingTypes[element] && leftout.IsTextSearch(element):
+		p.refuseWithHint(first.at, "type "+name, leftout.TextSearchHint)
 	case !own && !ok && missingTypes[element]:
 		p.refuse(first.at, "type "+name)
 	case own || !ok:

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/leftout"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -143,7 +144,16 @@ func (b *Binder) function(name string, args []*Node, at int) (*Node, error) {
 	return n, err
 }
 
+func (b *Binder) noTextSearch(what string, at int) error {
+	err := b.Wrong(at, sqlstate.FeatureNotSupported, "%s is not supported", what)
+	err.Hint = leftout.TextSearchHint
+	return err
+}
+
 func (b *Binder) noFunction(name string, args []*Node, at int) error {
+	if leftout.IsTextSearch(name) {
+		return b.noTextSearch("function "+name, at)
+	}
 	if builtin.IsMissing(name) {
 		return b.Wrong(at, sqlstate.FeatureNotSupported, "function %s is not supported", name)
 	}
