@@ -72,6 +72,50 @@ func TestParameterBesideCIDR(t *testing.T) {
 	}
 }
 
+// Pagination by a key compares rows. The index must serve, and give the rows that a table without one gives.
+func TestRowsWithCIDR(t *testing.T) {
+	k := newKit(t)
+	k.must(`CREATE TABLE plain AS SELECT net::cidr, n FROM unnest(ARRAY['9.0.0.0/8', '10.0.0.0/7', '10.0.0.0/8', '10.0.0.0/16', '10.0.0.1/32', '::/0', NULL]) net,
+			unnest(ARRAY[1, 2, 3, NULL]) n;
+		CREATE TABLE nets AS SELECT * FROM plain; CREATE INDEX by_net ON nets (net, n); CREATE INDEX by_n ON nets (n, net)`)
+	k.wants("12", "SELECT count(*) FROM nets WHERE (net, n) < ($1, $2)", "10.0.0.1/8", "1")
+	k.wants("8", "SELECT count(*) FROM nets WHERE (net, n) < ($1, $2)", "10.0.0.0/8", "1")
+	for form, index := range map[string]string{
+		"(net, n) @ ($1, $2)": "by_net", "($1, $2) @ (net, n)": "by_net", "(n, net) @ ($2, $1)": "by_n", "(n, net, n) @ ($2, $1, 9)": "by_n",
+	} {
+		for _, op := range []string{"<", "<=", ">", ">="} {
+			where := " WHERE " + strings.Replace(form, "@", op, 1)
+			for _, address := range []string{"10.0.0.0/8", "10.0.0.1/8", "10.0.0.1", "10.0.0.1/7", "0.0.0.1/0", "::1/0"} {
+				want := k.must("SELECT * FROM plain"+where+" ORDER BY 1, 2", address, "2")
+				k.wants(strings.Join(want, "\n"), "SELECT * FROM nets"+where+" ORDER BY net::inet, n + 0", address, "2")
+			}
+			if plan := fmt.Sprint(k.must("EXPLAIN SELECT * FROM nets"+where, "10.0.0.0/8", "2")); !strings.Contains(plan, index+":") {
+				t.Errorf("%s has the plan %s", where, plan)
+			}
+		}
+	}
+}
+
+// PostgreSQL reads windows last, so another use gives the parameter its type, and the frame rounds the value.
+func TestParameterAsFrameOffset(t *testing.T) {
+	k := newKit(t)
+	const query = `SELECT count(*) OVER (ORDER BY i ROWS $1 PRECEDING), i::@ * $1 FROM generate_series(1, 4) i ORDER BY 1 DESC, 2 DESC LIMIT 1`
+	float, numeric := strings.Replace(query, "@", "float8", 1), strings.Replace(query, "@", "numeric", 1)
+	k.wants("3|6", float, "1.5")
+	k.wants("3|10", float, "2.5")
+	k.wants("4|10.0", numeric, "2.5")
+	k.fails(sqlstate.BadFrame, float, "-1")
+	k.fails(sqlstate.OutOfRange, float, "NaN")
+	k.wants("3", `SELECT count(*) OVER (ORDER BY i GROUPS $1 + 1 PRECEDING) FROM generate_series(1, 4) i ORDER BY i DESC LIMIT 1`, "1")
+}
+
+func TestNegativeIntegerAsIdentifier(t *testing.T) {
+	k := newKit(t)
+	k.wants("{4294967293}", `SELECT array_replace(ARRAY[11::regnamespace], 11::regnamespace, $1::smallint)`, "-3")
+	k.wants("4294967293|{4294967293}|{-3}|-3", `SELECT $1::int::oid, ARRAY[$1]::oid[], ARRAY[$1::oid::int], $1::regclass::int`, "-3")
+	k.fails(sqlstate.OutOfRange, `SELECT $1::bigint::oid`, "-3")
+}
+
 // Stored definitions have quoted literals, so these must resolve as they did.
 func TestLiteralsIgnorePreferredTypes(t *testing.T) {
 	parameterKit(t).wants("smallint", `SELECT pg_typeof(abs('-1999'))`)

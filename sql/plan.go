@@ -19,6 +19,7 @@ type plan struct {
 	stmt    *engine.Stmt
 	types   []types.Type
 	slots   []*bind.Node // older positions that it reads
+	offsets []*bind.Node // see [bind.Binder.Offsets]
 	numbers []int64
 }
 
@@ -41,7 +42,7 @@ func (b *planner) plan(text string, columns []*bind.Attribute) (*plan, error) {
 	if err != nil {
 		return nil, engineError(err, text)
 	}
-	p := &plan{stmt: stmt, slots: b.slots, numbers: b.Numbers}
+	p := &plan{stmt: stmt, slots: b.slots, offsets: b.Offsets, numbers: b.Numbers}
 	for _, c := range columns {
 		p.types = append(p.types, c.Typ)
 	}
@@ -74,6 +75,13 @@ func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []
 	in := make([]any, len(args))
 	for i, a := range args {
 		in[i] = bind.ToEngine(kinds[i], a)
+	}
+	for _, n := range p.offsets {
+		offset, err := n.Eval(s.env(), args)
+		if err != nil {
+			return err
+		}
+		in = append(in, offset)
 	}
 	rows, err := p.stmt.Run(ctx, in)
 	if err != nil {

@@ -20,6 +20,8 @@ INSERT INTO p VALUES
 	(2, 8, -1999, 50000, 8, 0.1, 2, 'ab ', '8', '8', '2026-02-01', '2026-03-02 14:45', '2026-03-02 00:00+00', false,
 		'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 'high', '10.0.0.0/8', '10.0.0.1/32');
 INSERT INTO p (id) VALUES (3);
+CREATE INDEX ON p (net, ip);
+CREATE INDEX ON p (ip, net);
 CREATE TABLE w AS SELECT * FROM p;
 ALTER TABLE w ADD PRIMARY KEY (id)`
 
@@ -109,7 +111,7 @@ var parameterTemplates = map[string][]string{
 	},
 	"test": {
 		"@ = ?", "@ < ?", "? <= @", "@ <> <value>", "@ >= <value>", "@ BETWEEN ? AND ?", "? BETWEEN @ AND @", "@ IN (?)", "@ IN (?, ?)", "@ NOT IN (?, @)", "? IN (@, @)",
-		"@ IS DISTINCT FROM ?", "(<test> OR <test>)", "(<test> AND <test>)", "(? IS NULL OR @ = ?)", "(@, @) = (?, ?)", "(@, @) < (?, ?)", "(@, @) IN ((?, ?), (?, ?))",
+		"@ IS DISTINCT FROM ?", "(<test> OR <test>)", "(<test> AND <test>)", "(? IS NULL OR @ = ?)", "(@, @) = (?, ?)", "(@, @) < (?, ?)", "(?, ?) <= (@, @)", "(@, @) IN ((?, ?), (?, ?))",
 		"<free> IN (SELECT <value> FROM p)", "<free> < ANY (SELECT @ FROM p WHERE <test>)", "@ = ANY (?)", "@ = ANY (ARRAY[<free>])", "EXISTS (SELECT <value> FROM p WHERE <test>)",
 	},
 	"where": {"", " WHERE <test>", " WHERE <test>"},
@@ -124,6 +126,7 @@ var parameterTemplates = map[string][]string{
 		"SELECT DISTINCT p.id, <value> FROM p<where>",
 		"SELECT DISTINCT ON (p.id, <value>) <value> FROM p<where>",
 		"SELECT <value>, count(*) OVER x FROM p<where> WINDOW x AS (ORDER BY <value>, p.id ROWS $99 PRECEDING)",
+		"SELECT <value>, count(*) OVER (ORDER BY p.id ROWS <free> PRECEDING) FROM p<where>",
 		"SELECT <item>, x.v FROM p JOIN (SELECT <free> AS v) x ON <test><where>",
 		"SELECT <item>, x.v FROM p, LATERAL (SELECT <value> AS v) x<where>",
 		"SELECT <item>, x.v FROM p, (VALUES (<free>), (<free>)) x(v)<where>",
@@ -143,6 +146,7 @@ var parameterTemplates = map[string][]string{
 		"INSERT INTO w (id, <target>) SELECT 4, <free> UNION ALL SELECT p.id + 4, <value> FROM p",
 		"INSERT INTO w (id, <target>) (SELECT p.id + 3, ? FROM p<where> ORDER BY 1 LIMIT 2)",
 		"UPDATE w AS p SET <target> = <value><where>",
+		"UPDATE w AS p SET i8 = (SELECT count(*) OVER (ROWS BETWEEN CURRENT ROW AND ? FOLLOWING) FROM p LIMIT 1)<where> RETURNING (SELECT count(*) OVER (ROWS ? PRECEDING))",
 		"UPDATE w AS p SET <target> = <value>, <target> = <value><where> RETURNING <value>",
 		"UPDATE w AS p SET <target> = <value> FROM (SELECT <free> AS v) x<where> RETURNING x.v",
 		"DELETE FROM w AS p<where> RETURNING <value>",

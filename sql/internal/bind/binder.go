@@ -24,6 +24,9 @@ type Binder struct {
 	Catalog  *tables.Catalog
 	Params   []types.Type // of kind Unknown: not known yet
 	Typing   *Typing      // nil: all parameters have declared types
+	// Offsets are the offsets of window frames that are computed from parameters. The engine's query takes their values
+	// as further parameters, after Params.
+	Offsets []*Node
 
 	Relations int              // so many have a name in the engine
 	calls     map[string]int64 // functions that were given to the engine, by what they compute
@@ -61,6 +64,7 @@ func New(h Host, conn Conn, r Resolver, c *tables.Catalog, text string) Binder {
 func (b *Binder) Fork(r Resolver) Binder {
 	c := *b
 	c.resolver, c.calls, c.Numbers = r, map[string]int64{}, nil
+	c.Offsets = nil
 	return c
 }
 

@@ -270,9 +270,10 @@ func (b *Binder) rowBounds(j *joins, c *clause, conjunct *Node) []string {
 		return nil
 	}
 	l, r := conjunct.operands[:len(conjunct.operands)/2], conjunct.operands[len(conjunct.operands)/2:]
-	if !j.indexed(l[0]) {
+	if !j.indexed(uncastNetwork(l[0])) {
 		l, r, op = r, l, Turned[op]
 	}
+	l, r = b.networkRows(l, r)
 	if op = op[:1] + "="; !j.indexed(l[0]) || !b.take(fastpath.RowBounds) {
 		return nil
 	}
@@ -297,6 +298,28 @@ func (b *Binder) rowBounds(j *joins, c *clause, conjunct *Node) []string {
 	}, r[:n]...)
 	seek.Lenient = true
 	return append(list, m.name+"."+SeekColumn+" >= hex("+b.Emit(seek)+")")
+}
+
+// uncastNetwork returns the cidr column that a node casts to inet, or else the node.
+func uncastNetwork(n *Node) *Node {
+	if n.op == "cast" && n.Typ.Plain() == types.Of(types.Inet) && n.args[0].Typ.Plain() == types.Of(types.CIDR) && n.args[0].column() != nil {
+		return n.args[0]
+	}
+	return n
+}
+
+// networkRows is networkBound for two rows. They end at the first cidr column that is compared as an inet: where it
+// equals the network of an address, it need not equal the address, so the next columns do not decide.
+func (b *Binder) networkRows(l, r []*Node) (columns, values []*Node) {
+	i := slices.IndexFunc(l, func(n *Node) bool { return uncastNetwork(n) != n })
+	if i < 0 || !r[i].Settled() || r[i].Wild {
+		return l, r
+	}
+	network, err := b.convert(r[i], types.Of(types.CIDR), builtin.Explicitly)
+	if err != nil || !b.take(fastpath.CastBounds) {
+		return l, r
+	}
+	return append(l[:i:i], uncastNetwork(l[i])), append(r[:i:i], network)
 }
 
 // Seek decodes the text that [SeekColumn] is compared with. Every row that the query needs has values in some columns

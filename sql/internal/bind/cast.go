@@ -62,6 +62,8 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 		return b.convert(n, to, how)
 	case pgfmt.IsSelfPadded(from) && from.Array == to.Array:
 		return b.Cast(b.Trimmed(n), to, how)
+	case builtin.ChangesSign(from, to) && (how != builtin.Implicitly || to.Kind != types.Int4) && !b.EarlierTypes:
+		return b.convert(n, to, how) // An identifier that is compared with an integer stays a column, for its index.
 	case from.Plain() == to.Plain() && to.Mod == 0:
 		same := *n
 		same.Typ = to

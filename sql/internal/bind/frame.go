@@ -123,8 +123,10 @@ var rowCount = types.Type{Kind: types.Int8, Mod: 1}
 
 // offset makes a distance in a window frame a number that the engine can add to what it orders by.
 func (b *Binder) offset(n *Node, key types.Type, at int) (*Node, error) {
-	of := types.Of(types.Int8)
+	of, how := types.Of(types.Int8), builtin.Implicitly
 	switch {
+	case key == rowCount && n.Typ.IsNumber():
+		how = builtin.Assigned // as in PostgreSQL, which rounds it
 	case key.Kind == types.Timestamp || key.Kind == types.TimestampTZ:
 		if of = types.Of(types.IntervalKind); n.Typ.Kind != types.Unknown && n.Typ.Plain() != of {
 			return nil, b.Wrong(at, sqlstate.FeatureNotSupported, "a frame offset of type %s is not supported for dates and times; use an interval", n.Typ.Plain())
@@ -134,12 +136,16 @@ func (b *Binder) offset(n *Node, key types.Type, at int) (*Node, error) {
 	case !key.IsInteger() || !n.Typ.IsInteger() && n.Typ.Kind != types.Unknown:
 		return nil, b.Wrong(at, sqlstate.FeatureNotSupported, "a frame offset of type %s is not supported for type %s", n.Typ.Plain(), key)
 	}
-	n, err := b.Cast(n, of, builtin.Implicitly)
+	n, err := b.Cast(n, of, how)
 	if err != nil {
 		return nil, err
 	}
 	if n.Param > 0 && of.Kind == types.Int8 { // the engine checks its value
 		return n, nil
+	}
+	if !n.known() && n.Settled() && !n.Wild && of.Kind == types.Int8 { // the engine takes no call here
+		b.Offsets = append(b.Offsets, n)
+		return Native(of, "?"+itoa(len(b.Params)+len(b.Offsets))), nil
 	}
 	if !n.known() {
 		return nil, b.Wrong(at, sqlstate.FeatureNotSupported, "a frame offset has to be a constant")

@@ -79,6 +79,14 @@ func Converts(from, to types.Type, how int) bool {
 	return false
 }
 
+// ChangesSign reports whether a cast reads the same 32 bits with or without a sign, as PostgreSQL does between an
+// integer and an object identifier.
+func ChangesSign(from, to types.Type) bool {
+	isOID := func(t types.Type) bool { return t == types.Of(types.OID) || t.IsRegistered() }
+	integer := types.Of(types.Int4)
+	return isOID(to) && (from == integer || from == types.Of(types.Int2)) || isOID(from) && to == integer
+}
+
 // IsStableCast reports whether the result of a cast can depend on the session or the catalogue.
 func IsStableCast(from, to types.Type) bool {
 	if from.Array && to.Array {
@@ -144,6 +152,11 @@ func (e *Env) Convert(v any, from, to types.Type, how int) (any, error) {
 	case int64:
 		if datetime.AffectsInput(from) {
 			return convertTime(e, x, from, to)
+		}
+		if ChangesSign(from, to) && to.Kind == types.Int4 {
+			return int64(int32(x)), nil
+		} else if ChangesSign(from, to) {
+			return int64(uint32(x)), nil
 		}
 		return convertInt(x, to)
 	case types.Interval:
