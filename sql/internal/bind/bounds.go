@@ -55,6 +55,10 @@ func (b *Binder) bounded(j *joins, n *Node) *Node {
 		if column := n.args[0]; j.indexed(column) && column.column().Typ.Kind != types.Padded && n.args[1].Settled() {
 			bounds = b.prefixBounds(column, n.args[1], n.op != "^@")
 		}
+	case n.op == "~":
+		if column := n.args[0]; j.indexed(column) && column.column().Typ.Kind == types.Name && n.args[1].IsConst {
+			bounds = b.nameBound(column, n.args[1])
+		}
 	case Turned[n.op] != "":
 		for i, side := range n.operands {
 			if other := n.operands[1-i]; side.op == "cast" && j.indexed(side.args[0]) && other.Settled() && !other.Wild {
@@ -193,21 +197,55 @@ const AfterAllText = "\xff"
 
 // prefixBounds is the range of the texts that begin as a pattern does. Without wildcards, the pattern is a prefix.
 func (b *Binder) prefixBounds(column, pattern *Node, wildcards bool) []string {
-	prefix := func(v any) string {
+	prefixOf := func(v any) (prefix string, isExact bool) {
 		text, _ := v.(string)
-		if end := strings.IndexAny(text, `%_\`); wildcards && end >= 0 {
-			return text[:end]
+		if wildcards {
+			return likePrefix(text)
 		}
-		return text
+		return text, false
 	}
-	noPrefix := pattern.IsConst && prefix(pattern.Value) == ""
-	if noPrefix || !b.take(fastpath.PrefixBounds) {
+	prefix, _ := prefixOf(pattern.Value)
+	if pattern.IsConst && prefix == "" || !b.take(fastpath.PrefixBounds) {
 		return nil
 	}
 	name, text := map[bool]string{true: "pattern", false: "prefix"}[wildcards], types.Of(types.Text)
-	low := Apply(name+" from", text, func(_ *builtin.Env, a []any) (any, error) { return prefix(a[0]), nil }, pattern)
-	high := Apply(name+" to", text, func(_ *builtin.Env, a []any) (any, error) { return afterPrefix(prefix(a[0])), nil }, pattern)
+	low := Apply(name+" from", text, func(_ *builtin.Env, a []any) (any, error) {
+		prefix, _ := prefixOf(a[0])
+		return prefix, nil
+	}, pattern)
+	high := Apply(name+" to", text, func(_ *builtin.Env, a []any) (any, error) {
+		prefix, isExact := prefixOf(a[0])
+		if isExact {
+			return prefix + "\x01", nil // the next text, because none has a zero byte
+		}
+		return afterPrefix(prefix), nil
+	}, pattern)
 	return []string{column.Text + " >= " + b.Emit(low), column.Text + " < " + b.Emit(high)}
+}
+
+// likePrefix returns what all matches of a LIKE pattern begin with, and whether that is the only match.
+func likePrefix(pattern string) (prefix string, isExact bool) {
+	var text []byte
+	for i := 0; i < len(pattern); i++ {
+		if pattern[i] == '\\' && i+1 < len(pattern) {
+			i++
+		} else if strings.IndexByte(`%_\`, pattern[i]) >= 0 {
+			return string(text), false
+		}
+		text = append(text, pattern[i])
+	}
+	return string(text), true
+}
+
+// nameBound is the equality that a regular expression of the form ^(name)$ implies. That is how psql looks for a table.
+func (b *Binder) nameBound(column, pattern *Node) []string {
+	text, _ := pattern.Value.(string)
+	name, opens := strings.CutPrefix(text, "^(")
+	name, closes := strings.CutSuffix(name, ")$")
+	if !opens || !closes || strings.ContainsAny(name, `\^$.|?*+()[]{}`) || !b.take(fastpath.PrefixBounds) {
+		return nil
+	}
+	return []string{column.Text + " = " + b.Emit(Constant(types.Of(types.Text), name))}
 }
 
 // afterPrefix returns a text that is greater than all that begin with a prefix.
@@ -232,9 +270,10 @@ func (b *Binder) rowBounds(j *joins, c *clause, conjunct *Node) []string {
 		return nil
 	}
 	l, r := conjunct.operands[:len(conjunct.operands)/2], conjunct.operands[len(conjunct.operands)/2:]
-	if !j.indexed(l[0]) {
+	if !j.indexed(uncastNetwork(l[0])) {
 		l, r, op = r, l, Turned[op]
 	}
+	l, r = b.networkRows(l, r)
 	if op = op[:1] + "="; !j.indexed(l[0]) || !b.take(fastpath.RowBounds) {
 		return nil
 	}
@@ -259,6 +298,28 @@ func (b *Binder) rowBounds(j *joins, c *clause, conjunct *Node) []string {
 	}, r[:n]...)
 	seek.Lenient = true
 	return append(list, m.name+"."+SeekColumn+" >= hex("+b.Emit(seek)+")")
+}
+
+// uncastNetwork returns the cidr column that a node casts to inet, or else the node.
+func uncastNetwork(n *Node) *Node {
+	if n.op == "cast" && n.Typ.Plain() == types.Of(types.Inet) && n.args[0].Typ.Plain() == types.Of(types.CIDR) && n.args[0].column() != nil {
+		return n.args[0]
+	}
+	return n
+}
+
+// networkRows is networkBound for two rows. They end at the first cidr column that is compared as an inet: where it
+// equals the network of an address, it need not equal the address, so the next columns do not decide.
+func (b *Binder) networkRows(l, r []*Node) (columns, values []*Node) {
+	i := slices.IndexFunc(l, func(n *Node) bool { return uncastNetwork(n) != n })
+	if i < 0 || !r[i].Settled() || r[i].Wild {
+		return l, r
+	}
+	network, err := b.convert(r[i], types.Of(types.CIDR), builtin.Explicitly)
+	if err != nil || !b.take(fastpath.CastBounds) {
+		return l, r
+	}
+	return append(l[:i:i], uncastNetwork(l[i])), append(r[:i:i], network)
 }
 
 // Seek decodes the text that [SeekColumn] is compared with. Every row that the query needs has values in some columns
