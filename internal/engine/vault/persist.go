@@ -88,6 +88,9 @@ func (c *committer) persist(g *group) (err error) {
 	if c.vault.replica.shared == nil || g.after.Policy.Retains() && ledger.Disposes(g.touched) { // otherwise the cluster says when: see Settle
 		c.vault.publisher.wake()
 	}
+	if g.ops >= ledger.BulkChunk && c.vault.replica.shared == nil && c.nearsRelief() {
+		poke(c.vault.publisher.pressed) // it then syncs while the load continues
+	}
 	// A bulk load ends runs faster than the timer settles them. The keeper starts early then, so
 	// that it works while the load continues, instead of relieve making the load wait.
 	if m := view.State(); m.Weight() >= c.vault.compactor.sets().Bytes || g.ops >= ledger.BulkChunk && m.Puts() >= c.vault.compactor.sets().Puts {

@@ -22,6 +22,7 @@ import (
 type publisher struct {
 	component
 	dirty       chan struct{} // buffered 1: something is not published yet
+	pressed     chan struct{} // buffered 1: a bulk load will soon have to wait for it
 	settlerGone chan struct{} // closed when the settler has ended
 	disposing   atomic.Int32  // calls of [Vault.Dispose] that are under way
 	disposalEnd atomic.Uint64 // in a replica, the size after the newest disposal
@@ -365,6 +366,12 @@ func (c *committer) relieve() error {
 	return nil
 }
 
+// nearsRelief reports whether the WAL or the ended runs are half way to where relieve makes writers wait.
+func (c *committer) nearsRelief() bool {
+	_, bytes := c.wal.Pending()
+	return 2*bytes >= ledger.WALPressure*c.ledger.Options.WALBytes || 2*c.ledger.EndedRuns() >= ledger.RunPressure
+}
+
 // settleLoop settles at most PublishEvery after a commit, until the vault closes.
 func (p *publisher) settleLoop() {
 	defer close(p.settlerGone)
@@ -376,6 +383,7 @@ func (p *publisher) settleLoop() {
 		}
 		select {
 		case <-p.ledger.Host.After(p.ledger.Options.PublishEvery):
+		case <-p.pressed:
 		case <-p.vault.stop:
 			return
 		}

@@ -99,7 +99,7 @@ func (v *Vault) VKeys() []string { return slices.Clone(v.View().Authority().Vkey
 func (v *Vault) start() {
 	v.committer.queue = make(chan *Request, v.ledger.Options.Queue)
 	v.committer.chores = make(chan *chore)
-	v.publisher.dirty = make(chan struct{}, 1)
+	v.publisher.dirty, v.publisher.pressed = make(chan struct{}, 1), make(chan struct{}, 1)
 	v.committer.unsigned = make(chan struct{}, 1)
 	v.stop = make(chan struct{})
 	v.committer.stopped = make(chan struct{})

@@ -11,9 +11,9 @@ import (
 	"graven/sql/sqlstate"
 )
 
-// maxFlights is how many early records are on their way at once. While the ledger commits one, the next is hashed
-// and encoded, and the statement produces the rows of a third.
-const maxFlights = 2
+// maxFlights is how many early records are on their way at once. While the ledger syncs one, it sequences the
+// next, a third is hashed and encoded, and the statement produces the rows of a fourth.
+const maxFlights = 3
 
 type keyed struct {
 	key   string
