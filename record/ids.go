@@ -2,6 +2,7 @@ package record
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 )
@@ -29,7 +30,23 @@ func (id ID) Hex() string { return hex.EncodeToString(id[:]) }
 
 // Append appends the 71 characters of [ID.String] to dst.
 func (id ID) Append(dst []byte) []byte {
-	return hex.AppendEncode(append(dst, idPrefix...), id[:])
+	dst = append(dst, idPrefix...)
+	for i := 0; i < len(id); i += 4 {
+		dst = binary.BigEndian.AppendUint64(dst, hexOf(binary.BigEndian.Uint32(id[i:])))
+	}
+	return dst
+}
+
+// hexOf returns the eight hex digits of a word, one in each byte. Every stored value has its id written several times,
+// and this is faster than a digit at a time.
+func hexOf(word uint32) uint64 {
+	const ones = 0x0101010101010101
+	x := uint64(word)
+	x = (x | x<<16) & 0x0000ffff0000ffff
+	x = (x | x<<8) & 0x00ff00ff00ff00ff
+	x = (x | x<<4) & 0x0f0f0f0f0f0f0f0f
+	letters := (x + 6*ones) >> 4 & ones // 1 in each byte above 9
+	return x + '0'*ones + letters*('a'-'0'-10)
 }
 
 // MarshalText and UnmarshalText let an id stand in JSON as people know it.

@@ -157,16 +157,17 @@ func (b *sortedBuild) commitSome(ctx context.Context, from, to int) (seq uint64,
 	tx.In(record.SpaceSQL)
 	tx.RequireUnchanged(b.rows.From, b.rows.To, b.unchanged.Load())
 	tx.Require(b.defined.Key, record.Cond{Kind: record.AtSeq, Seq: b.defined.Seq})
-	empty, absent := graven.Bytes(nil), graven.PutOptions{If: &record.Cond{Kind: record.Absent}}
+	empty, absent := graven.Bytes(nil), &record.Cond{Kind: record.Absent}
 	for i := from; i < to; i++ {
 		key, id := b.entries.At(i)
-		value := empty
-		if len(id) > 0 {
+		value, options := empty, graven.PutOptions{}
+		if len(id) > 0 { // any other key ends with its row's id, and only a change of that row can write it
+			options.If = absent
 			if value, err = ledger.StageBytes(ctx, id, ""); err != nil {
 				return 0, err
 			}
 		}
-		tx.Put(key, value, absent)
+		tx.Put(key, value, options)
 	}
 	receipt, err := ledger.Commit(ctx, tx)
 	if err != nil {

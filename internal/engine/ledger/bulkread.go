@@ -14,14 +14,14 @@ import (
 // it fetches values that were written together with one read. A value is valid until fn
 // returns, and must not be changed.
 func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) error {
-	wanted := make([]block.Wanted, len(entries))
+	wanted, places := make([]block.Wanted, len(entries)), block.Resolver{Store: w.ledger.Blocks}
 	for i := range entries {
 		if w.space != record.SpaceSQL { // a row is disposed of only after its shred, and Value handles what is encrypted
 			if by, _ := w.ledger.erasedBy(storedEntry(&entries[i])); by != nil {
 				continue
 			}
 		}
-		wanted[i] = w.ledger.locate(&entries[i])
+		wanted[i] = w.ledger.locate(&entries[i], &places)
 	}
 	queue := decryptQueue{view: w, entries: entries, deliver: fn}
 	err := w.ledger.Blocks.ReadEach(wanted, func(i int, b []byte, ok bool) error {
@@ -56,14 +56,14 @@ func (w *View) valueBytes(e Entry) ([]byte, error) {
 
 // locate finds the artifact that holds the value of an entry. It returns the zero value for
 // a chunked value and for every problem, which View.Value then handles.
-func (l *Ledger) locate(e *Entry) block.Wanted {
+func (l *Ledger) locate(e *Entry, places *block.Resolver) block.Wanted {
 	if !e.Live || e.Chunks != nil {
 		return block.Wanted{}
 	}
 	var ref block.Ref
 	var err error
 	if p := e.Place; p != nil {
-		ref, err = l.Blocks.Resolve(block.Place{Class: p.Class, ID: e.Value, Number: p.Number, Offset: p.Offset, Size: uint32(e.Size)})
+		ref, err = places.Resolve(block.Place{Class: p.Class, ID: e.Value, Number: p.Number, Offset: p.Offset, Size: uint32(e.Size)})
 	} else {
 		ref, _, err = l.Blocks.LookupAny(e.Value)
 	}

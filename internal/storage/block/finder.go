@@ -104,15 +104,23 @@ func wrongPlace(p Place, wanted string) error {
 // resolve finds the file of a place. What it can tell of the place without
 // looking into the file it checks; the rest shows when the artifact is hashed.
 func (s *Store) resolve(p Place) (Ref, error) {
+	ref, _, err := s.resolveWithin(p)
+	return ref, err
+}
+
+// resolveWithin also returns the offset before which any frame of the same numbered block must end to be in the same
+// file. That is 0 for a chunk block, and for a frame that has moved to another block.
+func (s *Store) resolveWithin(p Place) (Ref, int64, error) {
 	if p.Offset < 0 || p.Offset > record.MaxInt {
-		return Ref{}, wrongPlace(p, "an offset")
+		return Ref{}, 0, wrongPlace(p, "an offset")
 	}
 	if p.Chunks {
-		return s.resolveChunk(p)
+		ref, err := s.resolveChunk(p)
+		return ref, 0, err
 	}
 	for at := p; ; {
 		if err := s.loadListed(at.Class, at.Number); err != nil {
-			return Ref{}, err
+			return Ref{}, 0, err
 		}
 		s.mu.RLock()
 		c := s.lookupClass(at.Class)
@@ -125,23 +133,27 @@ func (s *Store) resolve(p Place) (Ref, error) {
 			fits = framesEnd(sealed.size, sealed.count)
 		}
 		s.mu.RUnlock()
+		unmoved := fits
+		if at != p {
+			unmoved = 0
+		}
 		switch {
 		case b == nil && sealed == nil:
-			return Ref{}, wrongPlace(p, "a block that the ledger has")
+			return Ref{}, 0, wrongPlace(p, "a block that the ledger has")
 		case at.Offset+int64(at.Size) < fits && b != nil:
-			return ref, nil
+			return ref, unmoved, nil
 		case at.Offset+int64(at.Size) < fits:
 			ref.file = s.sourceOf(&sealed.source, sealed.id, at.Number)
-			return ref, nil
+			return ref, unmoved, nil
 		case b != nil:
-			return Ref{}, wrongPlace(p, fmt.Sprintf("an end before offset %d", fits))
+			return Ref{}, 0, wrongPlace(p, fmt.Sprintf("an end before offset %d", fits))
 		}
 		next, moved, err := s.movedFrom(sealed, at)
 		if err != nil {
-			return Ref{}, err
+			return Ref{}, 0, err
 		}
 		if !moved {
-			return Ref{}, wrongPlace(p, fmt.Sprintf("an end before offset %d", fits))
+			return Ref{}, 0, wrongPlace(p, fmt.Sprintf("an end before offset %d", fits))
 		}
 		at = next
 	}

@@ -14,8 +14,26 @@ type Wanted struct {
 	ID  record.ID
 }
 
+// Resolver finds the Refs of many places, most of which are in the same block as the one before. It is for one
+// goroutine and a short time, because a Ref may become stale.
+type Resolver struct {
+	Store *Store
+
+	last Place  // a place in a numbered block
+	file uint32 // of that block
+	fits int64  // each of its frames ends before this offset; 0: nothing is known
+}
+
 // Resolve returns the Ref of a Place.
-func (s *Store) Resolve(p Place) (Ref, error) { return s.resolve(p) }
+func (r *Resolver) Resolve(p Place) (ref Ref, err error) {
+	sameBlock := !p.Chunks && p.Number == r.last.Number && p.Class == r.last.Class
+	if sameBlock && p.Offset >= 0 && p.Offset < r.fits-int64(p.Size) {
+		return Ref{file: r.file, size: p.Size, off: p.Offset}, nil
+	}
+	ref, r.fits, err = r.Store.resolveWithin(p)
+	r.last, r.file = p, ref.file
+	return ref, err
+}
 
 const (
 	maxStretch = 256 << 10 // bytes that one read takes for several artifacts

@@ -81,6 +81,10 @@ type decoder struct {
 }
 
 func (d *decoder) uvarint() uint64 {
+	if rest := d.rest; len(rest) > 0 && rest[0] < 0x80 { // most numbers have one byte
+		d.rest = rest[1:]
+		return uint64(rest[0])
+	}
 	v, n := binary.Uvarint(d.rest)
 	if n <= 0 || n > 1 && d.rest[n-1] == 0 {
 		d.bad, d.rest = true, nil

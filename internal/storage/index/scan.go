@@ -239,6 +239,9 @@ func (s *source) next() bool {
 		}
 		return s.settleBack(s.it.SeekBefore(s.key, newestSeq))
 	}
+	if ok := s.it.Next(); !ok || !bytes.Equal(s.it.Row().Key, s.key) { // most keys have one version
+		return s.settle(ok)
+	}
 	return s.settle(s.it.Skip())
 }
 
