@@ -26,6 +26,7 @@ type compactor struct {
 	keeping sync.Mutex                  // held while keeping
 	settled atomic.Pointer[ledger.View] // the newest that settle has published; stored by settle
 	bulkEnd atomic.Uint64               // size of the log after the newest large group
+	bulkOps atomic.Uint64               // ops of all large groups since the open
 	ground  atomic.Pointer[ground]      // from the keeper to the committer
 	paged   atomic.Pointer[state.Map]   // the newest pages that became a ground; nil: the one of the open holds
 	interim interimSet
@@ -210,14 +211,7 @@ func (c *compactor) mergeLoop(ctx context.Context) {
 	c.mergeOnce(ctx, nil)
 	c.vault.snapshots.fetchManifests(ctx)
 	delay := c.newValueDelay()
-	for {
-		select {
-		case <-c.sealed:
-		case <-delay.expiry():
-			delay.expire()
-		case <-ctx.Done():
-			return
-		}
+	for delay.await(c.sealed, ctx.Done()) {
 		c.mergeOnce(ctx, delay)
 		if err := c.vault.snapshots.tendSnapshots(ctx); err != nil && ctx.Err() == nil {
 			c.ledger.Options.Logger.Error("a snapshot could not be created; will retry when the next one is due", "vault", c.ledger.Name, "err", err)

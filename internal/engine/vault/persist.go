@@ -77,6 +77,7 @@ func (c *committer) persist(g *group) (err error) {
 	}
 	if g.ops >= ledger.BulkChunk {
 		c.vault.compactor.bulkEnd.Store(g.after.Next)
+		c.vault.compactor.bulkOps.Add(uint64(g.ops))
 	}
 	c.ledger.Current.Store(view)
 	c.finishShreds(g)
