@@ -3,8 +3,10 @@ package sql
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 
+	"graven"
 	"graven/record/retention"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -58,23 +60,30 @@ func (s *Session) buildIndexWithin(ctx context.Context, st *syntax.CreateIndex, 
 	var from, busy []byte // rows before busy were changed while their entries were being written in order
 	for done := false; !done && err == nil; {
 		var next []byte
+		var slice *sortedBuild
 		some := 20_000
 		err = change(ctx, func(d *definer, t *tables.Table, x *tables.Index) (err error) {
 			if prefix := t.RowPrefix(0); !bytes.HasPrefix(from, prefix) { // at first, or TRUNCATE or ALTER has moved the rows
 				from, busy = prefix, nil
 			}
 			if bytes.Compare(from, busy) >= 0 {
-				var filled bool
-				if next, filled, err = d.fillSorted(ctx, t, x, from, began, limits); filled || err != nil {
-					done = bytes.Equal(next, tables.After(t.RowPrefix(0)))
+				if slice, err = d.sortSlice(ctx, t, x, from, began, limits); slice != nil || err != nil {
 					return err
 				}
-				busy = next
+				busy = tables.After(t.RowPrefix(0))
 			}
 			some = max(some/2, 50) // fewer if others have changed one of them meanwhile
 			next, done, err = d.fillSome(t, x, from, some)
 			return err
 		})
+		if err == nil && slice != nil {
+			if err = slice.commit(ctx); errors.Is(err, graven.ErrConflict) {
+				busy, err = slice.rows.To, nil
+				continue
+			}
+			next, err = slice.rows.To, tables.LedgerError(err)
+			done = bytes.Equal(next, tables.After(slice.table.RowPrefix(0)))
+		}
 		from = next
 	}
 	if err == nil {

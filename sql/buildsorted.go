@@ -2,7 +2,6 @@ package sql
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -46,11 +45,11 @@ func (d *definer) tooLargeToFill(t *tables.Table) bool {
 	return rows == most
 }
 
-// sortedBuild is the work on one slice of a table.
+// sortedBuild is the work on one slice of a table. It holds no view while it commits, because a view keeps the
+// ledger's state of its time in memory.
 type sortedBuild struct {
 	session *Session
 	limits  buildLimits
-	view    *graven.View
 	table   *tables.Table
 	index   *tables.Index
 
@@ -63,45 +62,38 @@ type sortedBuild struct {
 	unchanged atomic.Uint64
 }
 
-// fillSorted commits the entries of one slice of rows, from a key on, and returns the key at which
-// the slice ends. If filled is false, any of these entries may still be missing.
-func (d *definer) fillSorted(ctx context.Context, t *tables.Table, x *tables.Index, from []byte, began uint64, limits buildLimits) (end []byte, filled bool, err error) {
-	s := d.session
-	b := &sortedBuild{session: s, limits: limits, table: t, index: x, rows: tables.Span{From: from, To: tables.After(t.RowPrefix(0))}}
-	var local bool
-	if b.view, local = d.reader.Local(b.rows); !local || len(x.Columns) == 0 || t.Encrypted() {
-		return b.rows.To, false, nil
+// sortSlice reads and sorts the entries of one slice of rows, from a key on. It returns nil if the index has to be
+// filled in the order of the rows.
+func (d *definer) sortSlice(ctx context.Context, t *tables.Table, x *tables.Index, from []byte, began uint64, limits buildLimits) (*sortedBuild, error) {
+	b := &sortedBuild{session: d.session, limits: limits, table: t, index: x, rows: tables.Span{From: from, To: tables.After(t.RowPrefix(0))}}
+	view, local := d.reader.Local(b.rows)
+	if !local || len(x.Columns) == 0 || t.Encrypted() {
+		return nil, nil
 	}
-	if b.defined, err = b.view.Get(tables.DocKey(tables.TablePrefix, t.Name)); err != nil {
-		return nil, false, tables.LedgerError(err)
+	var err error
+	if b.defined, err = view.Get(tables.DocKey(tables.TablePrefix, t.Name)); err != nil {
+		return nil, tables.LedgerError(err)
 	}
-	if err := b.read(ctx, began); err != nil {
-		return nil, false, err
+	b.unchanged.Store(view.Seq())
+	if err := b.read(ctx, view, began); err != nil {
+		return nil, err
 	}
 	if i := b.entries.Sort(); i >= 0 {
 		_, id := b.entries.At(i)
-		row, err := (&writer{reader: d.reader}).row(t, append(t.RowPrefix(0), id...))
-		if err != nil {
-			return nil, false, err
-		}
-		return nil, false, t.Duplicated(x, row)
+		return nil, d.duplicateOf(t, x, id)
 	}
-	err = b.commit(ctx)
-	if errors.Is(err, graven.ErrConflict) {
-		return b.rows.To, false, nil
-	}
-	return b.rows.To, err == nil, tables.LedgerError(err)
+	return b, nil
 }
 
 // read collects the entries, and ends the slice where they reach their bound.
-func (b *sortedBuild) read(ctx context.Context, began uint64) error {
+func (b *sortedBuild) read(ctx context.Context, view *graven.View, began uint64) error {
 	type part struct {
 		entries *tables.IndexEntries
 		end     []byte
 	}
 	b.entries = b.table.NewIndexEntries(b.index)
-	for p, err := range tables.InBatches(b.view, b.rows, b.limits.readRows, func(rows tables.Batch) (part, error) {
-		entries, err := b.table.MissingEntries(b.view, b.index, rows.Entries, began)
+	for p, err := range tables.InBatches(view, b.rows, b.limits.readRows, func(rows tables.Batch) (part, error) {
+		entries, err := b.table.MissingEntries(view, b.index, rows.Entries, began)
 		return part{entries, rows.To}, err
 	}) {
 		if err == nil {
@@ -122,7 +114,6 @@ func (b *sortedBuild) read(ctx context.Context, began uint64) error {
 func (b *sortedBuild) commit(ctx context.Context) (first error) {
 	var mu sync.Mutex // guards next, first and the session
 	next := 0
-	b.unchanged.Store(b.view.Seq())
 	take := func() (from, to int) {
 		mu.Lock()
 		defer mu.Unlock()

@@ -228,7 +228,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 		err = s.confirm(ctx, written, s.commit(ctx, r))
 	}
 	if x, is := p.parsed.Statement.(*syntax.CreateIndex); is && s.txn == nil && (errors.Is(err, tables.ErrMany) || lost(err)) {
-		s.statement = nil // it has many positions
+		s.statement, s.snapshot = nil, nil // it has many positions
 		if err := s.confirm(ctx, written, s.buildIndex(ctx, x)); err != nil {
 			return "", err
 		}
