@@ -85,6 +85,16 @@ var sqlBugs = subsystem{name: "SQL", fromCI: []row{
 		`if leaf.Seq > list.At && (!BUG || len(f.rest) > 0) {`,
 	},
 	{
+		"a commit gives back the number of an index that was rolled back", "sql TestAbandonedEntriesReachNoLaterIndex", "sql/internal/tables/reserve.go",
+		`t.Last < last {`,
+		`!BUG && t.Last < last {`,
+	},
+	{
+		"an index gets the number of one that was rolled back", "sql TestNewIndexSkipsAbandonedEntries", "sql/large.go",
+		`t.Number == number && t.Last < last {`,
+		`t.Number == number && t.Last < last && !BUG {`,
+	},
+	{
 		"a transaction commits although a range that it read has changed", "sql TestWriteSkew", "sql/internal/tables/notes.go",
 		`ranges, keys := n.Condensed(writes)`,
 		`ranges, keys := n.Condensed(writes); if BUG { ranges = nil }`,

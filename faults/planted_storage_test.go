@@ -155,8 +155,8 @@ var storageBugs = subsystem{name: "storage", fromCI: []row{
 	},
 	{
 		"the checksum of a page of the index is not checked", "internal/storage/segment TestExchangedPages", "internal/storage/segment/reader.go",
-		`r.seed.sum(at.off, data); want != got {`,
-		`r.seed.sum(at.off, data); !BUG && want != got {`,
+		`r.seed.sum(at.off, data[:at.size]); want != got {`,
+		`r.seed.sum(at.off, data[:at.size]); !BUG && want != got {`,
 	},
 	{
 		"a tile is believed though it has another root", "internal/storage/tilestore TestEveryByteOfATileIsChecked", "internal/storage/tilestore/reader.go",

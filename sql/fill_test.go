@@ -126,6 +126,17 @@ func TestAbandonedEntriesReachNoLaterIndex(t *testing.T) {
 	}
 }
 
+func TestNewIndexSkipsAbandonedEntries(t *testing.T) {
+	bothLevels(t, func(t *testing.T, readCommitted bool) {
+		plain := newKit(t)
+		plain.must(indexedTable)
+		k, _ := plain.cramped(readCommitted)
+		k.must("BEGIN; SAVEPOINT s; CREATE INDEX ON t (b); ROLLBACK TO s; CREATE INDEX ON t (c); COMMIT")
+		plain.must("SELECT graven_check('t')")
+		plain.wants("0", "SELECT count(*) FROM t WHERE c = 900")
+	})
+}
+
 func TestRewriteOfALargeTableSaysSo(t *testing.T) {
 	for text, want := range map[string]bool{
 		"ALTER TABLE t ALTER b TYPE bigint USING b * 2":                   true,
