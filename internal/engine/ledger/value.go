@@ -223,4 +223,3 @@ func (l *Ledger) OpsOf(line []byte, seq uint64, tx *record.Tx) (ops []record.Op,
 	}
 	return ops, lines, nil
 }
-

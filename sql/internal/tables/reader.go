@@ -50,7 +50,7 @@ type Reader struct {
 	Admit  func(*Table) error // refuses a table that must take no rows; may be nil
 
 	encoded []byte // the buffer of PutRow
-	special bool // it has put a row that needs specialVersion
+	special bool   // it has put a row that needs specialVersion
 
 	*notes
 }
