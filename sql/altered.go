@@ -1,8 +1,10 @@
 package sql
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"graven/record"
 	"graven/sql/internal/lineage"
@@ -46,9 +48,15 @@ func (a *altered) note(w tables.View, table string, change lineage.Alteration) e
 	}
 	if tx, ok := rec.Body.(*record.Tx); ok {
 		a.notices[change.Seq] = sqlstate.New(sqlstate.Success, "table %q: record %d by actor %q %s", table, change.Seq, tx.Actor, change.What)
+		if change.AsText != nil {
+			a.notices[change.Seq].Hint = fmt.Sprintf("Only text holds the old and the new values of %s, so a history or a difference that has both "+
+				"compares and sorts them as text. Cast them first.", quotedList(change.AsText))
+		}
 	}
 	return nil
 }
+
+func quotedList(names []string) string { return `"` + strings.Join(names, `", "`) + `"` }
 
 func (a *altered) tell(s *Session) {
 	for _, seq := range slices.Sorted(maps.Keys(a.notices)) {

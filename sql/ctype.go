@@ -47,22 +47,44 @@ func ctypeOf(c *tables.Catalog, texts ...string) ctype.Rule {
 	return ctype.C
 }
 
+// warnOfOtherCtype names a definition with these expressions if it does not follow a rule, but its own.
+func (s *Session) warnOfOtherCtype(rule ctype.Rule, what string, own ctype.Rule, advice string, texts ...string) {
+	if own != rule && slices.ContainsFunc(texts, bind.DependsOnCtype) {
+		e := sqlstate.New(sqlstate.Warning, "%s keeps the letter case of locale %s", what, own.Locale())
+		e.Hint = advice
+		s.tell("WARNING", e)
+	}
+}
+
+// warnOfIndexCtypes names each index of a table that does not follow a rule.
+func (s *Session) warnOfIndexCtypes(rule ctype.Rule, t *tables.Table) {
+	const advice = "Queries do not use it where the letter case matters. Drop the index and create it again; REINDEX does not change it."
+	for _, x := range t.Indexes {
+		if !x.Unbuilt {
+			s.warnOfOtherCtype(rule, fmt.Sprintf("index %q of table %q", x.Name, t.Name), x.Ctype, advice, indexExpressions(x)...)
+		}
+	}
+}
+
+// warnOfReindex is for REINDEX, which does nothing, but is how PostgreSQL's users follow a change of the locale.
+func (s *Session) warnOfReindex() {
+	c, err := s.newestCatalog()
+	if err != nil { // the next query reports it
+		return
+	}
+	for _, t := range c.Tables.All() {
+		s.warnOfIndexCtypes(c.Ctype, t)
+	}
+}
+
 // warnOfOtherCtypes names each definition that does not follow a rule.
 func (d *definer) warnOfOtherCtypes(rule ctype.Rule) {
 	warn := func(what string, own ctype.Rule, advice string, texts ...string) {
-		if own != rule && slices.ContainsFunc(texts, bind.DependsOnCtype) {
-			e := sqlstate.New(sqlstate.Warning, "%s keeps the letter case of locale %s", what, own.Locale())
-			e.Hint = advice
-			d.session.tell("WARNING", e)
-		}
+		d.session.warnOfOtherCtype(rule, what, own, advice, texts...)
 	}
 	const checkAdvice = "To change that, drop the constraint and add it again."
 	for _, t := range d.catalog.Tables.Values() {
-		for _, x := range t.Indexes {
-			if !x.Unbuilt {
-				warn(fmt.Sprintf("index %q of table %q", x.Name, t.Name), x.Ctype, "Queries do not use it where the letter case matters. Drop the index and create it again.", indexExpressions(x)...)
-			}
-		}
+		d.session.warnOfIndexCtypes(rule, t)
 		for _, k := range t.Checks {
 			warn(fmt.Sprintf("check constraint %q of table %q", k.Name, t.Name), k.Ctype, checkAdvice, k.Expr)
 		}

@@ -294,6 +294,9 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 		if st.Lock != nil {
 			return st.Tag, true, s.lockTables(ctx, st.Lock)
 		}
+		if st.Tag == "REINDEX" {
+			s.warnOfReindex()
+		}
 		return st.Tag, true, nil
 	case *syntax.Discard:
 		if st.What == "all" {

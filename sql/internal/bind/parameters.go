@@ -83,7 +83,7 @@ func (b *Binder) leaveUntyped(n *Node) {
 	}
 }
 
-const inconsistentHint = "Cast the parameter where it is first used, or pass the value in two parameters."
+const inconsistentHint = "Pass the value in two parameters, or cast the parameter to the same type in every use."
 
 // current returns a parameter with the type that it has by now, and any other node as it is.
 func (b *Binder) current(n *Node) *Node {
@@ -119,7 +119,7 @@ func operatorType(t types.Type) types.Type {
 func ChangedValue(i int, has, used types.Type) error {
 	err := sqlstate.New(ambiguousParameter, "inconsistent types deduced for parameter $%d", i+1)
 	err.Detail = "Its type is " + has.Plain().String() + ", which would change this value where it is used as " + used.String() + "."
-	err.Hint = inconsistentHint
+	err.Hint = "Pass the value in two parameters. A cast of one use would change the value for the other as well."
 	return err
 }
 

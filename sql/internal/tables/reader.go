@@ -375,6 +375,7 @@ var ErrMany = errors.New("the transaction changes too many keys")
 
 func TooMany() error {
 	e := sqlstate.New(sqlstate.LimitExceeded, "a transaction can change at most %d keys; each row counts as one, plus one for each index", record.MaxOps)
+	e.Detail = "Indexes count even if the statement does not change their columns, and so does the automatic index of each foreign key."
 	e.Hint, e.Cause = "Split the work into several transactions. The limit does not apply to a table that is created or truncated in the same transaction.", ErrMany
 	return e
 }
