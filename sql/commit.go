@@ -53,10 +53,18 @@ func (s *Session) record(ctx context.Context, r *tables.Reader) error {
 		if err == nil {
 			err = s.recordOnce(ctx, r)
 		}
-		if undo == nil || !errors.Is(err, graven.ErrConflict) || !differ(newest, s.db.view().In(record.SpaceSQL), []byte(tables.CatalogKey)) {
+		if !errors.Is(err, graven.ErrConflict) {
 			return err
 		}
-		undo() // another session wrote the catalogue first, which need not fail this transaction
+		// Neither another session's reservation, nor its write of the catalogue before a raise, need fail this transaction.
+		now := s.db.view().In(record.SpaceSQL)
+		raiseWasLate := undo != nil && differ(newest, now, []byte(tables.CatalogKey))
+		if !r.PassReservations(now) && !raiseWasLate {
+			return err
+		}
+		if undo != nil {
+			undo()
+		}
 	}
 }
 

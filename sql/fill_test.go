@@ -212,3 +212,35 @@ func TestRandomMigrations(t *testing.T) {
 		}
 	}
 }
+
+func TestRolledBackIndexIsInNobodysWay(t *testing.T) {
+	bothLevels(t, func(t *testing.T, readCommitted bool) {
+		for _, level := range []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
+			plain := newKit(t)
+			plain.must(indexedTable + "; CREATE TABLE child (a int REFERENCES t)")
+			migration, _ := plain.cramped(readCommitted)
+			other := plain.reopened(Vault{plain.vault}, readCommitted)
+			other.must("BEGIN ISOLATION LEVEL " + level + "; INSERT INTO child SELECT a FROM t WHERE a = 1")
+			migration.must("BEGIN; CREATE INDEX ON t (b); CREATE INDEX ON t (c); ROLLBACK")
+			other.must("INSERT INTO child VALUES (2); UPDATE t SET c = 5 WHERE a = 3; COMMIT")
+
+			other.must("BEGIN ISOLATION LEVEL " + level + "; UPDATE t SET c = 6 WHERE a = 3")
+			migration.must("BEGIN; CREATE INDEX ON t (c); COMMIT")
+			other.fails(sqlstate.SerializationFailure, "COMMIT") // it has not written the new index
+			plain.must("SELECT graven_check('t')")
+		}
+	})
+}
+
+func TestTableMayBecomeAppendOnlyBetweenAnIndexAndALoad(t *testing.T) {
+	plain := newKit(t)
+	plain.must(indexedTable)
+	k, l := plain.cramped(false)
+	k.must(`BEGIN; CREATE INDEX ON t (c); ALTER TABLE t SET (append_only = on);
+		INSERT INTO t SELECT generate_series(201, 230); INSERT INTO t SELECT generate_series(231, 300); COMMIT`)
+	plain.must("SELECT graven_check('t')")
+	plain.wants("300", "SELECT count(*) FROM t")
+	if _, _, err := run(plain.Session, "DELETE FROM t"); err == nil || l.largest.Load() > 45 {
+		t.Errorf("a delete gives %v, and the largest record has %d ops", err, l.largest.Load())
+	}
+}

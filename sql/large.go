@@ -109,7 +109,12 @@ func (s *Session) renew(ctx context.Context, r *tables.Reader, t *tables.Table) 
 
 // moveRows gives renewed, a copy of the definition t, a new number and the rows of t. It drops the writes under the old number.
 func (d *definer) moveRows(t, renewed *tables.Table) error {
-	if err := d.renumberAndSave(renewed); err != nil { // the reader may move while it waits for the table's lock
+	renewed.AppendOnly = false // only this transaction can have set it, and the protection begins after its record
+	if err := d.renumber(renewed); err != nil {
+		return err
+	}
+	renewed.AppendOnly = t.AppendOnly
+	if err := d.save(tables.TablePrefix, t.Name, renewed); err != nil { // the reader may move while it waits for the table's lock
 		return err
 	}
 	for _, err := range d.reader.View.List(graven.Query{Prefix: t.RowPrefix(0), Limit: 1}) {

@@ -307,8 +307,9 @@ func sequenceFunctions(m builtin.Registry) {
 			return nil, err
 		}
 		t := c.Tables.Get(sessionOf(e).relationNamed(c, a[0].(string)))
-		if t == nil {
-			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
+		if t == nil { // a view or a system table has no sequence
+			_, err := sessionOf(e).registeredAs(types.Regclass, a[0].(string))
+			return nil, err
 		}
 		column := t.Column(a[1].(string))
 		if column == nil {

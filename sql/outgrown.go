@@ -12,9 +12,9 @@ import (
 // depends on all rows of the table, so it can copy them to a new number, under which there is no limit. It does so only
 // when it runs out of space, because the ledger keeps the copy for good.
 
-// noteIndexed records that the session's transaction fills an index of t.
+// noteIndexed records that the session's transaction fills an index of t. The rows of an append-only table never move.
 func (s *Session) noteIndexed(t *tables.Table) {
-	if s.txn != nil && !t.Temporary() && !slices.Contains(s.txn.indexed, t.Number) {
+	if s.txn != nil && !t.AppendOnly && !t.Temporary() && !slices.Contains(s.txn.indexed, t.Number) {
 		s.txn.indexed = append(s.txn.indexed, t.Number)
 	}
 }
@@ -66,12 +66,12 @@ func (s *Session) indexedAndChanged() []int64 {
 	})
 }
 
-// movable returns the table whose present number is given, if it may get another one. c may be nil.
+// movable returns the table whose present number is given, or nil. c may be nil.
 func movable(c *tables.Catalog, number int64) *tables.Table {
 	if c == nil {
 		return nil
 	}
-	if t := c.TableNumbered(number); t != nil && t.Number == number && !t.AppendOnly {
+	if t := c.TableNumbered(number); t != nil && t.Number == number {
 		return t
 	}
 	return nil

@@ -60,14 +60,6 @@ func (d *definer) inBatches(t *tables.Table, erased tables.LeaveOut, do func(key
 	return nil
 }
 
-// renumberAndSave gives t a new number, and saves it. t must be a copy of the definition in the catalogue.
-func (d *definer) renumberAndSave(t *tables.Table) error {
-	if err := d.renumber(t); err != nil {
-		return err
-	}
-	return d.save(tables.TablePrefix, t.Name, t)
-}
-
 // streamRows writes the rows of was to t, which has a new number. convert turns a batch of rows of was into rows of t.
 // A row keeps its id if neither definition has a primary key.
 func (d *definer) streamRows(was, t *tables.Table, convert func(rows [][]any) ([][]any, error)) error {
@@ -141,7 +133,10 @@ func (d *alteration) rewrite(t *tables.Table) (err error) {
 			given, sources = append(given, i), append(sources, d.was.Place(c.Number))
 		}
 	}
-	if err := d.renumberAndSave(t); err != nil {
+	if err := d.renumber(t); err != nil {
+		return err
+	}
+	if err := d.save(tables.TablePrefix, t.Name, t); err != nil {
 		return err
 	}
 	return d.streamRows(d.was, t, func(batch [][]any) (rows [][]any, err error) {

@@ -52,8 +52,11 @@ func (w *writer) uses(t *tables.Table) error {
 	}
 	key := tables.DocKey(tables.TablePrefix, t.Name)
 	it, there, err := w.reader.Note(key)
-	if err == nil && it.Own == nil && w.reader.ReservedIndexes()[t.Number] == 0 { // else the change may be its own reservation
+	if err == nil && it.Own == nil {
 		err = w.session.unchanged(key, w.reader.View)
+		if err != nil && tables.OnlyReservedSince(w.reader.View, key, w.session.snapshot.Seq()) > 0 {
+			err = nil
+		}
 	}
 	if err == nil && !there {
 		return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", t.Name)

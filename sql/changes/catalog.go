@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/sql/internal/tables"
 )
 
 // A Source reads the space of SQL in one vault. Keys have no space byte, and at is the newest record
@@ -188,7 +189,7 @@ func compare(was, now *definition) (c Change, changed bool) {
 		c.Action = Drop
 	case was.Name != now.Name:
 		c.Action, c.OldName = Rename, was.Name
-	case was.entry.Value == now.entry.Value:
+	case was.entry.Value == now.entry.Value, tables.OnlyReserves(was.table, now.table):
 		return c, false
 	}
 	return c, true

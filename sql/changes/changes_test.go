@@ -230,3 +230,17 @@ func TestSchemasAndTypes(t *testing.T) {
 		"/extension 'pgcrypto ", `{"extension":4,"name":"pgcrypto","schema":"public"}`,
 	), `CREATE SCHEMA "Shop"`, `CREATE ENUM "Shop".mood`, "CREATE DOMAIN feeling", "CREATE EXTENSION pgcrypto")
 }
+
+func TestReservationOfAnIndexChangesNoTable(t *testing.T) {
+	d := newDatabase(t)
+	created := d.run("CREATE TABLE t (a int)")
+	const key = "/table 't "
+	e, err := d.Get(created, []byte(key))
+	d.check(err)
+	text, err := d.Bytes(e)
+	d.check(err)
+	reserved := strings.Replace(string(text), `"last":1`, `"last":2`, 1)
+	d.wantRecord(d.write("/catalog", `{"v":1,"last":1}`, key, reserved))
+	changed := strings.NewReplacer(`"last":2`, `"last":3`, "integer", "bigint").Replace(reserved)
+	d.wantRecord(d.write("/catalog", `{"v":1,"last":1}`, key, changed), "ALTER TABLE t")
+}

@@ -276,6 +276,7 @@ func (p *parser) selection(at int) *Select {
 			p.takes("all")
 		}
 		s.Group = p.groups()
+		p.collations.end(s.Group...)
 	}
 	if p.takes("having") {
 		s.Having = p.expr()

@@ -5,7 +5,7 @@ import { grantPattern, kinds, spaces, words } from './phrases.js';
 /** @typedef {{ key?: string, type?: string, first?: string, put?: string, delete?: string, topic?: string, with?: string, note?: boolean, routine?: boolean, unknown?: boolean }} Rule */
 /** @typedef {{ op: string, key?: Uint8Array, space?: string, type?: string, n?: number, prev?: number, value?: string, size?: number, enc?: string }} Op */
 /** @typedef {{ v: number, kind: string, seq: number, time: string, actor?: string, ops?: Op[], wide?: { count: number, size: number }, name?: string, class?: string, number?: number, epoch?: number, lines?: string }} LogRecord */
-/** @typedef {{ name: string, table: number, earlier?: number[] }} Table */
+/** @typedef {{ name: string, table: number, earlier?: number[], last?: number, shape?: string }} Table The shape stands for all members but last. */
 /**
  * @typedef {object} Source Verified context. Each function gives null if the reader cannot have the answer.
  * @property {boolean} [readLedger]
@@ -28,6 +28,8 @@ const bytesOf = (name) => Uint8Array.from(name, (c) => c.charCodeAt(0));
 const folderOf = (key) => key.slice(0, key.lastIndexOf('/') + 1);
 /** @param {Table} table */
 const identity = (table) => table.earlier?.[0] ?? table.table;
+/** Whether a record has done nothing to a table but reserve numbers for indexes. @param {Table} was @param {Table} now */
+export const onlyReserves = (was, now) => Boolean(was.shape) && was.shape === now.shape && Number(was.last) < Number(now.last);
 
 /** @template T @param {() => T} decode */
 function orNull(decode) {
@@ -214,7 +216,7 @@ class Clauses {
     if (old && old.name !== now.name) this.add(rule, words.renamed, raw(old.name), name);
     if (!old) this.add(rule, words.created, name);
     else if (old.table !== now.table) this.add(rule, words.renumbered, name);
-    else if (old.name === now.name) this.add(rule, words.altered, name);
+    else if (old.name === now.name && !onlyReserves(old, now)) this.add(rule, words.altered, name);
     return true;
   }
 

@@ -1,12 +1,13 @@
 // Describes the changes that a transaction made in SQL. Definitions and rows are proven like all other data.
 import { rawOf } from '../../verifier/bytes.js';
 import { readRow, readTable } from '../../verifier/table.js';
+import { onlyReserves } from './describe.js';
 import { textOf, utf8 } from './show.js';
 import { keyText, literal, primaryKey, quoteName } from './sqlkey.js';
 
 /** @typedef {{ op: string, key: Uint8Array, space?: string, prev: number, value: string, size: number }} Op */
 /** @typedef {{ key: Uint8Array, seq: number, live?: boolean, value: string, size: number }} Version */
-/** @typedef {{ name: string, columns: import('./sqlkey.js').Column[], places: number[], stem: string, table: number, earlier?: number[] }} Table */
+/** @typedef {{ name: string, columns: import('./sqlkey.js').Column[], places: number[], stem: string, table: number, earlier?: number[], last?: number, shape?: string }} Table */
 /** @typedef {{ column: string, before?: string, after?: string }} ColumnChange */
 /**
  * @typedef {object} Vault What this module needs of the class in vault.js.
@@ -87,8 +88,8 @@ export class Changes {
     if (version.size > largestDefinition) return null;
     const bytes = await this.#vault.sqlValue(version);
     return orNull(() => {
-      const { table, earlier } = JSON.parse(textOf(bytes) ?? '');
-      return { ...readTable(rawOf(bytes)), table, earlier };
+      const { last, ...others } = JSON.parse(textOf(bytes) ?? '');
+      return { ...readTable(rawOf(bytes)), table: others.table, earlier: others.earlier, last, shape: JSON.stringify(others) };
     });
   }
 
@@ -127,6 +128,7 @@ export class Changes {
     const [before, after] = [await this.tables(seq - 1), await this.tables(seq)];
     const stem = [...(op.op === 'put' ? after : before).values()].find((table) => table.name === name)?.stem ?? '';
     const [was, now] = [before.get(stem), after.get(stem)];
+    if (was && now && onlyReserves(was, now)) return `Reserved a number for a new index of ${quoteName(name)}`;
     if (was && now && was.name !== now.name) return `RENAME TABLE ${quoteName(was.name)} TO ${quoteName(now.name)}`;
     if (now && !was && previous && now.earlier) return `ALTER TABLE ${quoteName(name)} (truncated or rewritten)`;
     return `${now && !was ? 'CREATE' : action} TABLE ${quoteName(name)}`;

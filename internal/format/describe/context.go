@@ -89,6 +89,9 @@ type Table struct {
 	Number uint64 `json:"table"`
 	// Earlier are its earlier numbers, the oldest first.
 	Earlier []uint64 `json:"earlier"`
+	// Last is the greatest number of its columns and indexes, and Shape stands for all other members. It may be empty.
+	Last  uint64 `json:"last"`
+	Shape string `json:"shape"`
 }
 
 func (t *Table) identity() uint64 {
@@ -96,6 +99,11 @@ func (t *Table) identity() uint64 {
 		return t.Earlier[0]
 	}
 	return t.Number
+}
+
+// onlyReserves reports whether a record has done nothing to a table but reserve numbers for indexes.
+func onlyReserves(was, now *Table) bool {
+	return was.Shape != "" && was.Shape == now.Shape && was.Last < now.Last
 }
 
 type catalog struct {
@@ -160,7 +168,7 @@ func (t *transaction) addTable(r *rule, op *record.Op, name string) bool {
 	}
 	if old.Number != now.Number {
 		t.add(r, words["renumbered"], name)
-	} else if old.Name == name {
+	} else if old.Name == name && !onlyReserves(old, now) {
 		t.add(r, words["altered"], name)
 	}
 	return true

@@ -115,6 +115,11 @@ func (d *dependencies) table(t *tables.Table) {
 			d.onNames(def, a.Default+a.Computed, false)
 		}
 	}
+	for _, k := range d.tableConstraints(t) {
+		if k.kind == foreignKey { // clients find the key that it refers to by this row
+			d.add(object{"pg_constraint", k.oid, 0}, object{"pg_class", indexOID(d.Tables.Get(k.foreign.Table), k.index.Number), 0}, "n")
+		}
+	}
 }
 
 func (d *dependencies) view(v *tables.ViewDef) {
