@@ -59,12 +59,21 @@ func (x *Index) MarkArtifacts(ids []record.ID, may []bool) {
 	for i := range ids {
 		hashes[i] = segment.HashOf(ids[i][:])
 	}
+	// Most ids that pass a filter are false positives, which a probe removes. But a rewrite of a table stores values
+	// again that are all there, and then probes would only repeat the lookups.
+	const patience = 64
 	var prober segment.Prober
+	wasted := 0 // probes that removed nothing, less those that did
 	for _, g := range s.segs {
 		for i, h := range hashes {
 			f := g.shards[shardOf(ids[i], x.opts.ShardBits)]
-			if found, err := f.May(h); err != nil || found && !may[i] && !prober.Lacks(f.Reader, ids[i][:]) {
+			switch passes, err := f.May(h); {
+			case may[i], err == nil && !passes:
+			case err == nil && wasted < patience && prober.Lacks(f.Reader, ids[i][:]):
+				wasted--
+			default:
 				may[i] = true
+				wasted++
 			}
 		}
 	}
