@@ -244,3 +244,12 @@ func TestTableMayBecomeAppendOnlyBetweenAnIndexAndALoad(t *testing.T) {
 		t.Errorf("a delete gives %v, and the largest record has %d ops", err, l.largest.Load())
 	}
 }
+
+func TestChangeOfADomainIsNoReservation(t *testing.T) {
+	k := newKit(t)
+	k.must("CREATE DOMAIN d AS int; CREATE TABLE t (a d)")
+	writer := k.reopened(Vault{k.vault}, false)
+	writer.must("BEGIN; INSERT INTO t VALUES (-1)")
+	k.must("BEGIN; ALTER DOMAIN d ADD CHECK (VALUE > 0); CREATE INDEX x ON t (a); DROP INDEX x; COMMIT") // only "last" of t differs
+	writer.fails(sqlstate.SerializationFailure, "COMMIT")
+}

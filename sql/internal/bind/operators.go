@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/leftout"
 	"graven/sql/internal/layers"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
@@ -147,6 +148,9 @@ func (b *Binder) Match(op string, l, r *Node, at int) (*Node, *Node, error) {
 func (b *Binder) noOperator(op string, l, r *Node, at int) error {
 	err := b.Wrong(at, sqlstate.UndefinedFunction, "operator does not exist: %s %s %s", l.Typ.Plain(), op, r.Typ.Plain())
 	err.Hint = "No operator matches the given name and argument types. You might need to add explicit type casts."
+	if (op == "@@" || op == "@@@") && (l.Typ.IsText() || l.Typ.Kind == types.Unknown) { // beside jsonb, it tests a path
+		err.Hint = leftout.TextSearchHint
+	}
 	return err
 }
 

@@ -145,25 +145,19 @@ func (b *Binder) function(name string, args []*Node, at int) (*Node, error) {
 	return n, err
 }
 
-func (b *Binder) noTextSearch(what string, at int) error {
-	err := b.Wrong(at, sqlstate.FeatureNotSupported, "%s is not supported", what)
-	err.Hint = leftout.TextSearchHint
-	return err
-}
-
 func (b *Binder) noFunction(name string, args []*Node, at int) error {
-	if leftout.IsTextSearch(name) {
-		return b.noTextSearch("function "+name, at)
-	}
-	if builtin.IsMissing(name) {
-		return b.Wrong(at, sqlstate.FeatureNotSupported, "function %s is not supported", name)
-	}
 	var list []string
 	for _, a := range args {
 		list = append(list, a.Typ.Plain().String())
 	}
 	err := b.Wrong(at, sqlstate.UndefinedFunction, "function %s(%s) does not exist", name, strings.Join(list, ", "))
 	err.Hint = "No function matches the given name and argument types. You might need to add explicit type casts."
+	if builtin.IsMissing(name) {
+		err = b.Wrong(at, sqlstate.FeatureNotSupported, "function %s is not supported", name)
+	}
+	if leftout.IsTextSearch(name) { // the code stays, because programs probe for a function by it
+		err.Hint = leftout.TextSearchHint
+	}
 	return err
 }
 

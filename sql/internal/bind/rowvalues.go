@@ -207,8 +207,6 @@ func (b *Binder) binaryExpr(x *syntax.Binary, s *Scope) (*Node, error) {
 	switch {
 	case x.Op == "and" || x.Op == "or":
 		return b.logical(x.Op, l, r, s, x.At)
-	case (x.Op == "@@" || x.Op == "@@@") && (l.Typ.IsText() || l.Typ.Kind == types.Unknown): // beside jsonb, it tests a path
-		return nil, b.noTextSearch("operator "+x.Op, x.At)
 	case l.Typ.Kind == types.Record && (r.Typ.Kind == types.Record || r.IsConst && r.Value == nil):
 		return b.records(x.Op, l, r, x.At)
 	}

@@ -12,7 +12,7 @@ import (
 	"graven/record"
 )
 
-// Keys under the number of a table or an index that no committed definition names are invisible. A transaction that outgrows one record
+// Keys under a table number that no committed definition names are invisible. A transaction that outgrows one record
 // therefore writes such keys early, in many records, and its last record publishes the definitions. Before the first
 // early write it commits a greater "last" in the catalogue, so that no later table gets a number that has keys.
 // The entries of a new index are written in the same way, after a greater "last" in the table's definition.
@@ -60,7 +60,8 @@ type early struct {
 
 func (e *early) owns(key string) bool { return e != nil && holds(e.reserved, key) }
 
-// Owns reports whether a key is under a table number that the transaction has reserved. Nobody else reads or writes it.
+// Owns reports whether a key is under the number of a table or an index that the transaction has reserved. Nobody else
+// reads or writes it.
 func (r *Reader) Owns(key []byte) bool { return r.early != nil && holds(r.early.reserved, key) }
 
 // Crowded reports whether the transaction is close to the limits of one record.
