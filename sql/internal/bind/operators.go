@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
-	"graven/sql/internal/leftout"
 	"graven/sql/internal/layers"
+	"graven/sql/internal/leftout"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
