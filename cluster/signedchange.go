@@ -19,7 +19,7 @@ import (
 const maxMembership = 1 << 20
 
 // errUnsigned refuses a change that the authority has not signed.
-var errUnsigned = fmt.Errorf("%w: this cluster's membership changes must be signed by its authority; run graven cluster add, remove or address with --authority DIR", graven.ErrDenied)
+var errUnsigned = fmt.Errorf("%w: this cluster's membership changes must be signed by its authority; repeat the command with --authority DIR", graven.ErrDenied)
 
 // Membership returns the newest signed membership, or nil if the cluster's changes are not signed.
 func (n *Node) Membership() *SignedMembership {

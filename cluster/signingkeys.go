@@ -65,7 +65,7 @@ func (k keySet) holds(keys proof.Keys) bool {
 }
 
 func errSignerHolds(node string) error {
-	return fmt.Errorf("%w: a signer holds the signing keys of node %q; give the new keys to the signer of every node, and name them with graven authority propose --key", graven.ErrInvalid, node)
+	return fmt.Errorf("%w: a signer holds the signing keys of node %q; give the new keys to the signer of every node, and name them with graven authority propose --key VKEY --out FILE", graven.ErrInvalid, node)
 }
 
 // SpreadSigningKeys implements [signingkeys.Peers].

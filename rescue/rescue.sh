@@ -12,7 +12,7 @@
 #     --master-key-file FILE   the external key that protects the keyring: 32 bytes as hex, base64 or raw
 #     --recovery-key FILE      the private recovery key, if --keyring names a key backup; this requires age
 #
-# It reads the vault's folder, changes nothing there, and writes into OUT (empty, or made):
+# It reads the vault's folder, changes nothing there, and writes into OUT (empty, or made; outside the store):
 #
 #     OUT/<64 hex>         every value, chunk, list and document found, named by its SHA-256, which is checked;
 #                          a value stored in chunks also whole
@@ -110,6 +110,15 @@ mkdir -p -- "$OUT" || die "cannot make $OUT"
 OUT=$(cd -- "$OUT" && pwd -P) || die "cannot enter $1"
 [ -z "$(ls -A -- "$OUT")" ] || die "$1 holds something; choose an empty folder, or one that is yet to be made"
 case $OUT in *"$NL"*) die "$OUT: choose a folder without a line end in its path" ;; esac
+up=$OUT
+while [ -n "$up" ]; do
+	if { [ -d "$up/log" ] && [ -d "$up/blocks" ]; } || { [ -d "$up/vaults" ] && [ -f "$up/lock" ]; }; then
+		say "rescue.sh: warning: $OUT_NAME is inside the store or backup $up. Values written there, also decrypted ones," \
+			"outlive every erasure. Choose a folder outside it, or delete $OUT_NAME when you are done." | plain >&2
+		break
+	fi
+	up=${up%/*}
+done
 cd -- "${VAULT:-/}" || die "cannot enter $VAULT"
 [ -d log ] && [ -d blocks ] || die "no log/ and blocks/ in $(pwd): rescue.sh must lie in a vault's folder, or --vault must name one"
 set +f

@@ -150,7 +150,7 @@ func (s *Server) canApprove(v *graven.Vault, approvers retention.Approvers) erro
 			return people.Covers(g.Credential, g.Actor, actor) && g.Prefix == "" && g.live(s.now()) && access.Allows(g.Roles, manage)
 		}
 		if keys, _ := policy.Keys(actor); actor != admin && len(keys) == 0 && !slices.ContainsFunc(grants, manages) {
-			return invalid("the approver %q has neither the admin role nor a key in the policy; run graven grant first", actor)
+			return invalid("the approver %q has neither the admin role nor a key in the policy; run graven grant ACTOR --role admin first", actor)
 		}
 	}
 	return nil

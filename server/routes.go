@@ -134,7 +134,7 @@ func (s *Server) dataRoutes() []routes.Route {
 		{Pattern: "GET /anchoring/{vault}/anchors", Handler: s.getAnchors, Does: "Returns {anchors}: up to 1,000 anchors, the oldest first. Requires the right to prove all keys.", Takes: []string{"query after: only anchors of a larger checkpoint than this size"}, Status: "200", Gives: anyJSON},
 		{Pattern: "POST /anchoring/{vault}/anchors", Handler: s.postAnchor, Does: "Anchors the newest checkpoint, and returns {anchor}, which is null if nothing needs one. Requires the admin role.", Takes: []string{"query force: true, to anchor although only stamps and anchors are new"}, Status: "200", Gives: anyJSON},
 		{
-			Pattern: "GET /timeproofs/{vault}", Handler: s.getTimeProof, Does: "Returns a proof with a time stamp, an anchor or both. Check it with graven verify. It may show whole records, so it requires the right to prove all keys.",
+			Pattern: "GET /timeproofs/{vault}", Handler: s.getTimeProof, Does: "Returns a proof with a time stamp, an anchor or both, which graven verify checks. It may show whole records, so it requires the right to prove all keys.",
 			Takes: []string{"query subject: what the proof is about, as for Prove; required", "query stamped: true, to include a time stamp", "query anchored: true, to include an anchor", "query cosigned: true, to include cosignatures"}, Status: "200", Gives: plainText,
 		},
 		{
@@ -167,7 +167,7 @@ func (s *Server) dataRoutes() []routes.Route {
 			},
 			Status: "200", Gives: anyJSON,
 		},
-		{Pattern: "GET /sql/{vault}/proof", Handler: s.getRows, Does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. Check the result with graven verify.", Takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, Status: "200", Gives: plainText},
+		{Pattern: "GET /sql/{vault}/proof", Handler: s.getRows, Does: "Returns the rows of a query with their proof, as the SQL function graven_prove does. The result is what graven verify checks.", Takes: []string{"query query: SELECT * FROM table, with conditions on its primary key"}, Status: "200", Gives: plainText},
 		{
 			Pattern: "POST /sql/{vault}", Handler: readingAsStated(s.postSQL), Does: "Runs SQL. The body is {sql, args}, with parameters $1, $2 and so on, or a list of such objects that run as one transaction. The response has columns, rows and a tag, or is a list with one result per object.",
 			Body: anyJSON, Use: routes.ReadToEnd, Status: "200", Gives: anyJSON,

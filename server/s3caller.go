@@ -135,5 +135,5 @@ func (c *s3Caller) CreateBucket(name string) (*graven.Vault, error) {
 	case err != nil && !errors.Is(err, graven.ErrDenied):
 		return nil, err
 	}
-	return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q, and only the server's own token can create one; see graven vault create", graven.ErrDenied, name)
+	return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q, and only the server's own token can create one; see graven vault create --help", graven.ErrDenied, name)
 }

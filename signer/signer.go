@@ -66,7 +66,7 @@ func (s *Signer) loadKeys() error {
 		return err
 	}
 	if len(s.keys.all()) == 0 {
-		return fmt.Errorf("%w: this folder has no .skey file; move a vault's signing keys here from its folder meta/keys/priv, or create keys here with graven keygen", graven.ErrNotFound)
+		return fmt.Errorf("%w: this folder has no .skey file; move a vault's signing keys here from its folder meta/keys/priv, or create keys here (see graven keygen --help)", graven.ErrNotFound)
 	}
 	return nil
 }

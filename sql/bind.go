@@ -108,7 +108,7 @@ func keepsIngest(t *tables.Table, c retention.Class) error {
 	if !slices.Contains(state, t.Name) || !c.Encrypt || c.Keep.IsZero() || c.Keep.Unlimited {
 		return nil
 	}
-	return refusedFitting(fmt.Sprintf("table %q cannot expire with class %q", t.Name, c.Name), hinted(sqlstate.NotInState, "graven ingest could not resume without it",
+	return refusedFitting(fmt.Sprintf("table %q cannot expire with class %q", t.Name, c.Name), hinted(sqlstate.NotInState, "the ingest could not resume without it",
 		"First bind each of "+strings.Join(state, ", ")+" to a class with --keep unlimited."))
 }
 

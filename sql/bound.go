@@ -65,7 +65,7 @@ func (s *Session) admitRows(t *tables.Table) error {
 		return err
 	}
 	if now := newest.TableNumbered(t.Identity()); now != nil && s.db.checkBinding(now) != nil {
-		e.Code, e.Hint, e.Cause = sqlstate.NotInState, `Run "graven retention bind" for the table again, which changes it to fit.`, errreason.With(graven.ErrDenied, errreason.Binding)
+		e.Code, e.Hint, e.Cause = sqlstate.NotInState, `Run "graven retention bind CLASS --table TABLE" for the table again, which changes it to fit.`, errreason.With(graven.ErrDenied, errreason.Binding)
 		return e
 	}
 	return tables.LedgerError(fmt.Errorf("%w: table %q was bound to a class while the transaction was open", graven.ErrConflict, t.Name))

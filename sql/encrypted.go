@@ -93,6 +93,9 @@ func (d *definer) checkClass(name string) error {
 	if errors.Is(err, graven.ErrNotFound) {
 		e := sqlstate.New(sqlstate.UndefinedObject, "retention class %q does not exist", name)
 		e.Hint = "Create it with: graven retention set " + name + " --encrypt"
+		if vault := d.session.db.opts.Name; vault != "main" { // a class cannot be removed from the wrong vault
+			e.Hint += " --vault " + vault
+		}
 		return e
 	}
 	var text []byte

@@ -100,7 +100,7 @@ func advise(err error, folder string) error {
 		return fmt.Errorf("%w; another graven-envelope is probably serving %s, so stop it first", err, folder)
 	case errors.Is(err, graven.ErrRefused):
 		return fmt.Errorf("%w\nIf %s has an older copy of its store, put back the newest one. To resume from the older copy,\n"+
-			"use graven signer accept as \"Restoring a store\" in \"graven manual envelope\" describes", err, folder)
+			"use graven signer accept CHECKPOINT as \"Restoring a store\" in \"graven manual envelope\" describes", err, folder)
 	}
 	return err
 }

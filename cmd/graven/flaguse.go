@@ -123,6 +123,16 @@ func affects(f *pflag.Flag, cmd *cobra.Command) bool {
 	return listsFlag(use.always+" "+use.local+" "+use.remote, f.Name) || f.Name == "config" && use.always != ""
 }
 
+// usesFlag is the [cli.FlagUse] of the command tree.
+func usesFlag(cmd *cobra.Command, name string, remote bool) bool {
+	use, _ := flagUseOf(cmd)
+	mode := use.local
+	if remote {
+		mode = use.remote
+	}
+	return listsFlag(use.always+" "+mode, name) || name == "config" && use.always != "" && !cli.IsStoreless(cmd)
+}
+
 // noteUnusedFlags names the global flags on the command line that cmd will not use.
 func noteUnusedFlags(a *cli.App, cmd *cobra.Command) {
 	use, known := flagUseOf(cmd)

@@ -74,6 +74,7 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 		if err := load(cmd, argv); err != nil {
 			return err
 		}
+		a.Begin(cmd, args, usesFlag)
 		if err := checkPlatform(runtime.GOOS, a, cmd); err != nil {
 			return err
 		}

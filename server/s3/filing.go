@@ -65,8 +65,8 @@ func file(v *graven.Vault, p *object.Put) (encrypted bool, err error) {
 // class is. Another class would have other periods and holds, so the header cannot choose one.
 func (q *request) fileNew(v *graven.Vault, p *object.Put) (encrypted bool, err error) {
 	if encrypted, err = file(v, p); err == nil && !encrypted && q.r.Header[encryptionHeader] != nil {
-		err = invalidRequest(`the request asks for encryption, but the key's class is not encrypted; run "graven retention set CLASS --encrypt", ` +
-			`and "graven retention bind CLASS --prefix PREFIX" unless it is the vault's default class`)
+		err = invalidRequest(`the request asks for encryption, but the key's class is not encrypted; run "graven retention set CLASS --encrypt --vault %[1]s", `+
+			`and "graven retention bind CLASS --prefix PREFIX --vault %[1]s" unless it is the vault's default class`, v.Name())
 	}
 	return encrypted, err
 }

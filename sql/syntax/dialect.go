@@ -29,7 +29,7 @@ var immudbHints = []struct{ words, hint string }{
 func (p *parser) hintDialect(err *sqlstate.Error, first int) {
 	failed := p.at
 	if word := p.tokens[first].text; word == "grant" || word == "revoke" {
-		err.Hint = "Rights on tables are given with graven grant --table."
+		err.Hint = "Rights on tables are given with graven grant ACTOR --role ROLE --table TABLE."
 	} else if word == "call" {
 		err.Hint = leftout.StoredCodeHint
 	}

@@ -31,7 +31,7 @@ func (k *DataKeys) Key(id encryption.KeyID) (*encryption.DataKey, error) {
 			err = cmp.Or(k.Losses().JudgeMark(id), err)
 		}
 	} else if errors.Is(err, retention.ErrNoKey) && !errors.Is(err, base.ErrReadOnly) && !errors.Is(err, base.ErrDamaged) {
-		err = errreason.KeyringIncomplete.Errorf(`%w ("graven keyring restore", or "graven keyring write-off" if no backup has the key)`, err)
+		err = errreason.KeyringIncomplete.Errorf(`%w ("graven keyring restore DIR", or "graven keyring write-off --reason TEXT" if no backup has the key)`, err)
 	}
 	return key, err
 }

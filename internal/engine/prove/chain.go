@@ -72,7 +72,7 @@ func proveChain(w *ledger.View, key []byte, at uint64, whole bool) ([]byte, erro
 
 // historyTooLong refuses a proof that no verifier would read.
 func historyTooLong(size int) error {
-	return &base.LimitError{Field: "bytes in the proof of a history (prove single versions, or list them with graven history)", Value: uint64(size), Limit: proof.MaxFile}
+	return &base.LimitError{Field: "bytes in the proof of a history (prove single versions, or list them with graven history KEY)", Value: uint64(size), Limit: proof.MaxFile}
 }
 
 // wayBack are the older versions that a proof shows, from the newest on: those on

@@ -45,7 +45,7 @@ func FirstKeys(signer base.Signer, origin string) (keys proof.Keys, err error) {
 		}
 	}
 	if len(listed) != 2 || keys.Log.VKey == "" || keys.Cosigner.VKey == "" {
-		return proof.Keys{}, fmt.Errorf("%w: a new vault requires one Ed25519 key and one ML-DSA-44 key with the name %q, but the signer has %s; create a missing key in its folder with graven keygen, or remove extra keys and restart it", base.ErrInvalid, origin, rules.IDsOf(listed))
+		return proof.Keys{}, fmt.Errorf("%w: a new vault requires one Ed25519 key and one ML-DSA-44 key with the name %q, but the signer has %s; create a missing key in its folder (see graven keygen --help), or remove extra keys and restart it", base.ErrInvalid, origin, rules.IDsOf(listed))
 	}
 	return keys, nil
 }

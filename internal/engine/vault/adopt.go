@@ -126,7 +126,7 @@ func refuseMirror(dir fsx.Dir) error {
 		return err
 	}
 	if mirror != "" {
-		return fmt.Errorf("%w: the vault is a mirror of %s, and a mirror cannot be adopted; to update it, run graven sync; to get a writable vault, run graven restore on a backup of the source or of this mirror", base.ErrReadOnly, mirror)
+		return fmt.Errorf("%w: the vault is a mirror of %s, and a mirror cannot be adopted; to update it, run graven sync again; to get a writable vault, restore a backup of the source or of this mirror", base.ErrReadOnly, mirror)
 	}
 	return nil
 }

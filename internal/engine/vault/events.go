@@ -80,7 +80,7 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 	case op.Kind == record.OpDelete:
 		return errEventsStay(op.Key)
 	case err != nil:
-		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "graven events add"`, base.ErrDenied, base.KeyText(op.Key), stream)
+		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "graven events add %[3]s FILE"`, base.ErrDenied, base.KeyText(op.Key), stream)
 	case !b.Counted && needsNewerWriter(declared):
 		return fmt.Errorf("%w: the event stream %q has a zone, layout, year or list field; upgrade the program that adds events to 0.4.0", base.ErrUnsupported, stream)
 	case !fitsStream(&b, declared) || !once:

@@ -222,14 +222,14 @@ func (r *recovery) proposeOrigin(o NewOriginOptions) (*proof.Proposal, error) {
 
 // canSignOrigin refuses a continuation that would lack signatures, before it replaces the keys of an earlier proposal.
 func canSignOrigin(now *rules.Authority, o NewOriginOptions) error {
-	const propose = "add --propose FILE, have the file signed with graven authority sign, and run graven adopt --new-origin --authority FILE"
+	const propose = "add --propose FILE, have the file signed with graven authority sign FILE --sign KEYFILE, and run graven adopt --new-origin --authority FILE"
 	signers := proof.KeysOf(&now.Authority, record.RoleAuthority)
 	switch {
 	case signingkeys.IsBorrowed(now.Hands.Signer) && (o.LogKey == "" || !o.Propose):
 		return fmt.Errorf("%w: a signer holds the log's key; give the signer a key that is named after the new origin, and pass its verifier key with --new-key; also %s", base.ErrInvalid, propose)
 	case o.Propose:
 	case now.Hands.Author == nil:
-		return fmt.Errorf("%w: the log's signing key, %s, is missing; pass it with --key FILE, or repeat graven restore with --key-backup and --recovery-key; if it is elsewhere, or lost and the vault has other authority keys, %s", base.ErrReadOnly, vaultdir.LogKey, propose)
+		return fmt.Errorf("%w: the log's signing key, %s, is missing; pass it with --key FILE, or repeat the restore with its --recovery-key; if it is elsewhere, or lost and the vault has other authority keys, %s", base.ErrReadOnly, vaultdir.LogKey, propose)
 	case now.Threshold > 1 || !slices.Contains(signers, now.Vkeys[0]):
 		return fmt.Errorf("%w: a new origin requires %d of the authority keys %s; %s", base.ErrDenied, now.Threshold, rules.IDsOf(signers), propose)
 	}

@@ -414,6 +414,6 @@ func ManifestIn(dir fsx.Dir) (*Manifest, error) {
 }
 
 // errBegun is a backup that has begun and not ended for the first time.
-var errBegun = fmt.Errorf("%w: %s: this backup is unfinished; run graven backup to the same directory again to finish it", base.ErrDamaged, ManifestFile)
+var errBegun = fmt.Errorf("%w: %s: this backup is unfinished; run graven backup again, to the same directory, to finish it", base.ErrDamaged, ManifestFile)
 
 var ErrNoBackup = fmt.Errorf("%w: there is no backup here: %s is missing: %w", base.ErrNotFound, ManifestFile, fs.ErrNotExist)

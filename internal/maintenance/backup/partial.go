@@ -140,7 +140,7 @@ func (t *backupDir) checkReplaceable(had backedUp) error {
 	header, _ := bufio.NewReader(io.NewSectionReader(in, 0, had.Size)).ReadSlice('\n') // the walk meets the same error
 	w := &vaultdir.OpenWalk{Name: had.Name, In: in, Mend: func(record.ID) []byte { return nil }}
 	if err = w.CopyRange(io.Discard, int64(len(header)), had.Size); err == nil {
-		return fmt.Errorf("%w: %s in the backup is intact, and differs from the vault's file; if the vault has lost values, run graven repair --from with this backup", base.ErrConflict, had.Name)
+		return fmt.Errorf("%w: %s in the backup is intact, and differs from the vault's file; if the vault has lost values, run graven repair --from BACKUP with this backup", base.ErrConflict, had.Name)
 	}
 	if errors.Is(err, base.ErrDamaged) {
 		return nil

@@ -219,7 +219,7 @@ func (p *backupPlan) sealed(rec record.Block) planned {
 		return err
 	}
 	f.explain = func(got record.ID) error {
-		err := flaw.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from with another backup to restore the file", base.ErrDamaged, flaw.File(f.Name), rec.Size, got.Hex())
+		err := flaw.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from BACKUP with another backup to restore the file", base.ErrDamaged, flaw.File(f.Name), rec.Size, got.Hex())
 		p.v.Ledger().Blocks.CheckSealed(rec, func(d *block.Damage) {
 			if d.What != "file" {
 				err = errors.Join(err, d) // where in it

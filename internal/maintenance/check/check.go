@@ -395,7 +395,7 @@ func (c *checker) run() (err error) {
 	}
 	c.meter.begin(c.dir, c.opts)
 	defer c.closeTiles()
-	for _, step := range []func() error{c.checkLog, c.checkMark, c.checkCheckpoint, c.checkTiles, c.checkBlocks, c.checkRescue} {
+	for _, step := range []func() error{c.checkLog, c.checkMark, c.checkCheckpoint, c.checkTiles, c.checkBlocks, c.checkRescue, c.noteStrangers} {
 		if err := step(); err != nil {
 			return err
 		}

@@ -41,10 +41,10 @@ var binaryFormats = []struct{ magic, what string }{
 	{"PGDMP\x01", "a PostgreSQL dump; restore it, and export the rows as JSON"},
 	{"\xfebin", "a MySQL binary log; add the output of mysqlbinlog FILE"},
 	{"\xd0\xcf\x11\xe0\xa1\xb1", "a Microsoft Office document; export it as JSON or text"},
-	{"%PDF-", "a PDF document; store it with graven put"},
-	{"\x89PNG", "a PNG image; store it with graven put"},
-	{"\xff\xd8\xff", "a JPEG image; store it with graven put"},
-	{"\x7fELF", "a program or a core dump (ELF); store it with graven put"},
+	{"%PDF-", "a PDF document; store it with graven put KEY FILE"},
+	{"\x89PNG", "a PNG image; store it with graven put KEY FILE"},
+	{"\xff\xd8\xff", "a JPEG image; store it with graven put KEY FILE"},
+	{"\x7fELF", "a program or a core dump (ELF); store it with graven put KEY FILE"},
 }
 
 // binaryFormat names the format of an input and what to do with it, or returns "" if the input may be text.

@@ -84,8 +84,8 @@ func withPlainOwner(dir, id string, use func(fsx.Dir, datakeys.Owner) error) err
 
 // RemovalWarning is what a restore says of a removed vault.
 const RemovalWarning = `the vault was REMOVED from its store, and a restore brings it back; unless that is intended or only a test copy was removed, ` +
-	`adopt it, run "graven hold confirm", "graven vault close" if it is open, and "graven vault remove" for it, and delete it from the backups; ` +
-	`a mirror needs only "graven vault remove --source-lost"`
+	`adopt it, run "graven hold confirm", "graven vault close NAME" if it is open, and "graven vault remove NAME" for it, and delete it from the backups; ` +
+	`a mirror needs only "graven vault remove NAME --source-lost"`
 
 // noteRemovals tells both backups of each removed vault once, and tries again after a failure.
 func (f *Follower) noteRemovals(ctx context.Context, present []string, last bool) {

@@ -32,7 +32,7 @@ type Saved struct {
 }
 
 // DroppedKeyWarning explains [Saved.DroppedRecoveryKey].
-const DroppedKeyWarning = "--recovery-key has changed, and an earlier recovery key no longer opens the key backup; test the key in your safe with graven restore --drill"
+const DroppedKeyWarning = "--recovery-key has changed, and an earlier recovery key no longer opens the key backup; test the key in your safe with a drill; see graven restore --help"
 
 // Save brings the backup of a vault's keys up to date, and compares every file. Another process may be writing the vault.
 // If some keys cannot be saved, it saves the others and returns an error.

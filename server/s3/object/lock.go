@@ -31,7 +31,7 @@ func (e *LockedError) Error() string {
 	case e.Rule.Kind == retention.ByHold:
 		return "the version is under a legal hold"
 	case e.Rule.Kind != retention.ByLock:
-		return text + ` by the vault's own rules, which S3 cannot shorten; see "graven retention show"`
+		return text + ` by the vault's own rules, which S3 cannot shorten; see "graven retention show KEY"`
 	case l.Mode == retention.Governance:
 		return text + "; a caller with the roles admin and governance can send " + bypassReason
 	}

@@ -50,11 +50,11 @@ func (t *Table) Misfit(b graven.Bound) error {
 	case b.Encrypted && !t.Encrypted():
 		has, hint = "is not encrypted", fmt.Sprintf("Run ALTER TABLE … SET (class = '%s') first.", b.Class)
 	case t.Encrypted() && t.Class != b.Class:
-		has, hint = fmt.Sprintf("would have the class %q", t.Class), `Name no class, or change the binding with "graven retention bind".`
+		has, hint = fmt.Sprintf("would have the class %q", t.Class), `Name no class, or change the binding with "graven retention bind CLASS --table TABLE".`
 	case b.SubjectColumn != "" && t.Column(b.SubjectColumn) == nil:
 		has, hint = "would have no such column", "Add that column, or bind the table again with the right --subject-column. To rename it, first bind the table with --require-subject in place of --subject-column."
 	case b.SubjectColumn != "" && subject != nil && subject.Name != b.SubjectColumn:
-		has, hint = fmt.Sprintf("would have its data subject in column %q", subject.Name), `Name no data_subject, or change the binding with "graven retention bind".`
+		has, hint = fmt.Sprintf("would have its data subject in column %q", subject.Name), `Name no data_subject, or change the binding with "graven retention bind CLASS --table TABLE".`
 	case b.NeedsSubject() && subject == nil:
 		has, hint = "would have no data subject column", `Set the option data_subject, or bind the table with "graven retention bind CLASS --table TABLE [--subject-column COLUMN]".`
 	default:

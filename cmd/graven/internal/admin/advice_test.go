@@ -20,7 +20,7 @@ func TestAdviceForDerivedData(t *testing.T) {
 		"repair":  {{File: "tile/0/000"}, {File: "log/log-0000000000000000.jsonl"}},
 		"rebuild": {{File: "tile/0/000"}, {File: "blocks/open/main-00000000.blk", Mended: true}},
 	} {
-		if hint := checkAdvice(findings, false); !strings.Contains(hint, "graven "+want) {
+		if hint := checkAdvice(&cli.App{}, findings, false); !strings.Contains(hint, "graven "+want) {
 			t.Errorf("wanted %s: %q", want, hint)
 		}
 	}
@@ -30,7 +30,7 @@ func TestAdviceForDerivedData(t *testing.T) {
 func TestAdviceWithoutRoom(t *testing.T) {
 	a := &cli.App{}
 	for what, err := range map[string]error{
-		"sync": adviseSync(graven.ErrFull), "repair": repairAdvice(graven.ErrFull), "restore": restoreAdvice(graven.ErrFull),
+		"sync": adviseSync(graven.ErrFull), "repair": repairAdvice(&cli.App{}, graven.ErrFull), "restore": restoreAdvice(graven.ErrFull),
 		"backup": backupAdvice(graven.ErrFull, nil),
 	} {
 		if hint := a.Hint(err); cli.Code(err) != cli.ExitUnavailable || strings.Contains(hint, "transaction") || strings.Contains(hint, "still good") {

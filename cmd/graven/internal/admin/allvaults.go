@@ -177,10 +177,8 @@ func (o *outcomes) fail(name string, err error) {
 	if vault := fmt.Sprintf("vault %q", name); !strings.Contains(text, vault) {
 		text = vault + ": " + text
 	}
-	o.a.Talk("graven: %s", text)
-	if hint := o.a.Hint(err); hint != "" {
-		o.a.Talk("%s", hint)
-	}
+	in := o.in(name)
+	in.Talk("%s", strings.TrimSpace("graven: "+text+"\n"+in.Hint(err)))
 	i := slices.IndexFunc(o.items, func(item map[string]any) bool { return item["vault"] == name })
 	if i < 0 {
 		i = len(o.items)
@@ -247,5 +245,8 @@ func (o *outcomes) vaultNote(name, text string) {
 	if prefix := fmt.Sprintf("vault %q: ", name); o.several && !strings.HasPrefix(text, prefix) {
 		text = prefix + text
 	}
-	o.a.Talk("note: %s", cli.OneLine(text))
+	o.in(name).Talk("note: %s", cli.OneLine(text))
 }
+
+// in returns the App whose advice is about that vault.
+func (o *outcomes) in(vault string) *cli.App { return o.a.InAnyVault(vault) }

@@ -303,7 +303,7 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 	case errors.Is(err, graven.ErrFull):
 		return cli.WithHint(err, "Free some disk space on the target and run the backup again; it resumes where it stopped."+still)
 	case errors.Is(err, graven.ErrDamaged) && r == nil:
-		return cli.WithHint(err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run sh rescue.sh OUT in its directory.")
+		return cli.WithHint(err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run: sh BACKUP/rescue.sh rescued")
 	case errors.Is(err, graven.ErrDamaged):
 		return cli.WithHint(err, "List all damage with: graven check\nRepair it with: graven repair --from BACKUP"+still)
 	}

@@ -123,6 +123,7 @@ func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err err
 	if o.Quick && len(c.items) > 0 {
 		a.Talk("note: the contents of values were not read; to verify them, leave out --quick")
 	}
+	noteRescued(a)
 	keyErr := c.concludeKey()
 	if failedOneOfSeveral := c.several && len(c.errs) > 0; failedOneOfSeveral || c.gap != nil {
 		c.withholdOK()
@@ -271,8 +272,7 @@ func (c *checkRun) printFindings(vault string, findings []graven.Finding) error 
 	}
 	return c.a.Print(nil, func(w io.Writer) {
 		for _, f := range findings {
-			c.a.NoteAdvice(f.What)
-			fmt.Fprintln(w, cli.OneLine(f.String())+c.suffix(vault))
+			fmt.Fprintln(w, c.in(vault).SuggestInResult(cli.OneLine(f.String()))+c.suffix(vault))
 		}
 	})
 }
@@ -328,7 +328,7 @@ func (c *checkRun) report(r *graven.Report, newer bool) error {
 	c.add(out, fmt.Sprintf("%s: %d records, %d artifacts in %d blocks, %d tiles, %s read; %s%s",
 		verdict, r.Size, r.Artifacts, r.Blocks, r.Tiles, cli.FormatBytes(r.Bytes), root, c.suffix(r.Vault)))
 	if r.Damaged() {
-		advice := onServer(c.a, checkAdvice(r.Findings, c.options.Rebuild))
+		advice := onServer(c.a, checkAdvice(c.in(r.Vault), r.Findings, c.options.Rebuild))
 		if slices.ContainsFunc(r.Findings, isAboutStamps) {
 			advice = stampsAdvice
 		}
@@ -358,14 +358,14 @@ func isAboutLedger(f graven.Finding) bool { return strings.HasPrefix(f.What, ins
 
 // checkAdvice says what to do about findings: log and blocks come back from a copy only,
 // most else is made again. What is said of wal/ and of keys has its own advice in it.
-func checkAdvice(findings []graven.Finding, rebuilt bool) string {
+func checkAdvice(a *cli.App, findings []graven.Finding, rebuilt bool) string {
 	derived := false
 	for _, f := range findings {
 		folder, _, _ := strings.Cut(f.File, "/")
 		switch {
 		case f.Mended:
 		case folder == "log" || folder == "blocks" || folder == "": // "": what they give together
-			return cli.RepairHint
+			return a.RepairHint()
 		case folder != "wal" && folder != "meta":
 			derived = true
 		}

@@ -20,7 +20,7 @@ const newOriginHelp = "If newer records may have been given out, use --new-origi
 	"continues under a new origin with new signing keys. Its authority signs a statement with the last\n" +
 	"recovered checkpoint, the newest lost one and your --reason. Clients stop until they are given the\n" +
 	"new verifier key. Without --vault, this adopts every restored vault. --newest is then optional.\n" +
-	"If other authority keys must sign, add --propose FILE, have that signed with \"graven authority sign\",\n" +
+	"If other authority keys must sign, add --propose FILE, have that signed with \"graven authority sign FILE\",\n" +
 	"and run --new-origin --authority FILE."
 
 // newOrigin holds the flags of adopt --new-origin.

@@ -87,7 +87,7 @@ func repairCommand(a *cli.App) *cobra.Command {
 
 // repairAdvice says what to do where a repair's errors need other advice than
 // those of other commands.
-func repairAdvice(err error) error {
+func repairAdvice(a *cli.App, err error) error {
 	switch {
 	case errors.Is(err, graven.ErrDenied):
 		return cli.WithHint(err, "Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. A mirror accepts the grants of its source vault. If the mirror has a different name, use: --from https://HOST/log/NAME")
@@ -100,7 +100,7 @@ func repairAdvice(err error) error {
 	case errors.Is(err, graven.ErrFull):
 		return cli.WithHint(err, "Free some disk space for the store and run the repair again. Files that were not replaced are unchanged.")
 	case errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "Files that were not replaced are unchanged. Try another copy. To salvage the intact data, run sh rescue.sh OUT in the vault's directory.")
+		return cli.WithHint(err, "Files that were not replaced are unchanged. Try another copy. To salvage the intact data, run: "+a.RescueCommand())
 	}
 	return target.Answered(err)
 }
@@ -124,7 +124,7 @@ func repairStore(ctx context.Context, a *cli.App, s *graven.Store, from string, 
 	}
 	names, copies, err := copiesIn(a, s, from, candidates, c.all)
 	if err != nil {
-		return repairAdvice(err)
+		return repairAdvice(a, err)
 	}
 	results := &outcomes{a: a, several: len(names) > 1}
 	p := a.NewVaultsProgress("verified", names, func(name string) int64 { return c.info[name].LogBytes + c.info[name].BlockBytes })
@@ -242,7 +242,7 @@ func reportRepair(a *cli.App, r *graven.RepairReport, err error, several bool) e
 		}
 	}
 	if err != nil {
-		return repairAdvice(cli.FullAt(a.Conf.Store, err))
+		return repairAdvice(a, cli.FullAt(a.Conf.Store, err))
 	}
 	sum := map[string]any{"ok": !r.Failed(), "vault": r.Vault, "size": r.Size, "files": r.Checked, "damaged": r.Damaged()}
 	words := "ok"
@@ -255,7 +255,7 @@ func reportRepair(a *cli.App, r *graven.RepairReport, err error, several bool) e
 		return err
 	}
 	if r.Failed() {
-		return cli.WithHint(cli.ErrDamage, "Try another backup: each run of graven repair fixes what its source can supply. To salvage the intact data, run sh rescue.sh OUT in the vault's directory.")
+		return cli.WithHint(cli.ErrDamage, "Try another backup: each run of graven repair fixes what its source can supply. To salvage the intact data, run: "+a.RescueCommand())
 	}
 	if len(r.Files) > 0 {
 		a.Talk("Confirm that the vault is intact with: graven check")

@@ -186,7 +186,7 @@ func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish fu
 }
 
 const salvageAdvice = "--salvage restores what is intact. If the log is damaged, it also needs an earlier checkpoint: --checkpoint FILE. " +
-	"Without one, extract the intact values: run sh rescue.sh OUT in the backup's directory."
+	"Without one, extract the intact values with: sh BACKUP/rescue.sh rescued"
 
 // repairBackupAdvice is needed because a backup does not read the sealed blocks that its target already has.
 const repairBackupAdvice = "If the original store is intact, you can repair a backup directory: run sha256sum -c backup.txt " +

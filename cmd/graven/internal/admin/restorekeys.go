@@ -25,7 +25,7 @@ func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k 
 	if k.Place, err = target.KeyPlace("--key-backup", place); err != nil {
 		return nil, err
 	}
-	const advice = "Nothing was restored. Give the place that graven serve --key-backup or graven keyring backup wrote to. " +
+	const advice = "Nothing was restored. Give the place that graven serve --key-backup wrote to, or that graven keyring backup wrote to. " +
 		"If that command had --recovery-key, and only then, give the private key with --recovery-key FILE."
 	const without = "If it is lost for good, leave out --key-backup and --recovery-key to restore the ledger alone; see \"graven manual disaster-recovery\"."
 	switch {

@@ -126,7 +126,7 @@ func (p *restorePartial) report(r *restoreRun, v *graven.RestoreReport) {
 	if loss == nil {
 		return
 	}
-	word, hint := "FAILED:", "graven restore --salvage may reach the newer records. Run graven backup to write a new index."
+	word, hint := "FAILED:", "Adding --salvage may reach the newer records. The next backup writes a new index."
 	if p.salvage {
 		word, hint = "salvaged:", "The rest is restored. Keep the damaged backup. If another copy has lost values, run: graven repair --from COPY"
 	}

@@ -257,7 +257,7 @@ func adviseSync(err error) error {
 	case errors.Is(err, graven.ErrFork):
 		return err
 	case errors.Is(err, graven.ErrDenied):
-		return cli.WithHint(err, "Pass an access token in --token-file FILE or GRAVEN_TOKEN. Pulling requires the audit role (see graven grant). Pushing requires a line in the server's --edges file.")
+		return cli.WithHint(err, "Pass an access token in --token-file FILE or GRAVEN_TOKEN. Pulling requires the audit role (see graven grant --help). Pushing requires a line in the server's --edges file.")
 	case errors.Is(err, graven.ErrLocked):
 		return cli.WithHint(err, "Wait for that process to exit, or wait longer with --lock-wait. If the process is graven serve, use its URL instead of the directory.")
 	case errors.Is(err, graven.ErrInterrupted):
@@ -280,7 +280,7 @@ func adviseSync(err error) error {
 // for that.
 func adviseStore(err error) error {
 	if errors.Is(err, graven.ErrNoStore) {
-		return cli.WithHint(err, "FROM must be a store: a directory created by graven init or graven sync.")
+		return cli.WithHint(err, "FROM must be a store: a directory that graven init or a sync has created.")
 	}
 	return err
 }

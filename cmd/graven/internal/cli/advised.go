@@ -1,48 +1,179 @@
 package cli
 
-// Advice names commands without the flag that chose the store. Typed as shown, they would work on another store.
+// This file builds the commands that messages suggest. Package suggested says how a message names one.
 
 import (
-	"regexp"
+	"net/url"
+	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 
 	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/suggested"
 )
 
-var namedCommand = regexp.MustCompile("(?:^|[\\s\"`(])graven ([a-z]+)")
+// keptFlags are the global flags, besides the store, the server and the vault, without which a suggested command would
+// fail where this run did not. Variables and the settings file apply to the next command by themselves.
+var keptFlags = strings.Fields("config" + LoginFlags + " vkey trust-first-key read-for read-case actor sign " +
+	"passphrase-file passphrase-command master-key-file master-key-command signer-socket")
 
-// advisedCommands says which kinds of commands a run has named without their store.
-type advisedCommands struct{ onStore, recovery atomic.Bool }
+// commandLine is what the user typed for this run.
+type commandLine struct {
+	cmd   *cobra.Command // nil until the settings are loaded
+	words []string
+	uses  FlagUse
 
-// NoteAdvice remembers the commands that a text names. [App.Talk] calls it. It is safe for concurrent use.
-func (a *App) NoteAdvice(text string) {
-	if strings.Contains(text, "--store") || strings.Contains(text, "--server") {
-		return
+	mu    sync.Mutex // guards piped, and the command tree, which cobra changes on a lookup
+	piped []string   // the complete forms of the commands that went to a pipe without their flags
+}
+
+// FlagUse reports whether a global flag has an effect on a command, with or without --server.
+type FlagUse func(cmd *cobra.Command, flag string, remote bool) bool
+
+// Begin tells the run its command line, after the settings are loaded.
+func (a *App) Begin(cmd *cobra.Command, words []string, uses FlagUse) {
+	a.line.cmd, a.line.words, a.line.uses = cmd, words, uses
+}
+
+// Suggest completes every command that a message suggests, so that it works on the store, vault and server of a.
+// [App.Talk] calls it. A command that names another store or a server stays as it is.
+// It is safe for concurrent use.
+func (a *App) Suggest(message string) string {
+	message, _ = a.suggest(message)
+	return message
+}
+
+// SuggestInResult is [App.Suggest] for a message on standard output. Scripts compare what they get through a pipe, so
+// there the message stays as it is, and the complete commands follow on standard error when the run ends.
+func (a *App) SuggestInResult(message string) string {
+	complete, commands := a.suggest(message)
+	if ReachesTerminal(a.Out) {
+		return complete
 	}
-	advised := &a.root().advised
-	for _, match := range namedCommand.FindAllStringSubmatch(text, -1) {
-		switch match[1] {
-		case "check", "repair", "rebuild", "keyring":
-			advised.recovery.Store(true)
+	line := &a.root().line
+	line.mu.Lock()
+	defer line.mu.Unlock()
+	for _, command := range commands {
+		if len(line.piped) < maxWarnings && !slices.Contains(line.piped, command) {
+			line.piped = append(line.piped, command)
 		}
-		if !isStorelessName(match[1]) {
-			advised.onStore.Store(true)
-		}
+	}
+	return message
+}
+
+// printPipedCommands prints what [App.SuggestInResult] has kept.
+func (a *App) printPipedCommands() {
+	if piped := a.line.piped; len(piped) > 0 {
+		a.say("With the flags of this run, the commands named above are:\n  " + strings.Join(piped, "\n  "))
 	}
 }
 
-// remindOfStore names the flag that the advised commands lack.
-func (a *App) remindOfStore(cmd *cobra.Command) {
-	if cmd == nil || IsStoreless(cmd) {
-		return
+// suggest also returns the commands that it has changed.
+func (a *App) suggest(message string) (complete string, commands []string) {
+	line := &a.root().line
+	if line.cmd == nil || !strings.Contains(message, "graven ") {
+		return message, nil
 	}
-	switch flags := cmd.Flags(); {
-	case flags.Changed("store"):
-		a.Talk("To run a command named above on this store, add: --store %s", Quote(OneLine(a.Conf.Store)))
-	case flags.Changed("server"): // a URL may contain a password
-		a.Talk("To run a command named above through this server, add the same --server and login flags.")
-	case flags.Changed("config"):
-		a.Talk("To run a command named above with these settings, add: --config %s", Quote(OneLine(flags.Lookup("config").Value.String())))
+	line.mu.Lock()
+	defer line.mu.Unlock()
+	var text strings.Builder
+	done, onServer := 0, false
+	for _, c := range suggested.Find(line.cmd.Root(), message) {
+		if c.Mention || !c.Target.HasParent() || c.Has("help") || line.typed(c) || a.isElsewhere(c) {
+			continue
+		}
+		flags, needsFiles := a.flagsFor(line, c)
+		if flags == "" {
+			continue
+		}
+		text.WriteString(message[done:c.End] + flags)
+		done, onServer = c.End, onServer || needsFiles
+		commands = append(commands, message[c.Start:c.End]+flags)
 	}
+	text.WriteString(message[done:])
+	if onServer {
+		text.WriteString("\nRun a command with --store STORE on the server's machine.")
+	}
+	return text.String(), commands
+}
+
+// isElsewhere reports whether c is for another place or, like an approval, for another person.
+func (a *App) isElsewhere(c suggested.Command) bool {
+	if i := slices.Index(c.Words, "--store"); i >= 0 {
+		return c.Target.Name() == "approve" || !slices.Equal(c.Words[i+1:min(i+2, len(c.Words))], []string{Quote(OneLine(a.Conf.Store))})
+	}
+	return c.Has("server")
+}
+
+// typed reports whether c is part of an argument, such as a file named "graven backup notes.txt".
+func (line *commandLine) typed(c suggested.Command) bool {
+	return slices.ContainsFunc(line.words, func(word string) bool { return strings.Contains(word, "graven "+c.Words[0]) })
+}
+
+// given returns the value of a global flag that is on the command line.
+func (line *commandLine) given(name string) (value string, is bool) {
+	f := line.cmd.Root().PersistentFlags().Lookup(name)
+	return f.Value.String(), f.Changed
+}
+
+// flagsFor returns the flags that c lacks, each after a space. needsFiles is true if this run uses a server, and c cannot.
+func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, needsFiles bool) {
+	run, remote := &a.root().Conf, a.Conf.Server != ""
+	add := func(name, value string) {
+		if own := c.Target.LocalNonPersistentFlags().Lookup(name); own != nil || c.Has(name) || !line.uses(c.Target, name, remote) {
+			return
+		}
+		flags += " --" + name
+		if c.Target.Flag(name).NoOptDefVal == "" {
+			flags += " " + Quote(OneLine(value))
+		}
+	}
+	_, storeGiven := line.given("store")
+	_, serverGiven := line.given("server")
+	// A service has settings of its own, which other commands do not read.
+	ownSettings := ServiceOf(line.cmd) != nil
+	switch needsFiles = remote && !line.uses(c.Target, "server", true) && line.uses(c.Target, "store", false); {
+	case needsFiles:
+		remote = false
+		add("store", "STORE")
+	case remote && (serverGiven || ownSettings || a.Conf.Server != run.Server):
+		add("server", withoutPassword(a.Conf.Server))
+	case !remote && (storeGiven || ownSettings && a.Conf.Store != "./"+DefaultStore || a.Conf.Store != run.Store):
+		add("store", a.Conf.Store)
+	}
+	otherVault := a.Conf.Vault != run.Vault
+	// A backup of one vault would leave out the others.
+	if (run.VaultFlag && run.VaultGiven || otherVault || ownSettings && run.VaultGiven) && c.Target.Name() != "backup" {
+		add("vault", a.Conf.Vault)
+	}
+	if needsFiles || a.Conf.Server != run.Server || a.Conf.Store != run.Store {
+		return flags, needsFiles
+	}
+	for _, name := range keptFlags {
+		value, is := line.given(name)
+		if name == "vkey" { // each vault has its own, and init makes a new one
+			is = is && remote && !otherVault && !c.Has("vault")
+		}
+		if name == "actor" && c.Target.Name() == "log" { // there it selects records
+			is = false
+		}
+		if is {
+			add(name, value)
+		}
+	}
+	return flags, false
+}
+
+// withoutPassword keeps a URL's login out of messages.
+func withoutPassword(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return "URL"
+	}
+	if u.User == nil {
+		return address
+	}
+	u.User = url.UserPassword("USER", "PASSWORD")
+	return u.String()
 }

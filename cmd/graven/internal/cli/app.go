@@ -34,7 +34,7 @@ type App struct {
 	exposed  sync.Once            // says that a token is sent without TLS
 	warnings warnings
 	raises   raises
-	advised  advisedCommands
+	line     commandLine
 
 	keyWarnings warnings
 
@@ -83,13 +83,13 @@ func (a *App) NoteExposedToken(host string) {
 	})
 }
 
-// Talk says something to the person, not to the script.
-func (a *App) Talk(format string, args ...any) {
+// Talk says something to the person, not to the script. It completes the commands that it suggests; see [App.Suggest].
+func (a *App) Talk(format string, args ...any) { a.say(a.Suggest(fmt.Sprintf(format, args...))) }
+
+func (a *App) say(text string) {
 	if bar := a.root().bar; bar != nil {
 		bar.End()
 	}
-	text := fmt.Sprintf(format, args...)
-	a.NoteAdvice(text)
 	fmt.Fprintln(a.Err, signingKey.ReplaceAllString(text, "PRIVATE+KEY+… (a signing key, which is not shown)"))
 }
 

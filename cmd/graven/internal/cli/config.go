@@ -134,11 +134,7 @@ func IsStoreless(cmd *cobra.Command) bool {
 	for cmd.HasParent() && cmd.Parent().HasParent() {
 		cmd = cmd.Parent()
 	}
-	return isStorelessName(cmd.Name())
-}
-
-func isStorelessName(command string) bool {
-	switch command {
+	switch cmd.Name() {
 	case "graven", "verify", "audit", "keygen", "demo", "sync", "man", "manual", "version", "cluster", "signer", "help", "completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd:
 		return true
 	}

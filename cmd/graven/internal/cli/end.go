@@ -25,9 +25,10 @@ func endHint(err error, vault string) (hint string, is bool) {
 	case errors.Is(err, graven.ErrRemoved):
 		return "Its name cannot be used again. Its folder under removed/ in the store says when it ended, and what continues it.", true
 	case deniedFor(err, errreason.VaultClosed):
-		return "Nothing was written. To see which vault continues this one, run: graven policy --vault " + vault, true
+		return "Nothing was written. To see which vault continues this one, run: graven policy", true
 	case deniedFor(err, errreason.VaultOpen) && errors.Is(err, errreason.Mirror):
-		return `Nothing was changed. Run "graven vault close" at the source, and then "graven sync". If the source is lost, add --source-lost.`, true
+		return "Nothing was changed. Close the vault at its source, and then sync this mirror again. If the source is lost, add --source-lost.\n" +
+			"To close it, run: graven vault close " + vault + " --store SOURCE", true
 	case deniedFor(err, errreason.VaultOpen):
 		return "Nothing was changed. Closing cannot be undone, and a successor cannot be named later. To close it, run: graven vault close " + vault +
 			" --successor @FILE, or leave out --successor if no vault continues it.", true

@@ -122,15 +122,13 @@ func Code(err error) int {
 // Finish reports how a run of cmd ended and returns its exit code.
 func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 	a.printRaises()
+	defer a.printPipedCommands()
 	var u *UsageError
 	var s SignalError
 	var ended ExitError
 	var start *StartError
 	switch {
 	case err == nil:
-		if a.advised.recovery.Load() { // other notes of a success are too common for a reminder
-			a.remindOfStore(cmd)
-		}
 		return ExitOK
 	case errors.As(err, &ended):
 		return int(ended)
@@ -141,7 +139,7 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		if advised := (*advisedError)(nil); errors.As(err, &advised) {
 			hint = advised.hint
 		}
-		a.Talk("graven: %s\n%s", OneLine(err.Error()), hint)
+		a.owner(err).Talk("graven: %s\n%s", OneLine(err.Error()), hint)
 		a.explainExposed(err)
 		return ExitUsage
 	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):
@@ -149,26 +147,20 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		if unfinished, ok := errors.AsType[*unfinishedError](err); ok {
 			a.Talk("%s", unfinished.outcome)
 		}
-		if a.advised.recovery.Load() {
-			a.remindOfStore(cmd)
-		}
 		return s.code()
 	}
-	a.Talk("graven: %s", OneLine(strings.ReplaceAll(err.Error(), "\n", "; ")))
+	message := "graven: " + OneLine(strings.ReplaceAll(err.Error(), "\n", "; "))
 	if errors.As(err, &start) {
+		a.Talk("%s", message)
 		return start.code()
 	}
 	if hint := cmp.Or(a.owner(err).addressHint(cmd, err), a.Hint(err)); hint != "" {
-		a.Talk("%s", hint)
+		message += "\n" + hint
 	}
-	if a.advised.onStore.Load() {
-		a.remindOfStore(cmd)
-	}
+	a.owner(err).Talk("%s", message)
 	a.explainExposed(err)
 	return Code(err)
 }
-
-const RepairHint = "Restore the damaged files with: graven repair --from BACKUP\nIf you have no backup, run sh rescue.sh OUT in the vault's folder to save what is intact."
 
 // Hint says what to do.
 func (a *App) Hint(err error) string {
@@ -177,10 +169,13 @@ func (a *App) Hint(err error) string {
 	var advising interface{ Advice() string }
 	var conflict *graven.ConflictError
 	var fork *client.ForkError
+	if hint := a.ownerHint(err); hint != "" {
+		return hint
+	}
 	if hint, is := endHint(err, a.Conf.Vault); is {
 		return hint
 	}
-	if hint, is := retentionHint(err, a.Conf.Vault); is && (!errors.As(err, &advising) || advising.Advice() == "") {
+	if hint, is := retentionHint(err); is && (!errors.As(err, &advising) || advising.Advice() == "") {
 		return hint
 	}
 	switch {
@@ -217,7 +212,7 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, graven.ErrNotEmpty):
 		return "Choose a new or empty directory with --store DIR."
 	case errors.Is(err, graven.ErrStoreExists):
-		return "Nothing in the store was changed. To print its verifier keys again, run graven key with the same --store."
+		return "Nothing in the store was changed. To print its verifier keys again, run: graven key"
 	case errors.Is(err, errkind.ErrElsewhere):
 		return "Nothing was read or written. Give a node of that region with --server URL."
 	case errors.Is(err, graven.ErrNoVault):
@@ -230,13 +225,13 @@ func (a *App) Hint(err error) string {
 	case oserr.Is(err, syscall.ENOSPC):
 		return "There is no disk space for the output. Any transaction that was already committed is durable; see graven log -n 2."
 	case errors.Is(err, graven.ErrRefused):
-		return "The signer does not know this vault yet, or the vault differs from what the signer last signed: it was rolled back, or another copy was written to. If the vault is new to the signer, or was restored and no newer checkpoint was ever given out, run this on the signer's machine: graven signer accept"
+		return "The signer does not know this vault yet, or the vault differs from what the signer last signed: it was rolled back, or another copy was written to. If the vault is new to the signer, or was restored and no newer checkpoint was ever given out, run this on the signer's machine: graven signer accept CHECKPOINT --dir DIR"
 	case errors.Is(err, device.ErrUnavailable):
 		return "Check that the key device is running, has the key and accepts the token, and try again."
 	case errors.Is(err, graven.ErrNoSigner):
 		return "Start the signer with graven signer, or give its socket with --signer-socket. Read-only commands still work."
 	case errors.Is(err, graven.ErrPoisoned):
-		return "A disk write failed, so the vault stopped accepting writes. Fix the disk, then run graven status: the vault recovers when it is opened."
+		return "A disk write failed, so the vault stopped accepting writes. Correct the cause that is named above, and repeat the command: the vault recovers when it is opened."
 	case errors.Is(err, graven.ErrPassphrase):
 		return "Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write."
 	case deniedFor(err, errreason.AppendOnly):
@@ -268,7 +263,7 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, graven.ErrDerived):
 		return "" // it says what makes it again
 	case errors.Is(err, graven.ErrDamaged):
-		return "List all damage with: graven check\n" + RepairHint
+		return "List all damage with: graven check\n" + a.RepairHint()
 	case errors.Is(err, fs.ErrExist):
 		return "Nothing was changed. Choose a file name that does not exist yet."
 	case errors.Is(err, graven.ErrNoLinks):

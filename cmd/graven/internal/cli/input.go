@@ -53,7 +53,7 @@ func OpenInput(ctx context.Context, name string) (io.ReadCloser, error) {
 	case err != nil:
 		return nil, errors.Join(err, in.f.Close())
 	case info.IsDir():
-		return nil, errors.Join(Usage("%s is a directory; use graven import to store a directory", name), in.f.Close())
+		return nil, errors.Join(Usage("%s is a directory; to store its files, run: graven import %s", name, Quote(name)), in.f.Close())
 	case info.Mode().IsRegular():
 		return steady.NewReader(in.f), nil
 	}

@@ -122,14 +122,13 @@ func (a *App) addressHint(cmd *cobra.Command, err error) string {
 
 // RestoreLedgerAdvice says how to get back the missing read ledger of a vault. A repair cannot do that.
 func (a *App) RestoreLedgerAdvice(vault string) string {
-	return fmt.Sprintf("Restore the read ledger from a backup that has it: graven restore BACKUP --store %s --vault %s",
-		Quote(OneLine(a.Conf.Store)), vault+reads.Suffix)
+	return "Restore the read ledger from a backup that has it: graven restore BACKUP --vault " + Quote(vault+reads.Suffix)
 }
 
 // SignedBy advises whose document was refused because too few keys have signed it.
 func SignedBy(err error) error {
 	if errors.Is(err, graven.ErrDenied) {
-		return WithHint(err, "See whose signatures are required with: graven authority. To collect them, start with graven authority propose, graven policy set --propose or graven witnesses set --propose.")
+		return WithHint(err, "See whose signatures are required with: graven authority. To collect them, write a proposal: add --propose FILE to a change of the policy or the witnesses, or see graven authority propose --help.")
 	}
 	return err
 }

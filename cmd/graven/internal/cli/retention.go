@@ -2,29 +2,27 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/record/retention"
 )
 
 // retentionHint returns the advice for an error of retention or encryption. It replaces that for the error's general
 // kind, because neither a grant nor a signature helps.
-func retentionHint(err error, vault string) (hint string, is bool) {
+func retentionHint(err error) (hint string, is bool) {
 	switch {
 	case errors.Is(err, graven.ErrWrittenOff):
-		return "The value's proofs still verify. To see who wrote off its key and why, run graven show with that record.", true
+		return "The value's proofs still verify. To see who wrote off its key and why, run: " + showErasure(err), true
 	case errors.Is(err, graven.ErrErased) && errors.Is(err, errreason.UnrecordedShred):
 		return "The keyring is newer than this ledger. After a restore, record that with: graven keyring write-off --reason TEXT", true
 	case deniedFor(err, errreason.AwaitsWriteOff):
 		return "Until then, you can accept the server's claim with --trust-erasures.", true
 	case errors.Is(err, graven.ErrErased):
-		return "The value was destroyed on purpose, and its proofs still verify. To see who erased it and why, run graven show with that record.", true
+		return "The value was destroyed on purpose, and its proofs still verify. To see who erased it and why, run: " + showErasure(err), true
 	case errors.Is(err, graven.ErrRetained):
-		in := ""
-		if vault != "main" {
-			in = " --vault " + vault
-		}
-		return "See what keeps a value with: graven retention show KEY" + in + ". See the legal holds with: graven hold list" + in, true
+		return "See what keeps a value with: graven retention show KEY\nSee the legal holds with: graven hold list", true
 	case errors.Is(err, graven.ErrPassphrase) && errors.Is(err, errreason.KeyringLocked):
 		return "Encrypted values need the passphrase of the keyring. Give it with --passphrase-file FILE.", true
 	case errors.Is(err, graven.ErrNoSigner) && errors.Is(err, errreason.KeyringLocked):
@@ -47,4 +45,12 @@ func retentionHint(err error, vault string) (hint string, is bool) {
 		return "See the bindings with: graven retention list", true
 	}
 	return "", false
+}
+
+// showErasure returns the command that prints the record which erased a value.
+func showErasure(err error) string {
+	if erased, ok := errors.AsType[*retention.ErasedError](err); ok {
+		return fmt.Sprintf("graven show %d", erased.Seq)
+	}
+	return "graven show SEQ"
 }

@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/format/duration"
 	"graven/internal/format/keyprefix"
+	"graven/internal/util/shellword"
 	"graven/record"
 )
 
@@ -113,15 +114,10 @@ func FormatBytes(n int64) string {
 func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // Quote quotes a word for a shell where it must be.
-func Quote(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-") == "" {
-		return s
-	}
-	return Quoted(s)
-}
+func Quote(s string) string { return shellword.Quote(s) }
 
 // Quoted writes a word for the shell, in single quotes whatever it is.
-func Quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+func Quoted(s string) string { return shellword.Always(s) }
 
 // Shortened is the beginning of a text that may be long.
 func Shortened[T string | []byte](text T) string {

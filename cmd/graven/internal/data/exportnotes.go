@@ -45,7 +45,7 @@ func noteOmissions(ctx context.Context, a *cli.App, from datedSource, prefix []b
 	var list []string
 	for _, noun := range slices.Sorted(maps.Keys(counts)) {
 		if noun == "" {
-			a.Talk("note: left out %s of a kind unknown to this release; --audit-package lists them, and graven backup copies them", cli.CountOf(counts[noun], "value"))
+			a.Talk("note: left out %s of a kind unknown to this release; --audit-package lists them, and a backup has them", cli.CountOf(counts[noun], "value"))
 		} else {
 			list = append(list, cli.CountOf(counts[noun], noun))
 		}

@@ -140,7 +140,8 @@ func ProveSearch(ctx context.Context, a *cli.App, dir string, s pack.Selection, 
 	if _, err := createPackage(ctx, a, dir, r, true); err != nil {
 		return err
 	}
-	a.Talk("The proof is in %s. It contains all events of these hours, and the matches in matches.jsonl. Check it with graven verify.", cli.OneLine(dir))
+	a.Talk("The proof is in %s. It contains all events of these hours, and the matches in matches.jsonl. Check it with: graven verify %s --vkey @FILE",
+			cli.OneLine(dir), cli.Quote(cli.OneLine(dir)))
 	return nil
 }
 

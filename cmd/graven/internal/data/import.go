@@ -76,7 +76,7 @@ func importCommand(a *cli.App) *cobra.Command {
 			if info, err := os.Stat(argv[0]); err != nil {
 				return err
 			} else if !info.IsDir() {
-				return cli.Usage("%s is not a directory; use graven put for a single file", argv[0])
+				return cli.Usage("%s is not a directory; to store a single file, run: graven put %[2]s %[2]s", argv[0], cli.Quote(argv[0]))
 			}
 			return target.WithKeyValues(cmd.Context(), a, o.DryRun, func(v target.Ledger) error {
 				if o.DryRun {
@@ -139,7 +139,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	}
 	o.Now, o.Memory = a.Now, importMemory(a, dir, o.Prefix)
 	o.Store, _ = os.Stat(a.Conf.Store) // with --server there may be none
-	advice := "Leave out a refused file with --exclude, or store it under another key with graven put."
+	advice := "Leave out a refused file with --exclude, or store it under another key with: graven put KEY FILE"
 	o.Skipped = func(path, why string) {
 		a.Talk("skipped %s: %s", cli.OneLine(path), cli.OneLine(why))
 	}

@@ -82,7 +82,7 @@ func (in *valueInput) warnIfTwoFiles(a *cli.App) {
 	key, errKey := os.Stat(in.argv[0])
 	file, errFile := os.Stat(in.argv[1])
 	if errKey == nil && errFile == nil && key.Mode().IsRegular() && file.Mode().IsRegular() && !os.SameFile(key, file) {
-		a.Warn(fmt.Sprintf("the key %s is also a file, but it gets the bytes of %s, and that file is not stored; to store several files, use graven import",
+		a.Warn(fmt.Sprintf("the key %s is also a file, but it gets the bytes of %s, and that file is not stored; to store several files, use graven import DIR",
 			cli.Quote(in.argv[0]), cli.Quote(in.argv[1])))
 	}
 }

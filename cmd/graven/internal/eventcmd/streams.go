@@ -107,7 +107,7 @@ func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream,
 	}
 	i := slices.IndexFunc(overview.Classes, func(c retention.Class) bool { return c.Name == asked.Class })
 	if asked.Class != "" && i < 0 {
-		return nil, cli.WithHint(fmt.Errorf("class %q: %w", asked.Class, graven.ErrNotFound), "Create it first: graven retention set "+cli.OneLine(asked.Class)+" --keep PERIOD --encrypt")
+		return nil, cli.WithHint(fmt.Errorf("class %q: %w", asked.Class, graven.ErrNotFound), "Create it first: graven retention set "+cli.Quote(cli.OneLine(asked.Class))+" --keep PERIOD --encrypt")
 	}
 	s, err := target.OpenStream(ctx, a, v, asked.Name, nil)
 	if err != nil {
@@ -161,7 +161,7 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, s *events.Stream) er
 	}
 	prefix := events.KeyPrefix(s.Name)
 	if _, err = binder.Bind(ctx, retention.Binding{Class: s.Class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}}, by); err != nil {
-		return cli.WithHint(err, fmt.Sprintf("For more options, use: graven retention bind %s --prefix %s", s.Class, prefix))
+		return cli.WithHint(err, fmt.Sprintf("For more options, use: graven retention bind %s --prefix %s", s.Class, cli.Quote(prefix)))
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ import (
 const help = `Copy the value of KEY, or of every key that begins with P, from another party's vault into your own. URL
 is that of their server, for its vault "main", or SERVER/log/VAULT. Each value is verified with the source's
 verifier key, and is committed together with its proof. "graven prove KEY --custody" then writes the chain of
-custody, which anyone can check with "graven verify" and the key of the value's first origin.
+custody, which anyone can check with "graven verify FILE" and the key of the value's first origin.
 
 --vkey is the source's verifier key. It is remembered, and so is the source's newest checkpoint: a source that
 has rolled back or rewritten its log is refused. The source gets only the credentials of the --source flags, or the

@@ -57,7 +57,7 @@ func (s *shownConflict) writeText(w io.Writer) {
 			fmt.Fprintf(w, "  %s %s\n", op.Op, op.Key)
 		}
 		if op.Lane != nil {
-			fmt.Fprintf(w, "    lane: %d bytes, graven get %s\n", op.Lane.Size, op.ValueKey)
+			fmt.Fprintf(w, "    lane: %d bytes, graven get %s\n", op.Lane.Size, cli.Quote(op.ValueKey))
 		}
 		switch {
 		case op.Home != nil:

@@ -272,7 +272,7 @@ func sendCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if to.folder == "" {
-				return cli.Usage("%s is not a carried folder; if home can be reached, merge the lane directly with graven lane merge", argv[0])
+				return cli.Usage("%s is not a carried folder; if home can be reached, merge the lane directly with graven lane merge LANE --store HOME", argv[0])
 			}
 			return withIdentity(ctx, a, func(s *graven.Store, v *graven.Vault, id *lanes.Identity) error {
 				// This takes what an earlier merge has left in the folder, and leaves the position of the copy.

@@ -155,7 +155,7 @@ func (m *merge) mergeAll(ctx context.Context, found []arrival, homeID string) er
 	var first error
 	tried := 0
 	none := cli.WithHint(fmt.Errorf("%v: %w: it holds no lane", m.from, graven.ErrNotFound),
-		"Create a lane with graven lane init, or write one to a carried folder with graven lane send.")
+		"Create a lane with: graven lane init --home HOME --store LANE\nWrite one to a carried folder with: graven lane send FOLDER --store LANE")
 	for _, lane := range found {
 		switch {
 		case m.vkey != "" && lanes.IDOf(m.vkey) != lane.id:
@@ -243,7 +243,7 @@ func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *graven.Store
 
 // adviseArrival gives advice for a lane that did not reach home's mirror of it, which is in the directory mirror.
 func (m *merge) adviseArrival(err error, mirror string) error {
-	hint := "Carry the folder to the device, run graven lane send there, and merge again."
+	hint := "Carry the folder to the device, run graven lane send FOLDER --store LANE there, and merge again."
 	switch carried := m.from.folder != ""; {
 	case carried && (isUnusable(err) || errors.Is(err, graven.ErrFork) || errors.Is(err, graven.ErrNoVault)):
 	case errors.Is(err, graven.ErrDamaged):
@@ -266,7 +266,7 @@ func (m *merge) print(r *lanes.Report, warnings []string) error {
 			m.a.Talk("Apply it with: graven lane resolve %d --take lane --data-subject SUBJECT", c.Seq)
 		}
 		if c.UsesStandIn && !c.Partial {
-			m.a.Talk("Home keeps encrypted copies that erasing a person does not reach. After the resolution, run: graven shred --data-subject %s --reason TEXT", c.StandIn())
+			m.a.Talk("Home keeps encrypted copies that erasing a person does not reach. After the resolution, run: graven shred --data-subject %s --reason TEXT", cli.Quote(c.StandIn()))
 		}
 	}
 	if len(conflicts) > 0 {

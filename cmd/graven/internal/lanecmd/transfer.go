@@ -145,17 +145,17 @@ func pullCarried(ctx context.Context, a *cli.App, dir, vault string, lane *lanes
 		return nil
 	}
 	if err = cmp.Or(own, err); isUnusable(err) {
-		return cli.WithHint(err, "The copy of home is not up to date. Carry the folder home, run graven lane merge there, and refresh again.")
+		return cli.WithHint(err, "The copy of home is not up to date. Carry the folder home, run graven lane merge FOLDER --store HOME there, and refresh again.")
 	}
 	if err != nil || grew {
 		return err
 	}
 	if _, err := os.Stat(deltaFile(dir, lanes.MirrorName(lane.ID(), lane.Home))); err == nil {
 		// Home may have merged the same records from another drive, so the note is only about this one.
-		a.Talk("note: home has not merged %s since this lane was sent to it. Carry it home, and run graven lane merge there.", cli.OneLine(dir))
+		a.Talk("note: home has not merged %s since this lane was sent to it. Carry it home, and run graven lane merge FOLDER --store HOME there.", cli.OneLine(dir))
 	} else {
 		a.Talk("note: %s has nothing new for this lane, and nothing of it waits there for a merge. "+
-			"A merge brings news only for lanes that were sent, so run graven lane send before the next trip.", cli.OneLine(dir))
+			"A merge brings news only for lanes that were sent, so run graven lane send FOLDER before the next trip.", cli.OneLine(dir))
 	}
 	return nil
 }

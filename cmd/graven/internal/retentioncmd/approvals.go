@@ -76,7 +76,7 @@ func setApprovers(ctx context.Context, a *cli.App, m retention.Manager, setting 
 		return 0, err
 	}
 	if a.Talk("From now on, %v.", setting); o.Approvers.IsZero() {
-		a.Talk("note: whoever can write the store's files can name any actor that need not sign; see graven policy set --key")
+		a.Talk("note: whoever can write the store's files can name any actor that need not sign; see --key in graven policy set --help")
 	}
 	return seq, nil
 }
@@ -257,6 +257,7 @@ func askApprover(a *cli.App, err error) error {
 	if errors.Is(err, errreason.Mirror) {
 		return cli.WithHint(err, "Nothing was written. A mirror takes no approval; that command must be run at its source.")
 	}
+	// The approver is someone else, so the command names its place, and gets none of this user's other flags.
 	place, identity := "--server "+cli.Quote(a.Conf.Server), "token or certificate"
 	if a.Conf.Server == "" {
 		place, identity = "--store "+cli.Quote(a.Conf.Store), "--actor and --sign"

@@ -120,7 +120,7 @@ func sayRecords(a *cli.App, w target.View, d retention.Dates) {
 		}
 	}
 	if ends[0] >= ends[1] {
-		a.Talk("warning: no record was written in this range so far, so the hold keeps only files with such a date; graven export --audit-package --hold shows them")
+		a.Talk("warning: no record was written in this range so far, so the hold keeps only files with such a date; graven export DIR --audit-package --hold MATTER shows them")
 	} else {
 		a.Talk("The dates narrow the hold to what records %d to %d wrote, so far.", ends[0], ends[1]-1)
 	}

@@ -115,7 +115,7 @@ func enactClosing(ctx context.Context, a *cli.App, o closeOptions) error {
 			err = cli.WriteFile(ctx, o.propose, cli.BytesTo(p.Encode()))
 		}
 		if err == nil {
-			a.Talk("%s: have the holders of the authority's keys sign it (graven authority sign), then run: graven authority apply %s --vault %s",
+			a.Talk("%s: have the holders of the authority's keys sign it (graven authority sign FILE --sign KEYFILE), then run: graven authority apply %s --vault %s",
 				cli.OneLine(o.propose), cli.Quote(cli.OneLine(o.propose)), a.Conf.Vault)
 		}
 		return err

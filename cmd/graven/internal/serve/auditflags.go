@@ -18,7 +18,7 @@ func (o *auditOptions) checkFlags(f *pflag.FlagSet) error {
 	case f.Changed("values") && o.Values == audit.SampledValues && o.Samples == 0:
 		return cli.Usage("--values sampled verifies no value with --samples 0; raise --samples, or use --values none")
 	case f.Changed("server"):
-		return cli.Usage("audit takes its servers as arguments, not from --server: run graven audit %s", f.Lookup("server").Value)
+		return cli.Usage("audit takes its servers as arguments, not from --server: run graven audit %s", cli.Quote(f.Lookup("server").Value.String()))
 	}
 	return nil
 }

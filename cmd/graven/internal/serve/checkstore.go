@@ -118,7 +118,7 @@ func (c *vaultCheck) tryRELPVault(vaults []string) {
 	case c.options.cluster != "":
 		c.report(checkWarning, subject, "this node does not have its vault")
 	default:
-		c.failed(subject, fmt.Errorf("vault %q: %w; create it with graven vault create", vault, graven.ErrNotFound))
+		c.failed(subject, fmt.Errorf("vault %q: %w; create it with graven vault create %[1]s", vault, graven.ErrNotFound))
 	}
 }
 

@@ -216,7 +216,7 @@ func clusterAddCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if err := ca.write(out, t); err != nil {
-				return cli.WithHint(err, "The node was already added to the cluster. Before you try again, run: graven cluster remove "+m.Name+" --authority "+from)
+				return cli.WithHint(err, "The node was already added to the cluster. Before you try again, run: graven cluster remove "+m.Name+" --authority "+cli.Quote(from))
 			}
 			a.Talk("Copy the ticket directory to the node's machine, and run there: graven --store DIR serve --cluster TICKET")
 			return a.Print(t.Self, func(w io.Writer) { fmt.Fprintln(w, out) })

@@ -72,7 +72,7 @@ func checkLostNode(store string) error {
 	for _, v := range vaults {
 		if name := v.Name(); !strings.HasPrefix(name, ".") && block.MarksLoss(os.DirFS(filepath.Join(store, "vaults", name))) {
 			return cli.WithHint(fmt.Errorf("vault %q has values that a salvage has lost, so it cannot be a replica in a cluster", name),
-				fmt.Sprintf("Nothing was changed. Run graven repair first. Then run: graven recall --store %s --vault %s", store, name))
+				fmt.Sprintf("Nothing was changed. First run: graven repair --from BACKUP\nThen run: graven recall --store %s --vault %s", cli.Quote(store), name))
 		}
 	}
 	return nil

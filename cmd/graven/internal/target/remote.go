@@ -338,7 +338,7 @@ func withLocalKind(err error) error {
 		if !errkind.Has(said, errreason.NeedsGrant) { // no grant lifts a refusal by a rule
 			return &AnsweredError{said.Message(), graven.ErrDenied}
 		}
-		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant")
+		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant ACTOR --role ROLE")
 	}
 	for _, d := range said.Details() {
 		if m, err := d.Value(); err == nil {

@@ -103,7 +103,7 @@ func postSQL(ctx context.Context, o client.Options, script string) (warnings []s
 		return done.Warnings, err
 	}
 	if errors.Is(err, graven.ErrDenied) && !errors.Is(err, errreason.AppendOnly) { // only the advice differs
-		return nil, ingest.Errorf(graven.ErrDenied, "Use a token with the roles append and read, and no prefix; graven grant makes one.", "the server refuses the write: %v", err)
+		return nil, ingest.Errorf(graven.ErrDenied, "Use a token with the roles append and read, and no prefix. An administrator makes one with: graven grant ACTOR --role append,read", "the server refuses the write: %v", err)
 	}
 	state := said.Meta().Get("Sqlstate")
 	if state == "" {

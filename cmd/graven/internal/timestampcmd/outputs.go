@@ -143,7 +143,7 @@ func (o *outputs) write(ctx context.Context, a *cli.App, at string, find findVal
 		}
 		if p.Encrypted {
 			a.Talk("note: the value is encrypted, so the evidence is about its ciphertext, and --data writes the ciphertext. " +
-				"To verify the plaintext, graven verify also needs the output of graven get --value-key.")
+				"To verify the plaintext, the verifier also needs the output of: graven get KEY --value-key")
 		}
 		if o.record != "" || a.JSON() {
 			return a.Print(p, p.print)

@@ -337,7 +337,7 @@ func groupOf(w target.View, seq uint64) (uint64, error) {
 // noTransaction says what to do about a record without what was to be proven of it.
 func noTransaction(err error, seq string) error {
 	if errors.Is(err, graven.ErrNotFound) {
-		return cli.WithHint(err, fmt.Sprintf("Inspect the record with: graven show %s; find transactions with: graven log. To prove the record itself, omit --op and --signed.", seq))
+		return cli.WithHint(err, fmt.Sprintf("Inspect the record with: graven show %s; find transactions with: graven log. To prove the record itself, omit --op and --signed.", cli.Quote(seq)))
 	}
 	return err
 }

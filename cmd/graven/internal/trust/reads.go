@@ -183,7 +183,7 @@ func noLedgerAdvice(ctx context.Context, a *cli.App, vault string) string {
 	const enable = "Reads are recorded by a server, and only after the vault policy enables it: graven policy set --reads strict\n" +
 		"The read ledger is then created with the first read."
 	if a.Conf.Server != "" {
-		return enable + "\nIf reads were recorded before, run this on the server's store: graven restore BACKUP --vault " + vault + reads.Suffix
+		return enable + "\nIf reads were recorded before, run: graven restore BACKUP --vault " + cli.Quote(vault+reads.Suffix)
 	}
 	lost := false
 	err := target.WithStore(ctx, a, true, func(s *graven.Store) error {

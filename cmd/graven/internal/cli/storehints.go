@@ -1,0 +1,67 @@
+package cli
+
+// This file has the advice that names files of the store.
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+
+	"graven/internal/util/platform"
+)
+
+// RescueCommand returns the command that extracts the vault's intact values. It writes them into the working directory,
+// because no erasure would find them in the vault's folder.
+func (a *App) RescueCommand() string {
+	store := a.Conf.Store
+	if a.Conf.Server != "" {
+		store = "STORE"
+	}
+	return "sh " + Quote(OneLine(filepath.Join(store, "vaults", a.Conf.Vault, "rescue.sh"))) + " rescued"
+}
+
+// RepairHint says what to do about a damaged log or block.
+func (a *App) RepairHint() string {
+	return "Restore the damaged files with: graven repair --from BACKUP\nIf you have no backup, save what is intact with: " + a.RescueCommand()
+}
+
+// ownerHint returns advice if a command of the store's owner was denied because someone else owns a file in the store.
+// That happens after root has copied or edited one.
+func (a *App) ownerHint(err error) string {
+	denied, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(denied, fs.ErrPermission) || !filepath.IsLocal(denied.Path) || a.Conf.Server != "" {
+		return ""
+	}
+	me := os.Geteuid()
+	if uid, known := ownerOf(a.Conf.Store); !known || uid != me {
+		return ""
+	}
+	stranger := ""
+	for name := denied.Path; name != "."; name = filepath.Dir(name) { // the engine names files relative to the store
+		if uid, known := ownerOf(filepath.Join(a.Conf.Store, name)); known && uid != me {
+			stranger = filepath.Join(a.Conf.Store, name)
+		}
+	}
+	if stranger == "" {
+		return ""
+	}
+	name := strconv.Itoa(me)
+	if u, err := user.LookupId(name); err == nil {
+		name = u.Username
+	}
+	return fmt.Sprintf("%s belongs to another user. To give the store's files back to its owner, run as root: chown -R -H %s %s",
+		OneLine(stranger), Quote(name), Quote(OneLine(a.Conf.Store)))
+}
+
+func ownerOf(name string) (uid int, known bool) {
+	info, err := os.Stat(name)
+	if err != nil {
+		return 0, false
+	}
+	uid, _, known = platform.Owner(info)
+	return uid, known
+}
