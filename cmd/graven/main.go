@@ -70,11 +70,18 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 	a.Now = cli.Now(ctx)
 	root := rootCommand(a)
 	load := root.PersistentPreRunE
+	begin := func(cmd *cobra.Command, argv []string) error {
+		err := load(cmd, argv)
+		if err == nil {
+			a.Begin(cmd, args, usesFlag)
+		}
+		return err
+	}
+	afterWrongArguments(root, begin)
 	root.PersistentPreRunE = func(cmd *cobra.Command, argv []string) error {
-		if err := load(cmd, argv); err != nil {
+		if err := begin(cmd, argv); err != nil {
 			return err
 		}
-		a.Begin(cmd, args, usesFlag)
 		if err := checkPlatform(runtime.GOOS, a, cmd); err != nil {
 			return err
 		}
@@ -89,6 +96,23 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 	root.SetErr(a.Err)
 	cmd, err := executeWithSuggestions(ctx, root)
 	return a.Finish(ctx, cmd, err)
+}
+
+// afterWrongArguments lets every command below the root load its settings if its arguments are refused, which happens
+// first. The advice can then name the store and the vault.
+func afterWrongArguments(parent *cobra.Command, begin func(*cobra.Command, []string) error) {
+	for _, sub := range parent.Commands() {
+		afterWrongArguments(sub, begin)
+		if check := sub.Args; check != nil {
+			sub.Args = func(cmd *cobra.Command, argv []string) error {
+				err := check(cmd, argv)
+				if err != nil {
+					_ = begin(cmd, argv) // the arguments are reported first
+				}
+				return err
+			}
+		}
+	}
 }
 
 // rootCommand is the tree of commands.

@@ -59,8 +59,8 @@ type ran struct {
 	out, talked string
 }
 
-// reminder matches the line after a hint that names --store or --server.
-var reminder = regexp.MustCompile(`(?m)^To run a command named above .*\n`)
+// reminder matches the flags that a hint gets from the command line.
+var reminder = regexp.MustCompile(` --(store|server|vkey|token-file|vault) [^\s"]*[^\s".,;]| --trust-first-key`)
 
 func (r ran) compare(ts *testscript.TestScript, other ran) {
 	r.talked, other.talked = reminder.ReplaceAllString(r.talked, ""), reminder.ReplaceAllString(other.talked, "")

@@ -91,7 +91,7 @@ func (m *maker) stamp(ctx context.Context) (*timed.Part, error) {
 	}
 	advice := `run "graven timestamp now"`
 	if len(status.Settings.Authorities) == 0 {
-		advice = `name an authority with "graven timestamp set", and ` + advice
+		advice = `name an authority with "graven timestamp set --tsa URL --tsa-root FILE", and ` + advice
 	}
 	missing, seq := m.uncovered(stamping.ErrNotStamped, advice), m.need.Seq
 	if status.Newest == nil || status.Newest.To <= seq {
@@ -119,7 +119,7 @@ func (m *maker) anchor() (*timed.Part, error) {
 	}
 	advice := `run "graven anchor now"`
 	if status.Settings == nil {
-		advice = `name a log with "graven anchor set", and ` + advice
+		advice = `name a log with "graven anchor set --log URL --anchor-key @FILE", and ` + advice
 	} else if status.Waiting.IsZero() {
 		advice = `run "graven anchor now --force"`
 	}

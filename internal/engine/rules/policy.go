@@ -56,7 +56,7 @@ func (p *Policy) ParseKeys() (err error) {
 // of Commit, by the committer if the policy changed meanwhile, and by every check.
 func (p *Policy) Allows(vault record.VaultID, actor, class string, req record.ID, sig *record.Sig, ops []record.Op) error {
 	if class != "" && !slices.Contains(p.Classes, class) {
-		return fmt.Errorf("%w: class %q: the vault policy allows only %q", base.ErrInvalid, class, p.Classes)
+		return errreason.UnknownClass.Errorf("%w: class %q: the vault policy allows only %q", base.ErrInvalid, class, p.Classes)
 	}
 	if p.Closed() {
 		if err := ending.AfterClosing(ops); err != nil {

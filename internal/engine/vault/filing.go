@@ -164,7 +164,7 @@ func (v *Vault) CheckFiling(tx *Tx) (encrypted bool, err error) {
 
 func (v *Vault) knowsClass(name string) error {
 	if allowed := v.View().Policy().Classes; name != v.ledger.Genesis.Class && !slices.Contains(allowed, name) {
-		return fmt.Errorf("%w: class %.70q: the vault policy allows only %q", base.ErrInvalid, name, allowed)
+		return errreason.UnknownClass.Errorf("%w: class %.70q: the vault policy allows only %q", base.ErrInvalid, name, allowed)
 	}
 	return nil
 }

@@ -46,6 +46,7 @@ const (
 	PeriodFixed       Reason = "period-fixed"     // a date or an event cannot be taken back
 	RequestOp         Reason = "request-op"       // the server refused one op before the vault saw it
 	ResultTooLarge    Reason = "result-too-large"
+	UnknownClass      Reason = "unknown-class"
 	UnrecordedShred   Reason = "unrecorded-shred" // only the keyring knows of the erasure
 	VaultClosed       Reason = "vault-closed"
 	VaultOp           Reason = "vault-op"   // the vault refused one op
@@ -69,7 +70,7 @@ const (
 var all = []Reason{
 	AfterCommit, AppendOnly, ApprovalsOn, Binding, ClassRule, ExternalMasterKey, FilesProtected, KeyNotLost, KeyTooLong, KeyringIncomplete,
 	Mirror, NameRetired, NeedsApproval, NeedsFeature, NeedsGrant, NeedsOverride, NeedsSignatures, NeedsSubject, NoSigningKey,
-	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
+	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, UnknownClass, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
 	AwaitsWriteOff, DeltaMismatch, ExposedFile, HomeOnly, KeyringLocked, LostInSalvage, NotAProof, UnknownLogKey, WrongMethod,
 }
 

@@ -41,7 +41,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 				s := &vaultStatus{r, a.ForPerson()}
 				noteOtherDamage(a)
 				a.NoteOpenStore()
-				if err := a.Print(s.json(), s.print); err != nil || !check {
+				if err := a.PrintReport(s.json(), s.print); err != nil || !check {
 					return err
 				}
 				return verdictOn(r.Problems)

@@ -3,6 +3,8 @@ package cli
 // This file builds the commands that messages suggest. Package suggested says how a message names one.
 
 import (
+	"fmt"
+	"io"
 	"net/url"
 	"slices"
 	"strings"
@@ -62,6 +64,21 @@ func (a *App) SuggestInResult(message string) string {
 	return message
 }
 
+// PrintReport is [App.Print] for a report whose lines suggest commands. In a pipe, only those of its warnings are
+// repeated, so that a script that finds nothing wrong prints nothing on standard error.
+func (a *App) PrintReport(v any, text func(w io.Writer)) error {
+	return a.Print(v, func(w io.Writer) {
+		var report strings.Builder
+		text(&report)
+		for line := range strings.Lines(report.String()) {
+			if ReachesTerminal(a.Out) || strings.HasPrefix(line, "warning") {
+				line = a.SuggestInResult(strings.TrimSuffix(line, "\n")) + "\n"
+			}
+			fmt.Fprint(w, line)
+		}
+	})
+}
+
 // printPipedCommands prints what [App.SuggestInResult] has kept.
 func (a *App) printPipedCommands() {
 	if piped := a.line.piped; len(piped) > 0 {
@@ -115,6 +132,14 @@ func (line *commandLine) typed(c suggested.Command) bool {
 func (line *commandLine) given(name string) (value string, is bool) {
 	f := line.cmd.Root().PersistentFlags().Lookup(name)
 	return f.Value.String(), f.Changed
+}
+
+// typedFlag returns the value of one of the command's own flags, or "".
+func (a *App) typedFlag(name string) string {
+	if cmd := a.root().line.cmd; cmd != nil && cmd.Flags().Changed(name) {
+		return cmd.Flags().Lookup(name).Value.String()
+	}
+	return ""
 }
 
 // flagsFor returns the flags that c lacks, each after a space. needsFiles is true if this run uses a server, and c cannot.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -175,6 +176,9 @@ func (a *App) Hint(err error) string {
 	if hint, is := endHint(err, a.Conf.Vault); is {
 		return hint
 	}
+	if errors.As(err, &advised) && deniedFor(err, errreason.ClassRule) { // the command knows which rule
+		return advised.hint
+	}
 	if hint, is := retentionHint(err); is && (!errors.As(err, &advising) || advising.Advice() == "") {
 		return hint
 	}
@@ -183,6 +187,8 @@ func (a *App) Hint(err error) string {
 		return "Nothing was written. A write-once key cannot be changed or deleted. Store the new value under another key."
 	case errors.As(err, new(*proof.NewOriginError)): // before any advice about a wrong key
 		return "Ask the log's operator about the loss. If you accept it, pass the new key with " + a.Conf.KeyFlag() + ". Old proofs still verify with the old key."
+	case errors.Is(err, errreason.UnknownClass) && a.typedFlag("class") != "":
+		return a.newClassHint()
 	case errors.As(err, &advised):
 		return advised.hint
 	case errors.As(err, &advising):
@@ -192,7 +198,7 @@ func (a *App) Hint(err error) string {
 	case errors.As(err, &conflict) && conflict.Signed:
 		return fmt.Sprintf("To write the same request again, sign it with a new --id, or see: graven show %d", conflict.Seq)
 	case errors.As(err, &conflict) && conflict.Key != "":
-		return "Nothing was written. Check the current state with graven history KEY or graven log before you try again."
+		return "Nothing was written. Before you try again, see the key's versions with: graven history " + Quote(conflictingKey(conflict))
 	case errors.As(err, &conflict) && conflict.Wanted == "": // a server says no more to who may only write
 		return "Nothing was written. You need read access to see the current state."
 	case errors.As(err, &conflict): // of a policy
@@ -203,6 +209,10 @@ func (a *App) Hint(err error) string {
 		return "The server's answer failed verification and was not used. Either the server is faulty or dishonest, or " + a.Conf.KeyFlag() + " belongs to another log."
 	case errors.Is(err, graven.ErrFork):
 		return "The log's signing key has signed two conflicting histories. This also happens if a vault is copied and both copies are written to. Keep both as evidence."
+	case errors.Is(err, stamping.ErrNoAuthority):
+		return "To name one, run: graven timestamp set --tsa URL --tsa-root FILE"
+	case errors.Is(err, anchoring.ErrNoLog):
+		return "To name one, run: graven anchor set --log URL --anchor-key @FILE"
 	case errors.Is(err, graven.ErrUnfinished):
 		return "Run the sync again; it resumes where it stopped."
 	case errors.Is(err, graven.ErrVaultExists):
@@ -216,7 +226,7 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, errkind.ErrElsewhere):
 		return "Nothing was read or written. Give a node of that region with --server URL."
 	case errors.Is(err, graven.ErrNoVault):
-		return "Choose a vault with --vault NAME, or create one with: graven vault create NAME"
+		return "Choose a vault with --vault NAME, or create one with: graven vault create " + Quote(a.Conf.Vault)
 	case errors.Is(err, graven.ErrLocked):
 		return "Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL" +
 			orAsOwner(a.Conf.Store) + "; stop it for commands that work on files, such as repair."
@@ -241,7 +251,7 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, graven.ErrFuture):
 		return "See the newest record with: graven log -n 1"
 	case errors.Is(err, graven.ErrNotFound):
-		return "See the current keys with: graven list [PREFIX]. For earlier ones, add --at AT or use graven log."
+		return "See the current keys with: graven list\nFor earlier ones, add --at AT."
 	case errors.Is(err, proof.ErrDamaged):
 		// Stored audit reports tell readers and scripts to look for the words before the colon.
 		return "The proof is sound, and the log contradicts itself: it has signed records that cannot all be true. Keep the file: it is evidence for anyone who has the log's verifier key."
@@ -274,6 +284,15 @@ func (a *App) Hint(err error) string {
 		return "Check the owner and permissions of the file or directory, or run the command as another user."
 	}
 	return ""
+}
+
+// conflictingKey returns the key of a conflict as an argument.
+func conflictingKey(conflict *graven.ConflictError) string {
+	key, err := strconv.Unquote(conflict.Key)
+	if err != nil || strings.HasPrefix(key, "-") { // that would be taken for a flag
+		return "KEY"
+	}
+	return FormatKey([]byte(key))
 }
 
 // orAsOwner completes the advice for a user whom the socket of the store's server does not admit.
@@ -311,7 +330,7 @@ func noStoreHint(dir string) string {
 	case has(dir, DefaultStore, "vaults"):
 		return fmt.Sprintf("There is a store inside that directory: --store %s", filepath.Join(dir, DefaultStore))
 	}
-	return "Create a store with graven init, or choose an existing one with --store DIR or GRAVEN_STORE."
+	return "Choose an existing store with --store DIR or GRAVEN_STORE, or create one with: graven init"
 }
 
 // ExitError ends the program with a code, as another program ended, in silence.

@@ -54,3 +54,12 @@ func showErasure(err error) string {
 	}
 	return "graven show SEQ"
 }
+
+// newClassHint is for a --class that the vault does not have. A class cannot be removed, so a typing error comes first.
+func (a *App) newClassHint() string {
+	hint := "Check the name with: graven retention list\nIf the class is to be new, create it with: graven retention set " + Quote(OneLine(a.typedFlag("class")))
+	if a.typedFlag("data-subject") != "" {
+		hint += " --encrypt"
+	}
+	return hint
+}

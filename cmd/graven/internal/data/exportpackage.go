@@ -141,7 +141,7 @@ func ProveSearch(ctx context.Context, a *cli.App, dir string, s pack.Selection, 
 		return err
 	}
 	a.Talk("The proof is in %s. It contains all events of these hours, and the matches in matches.jsonl. Check it with: graven verify %s --vkey @FILE",
-			cli.OneLine(dir), cli.Quote(cli.OneLine(dir)))
+		cli.OneLine(dir), cli.Quote(cli.OneLine(dir)))
 	return nil
 }
 

@@ -83,7 +83,7 @@ func conflictsCommand(a *cli.App) *cobra.Command {
 				open, err := lanes.Conflicts(w)
 				for _, c := range open {
 					s := show(c)
-					if err := a.Print(s, s.writeText); err != nil {
+					if err := a.PrintReport(s, s.writeText); err != nil {
 						return err
 					}
 				}

@@ -265,7 +265,7 @@ func listClasses(ctx context.Context, a *cli.App) error {
 		if o.Classes == nil {
 			o.Classes = []retention.Class{}
 		}
-		return a.Print(o, func(w io.Writer) {
+		return a.PrintReport(o, func(w io.Writer) {
 			for _, c := range o.Classes {
 				field(w, "class", "%s: %s", c.Name, describeClass(c))
 			}

@@ -149,7 +149,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return a.Own(askApprover(a, err))
 			}
-			return a.Print(report, func(w io.Writer) { printRemoval(w, report) })
+			return a.PrintReport(report, func(w io.Writer) { printRemoval(w, report) })
 		},
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "find out whether the vault could be removed now, and change nothing")

@@ -93,7 +93,7 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 			inv, advice := inventoryOf(ctx, v)
 			out.Inventory, out.Warnings = inv, append(out.Warnings, advice...)
 		}
-		return a.Print(out, func(w io.Writer) {
+		return a.PrintReport(out, func(w io.Writer) {
 			field(w, "keyring", "%s", describeKeyring(k))
 			if k.Files > 0 || k.Master != "" {
 				field(w, "master key", "%s", describeMaster(k.Master))

@@ -115,7 +115,7 @@ func printReport(a *cli.App, vault string, r *retention.Report, request retentio
 		*retention.Report
 		NotErased []string `json:"notErased"`
 	}{vault, r, notErased}
-	return a.Print(out, func(w io.Writer) {
+	return a.PrintReport(out, func(w io.Writer) {
 		if vault != "" {
 			field(w, "vault", "%s", vault)
 		}

@@ -42,7 +42,7 @@ func coverageCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				a.Unverified("this coverage")
-				return a.Print(c, func(w io.Writer) { printCoverage(w, c) })
+				return a.PrintReport(c, func(w io.Writer) { printCoverage(w, c) })
 			})
 		},
 	}

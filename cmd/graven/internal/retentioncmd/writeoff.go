@@ -86,7 +86,7 @@ func writeOff(ctx context.Context, a *cli.App, r retention.WriteOffRequest) (err
 		Vault string `json:"vault"`
 		*retention.WriteOffReport
 	}{a.Conf.Vault, report}
-	return a.Print(out, func(w io.Writer) { printWriteOff(w, a.Conf.Vault, report) })
+	return a.PrintReport(out, func(w io.Writer) { printWriteOff(w, a.Conf.Vault, report) })
 }
 
 func hasLoss(r *retention.WriteOffReport) bool {

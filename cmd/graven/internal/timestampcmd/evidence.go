@@ -99,7 +99,7 @@ func prove(ctx context.Context, a *cli.App, m stamping.Manager, value *target.St
 	der, err := m.Evidence(ctx, value.Seq, value.ID)
 	if errors.Is(err, stamping.ErrNotStamped) {
 		if len(status.Settings.Authorities) == 0 {
-			return nil, cli.WithHint(err, "Name an authority with graven timestamp set, and then run: graven timestamp now")
+			return nil, cli.WithHint(err, "Name an authority with: graven timestamp set --tsa URL --tsa-root FILE\nThen run: graven timestamp now")
 		}
 		return nil, cli.WithHint(err, "Stamp it with: graven timestamp now")
 	}

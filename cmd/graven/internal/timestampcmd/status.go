@@ -45,7 +45,7 @@ func printStatus(ctx context.Context, a *cli.App) error {
 	if err != nil {
 		return err
 	}
-	return a.Print(s, func(w io.Writer) {
+	return a.PrintReport(s, func(w io.Writer) {
 		printSettings(w, &s.Settings)
 		if s.Newest != nil {
 			field(w, "stamped", "records 0 to %d, the newest at %s by %s", s.Newest.To-1, formatTime(s.Newest.Time), s.Newest.Authority)

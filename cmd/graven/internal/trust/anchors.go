@@ -265,7 +265,7 @@ func printAnchorStatus(ctx context.Context, a *cli.App) error {
 		return err
 	}
 	a.Unverified("this status")
-	return a.Print(status, func(w io.Writer) {
+	return a.PrintReport(status, func(w io.Writer) {
 		line := func(label, format string, args ...any) {
 			fmt.Fprintf(w, "%-10s %s\n", label, cli.OneLine(fmt.Sprintf(format, args...)))
 		}

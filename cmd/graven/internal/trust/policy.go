@@ -131,7 +131,7 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 			Tables []string        `json:"appendOnlyTables,omitempty"`
 			TSAs   []string        `json:"timestampAuthorities,omitempty"`
 		}{number, text, tables, authorities}
-		return a.Print(out, func(w io.Writer) {
+		return a.PrintReport(out, func(w io.Writer) {
 			fmt.Fprintf(w, "policy     %d\n", number)
 			for i := range doc.Actors {
 				who := &doc.Actors[i]

@@ -1,0 +1,84 @@
+package main
+
+// sampledHints is how many of the cases make test runs.
+const sampledHints = 8
+
+// hintCases lists the hints that TestHintsWork follows. tsa and root are the URL and the certificate of an authority.
+func hintCases(tsa, root string) []hintCase {
+	const (
+		person    = "g retention set staff --encrypt; g put p a.txt --class staff --data-subject ann; "
+		noKeyring = person + "g keyring backup keys; rm -r 'my store/vaults/hr/meta/keys/data'"
+		damage    = "sed -i s/hello/jello/ 'my store'/vaults/hr/blocks/open/*.blk"
+		damaged   = "graven backup copy --store 'my store'; " + damage
+	)
+	authority := "URL " + tsa + " FILE " + root
+	one := func(begins ...string) []string { return begins }
+	return []hintCase{
+		// These hints make the first command succeed.
+		{first: `g sql "CREATE TABLE p (id int PRIMARY KEY) WITH (class = 'people')"`, follow: one("graven retention set")},
+		{setup: damaged, first: "g get a", follow: one("graven repair"), fill: "BACKUP copy"},
+		{setup: noKeyring, first: "g get p", follow: one("graven keyring restore"), fill: "DIR keys"},
+		{first: "graven --store 'new store' --vault hr put a a.txt", follow: one("graven init")},
+		{setup: damaged, first: "graven check --store 'my store'", follow: one("graven repair"), fill: "BACKUP copy"},
+		// These show something, or replace the first command.
+		{setup: person + "g shred --data-subject ann --reason asked", first: "g get p", follow: one("graven show"), shows: "shred"},
+		{
+			setup: person + damage, first: "g check", follow: one("sh"), shows: "plaintext outside",
+			fill: "rescued rescued||true", then: `grep -rq hello rescued/plain; ! grep -rq hello 'my store'; echo plaintext outside`,
+		},
+		{setup: `mkdir "Ann's files"; cp a.txt "Ann's files/b"`, first: `g put docs "Ann's files"`, follow: one("graven import"), then: "g get b", shows: "hello"},
+
+		// More that make the first command succeed.
+		{first: "g put b a.txt --class people", follow: one("graven retention set")},
+		{first: "g put b a.txt --class people --data-subject ann", follow: one("graven retention set")},
+		{first: "g append a.txt --class people", follow: one("graven retention set")},
+		{setup: "mkdir d; cp a.txt d", first: "g import d --class people", follow: one("graven retention set")},
+		{first: "g retention bind people --prefix p/", follow: one("graven retention set")},
+		{first: "g retention bind people --prefix p/ --subject-segment 2", follow: one("graven retention set")},
+		{setup: "g retention set people", first: "g retention bind people --prefix p/ --subject-segment 2", follow: one("graven retention set")},
+		{first: "g events set app --class people", follow: one("graven retention set"), fill: "PERIOD 1y"},
+		{first: "graven --store 'my store' --vault sales put a a.txt", follow: one("graven vault create")},
+		{setup: damaged, first: "g check", follow: one("graven repair"), fill: "BACKUP copy"},
+		{setup: damaged, first: "g backup second", follow: one("graven repair"), fill: "BACKUP copy"},
+		{setup: noKeyring, first: "g check", follow: one("graven keyring restore"), fill: "DIR keys"},
+		{setup: noKeyring, first: "g put q a.txt --class staff --data-subject ann", follow: one("graven keyring restore"), fill: "DIR keys"},
+		{first: "g timestamp now", follow: one("graven timestamp set"), fill: authority},
+		{first: "g prove a --stamped --out a.proof", follow: one("graven timestamp set", "graven timestamp now"), fill: authority},
+		{first: "g evidence a --out a.ers", follow: one("graven timestamp set", "graven timestamp now"), fill: authority},
+		{setup: "g timestamp set --tsa " + tsa + " --tsa-root " + root, first: "g evidence a --out a.ers", follow: one("graven timestamp now")},
+		{setup: "g timestamp set --tsa " + tsa + " --tsa-root " + root, first: "g prove a --stamped --out a.proof", follow: one("graven timestamp now")},
+		{
+			first: "graven vault remove hr --store 'my store' --reason done", follow: one("graven vault close"),
+			fill: "@FILE @sales.vkey", setup: "graven vault create sales --store 'my store' >sales.vkey",
+		},
+
+		// More that show something, or replace the first command.
+		{first: "g import a.txt", follow: one("graven put"), then: "g get a.txt", shows: "hello"},
+		{first: "g put a.txt </dev/null", follow: one("graven put"), then: "g get a.txt", shows: "hello"},
+		{first: "g init", follow: one("graven key"), fill: "hr hr>again.vkey", then: "head -n 1 again.vkey | cmp - hr.vkey && echo same", shows: "same"},
+		{first: "g get b", follow: one("graven list"), shows: "a\n"},
+		{first: "g show 99", follow: one("graven log"), shows: "3"},
+		{setup: "g put a a.txt --id once", first: "g put b a.txt --id once", follow: one("graven show"), shows: "once"},
+		{setup: `g put "Ann's file" a.txt`, first: `g put "Ann's file" a.txt --if-absent`, follow: one("graven history"), shows: "sha256:5891"},
+		{first: "g sql SELECT 1", follow: one("graven sql"), shows: "1"},
+		{setup: "echo '{}' | g events add app", first: "g events search web", follow: one("graven events list"), shows: "app"},
+		{setup: "printf '%%PDF-1.4 \\0' >x.pdf", first: "g events add app x.pdf", follow: one("graven put"), fill: "KEY x FILE x.pdf", then: "g get x", shows: "%PDF"},
+		{
+			setup: person + "g hold place suit --data-subject ann --reason court", first: "g shred --data-subject ann --reason asked",
+			follow: one("graven hold list"), shows: "suit",
+		},
+		{setup: "g hold place suit --key a --reason court", first: "g hold release case --reason done", follow: one("graven hold list"), shows: "suit"},
+		{setup: "g retention set staff; g retention bind staff --prefix p/", first: "g retention unbind --prefix q/", follow: one("graven retention list"), shows: "p/"},
+		{setup: "g retention set staff", first: "g dispose --class stuff", follow: one("graven retention list"), shows: "staff"},
+		{setup: "g grant ann --role read", first: "g grant revoke anne", follow: one("graven grant list"), shows: "ann"},
+		{first: "g grant ann", follow: one("graven grant ann"), then: "g grant list", shows: "ann"},
+		{first: "g prove a --out a.proof", follow: one("graven verify"), fill: "@FILE @hr.vkey", shows: "verified"},
+		{setup: "graven vault close hr --store 'my store'", first: "g put b a.txt", follow: one("graven policy"), shows: "closed"},
+		{setup: "g sql 'CREATE TABLE orders (id int PRIMARY KEY)'", first: "g log --table order", follow: one("graven log"), shows: "orders"},
+		{first: "g export out --prefix b", follow: one("graven list"), shows: "a\n"},
+		{setup: person + "g keyring backup keys", first: "g keyring forget key", follow: one("graven keyring status"), shows: "keys"},
+		{first: "g reads", follow: one("graven policy set"), then: "g policy", shows: "strict"},
+		{setup: "g backup copy", first: "graven --store copy --vault hr get a", follow: one("graven restore"), fill: "NEWDIR new", then: "graven --store new --vault hr get a", shows: "hello"},
+		{setup: "echo '#' >>'my store/vaults/hr/rescue.sh'", first: "g check", follow: one("graven rebuild"), then: "g check 2>&1 | wc -l", shows: "1"},
+	}
+}
