@@ -32,10 +32,11 @@ PLANTED_TESTS = ^TestPlantedBugs$$
 # These need a browser, the clients and the scripts; test-readers runs them.
 READER_TESTS = ^(TestMatrix|TestVerdictsWithoutAFeature|TestReadersOf.*|TestPackagesOfLives)$$
 UPGRADE = ./internal/tests/upgrade
+INTEROP = internal/tests/interop
 # The planted bugs and the readers have targets of their own. In a release, so have the large tests and the upgrade.
 NOT_SWEPT = $(if $(GRAVEN_RELEASE),-without $(UPGRADE) -skip '$(CLIENT_TESTS)|$(LARGE_TESTS)|$(PLANTED_TESTS)|$(READER_TESTS)',-skip '$(CLIENT_TESTS)|$(PLANTED_TESTS)|$(READER_TESTS)')
 DEPLOYMENTS = cluster tenant
-# The files in interop/ whose tests take their deployment from GRAVEN_DEPLOYMENT.
+# The files in $(INTEROP) whose tests take their deployment from GRAVEN_DEPLOYMENT.
 DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
 ARM_PACKAGES = ./internal/engine/...
 CONCURRENT = ./sql ./server ./sql/wire ./server/s3
@@ -126,7 +127,7 @@ test-soak: ## a cluster with every feature on, under load and faults for SOAK; n
 .PHONY: test-deployments
 test-deployments: ## the suites for SQL, isolation, S3, Python and TypeScript against each of DEPLOYMENTS; needs what .ci/run installs
 	@set -e; for GRAVEN_DEPLOYMENT in $(DEPLOYMENTS); do export GRAVEN_DEPLOYMENT; echo "== $$GRAVEN_DEPLOYMENT"; \
-	  $(TEST) -C interop $(TESTFLAGS) -timeout 30m -run "^($$(cd interop && sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' $(DEPLOYED_SUITES) | paste -sd '|' -))\$$" . -transactions 0; \
+	  $(TEST) -C $(INTEROP) $(TESTFLAGS) -timeout 30m -run "^($$(cd $(INTEROP) && sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' $(DEPLOYED_SUITES) | paste -sd '|' -))\$$" . -transactions 0; \
 	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestIsolation$$/^deployed$$' ./sql; \
 	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestClients$$' ./clients/conformance; \
 	done
@@ -158,8 +159,8 @@ test-deep: test-race ## before a release, about ten hours: test-race, larger swe
 
 .PHONY: interop
 interop: ## third-party clients against the server; fetches their modules, needs curl
-	cd interop && $(GO) vet ./...
-	$(TEST) -C interop $(TESTFLAGS) -timeout 30m ./...
+	cd $(INTEROP) && $(GO) vet ./...
+	$(TEST) -C $(INTEROP) $(TESTFLAGS) -timeout 30m ./...
 
 .PHONY: test-clients
 test-clients: ## the Python and TypeScript clients: their suites, the lying server and their packages; see clients/conformance
@@ -218,9 +219,9 @@ proto: ## regenerate the code of the typed API from its .proto (needs protoc)
 	@bin=$$(mktemp -d) && trap 'rm -rf "$$bin"' EXIT && \
 	  $(GO) build -modfile=tools/go.mod -o "$$bin" google.golang.org/protobuf/cmd/protoc-gen-go connectrpc.com/connect/cmd/protoc-gen-connect-go && \
 	  PATH="$$bin:$$PATH" protoc --go_out=. --go_opt=module=graven --connect-go_out=. --connect-go_opt=module=graven server/ledgerpb/ledger.proto && \
-	  (cd interop && $(GO) build -o "$$bin" google.golang.org/grpc/cmd/protoc-gen-go-grpc) && \
+	  (cd $(INTEROP) && $(GO) build -o "$$bin" google.golang.org/grpc/cmd/protoc-gen-go-grpc) && \
 	  PATH="$$bin:$$PATH" protoc --go-grpc_out="$$bin" --go-grpc_opt=module=graven/server/ledgerpb server/ledgerpb/ledger.proto && \
-	  sed -e 's/^package ledgerpb$$/package ledgergrpc/' -e 's|^.status "google.golang.org/grpc/status"$$|&\n\t. "graven/server/ledgerpb"|' "$$bin/ledger_grpc.pb.go" > interop/ledgergrpc/ledger_grpc.pb.go
+	  sed -e 's/^package ledgerpb$$/package ledgergrpc/' -e 's|^.status "google.golang.org/grpc/status"$$|&\n\t. "graven/server/ledgerpb"|' "$$bin/ledger_grpc.pb.go" > $(INTEROP)/ledgergrpc/ledger_grpc.pb.go
 
 .PHONY: golden
 golden: ## regenerate the golden vectors in testdata/format

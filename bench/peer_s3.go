@@ -144,7 +144,7 @@ func versitygw(ctx context.Context, dir, address string) (*exec.Cmd, error) {
 	if path == "" {
 		const main = "github.com/versity/versitygw/cmd/versitygw"
 		var err error
-		if path, err = buildProgram(ctx, dir, "../interop", main, "-modfile=versitygw.mod"); err != nil {
+		if path, err = buildProgram(ctx, dir, "../internal/tests/interop", main, "-modfile=versitygw.mod"); err != nil {
 			return nil, err
 		}
 	}

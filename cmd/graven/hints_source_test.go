@@ -119,7 +119,7 @@ func sourceMessages(t *testing.T) (messages []sourceMessage) {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && name != top && (notProduct.MatchString(relative) || entry.Name() == "interop"):
+		case entry.IsDir() && name != top && notProduct.MatchString(relative):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil

@@ -14,7 +14,7 @@ import (
 	"graven/sql"
 )
 
-// The tests that need PostgreSQL are in interop/ingest*_test.go.
+// The tests that need PostgreSQL are in internal/tests/interop/ingest*_test.go.
 
 func must(t *testing.T, err error) {
 	t.Helper()

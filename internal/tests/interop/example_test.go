@@ -37,7 +37,7 @@ func TestExample(t *testing.T) {
 	if err != nil || string(value) != "5 pears" {
 		t.Errorf("%q, %v", value, err)
 	}
-	page, err := os.ReadFile("../docs/reference/grpc.md")
+	page, err := os.ReadFile("../../../docs/reference/grpc.md")
 	if err != nil {
 		t.Fatal(err)
 	}

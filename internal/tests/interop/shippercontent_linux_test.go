@@ -51,7 +51,7 @@ func TestShipperJournal(t *testing.T) {
 		"add":     string(sure(exec.Command(program, "events", "add", "--help").Output())),
 	}
 	for _, page := range []string{"events.md", "events-shippers.md"} {
-		advice[page] = string(readFile(t, filepath.Join("../docs/build", page)))
+		advice[page] = string(readFile(t, filepath.Join("../../../docs/build", page)))
 	}
 	command := regexp.MustCompile(`journalctl (?:-f|--file FILE) ([ a-z-]+)`)
 	for place, text := range advice {

@@ -2,7 +2,7 @@ module graven/interop
 
 go 1.26.0
 
-replace graven => ../
+replace graven => ../../../
 
 require (
 	filippo.io/torchwood v0.9.1-0.20260706112420-c22a68158d96

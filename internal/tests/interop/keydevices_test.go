@@ -36,7 +36,7 @@ func TestKeyDevices(t *testing.T) {
 	for name, start := range map[string]func(*deviceSite){"softhsm": (*deviceSite).startSoftHSM, "transit": (*deviceSite).startTransit} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := &deviceSite{t: t, dir: t.TempDir(), page: string(sure(os.ReadFile("../docs/operate/key-devices.md")))}
+			s := &deviceSite{t: t, dir: t.TempDir(), page: string(sure(os.ReadFile("../../../docs/operate/key-devices.md")))}
 			s.env = []string{"HOME=" + s.dir, "PATH=" + filepath.Dir(program) + ":" + keyDeviceBin + ":" + os.Getenv("PATH")}
 			start(s)
 			s.play("Key references", "The log's key")

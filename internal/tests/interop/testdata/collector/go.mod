@@ -1,4 +1,4 @@
-// The Collector's exporter has a module of its own, so that its dependencies do not change the versions in interop/go.mod.
+// The Collector's exporter has a module of its own, so that its dependencies do not change the versions in ../../go.mod.
 module graven/interop/collector
 
 go 1.26.0

@@ -18,14 +18,14 @@ const docsS3Address = "127.0.0.1:9000"
 func TestS3Manual(t *testing.T) {
 	t.Parallel()
 	currentClients.find(t, "aws")
-	playS3Page(t, &s3Graven{dir: t.TempDir()}, string(sure(os.ReadFile("../docs/build/s3.md"))), "sh test")
+	playS3Page(t, &s3Graven{dir: t.TempDir()}, string(sure(os.ReadFile("../../../docs/build/s3.md"))), "sh test")
 }
 
 // TestS3ManualRestic runs the section on restic, which starts a server of its own.
 func TestS3ManualRestic(t *testing.T) {
 	t.Parallel()
 	currentClients.find(t, "restic")
-	_, recipe, _ := strings.Cut(string(sure(os.ReadFile("../docs/build/s3.md"))), "\n## Back up with restic\n")
+	_, recipe, _ := strings.Cut(string(sure(os.ReadFile("../../../docs/build/s3.md"))), "\n## Back up with restic\n")
 	recipe, _, _ = strings.Cut(recipe, "\n## ")
 	g := &s3Graven{dir: t.TempDir()}
 	g.local(t, "init")

@@ -25,7 +25,7 @@ type s3Generation struct {
 
 var (
 	oldClients     = s3Generation{"old", "/usr/bin", ".ci/install", startS3}
-	currentClients = s3Generation{"current", "../tools/.s3/bin", ".ci/install-s3-clients", startS3TLS}
+	currentClients = s3Generation{"current", "../../../tools/.s3/bin", ".ci/install-s3-clients", startS3TLS}
 )
 
 // missing skips the test. In CI, which installs every client, it fails the test.

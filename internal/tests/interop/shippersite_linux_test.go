@@ -58,7 +58,7 @@ func newShipperSite(t *testing.T, heading string, tenant bool) *shipperSite {
 	if tenant {
 		s.path = "/t/acme"
 	}
-	_, s.section, _ = strings.Cut(string(readFile(t, "../docs/build/events-shippers.md")), "\n## "+heading+"\n")
+	_, s.section, _ = strings.Cut(string(readFile(t, "../../../docs/build/events-shippers.md")), "\n## "+heading+"\n")
 	s.section, _, _ = strings.Cut(s.section, "\n## ")
 
 	ca := &opensslCA{t: t, dir: dir}

@@ -154,7 +154,7 @@ rules: [{level: Metadata, users: [ann]}]
 func TestShipperKubernetes(t *testing.T) {
 	tally.FromRelease(t)
 	t.Parallel()
-	installed := s3Generation{bin: "../tools/.kubernetes/bin", installer: ".ci/install-kubernetes"}
+	installed := s3Generation{bin: "../../../tools/.kubernetes/bin", installer: ".ci/install-kubernetes"}
 	etcd, apiserver := installed.find(t, "etcd"), installed.find(t, "kube-apiserver")
 	s := newShipperSite(t, "kube-apiserver", false)
 
