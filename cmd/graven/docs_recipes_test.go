@@ -65,6 +65,7 @@ func docsRunCIJob(t *testing.T, page *docsSession, text string) {
 		t.Fatal(err)
 	}
 	runner := newDocsSession(t)
+	runner.piped = true
 	runner.env = append(runner.env, "PAGE="+page.dir, "CI_JOB_ID=8813", "CI_COMMIT_SHA=77d0e2", "GRAVEN_TOKEN="+strings.TrimSpace(string(token)))
 	server := page.actuals.Replace("http://127.0.0.1:7410")
 	for name, value := range file.Build.Variables {

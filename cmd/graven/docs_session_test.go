@@ -2,12 +2,17 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/proctest"
 )
 
@@ -16,12 +21,14 @@ import (
 type docsSession struct {
 	dir     string
 	env     []string
+	piped   bool              // standard output is a pipe, and not a terminal
 	actuals *strings.Replacer // of the server's address and token, as the page shows them
 }
 
 func newDocsSession(t *testing.T) *docsSession {
 	// The client keeps the checkpoints that it has seen in XDG_STATE_HOME.
-	env := append(docsEnv(), "XDG_STATE_HOME="+t.TempDir(), "DOCS="+filepath.Join(docsRoot(t), "docs"))
+	env := append(docsEnv(), "XDG_STATE_HOME="+t.TempDir(), "DOCS="+filepath.Join(docsRoot(t), "docs"),
+		"LOGNAME=sam", "TERM=dumb", "PAGER=cat", "PSQL_PAGER=cat")
 	return &docsSession{dir: t.TempDir(), env: env, actuals: strings.NewReplacer()}
 }
 
@@ -65,11 +72,40 @@ func (s *docsSession) run(ctx context.Context, c docsCommand) error {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", text)
 	cmd.Dir, cmd.Env, cmd.Stderr, cmd.WaitDelay = s.dir, s.env, &stderr, proctest.Limit
-	out, err := cmd.Output()
+	output := outputOnTerminal
+	if s.piped {
+		output = func(cmd *exec.Cmd) (string, error) {
+			out, err := cmd.Output()
+			return string(out), err
+		}
+	}
+	out, err := output(cmd)
 	if code := cmd.ProcessState.ExitCode(); code != c.exits {
 		return fmt.Errorf("exit code %d (%v), expected %d\n%s%s", code, err, c.exits, out, &stderr)
 	}
-	return s.compare(c, string(out))
+	return s.compare(c, out)
+}
+
+// colourCode is what jq prints on any terminal.
+var colourCode = regexp.MustCompile("\x1b\\[[0-9;]*m")
+
+// outputOnTerminal is [exec.Cmd.Output] with a terminal as standard output. What the command pipes or redirects
+// therefore differs from the rest, as it does for a reader of the page.
+func outputOnTerminal(cmd *exec.Cmd) (string, error) {
+	master, tty, err := cli.OpenPty()
+	if err != nil {
+		return "", err
+	}
+	cli.Must(master.SetDeadline(time.Now().Add(2 * proctest.Limit)))
+	screen := make(chan []byte)
+	go func() {
+		text, _ := io.ReadAll(master) // it ends with an error when the terminal is closed
+		screen <- text
+	}()
+	cmd.Stdout = tty
+	err = errors.Join(cmd.Run(), tty.Close())
+	text := strings.ReplaceAll(string(<-screen), "\r\n", "\n")
+	return colourCode.ReplaceAllString(text, ""), errors.Join(err, master.Close())
 }
 
 func (s *docsSession) compare(c docsCommand, got string) error {
@@ -124,6 +160,8 @@ func TestDocsSession(t *testing.T) {
 		{docsCommand{text: "echo $WORD; echo note >&2", output: "a\n"}, true},
 		{docsCommand{text: "echo $WORD", output: "b\n"}, false},
 		{docsCommand{text: "echo $WORD"}, false},
+		{docsCommand{text: "test -t 1"}, true},
+		{docsCommand{text: "test -t 1 > file"}, false},
 		{docsCommand{text: "exit 6", exits: 6}, true},
 		{docsCommand{text: "exit 6"}, false},
 		{docsCommand{text: "true", exits: 6}, false},

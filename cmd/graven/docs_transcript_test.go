@@ -13,8 +13,9 @@ import (
 //
 //   - A line that starts with "$ " is a command. If it ends with <<'END', the
 //     lines up to END belong to it.
-//   - The lines after a command are its complete standard output. "…" matches any
+//   - The lines after a command are its complete standard output, which is a terminal. "…" matches any
 //     text within a line, and a line with only "…" matches one or more lines.
+//     The time 2026-11-21 12:00:00 matches any time in that form.
 //   - A command must succeed, unless "$ echo $?" and another exit code follow it.
 //
 // A transcript inside an HTML comment is tested but not rendered.
@@ -92,6 +93,8 @@ func docsTranscriptBlock(lines []string, first int) ([]docsCommand, error) {
 	return commands, nil
 }
 
+var docsWildcards = strings.NewReplacer("…", ".*", "2026-11-21 12:00:00", `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`)
+
 // docsMatches reports whether got is the output that a transcript shows.
 func docsMatches(shown, got string) bool {
 	var pattern strings.Builder
@@ -99,7 +102,7 @@ func docsMatches(shown, got string) bool {
 		if line == "…\n" {
 			pattern.WriteString(`(?:.*\n)+`)
 		} else {
-			pattern.WriteString(strings.ReplaceAll(regexp.QuoteMeta(line), "…", ".*"))
+			pattern.WriteString(docsWildcards.Replace(regexp.QuoteMeta(line)))
 		}
 	}
 	if got != "" && !strings.HasSuffix(got, "\n") {
@@ -146,6 +149,8 @@ func TestDocsMatches(t *testing.T) {
 		{"a.c\n", "abc\n", false},
 		{"seq=2 root=…\n", "seq=2 root=x\n", true},
 		{"seq=2 root=…\n", "seq=4 root=x\n", false},
+		{"2026-11-21 12:00:00\n", "2031-01-02 03:04:05\n", true},
+		{"2026-11-21 12:00:01\n", "2031-01-02 03:04:05\n", false},
 		{"a…b\n", "a\nb\n", false},
 		{"a\n…\n", "a\nb\nc\n", true},
 		{"a\n…\n", "a\n", false},

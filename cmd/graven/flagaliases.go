@@ -43,6 +43,8 @@ func addFlagAliases(root *cobra.Command) {
 		flags := flagsOf(r.command)
 		cli.AddAlias(flags, r.old, flags.Lookup(r.current), "older name of --"+r.current).Hidden = true
 	}
+	json := cli.AddAlias(flagsOf(""), "json", flagsOf("").Lookup("output"), "short for -o json")
+	json.NoOptDefVal, json.Hidden = "json", true
 	// In lane merge, --vkey is the lane's key, so the global flag needs the name that it has in fetch.
 	cli.AddAlias(flagsOf("lane merge"), "server-vkey", flagsOf("").Lookup("vkey"), cli.ServerKeyUsage)
 }

@@ -13,20 +13,29 @@ import (
 	"graven/cmd/graven/internal/cli"
 )
 
-const about = `Graven is a tamper-evident database. It records every transaction as one line of a signed,
-append-only text file, the log. Anyone who has the log's verifier key can check an answer without
-trusting whoever gave it. To get started, run "graven demo" for a guided tour, or:
+const about = `Graven is a tamper-evident database. It keeps every version of what you store, in a signed log that
+anyone can verify. For a tour, run "graven demo". To start with your own data:
 
-  graven init >ledger.vkey                       # create ./graven-data, save the verifier key
+  graven init >log.vkey                          # create ./graven-data, save its public key
   echo hello | graven put greeting               # store a value
   graven prove greeting --out greeting.proof     # write a proof of it
-  graven verify greeting.proof --vkey @ledger.vkey --subject greeting`
+  graven verify greeting.proof --vkey log.vkey --subject greeting`
 
-// The first page describes these commands and flags. It only names the other commands.
-const (
-	everydayCommands = "init put get list history import export sql events prove verify status backup serve"
-	everydayFlags    = "store vault server output help version"
-)
+// everydayCommands are those that the first page describes, in the user's words. It only names the others.
+var everydayCommands = []struct{ name, task string }{
+	{"init", "Create a store"},
+	{"put", "Store a file under a name, called its key"},
+	{"import", "Store all files of a folder"},
+	{"list", "List the keys, or search them with --match"},
+	{"get", "Read a file, as it is now or as it was"},
+	{"history", "Show who changed a file, when and why"},
+	{"prove", "Write a proof that others can check"},
+	{"verify", "Check a proof, without the store"},
+	{"hold", "Keep data for a legal case"},
+	{"shred", "Erase a person's data"},
+	{"backup", "Back up the store"},
+	{"restore", "Restore a backup"},
+}
 
 // commandGroups has every visible command once; a test checks that.
 var commandGroups = []struct{ title, names string }{
@@ -66,8 +75,9 @@ const argumentsHelp = `The commands share these arguments and output formats:
              or cannot be shown on one line
   AT         a point in the past: a record number (seq, that record included), a time
              (2026-11-21T12:00:00Z), a date (the end of that day in UTC) or an age (30m, 2h, 3d)
-  VKEY       a verifier key as "graven key" prints it, or @FILE to read it from a file
-  -o json    prints one JSON value per line; records are printed as they are stored
+  VKEY       a verifier key as "graven key" prints it, or a file that has it: FILE or @FILE
+  ~/         at the start of a path in a flag is your home directory, also after = or @
+  -o json    prints one JSON value per line; records are printed as they are stored (or --json)
   -o csv     prints a listing for a spreadsheet
 
 Other terms are explained in "graven manual glossary".`
@@ -80,15 +90,15 @@ store or the file that --config or GRAVEN_CONFIG names. For example, these three
 The flags of serve, signer, witness, mirror, audit and ingest are settings too, in tables such as
 [serve]. The setting for --vkey is named log-key, or GRAVEN_LOG_KEY. See "graven manual settings".
 
-Every command accepts the flags below, and its help lists those that affect it. A flag that has no
-effect on a command is named in a note on standard error.`
+Every command accepts the flags below, and "graven help COMMAND --all" lists those that affect it.
+A flag that has no effect on a command is named in a note on standard error.`
 
 const remoteHelp = `With --server URL (or GRAVEN_SERVER), commands work on a vault of a running "graven serve" and
 verify its answers. Give the log's verifier key once with --vkey, and the access token with
 GRAVEN_TOKEN or --token-file:
 
   export GRAVEN_SERVER=https://ledger.example.com:7410 GRAVEN_TOKEN_FILE=token
-  graven status --vkey @ledger.vkey
+  graven status --vkey log.vkey
   graven get greeting
 
 In fetch and lane merge, --vkey is the other party's key, and your server's is --server-vkey.
@@ -128,8 +138,10 @@ func topicNames() (names []string) {
 
 // helpCommand replaces cobra's, which knows no topics and accepts unknown commands.
 func helpCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:                   "help [COMMAND | TOPIC]",
+	var all bool
+	help := &cobra.Command{
+		Use:                   "help [COMMAND [--all] | TOPIC]",
+		Example:               "  graven help put\n  graven help put --all\n  graven help exit-codes",
 		Short:                 "Print the help of a command or a topic",
 		Long:                  "Print the help of a command, or one of these topics: " + strings.Join(topicNames(), ", ") + ".",
 		DisableFlagsInUseLine: true,
@@ -155,9 +167,11 @@ func helpCommand() *cobra.Command {
 			}
 			subject.InitDefaultHelpFlag()
 			subject.InitDefaultVersionFlag()
-			return printHelp(subject)
+			return printHelp(subject, all)
 		},
 	}
+	help.Flags().BoolVar(&all, "all", false, "also list the flags that the command shares with others")
+	return help
 }
 
 func completeHelp(cmd *cobra.Command, words []string, _ string) (offers []cobra.Completion, _ cobra.ShellCompDirective) {
@@ -177,22 +191,31 @@ func completeHelp(cmd *cobra.Command, words []string, _ string) (offers []cobra.
 }
 
 // printFirstPage prints "graven --help".
-func printFirstPage(w io.Writer, root *cobra.Command) {
-	fmt.Fprintf(w, "%s\n\nUsage: graven COMMAND [flags]\n", about)
-	printCommands(w, "Everyday commands:", root, strings.Fields(everydayCommands))
-	fmt.Fprintln(w, "\nMore commands:")
+func printFirstPage(w io.Writer) {
+	fmt.Fprintf(w, "%s\n\nEveryday commands:\n", about)
+	var others []string
 	for _, group := range commandGroups {
-		names := slices.DeleteFunc(strings.Fields(group.names), func(name string) bool { return listsFlag(everydayCommands, name) })
-		fmt.Fprintf(w, "  %-19s %s\n", group.title, strings.Join(names, ", "))
+		others = append(others, strings.Fields(group.names)...)
 	}
-	fmt.Fprintln(w, "\nHelp topics (graven help TOPIC):")
-	for _, topic := range helpTopics() {
-		fmt.Fprintf(w, "  %-11s %s\n", topic.name, topic.short)
+	for _, c := range everydayCommands {
+		fmt.Fprintf(w, "  %-9s %s\n", c.name, c.task)
+		others = slices.DeleteFunc(others, func(name string) bool { return name == c.name })
 	}
-	printFlagSection(w, "Flags:", root.Flags(), strings.Fields(everydayFlags))
-	fmt.Fprintln(w, `
-Run "graven COMMAND --help" for more about a command, and "graven manual" for the manual.
-The terms used here are explained in "graven manual glossary".`)
+	fmt.Fprintf(w, "\n%s\n\n", wrapList(`More commands ("graven help commands" describes them):`, others))
+	fmt.Fprintf(w, "Help: graven help COMMAND, or one of the topics %s\n", strings.Join(topicNames(), ", "))
+	fmt.Fprintln(w, `Manual: "graven manual". Its terms are explained in "graven manual glossary".`)
+}
+
+// wrapList puts names after a title, with commas between them, in lines of at most helpWidth columns.
+func wrapList(title string, names []string) string {
+	lines := []string{title}
+	for word := range strings.FieldsSeq(strings.Join(names, ", ")) {
+		if len(lines[len(lines)-1])+1+len(word) > helpWidth {
+			lines = append(lines, " ")
+		}
+		lines[len(lines)-1] += " " + word
+	}
+	return strings.Join(lines, "\n")
 }
 
 func printAllCommands(w io.Writer, root *cobra.Command) {

@@ -2,7 +2,7 @@
 // holds.
 //
 //	graven init                          make a store with vault "main" in ./graven-data
-//	graven put notes/today notes.txt     a receipt: seq=2 size=4 root=…
+//	graven put notes/today notes.txt     stored notes/today, version 1 (record 2)
 //	graven get notes/today --at 2h       as it was two hours ago
 //	graven prove notes/today --out p     a proof of it, or of its absence
 //	graven verify p --vkey @key.txt      anywhere, without the store
@@ -77,11 +77,13 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 		if err := checkPlatform(runtime.GOOS, a, cmd); err != nil {
 			return err
 		}
+		proposeLoginName(a, cmd)
 		return checkCommandLine(a, cmd, args)
 	}
 	if len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd) {
 		completeOldFlags(root)
 	}
+	addCommandAliases(root, args)
 	root.SetArgs(args)
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
@@ -101,6 +103,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			expandHomes(a.Conf.Env, cmd)
 			if err := a.Conf.Load(cmd); err != nil {
 				return err
 			}

@@ -20,11 +20,12 @@ var manDate = time.Date(2026, time.December, 1, 0, 0, 0, 0, time.UTC)
 // manCommand is for whoever packs the program. It is in no group, and hidden.
 func manCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:    "man DIR",
-		Short:  "Write the man pages of all commands",
-		Long:   "Write a man page for each command into DIR. DIR is created if it does not exist.",
-		Hidden: true,
-		Args:   cli.Args(cobra.ExactArgs(1)),
+		Use:     "man DIR",
+		Short:   "Write the man pages of all commands",
+		Example: "  graven man share/man/man1",
+		Long:    "Write a man page for each command into DIR. DIR is created if it does not exist.",
+		Hidden:  true,
+		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o777); err != nil {
 				return err

@@ -66,10 +66,33 @@ func manualPages() map[string]string {
 	return pages
 }
 
+// pageAbout returns the page that explains a task which has no page of its own, or "".
+func pageAbout(task string) string {
+	for page, tasks := range taskPages {
+		if listsFlag(tasks, task) {
+			return page
+		}
+	}
+	return ""
+}
+
+// taskPages lists the tasks of each page, separated by spaces.
+var taskPages = map[string]string{
+	"retention": "erase erasure shred forget gdpr hold holds dispose",
+	"backup":    "restore backups",
+	"proofs":    "prove proof verify",
+	"access":    "login grant token",
+	"commands":  "search find list put get",
+	"files":     "import export",
+}
+
 // findPage returns the file of a page. It also accepts a path, as other documents give it.
 func findPage(cmd *cobra.Command, word string) (string, error) {
 	pages, name := manualPages(), strings.ToLower(pageName(word))
 	if file, ok := pages[name]; ok {
+		return file, nil
+	}
+	if file, ok := pages[pageAbout(name)]; ok {
 		return file, nil
 	}
 	similar := closest(name, slices.Sorted(maps.Keys(pages)), "graven manual ")

@@ -19,10 +19,7 @@ import (
 // call, because cobra's completion command keeps the writer that it finds when it is created.
 func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Command, error) {
 	root.InitDefaultHelpCmd()
-	root.InitDefaultCompletionCmd()
-	for _, shell := range subcommand(root, "completion").Commands() {
-		shell.Args = noOperands
-	}
+	addCompletionCommand(root)
 	checkSubcommands(root)
 
 	// Cobra parses flags before it looks at arguments. In "graven veriy FILE --vkey KEY" it stops
@@ -43,7 +40,7 @@ func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Co
 	var helpErr error
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if helpErr = unknownCommand(cmd, cmd.Flags().Args()); helpErr == nil {
-			helpErr = printHelp(cmd)
+			helpErr = printHelp(cmd, false)
 		}
 	})
 
@@ -52,6 +49,17 @@ func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Co
 		err = helpErr
 	}
 	return cmd, err
+}
+
+// addCompletionCommand adds cobra's command, with examples and a check of its arguments.
+func addCompletionCommand(root *cobra.Command) {
+	root.InitDefaultCompletionCmd()
+	completion := subcommand(root, "completion")
+	completion.Example = "  graven completion bash > ~/.local/share/bash-completion/completions/graven"
+	for _, shell := range completion.Commands() {
+		shell.Args = noOperands
+		shell.Example = fmt.Sprintf("  graven completion %[1]s > graven.%[1]s", shell.Name())
+	}
 }
 
 // noOperands is [cobra.NoArgs], whose error has no type, for the commands that cobra adds.
@@ -80,7 +88,11 @@ func checkSubcommands(cmd *cobra.Command) {
 			if takesOperand && (len(similar) == 0 || ownFlagIsSet(cmd)) {
 				return err
 			}
-			return withSuggestions(&unknownCommandError{cmd, words[0]}, cmd, similar)
+			unknown := &unknownCommandError{cmd, words[0]}
+			if advice := taskAdvice(strings.ToLower(words[0])); advice != "" && !cmd.HasParent() {
+				return cli.WithUsageHint(unknown, cmd, advice)
+			}
+			return withSuggestions(unknown, cmd, similar)
 		}
 	}
 	for _, sub := range cmd.Commands() {
@@ -134,6 +146,23 @@ func didYouMean(suggestions []string) string {
 	return `Did you mean "` + strings.Join(suggestions, `" or "`) + "\"?\n"
 }
 
+// taskAdvice returns what to do for a word that names a task, if no single command is right for it.
+func taskAdvice(word string) string {
+	switch word {
+	case "erase", "forget", "purge", "wipe":
+		return "See how to erase the data of a person with: graven help shred\n" +
+			"Mark a key as deleted, and keep its history, with: graven delete KEY"
+	case "search", "grep", "locate":
+		return "Search the names of keys with: graven list --match TEXT\n" +
+			"Find where the contents of a local file are stored with: graven find FILE\n" +
+			"See how to search an audit log with: graven help events search"
+	case "login", "logout", "signin", "auth", "connect":
+		return "There is no login. Each command takes --server URL, and a token from GRAVEN_TOKEN or --token-file.\n" +
+			"See how with: graven help remote"
+	}
+	return ""
+}
+
 // synonyms returns the words that other tools use for a command of this name.
 func synonyms(name string) []string {
 	return map[string][]string{
@@ -141,7 +170,6 @@ func synonyms(name string) []string {
 		"create":  {"add", "make", "new"},
 		"delete":  {"del", "remove", "rm", "unset"},
 		"drop":    {"delete", "remove", "rm"},
-		"find":    {"search"},
 		"get":     {"cat", "read"},
 		"history": {"versions"},
 		"init":    {"create", "new"},

@@ -47,7 +47,7 @@ func TestTablesOnTerminal(t *testing.T) {
 	s.shows(`^KEY STATE\ncv erased by record \d+\n$`, "list")
 	s.shows(`^RECORD .*\n \d+ 3 WHEN 79 B cv encrypted, erased`, "list", "--long")
 	s.shows(`^$`, "list", "nothing")
-	s.shows(`^RECORD TIME \(UTC\) WHAT HAPPENED\n \d+ WHEN The vault committed .*\n.* gave clerk the role read\n`, "log")
+	s.shows(`^RECORD TIME \(UTC\) WHAT HAPPENED\n.* gave clerk the role read\n`, "log")
 	s.shows(`erased data by shredding an encryption key; reason: "asked"\n(?s:.*) hr added the document cv; reason: "hired"\n`, "log")
 	s.shows(`^The vault was created with the name main\n\nrecord 0\n`, "show", "0")
 	s.shows(`^ACTOR ROLES .*\nclerk read `, "grant", "list")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -37,16 +36,19 @@ func globalFlagSections() []flagSection {
 	}
 }
 
-// printHelp prints a command's help. It replaces cobra's layout, which puts the whole description
-// first and sorts all global flags into one alphabetical list.
-func printHelp(cmd *cobra.Command) error {
+// printHelp prints a command's help, which leads with its examples. all adds the global flags that affect the command.
+func printHelp(cmd *cobra.Command, all bool) error {
 	w := &cli.ErrWriter{W: cmd.OutOrStdout()}
 	if !cmd.HasParent() {
-		printFirstPage(w, cmd)
+		printFirstPage(w)
 		return w.Err
 	}
-	summary, details, _ := strings.Cut(cmp.Or(cmd.Long, cmd.Short), cli.Details)
-	fmt.Fprintf(w, "%s\n\nUsage:\n", strings.TrimSpace(summary))
+	fmt.Fprintf(w, "%s\n\nExamples:\n%s\n", cmd.Short, cmd.Example)
+	summary, details, _ := strings.Cut(cmd.Long, cli.Details)
+	if summary != "" {
+		fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(summary))
+	}
+	fmt.Fprint(w, "\nUsage:\n")
 	if cmd.Runnable() {
 		for synopsis := range strings.Lines(cmd.UseLine()) {
 			fmt.Fprintln(w, wrapSynopsis(synopsis))
@@ -54,9 +56,6 @@ func printHelp(cmd *cobra.Command) error {
 	}
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(w, "  %s [command]\n", cmd.CommandPath())
-	}
-	if cmd.HasExample() {
-		fmt.Fprintf(w, "\nExamples:\n%s\n", cmd.Example)
 	}
 	var names []string
 	for _, sub := range cmd.Commands() {
@@ -75,11 +74,28 @@ func printHelp(cmd *cobra.Command) error {
 			inherited.AddFlag(f)
 		}
 	})
-	printFlags(w, inherited, globalFlagSections())
+	if all {
+		printFlags(w, inherited, globalFlagSections())
+	} else if inherited.HasAvailableFlags() {
+		fmt.Fprintf(w, "\nShow the shared flags, such as %s, with: graven help %s --all\n", firstFlags(inherited), commandName(cmd))
+	}
 	if len(names) > 0 {
 		fmt.Fprintf(w, "\nRun \"%s [command] --help\" for more about a command.\n", cmd.CommandPath())
 	}
 	return w.Err
+}
+
+// firstFlags names the first two of the global flags in a set, in the order of the help.
+func firstFlags(flags *pflag.FlagSet) string {
+	var names []string
+	for _, section := range globalFlagSections() {
+		for _, name := range section.names {
+			if flags.Lookup(name) != nil && len(names) < 2 {
+				names = append(names, "--"+name)
+			}
+		}
+	}
+	return strings.Join(names, " and ")
 }
 
 // printCommands lists the named subcommands of parent, if there are any.

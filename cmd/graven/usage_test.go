@@ -15,7 +15,7 @@ import (
 
 func TestEverydayFlagsComeFirst(t *testing.T) {
 	t.Parallel()
-	for line, heading := range map[string]string{"help settings": "\nGlobal Flags:\n", "put --help": "\nGlobal Flags:\n", "help hold place": "\nGlobal Flags:\n"} {
+	for line, heading := range map[string]string{"help settings": "\nGlobal Flags:\n", "help put --all": "\nGlobal Flags:\n", "help hold place --all": "\nGlobal Flags:\n"} {
 		code, rest, stderr := runWords(t, strings.Fields(line)...)
 		if code != cli.ExitOK || stderr != "" {
 			t.Fatalf("graven %s: exit code %d\n%s", line, code, stderr)
@@ -42,7 +42,7 @@ func TestEveryFlagIsInHelpCompletionAndManPages(t *testing.T) {
 	}
 	flagLine := regexp.MustCompile(`(?m)^  (?:-., |    )--([a-z0-9-]+)`)
 	for _, cmd := range everyCommand(rootCommand(&cli.App{})) {
-		_, help, _ := runWords(t, commandWords(cmd, "--help")...)
+		_, help, _ := runWords(t, append([]string{"help"}, commandWords(cmd, "--all")...)...)
 		if !cmd.HasParent() {
 			_, help, _ = runWords(t, "help", "settings")
 		}
@@ -81,7 +81,7 @@ func TestEveryFlagIsInHelpCompletionAndManPages(t *testing.T) {
 func TestHelpOmitsFlagsWithoutEffect(t *testing.T) {
 	t.Parallel()
 	for command, absent := range map[string]string{"verify": "store", "get": "actor", "init": "server", "put": "tsa-credentials", "demo": "output"} {
-		if _, help, _ := runWords(t, command, "--help"); strings.Contains(help, "--"+absent+" string") {
+		if _, help, _ := runWords(t, "help", command, "--all"); strings.Contains(help, "--"+absent+" string") {
 			t.Errorf("graven %s --help lists --%s", command, absent)
 		}
 	}
@@ -90,8 +90,8 @@ func TestHelpOmitsFlagsWithoutEffect(t *testing.T) {
 func TestFirstPageNamesEveryCommand(t *testing.T) {
 	t.Parallel()
 	_, first, _ := runWords(t, "--help")
-	if lines := strings.Count(first, "\n"); lines > 60 {
-		t.Errorf("graven --help has %d lines, expected at most 60", lines)
+	if lines := strings.Count(first, "\n"); lines > 32 {
+		t.Errorf("graven --help has %d lines, expected at most 32", lines)
 	}
 	_, all, _ := runWords(t, "help", "commands")
 	_, offered, _ := runWords(t, "__complete", "help", "")
@@ -99,7 +99,7 @@ func TestFirstPageNamesEveryCommand(t *testing.T) {
 	root := rootCommand(&cli.App{})
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range root.Commands() {
-		named := regexp.MustCompile(`(?m)(  |, )` + cmd.Name() + `(  |,|$)`).MatchString(lists)
+		named := regexp.MustCompile(`(?m)(  |, |: )` + cmd.Name() + `(  |,|$)`).MatchString(lists)
 		times := strings.Count(all, "\n  "+cmd.Name()+" ")
 		if !cmd.Hidden && (!named || times != 1 || !strings.Contains("\n"+offered, "\n"+cmd.Name()+"\t")) {
 			t.Errorf("%s: on the first page: %t, %d times in the list of all commands, or not completed", cmd.Name(), named, times)

@@ -20,17 +20,20 @@ import (
 // valueParser refuses a value, or says what is doubtful about it.
 type valueParser func(text string) (warnings []string, err error)
 
+type valueKind struct {
+	parse  valueParser
+	isPath bool
+	values string
+}
+
 // valueKinds lists the values of each parser, separated by commas: "--FLAG" in every command, "COMMAND --FLAG" in one, and
 // "COMMAND N" for an argument, or "COMMAND N+" for all from that one on. The first row that names a value decides.
-var valueKinds = []struct {
-	parse  valueParser
-	values string
-}{
-	{destination(location.Bucket), "--archive, --key-backup, backup 1, restore 1, evict 1, keyring backup 1, keyring restore 1, keyring forget 1"},
-	{destination(0), "export 1, --tenants, --dir"},
-	{place(location.Server | location.Carried), "sync 1+, --home, lane merge 1, lane send 1, lane import 1"},
-	{place(location.Server), "repair --from"},
-	{place(0), "--store, --out, --prove, --propose, --authority, --cluster, --drill-dir, --evidence, --rotated-dir, --cursor, --socket, " +
+var valueKinds = []valueKind{
+	{destination(location.Bucket), true, "--archive, --key-backup, backup 1, restore 1, evict 1, keyring backup 1, keyring restore 1, keyring forget 1"},
+	{destination(0), true, "export 1, --tenants, --dir"},
+	{place(location.Server | location.Carried), true, "sync 1+, --home, lane merge 1, lane send 1, lane import 1"},
+	{place(location.Server), true, "repair --from"},
+	{place(0), true, "--store, --out, --prove, --propose, --authority, --cluster, --drill-dir, --evidence, --rotated-dir, --cursor, --socket, " +
 		"--signer-socket, --sign, --passphrase-file, --master-key-file, --tsa-credentials, --anchor-token-file, --token-file, " +
 		"--server-ca, --client-cert, --client-key, --allow-connect-file, --anchor-policy, --checkpoint, --data, --edges, --file, " +
 		"--handover, --logs, --new-master-key-file, --new-passphrase-file, --newest, --oidc-client-secret-file, --old, --policy, " +
@@ -38,12 +41,12 @@ var valueKinds = []struct {
 		"--tls-client-ca, --tls-key, --token, --transit-ca, --transit-token-file, --tsa-root, --value, --vaults, adopt --key, restore --key, " +
 		"put 2, append 1, apply 1, import 1, find 1, load 2, events add 2+, verify 1, demo 1, man 1, cluster new 1, cluster renew 1+, " +
 		"signer accept 1, witnesses set 1, authority show 1, authority sign 1, authority apply 1+"},
-	{rulePrefix, "grant --prefix"},
-	{oncePrefix, "policy set --once"},
-	{scopePrefix, "retention bind --prefix, retention extend --prefix, hold place --prefix"},
-	{keyPrefix, "--prefix, prove --list, prove --count, list 1, diff 1"},
-	{period, "--keep, --prune-after, retention extend --until"},
-	{lengthOfTime, "--expires, --every, --max-skew, --shred-every, --dispose-every, --renew-every, " +
+	{rulePrefix, false, "grant --prefix"},
+	{oncePrefix, false, "policy set --once"},
+	{scopePrefix, false, "retention bind --prefix, retention extend --prefix, hold place --prefix"},
+	{keyPrefix, false, "--prefix, prove --list, prove --count, list 1, diff 1"},
+	{period, false, "--keep, --prune-after, retention extend --until"},
+	{lengthOfTime, false, "--expires, --every, --max-skew, --shred-every, --dispose-every, --renew-every, " +
 		"--at, --since, --until, --uploaded-before, diff --from, diff --to"},
 }
 
@@ -85,15 +88,17 @@ func lengthOfTime(text string) ([]string, error) { return duration.Warnings(text
 func period(text string) ([]string, error) { return duration.PeriodWarnings(text), nil }
 
 // parserOf returns the parser of a value that has these names in valueKinds, or nil.
-func parserOf(names ...string) valueParser {
+func parserOf(names ...string) valueParser { return kindOf(names...).parse }
+
+func kindOf(names ...string) valueKind {
 	for _, kind := range valueKinds {
 		for name := range strings.SplitSeq(kind.values, ", ") {
 			if slices.Contains(names, name) {
-				return kind.parse
+				return kind
 			}
 		}
 	}
-	return nil
+	return valueKind{}
 }
 
 func argumentParser(cmd *cobra.Command, position int) valueParser {

@@ -120,8 +120,9 @@ func version() string { return thisBuildSource().String() }
 
 func versionCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version and the commit of this program",
+		Use:     "version",
+		Short:   "Print the version and the commit of this program",
+		Example: "  graven version",
 		Long: "Print the version of this program and the commit that it was built from. The version ends in -dev unless the\n" +
 			"source was exactly a tagged release. \"modified\" means that the source had uncommitted changes.\n\n" +
 			"If the commit was not recorded, rebuild in a git checkout with \"make build\".",

@@ -27,8 +27,9 @@ import (
 func checkCommand(a *cli.App) *cobra.Command {
 	var quick, resume bool
 	cmd := &cobra.Command{
-		Use:   "check [--quick] [--resume]",
-		Short: "Read every vault and list any damage",
+		Use:     "check [--quick] [--resume]",
+		Short:   "Read every vault and list any damage",
+		Example: "  graven check\n  graven check --vkey log.vkey\n  graven check --quick",
 		Long: "Read every vault of the store, read ledgers included, and check its parts against each other: log\n" +
 			"lines, tiles, commits, artifacts, blocks, the state after every commit, the checkpoint, and the\n" +
 			"index and state on disk. All damage is listed with its file and offset. A damaged vault does not\n" +
@@ -240,8 +241,8 @@ func (c *checkRun) conclude(ctx context.Context, v *vaultCheck) error {
 		}
 		newer := errors.Is(r.Err, graven.ErrUnsupported)
 		if r.Report != nil && (r.Err == nil || c.several || newer) {
-			if r.Report.Damaged() {
-				nameDamaged(ctx, c.a, r.Vault)
+			if r.Report.Damaged() && !nameDamaged(ctx, c.a, r.Vault) {
+				hintAtDamaged(c.a, r.Report)
 			}
 			if err := c.report(r.Report, newer); err != nil {
 				return err
@@ -272,7 +273,7 @@ func (c *checkRun) printFindings(vault string, findings []graven.Finding) error 
 	return c.a.Print(nil, func(w io.Writer) {
 		for _, f := range findings {
 			c.a.NoteAdvice(f.What)
-			fmt.Fprintln(w, cli.OneLine(f.String())+c.suffix(vault))
+			fmt.Fprintln(w, findingText(c.a, f)+c.suffix(vault))
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
@@ -64,20 +65,20 @@ func printAffected(w io.Writer, list []graven.Damage, suffix string) {
 }
 
 // nameDamaged tells a person which keys the known damage of a vault affects, before a command lists files and hashes.
-func nameDamaged(ctx context.Context, a *cli.App, vault string) {
+// It reports whether it has named any. It cannot if the vault does not open, which the command then says itself.
+func nameDamaged(ctx context.Context, a *cli.App, vault string) (named bool) {
 	if !a.ForPerson() {
-		return
+		return false
 	}
 	quiet := a.InAnyVault(vault).With(func(*cli.Config) {})
 	quiet.Err = io.Discard // the command has its own notes on the vault
 	err := target.WithLedger(ctx, quiet, true, func(v target.Ledger) error {
 		status, err := v.Status()
 		printAffected(a.Out, status.Damage, " (vault "+vault+")")
+		named = slices.ContainsFunc(status.Damage, func(d graven.Damage) bool { return len(d.Keys) > 0 })
 		return err
 	})
-	if err != nil && ctx.Err() == nil {
-		a.Talk("note: the damaged keys of vault %q cannot be named, because its status cannot be read", vault)
-	}
+	return named && err == nil
 }
 
 type damageItem struct {

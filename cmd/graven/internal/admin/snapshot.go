@@ -33,8 +33,9 @@ func snapshotCommand(a *cli.App) *cobra.Command {
 		RunE:        func(cmd *cobra.Command, _ []string) error { return listSnapshots(cmd.Context(), a) },
 	}
 	list := &cobra.Command{
-		Use:   "list",
-		Short: "List the snapshots recorded in the log",
+		Use:     "list",
+		Short:   "List the snapshots recorded in the log",
+		Example: "  graven snapshot list",
 		Long: "List the snapshots recorded in the log, one per line. The columns are the snapshot's number, the\n" +
 			"last record that it covers (position), the seq and time of its own record, whether its state pages\n" +
 			"and lists of pinned files are kept in this store, and the SHA-256 of its manifest. A snapshot that\n" +
@@ -44,9 +45,10 @@ func snapshotCommand(a *cli.App) *cobra.Command {
 		RunE:        func(cmd *cobra.Command, _ []string) error { return listSnapshots(cmd.Context(), a) },
 	}
 	makeOne := &cobra.Command{
-		Use:   "make",
-		Short: "Create a snapshot at the newest position",
-		Args:  cli.Args(cobra.NoArgs),
+		Use:     "make",
+		Short:   "Create a snapshot at the newest position",
+		Example: "  graven snapshot make",
+		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
 				info, err := v.Snapshot(cmd.Context())
@@ -59,8 +61,9 @@ func snapshotCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	drop := &cobra.Command{
-		Use:   "drop N",
-		Short: "Release the disk space that a snapshot uses",
+		Use:     "drop N",
+		Short:   "Release the disk space that a snapshot uses",
+		Example: "  graven snapshot drop 3",
 		Long: "Release a snapshot's state pages and its lists of pinned files, so that their disk space can be\n" +
 			"reused. The snapshot's record and manifest remain, and it can still be verified from the log.",
 		Args: cli.Args(cobra.ExactArgs(1)),
@@ -89,8 +92,9 @@ func snapshotCommand(a *cli.App) *cobra.Command {
 func snapshotVerifyCommand(a *cli.App) *cobra.Command {
 	var replay bool
 	cmd := &cobra.Command{
-		Use:   "verify [N] [--replay]",
-		Short: "Verify a snapshot (by default, the newest)",
+		Use:     "verify [N] [--replay]",
+		Short:   "Verify a snapshot (by default, the newest)",
+		Example: "  graven snapshot verify\n  graven snapshot verify 3 --replay",
 		Long: "Verify a snapshot against the log. The manifest must match its record, the root hash and state root\n" +
 			"must match the log at the snapshot's position, every pinned file must match its SHA-256, and the\n" +
 			"state pages must match the state root.\n\n" +

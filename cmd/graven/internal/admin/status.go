@@ -18,8 +18,9 @@ import (
 func statusCommand(a *cli.App) *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
-		Use:   "status [--check]",
-		Short: "Show a vault's size, roots and health",
+		Use:     "status [--check]",
+		Short:   "Show a vault's size, roots and health",
+		Example: "  graven status\n  graven status --check",
 		Long: "Show a vault's size, the time of its newest record, the roots of its log and state, and the findings\n" +
 			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
 			"written to, the output says why and what to do. It also warns of a wrong clock, of data keys that\n" +

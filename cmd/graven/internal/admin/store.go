@@ -94,15 +94,17 @@ func vaultCommand(a *cli.App) *cobra.Command {
 	cmd.AddCommand(&cobra.Command{
 		Use:         "list",
 		Short:       "List the store's vaults",
+		Example:     "  graven vault list",
 		Args:        cli.Args(cobra.NoArgs),
 		Annotations: cli.CSVAnnotation(),
 		RunE:        func(cmd *cobra.Command, _ []string) error { return listVaults(cmd.Context(), a) },
 	})
 	var origin string
 	create := &cobra.Command{
-		Use:   "create NAME [--origin ORIGIN]",
-		Short: "Create another vault in the store",
-		Args:  cli.Args(cobra.ExactArgs(1)),
+		Use:     "create NAME [--origin ORIGIN]",
+		Short:   "Create another vault in the store",
+		Example: "  graven vault create hr >hr.vkey",
+		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if argv[0] == "" {
 				return cli.Usage("a vault needs a name")
@@ -201,8 +203,9 @@ func checkpointCommand(a *cli.App) *cobra.Command {
 
 func rebuildCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "rebuild",
-		Short: "Rebuild derived files from the log and blocks",
+		Use:     "rebuild",
+		Short:   "Rebuild derived files from the log and blocks",
+		Example: "  graven rebuild",
 		Long: "Check everything, as \"graven check\" does, then rebuild each derived file that is missing or differs\n" +
 			"from what the log and blocks imply. Derived files are the tiles, the index and state, the copies of\n" +
 			"documents, the verifier keys, log/current, the checkpoint, README.txt and rescue.sh.\n" +

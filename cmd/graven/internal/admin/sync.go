@@ -213,11 +213,13 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 	}
 	if to.dir != "" {
 		undo := cli.Undoing(to.dir)
+		raised, mark := a.CopyRaises(to.dir)
+		defer mark()
 		defer func() { undo(err) }()
 		if owner.Keep(to.dir); from.dir != "" {
 			a.PrepareCopy(from.dir, to.dir)
 		}
-		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait, Raised: a.NoteRaise})); errors.Is(err, graven.ErrLocked) {
+		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait, Raised: raised})); errors.Is(err, graven.ErrLocked) {
 			return adviseSync(err)
 		} else if err != nil {
 			return err

@@ -38,6 +38,8 @@ type App struct {
 
 	keyWarnings warnings
 
+	screenBuffer *bufio.Writer // the buffer of [App.Buffered], if it leads to a terminal
+
 	unverified string // the last such note, which is not repeated for each vault
 	parent     *App   // that this one is a copy of, if any; bar and the notes are those of the root
 }
@@ -46,6 +48,9 @@ type App struct {
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {
+			if !cmd.HasSubCommands() && strings.HasPrefix(err.Error(), "unknown command") { // so says cobra.NoArgs
+				err = fmt.Errorf("unexpected argument %q", args[0])
+			}
 			return Usage("%w; usage: %s", err, Synopsis(cmd))
 		}
 		return nil
@@ -58,6 +63,11 @@ func Synopsis(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.UseLine
 // Buffered runs fn with a buffer before standard output.
 func (a *App) Buffered(fn func() error) error {
 	b := bufio.NewWriterSize(a.Out, 64<<10)
+	if a.ForPerson() {
+		outer := a.root().screenBuffer
+		a.root().screenBuffer = b
+		defer func() { a.root().screenBuffer = outer }()
+	}
 	defer a.redirect(b)()
 	err := fn()
 	return errors.Join(err, b.Flush())

@@ -62,6 +62,10 @@ type Config struct {
 	TrustErasures bool `koanf:"trust-erasures"`
 	// VaultGiven is true if a flag, a variable or the settings file chose Vault.
 	VaultGiven bool `koanf:"-"`
+	// ActorGiven is true if a flag, a variable or the settings file chose Actor, even an empty one.
+	ActorGiven bool `koanf:"-"`
+	// LoginName, unless it is empty, becomes Actor when a write begins, if the vault treats all actors alike.
+	LoginName string `koanf:"-"`
 	// VaultFlag is true if --vault was given, which overrides VaultSetting.
 	VaultFlag bool `koanf:"-"`
 	// VaultSetting names the variable or the settings file that sets a vault, if one does.
@@ -148,8 +152,8 @@ func isStorelessName(command string) bool {
 func AddConfigFlags(f *pflag.FlagSet) {
 	f.String("store", "./"+DefaultStore, "directory of the store")
 	f.String("vault", "main", "name of the vault in the store")
-	f.StringP("output", "o", "text", "output format: text, json or, for listings, csv")
-	f.String("actor", "", "name to record as the author of a write, up to 256 bytes")
+	f.StringP("output", "o", "text", "output format: text, json or, for listings, csv; --json is short for -o json")
+	f.String("actor", "", "name to record as the author of a write, up to 256 bytes (default on a terminal: your login name)")
 	f.String("sign", "", "file with the signing key or key reference of --actor, if the vault policy requires signatures")
 	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process has locked")
 	f.String("memory", "", "memory budget for the store, such as 512MiB (default: a quarter of the machine's, up to 4GiB)")
@@ -165,7 +169,7 @@ func AddConfigFlags(f *pflag.FlagSet) {
 	f.String("server-ca", "", "PEM file with the certificate authorities to trust for the server")
 	f.String("client-cert", "", "PEM file with a client certificate to use instead of an access token")
 	f.String("client-key", "", "PEM file with the private key of --client-cert")
-	f.String("vkey", "", "verifier key, or @FILE, that the log must have; remembered for a server (or set GRAVEN_LOG_KEY)")
+	f.String("vkey", "", "verifier key, or a file with it, that the log must have; remembered for a server (or set GRAVEN_LOG_KEY)")
 	f.String("consistency", "linearizable", "how fresh the answers of a cluster node must be: linearizable, bounded=5s or eventual")
 	f.String("read-for", "", "purpose of your reads, if the server records them; see graven reads")
 	f.String("read-case", "", "case reference to record with your reads")
@@ -196,6 +200,7 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	c.loadGlobals(k, cmd)
 	c.VaultFlag = cmd.Flags().Changed("vault")
 	c.VaultGiven = k.Exists("vault") || c.VaultFlag
+	c.ActorGiven = k.Exists("actor") || cmd.Flags().Changed("actor")
 	// Neither the default of the flag counts, nor the flag of prove, which means something else.
 	consistency := k.String("consistency")
 	logKey := k.String("log-key") // a flag of that name is an alias, and may be one of the command's own --vkey

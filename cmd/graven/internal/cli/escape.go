@@ -14,9 +14,15 @@ import (
 	"golang.org/x/term"
 )
 
+// A Screen is a writer that gets what a terminal would, apart from colours and progress.
+type Screen struct{ io.Writer }
+
 // ReachesTerminal reports whether w is a terminal of any kind. Unlike [IsTerminal], it does not
 // trust TERM, which says what a terminal is good at and not what it obeys.
 func ReachesTerminal(w io.Writer) bool {
+	if _, is := w.(Screen); is {
+		return true
+	}
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }

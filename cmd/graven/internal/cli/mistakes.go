@@ -46,20 +46,6 @@ func outputAdvice(cmd *cobra.Command, err error) error {
 	return err
 }
 
-// missingAtSign returns a usage error if s is not a verifier key but the name of a file.
-func missingAtSign(s string) error {
-	if _, err := proof.ParseVKey(s); err == nil {
-		return nil
-	}
-	if info, err := os.Stat(s); err == nil && !info.IsDir() {
-		return WithHint(
-			Usage("%q is a file name, not a verifier key", s),
-			"To read the key from that file, put @ before its name: "+Quote("@"+OneLine(s)),
-		)
-	}
-	return nil
-}
-
 // signingKeyAdvice adds a hint to the error for a --sign file that was written as @FILE.
 func signingKeyAdvice(name string, err error) error {
 	if file, ok := strings.CutPrefix(name, "@"); ok && errors.Is(err, os.ErrNotExist) {

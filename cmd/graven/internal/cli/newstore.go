@@ -54,6 +54,26 @@ func StoreCreator(store string) creator.Release {
 	return creator.Release(oldest)
 }
 
+// CopyRaises is [App.NoteStoreRaise] for the store that a command copies vaults to, and creates if it does not exist. The
+// caller must call mark at its end, which does [MarkNewStore] for a store that it has created.
+func (a *App) CopyRaises(store string) (raised func(notice string), mark func()) {
+	isNew := !IsDirectory(filepath.Join(store, "vaults"))
+	createdBy := StoreCreator(store)
+	if isNew {
+		createdBy = creator.Release(formatgate.Current)
+	}
+	raised = func(notice string) {
+		if !createdBy.Hides(notice) {
+			a.NoteRaise(notice)
+		}
+	}
+	return raised, func() {
+		if vaults, _ := os.ReadDir(filepath.Join(store, "vaults")); isNew && len(vaults) > 0 {
+			MarkNewStore(store, vaults[0].Name())
+		}
+	}
+}
+
 // NoteStoreRaise is [App.NoteRaise] for a vault of the chosen local store. It drops the notice if the release that
 // created the store can still use the vault.
 func (a *App) NoteStoreRaise(notice string) {

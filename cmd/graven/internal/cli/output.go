@@ -51,9 +51,19 @@ func (e *ErrWriter) Write(p []byte) (n int, err error) {
 	return n, e.Err
 }
 
-// Receipt prints what a commit returned.
-func (a *App) Receipt(r *graven.Receipt) error {
-	return a.Print(ReceiptOf(r), func(w io.Writer) { fmt.Fprintf(w, "seq=%d size=%d root=%v\n", r.Seq, r.Size, r.Root) })
+// Receipt prints what a commit returned. A person gets the words of did instead, such as "stored a.txt, version 2", and
+// the number of the record. did is called only then, and must return one line that is safe to print.
+func (a *App) Receipt(r *graven.Receipt, did func() string) error {
+	return a.Print(ReceiptOf(r), func(w io.Writer) {
+		switch {
+		case !a.ForPerson():
+			fmt.Fprintf(w, "seq=%d size=%d root=%v\n", r.Seq, r.Size, r.Root)
+		case r.Replayed:
+			fmt.Fprintf(w, "already %s (record %d); nothing new was written\n", did(), r.Seq)
+		default:
+			fmt.Fprintf(w, "%s (record %d)\n", did(), r.Seq)
+		}
+	})
 }
 
 // ReceiptOf is a receipt's JSON.

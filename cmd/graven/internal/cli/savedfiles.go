@@ -58,21 +58,24 @@ func ReadCheckpoint[T any](ctx context.Context, a *App, name string, open func([
 	return result, InFile(name, err)
 }
 
-// ReadVKey takes a key as it is, or from @FILE: the first line with a key of one of the types, so
+// ReadVKey takes a key as it is, or from FILE or @FILE: the first line with a key of one of the types, so
 // that it may be what graven key prints. If there is none, it returns the first key of another type,
 // for the caller to explain.
 func (a *App) ReadVKey(ctx context.Context, s string, types ...byte) (string, error) {
 	name, isFile := strings.CutPrefix(s, "@")
 	if !isFile {
 		key, err := pickVKey([]byte(s), types)
+		if err != nil && existsAsFile(a.Conf.Env.ExpandHome(s)) { // a valid key is never taken for a file
+			return a.ReadVKey(ctx, "@"+s, types...)
+		}
 		if damaged := (*saved.DamageError)(nil); errors.As(err, &damaged) && s != "" {
 			return "", Usage("verifier key: %s; %s", strings.Replace(damaged.Cause, "the file", "the key", 1), "copy the key again, or give its file as @FILE")
 		} else if err != nil {
-			return s, missingAtSign(s)
+			return s, nil // the caller says what it expects
 		}
 		return key, nil
 	}
-	text, err := ReadText(ctx, name, saved.MaxKeys)
+	text, err := ReadText(ctx, a.Conf.Env.ExpandHome(name), saved.MaxKeys)
 	if err != nil {
 		return "", err
 	}
@@ -87,6 +90,12 @@ func (a *App) ReadVKey(ctx context.Context, s string, types ...byte) (string, er
 		return "", Usage("%s: %w", name, err)
 	}
 	return key, nil
+}
+
+// existsAsFile reports whether a name is that of anything but a directory. A shell may pass a pipe.
+func existsAsFile(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && !info.IsDir()
 }
 
 func pickVKey(text, types []byte) (string, error) {

@@ -120,6 +120,10 @@ func (s settingSource) arguments(f *pflag.Flag) (texts []string, err error) {
 			text = s.resolve(text)
 		case IsAtPath.Of(f) && text[0] == '@':
 			text = "@" + s.resolve(text[1:])
+		case IsAtPath.Of(f) && f.Name == "vkey" && existsAsFile(s.resolve(text)):
+			if _, err := pickVKey([]byte(text), nil); err != nil {
+				text = "@" + s.resolve(text)
+			}
 		}
 		texts = append(texts, text)
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
 	"sync"
@@ -13,7 +12,12 @@ import (
 // SignalError is why a context ended: somebody asked the process to.
 type SignalError struct{ Signal syscall.Signal }
 
-func (e SignalError) Error() string { return fmt.Sprintf("interrupted by %v", e.Signal) }
+func (e SignalError) Error() string {
+	if e.Signal == syscall.SIGINT {
+		return "interrupted"
+	}
+	return "interrupted by " + e.Signal.String()
+}
 
 // code is what a shell makes of a process that a signal ended.
 func (e SignalError) code() int { return 128 + int(e.Signal) }

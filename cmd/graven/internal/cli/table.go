@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"strings"
@@ -36,8 +37,14 @@ type tableColumn struct {
 }
 
 // ForPerson reports whether the output is text on a terminal. Its layout may then differ from the one that scripts
-// rely on. Call it before output is buffered.
-func (a *App) ForPerson() bool { return !a.JSON() && !a.CSV() && ReachesTerminal(a.Out) }
+// rely on.
+func (a *App) ForPerson() bool {
+	out := a.Out
+	if buffer, ok := out.(*bufio.Writer); ok && buffer == a.root().screenBuffer {
+		out = Screen{buffer}
+	}
+	return !a.JSON() && !a.CSV() && ReachesTerminal(out)
+}
 
 // Titled gives a listing a [Table] with these columns if it is for a person. Call it before output is buffered, and call
 // [Listing.End] also after a failure.
@@ -83,7 +90,7 @@ func (c *tableColumn) format(cell any) (text string) {
 			text = v.UTC().Format(time.DateTime)
 		}
 	default:
-		text = OneLine(fmt.Sprint(v))
+		text = readableLine(fmt.Sprint(v))
 	}
 	if text != "" {
 		c.width = max(c.width, min(screenWidth(text), maxColumnWidth), 1)
@@ -134,11 +141,25 @@ func (t *Table) line(row []string) string {
 	return strings.TrimRight(strings.Join(cells, "  "), " ") + "\n"
 }
 
+// Clip returns a line for a terminal that fills at most so many columns, and ends with … if it was longer.
+func Clip(line string, columns int) string {
+	if line = readableLine(line); screenWidth(line) <= columns {
+		return line
+	}
+	used := 0
+	for i, r := range line {
+		if used += screenWidth(string(r)); used >= columns {
+			return line[:i] + "…"
+		}
+	}
+	return line
+}
+
 // screenWidth counts the cells of a terminal that a text fills, after Unicode Standard Annex 11.
 func screenWidth(text string) (n int) {
 	for _, r := range text {
 		switch kind := width.LookupRune(r).Kind(); {
-		case unicode.In(r, unicode.Mn, unicode.Me):
+		case unicode.In(r, unicode.Mn, unicode.Me), r == zeroWidthJoiner:
 		case kind == width.EastAsianWide, kind == width.EastAsianFullwidth:
 			n += 2
 		default:

@@ -40,8 +40,10 @@ func FormatKey(key []byte) string {
 	if Plain(s) && !strings.HasPrefix(s, KeyPrefix) {
 		return s
 	}
-	return KeyPrefix + base64.StdEncoding.EncodeToString(key)
+	return encodeKey(key)
 }
+
+func encodeKey(key []byte) string { return KeyPrefix + base64.StdEncoding.EncodeToString(key) }
 
 // Plain reports whether a text can be shown as it is: it is UTF-8, on one line,
 // and what is seen of it is all of it.

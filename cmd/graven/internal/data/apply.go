@@ -101,7 +101,9 @@ func apply(ctx context.Context, a *cli.App, v target.Ledger, in io.Reader, id st
 	if b.tx.Len() == 0 {
 		return cli.Usage("the input has no operations: expected one JSON object per line")
 	}
-	return b.atLine(commit(ctx, a, v, b.tx))
+	return b.atLine(commit(ctx, a, v, b.tx, func(*graven.Receipt) string {
+		return "applied " + cli.CountOf(b.tx.Len(), "operation") + " as one transaction"
+	}))
 }
 
 // readAll takes the lines of in, and stops at the first that is wrong or passes a limit.

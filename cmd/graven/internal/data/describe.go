@@ -132,11 +132,11 @@ func (p *logPrinter) addRow(r *logRecord, summary string) error {
 	text, why := summary, r.reason(p.out.App)
 	if rec, err := r.parse(); err == nil {
 		d := p.describer.describe(r, rec)
-		text = d.String()
+		text = cli.Sentence(d.String())
 		namesRow := len(r.changes) > 0 && r.changes[0].Object == changes.Row
 		picksKey := len(p.filter.prefix) > 0 && len(r.ops)-countReasons(r.ops) > 1
 		if namesRow || picksKey {
-			text += " (" + sentence.Quote(summary) + ")"
+			text += " (" + cli.Sentence(sentence.Quote(summary)) + ")"
 		}
 		why.Text = strings.Join(slices.DeleteFunc(append(d.Reasons, why.Text), func(s string) bool { return s == "" }), "; ")
 	}

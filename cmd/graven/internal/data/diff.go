@@ -121,7 +121,7 @@ func (p *diffPrinter) keys(ctx context.Context, before, after target.View, prefi
 		if err = errors.Join(withoutRepeat(err), ctx.Err()); err != nil {
 			return err
 		}
-		d := difference{key: cli.FormatKey(cmp.Or(c.After, c.Before).Key), old: c.Before, now: c.After, item: map[string]any{}}
+		d := difference{key: p.out.App.Key(cmp.Or(c.After, c.Before).Key), old: c.Before, now: c.After, item: map[string]any{}}
 		if p.text {
 			if err := d.compareValues(after); err != nil {
 				return fmt.Errorf("key %s: %w", d.key, err)

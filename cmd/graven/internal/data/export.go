@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -65,6 +66,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 			if tlog && !audit.dates.IsZero() {
 				return cli.Usage("--tlog writes the entire current log and cannot be used with --since or --until")
 			}
+			warnIfArchiveName(a, argv[0], prefix, at, audit.enabled || audit.subject != "" || tlog)
 			if audit.allVaults {
 				return target.InEachVault(cmd.Context(), a, func(a *cli.App) error {
 					return exportPackage(cmd.Context(), a, filepath.Join(argv[0], a.Conf.Vault), prefix, at, &audit)
@@ -111,6 +113,29 @@ func exportCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
+// warnIfArchiveName is for an export whose new folder is named like an archive. isSpecial says that flags have
+// chosen another form than plain files.
+func warnIfArchiveName(a *cli.App, dir, prefix, at string, isSpecial bool) {
+	folder := archiveName.ReplaceAllString(dir, "")
+	if folder == dir || cli.IsDirectory(dir) {
+		return
+	}
+	a.Talk("warning: %s will be a folder, not an archive; to get one file, pack the folder with a ZIP program", a.Line(dir))
+	if isSpecial {
+		return
+	}
+	words := []string{cli.Quote(a.Line(folder + "-package")), "--audit-package"}
+	if prefix != "" {
+		words = append(words, "--prefix", cli.Quote(a.Line(prefix)))
+	}
+	if at != "" {
+		words = append(words, "--at", cli.Quote(a.Line(at)))
+	}
+	a.Talk("It has no proofs. Write a package that the recipient can verify, also as a ZIP file, with: graven export %s", strings.Join(words, " "))
+}
+
+var archiveName = regexp.MustCompile(`(?i)\.(zip|7z|tgz|tar(\.\w+)?)$`)
+
 // hasPrefix reports whether a key is known to begin with prefix.
 func (s treeSource) hasPrefix(prefix string) bool {
 	for _, err := range s.List(graven.Query{Prefix: []byte(prefix)}) {
@@ -129,7 +154,7 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o
 	o.Report = func(outcome filetree.Outcome, key, why string) {
 		name := dir
 		if key != "" {
-			name = cli.FormatKey([]byte(key))
+			name = a.Key([]byte(key))
 		}
 		a.Talk("%s %s: %s", outcome, name, cli.OneLine(why))
 	}

@@ -24,8 +24,9 @@ func findCommand(a *cli.App) *cobra.Command {
 	var scan, all bool
 	cmd := &cobra.Command{
 		Use:   "find sha256:HEX|FILE [--scan] [--all-vaults]",
-		Short: "Find every record and key that stored a given value",
-		Long: "Find every put and append of a value. Give the value's id, or a FILE with the same bytes (- for\n" +
+		Short: "Find where a file is stored, by its contents",
+		Long: "This searches contents. To search the names of keys, use \"graven list --match\".\n\n" +
+			"Find every put and append of a value. Give the value's id, or a FILE with the same bytes (- for\n" +
 			"standard input). The columns are the record's seq, its time, and the key or the word \"append\". A\n" +
 			"line begins with * if the key still has this value.\n\n" +
 			"To find FILE among encrypted values, those of its size are decrypted and compared. An id finds an\n" +
@@ -38,15 +39,26 @@ func findCommand(a *cli.App) *cobra.Command {
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
+			find := findInOne
 			if all {
-				return findInAll(cmd.Context(), a, argv[0], scan)
+				find = findInAll
 			}
-			return findInOne(cmd.Context(), a, argv[0], scan)
+			err := find(cmd.Context(), a, argv[0], scan)
+			if isName := argv[0] != "-" && !strings.HasPrefix(argv[0], "sha256:"); isName && meansName(err, argv[0]) {
+				return cli.WithHint(err, "This command searches for the contents of a local file. Search by name with: graven list --match "+cli.Quote(a.Line(argv[0])))
+			}
+			return err
 		},
 	}
 	cmd.Flags().BoolVar(&scan, "scan", false, "read and verify the whole log, instead of relying on the index or the server")
 	cmd.Flags().BoolVar(&all, "all-vaults", false, "search every vault that you may read")
 	return cmd
+}
+
+// meansName reports whether a search failed in a way that suggests that the argument was meant as the name of a key.
+func meansName(err error, arg string) bool {
+	missing, ok := errors.AsType[*fs.PathError](err)
+	return ok && missing.Path == arg && errors.Is(err, fs.ErrNotExist) || errors.Is(err, graven.ErrNotFound)
 }
 
 // findInOne searches the chosen vault.
@@ -187,6 +199,9 @@ func (s search) printHit(h *graven.Hit, notes *goneNotes) error {
 	what, mark, state := "append", " ", ""
 	if op.Kind == record.OpPut {
 		what = keyOf(op)
+		if s.out.Table != nil && op.Space == record.SpaceUser {
+			what = keyWords(s.out.App, op.Key)
+		}
 		now, err := s.view.Get(op.Key)
 		if err != nil && !errors.Is(err, graven.ErrNotFound) {
 			return err

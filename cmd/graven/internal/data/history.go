@@ -18,12 +18,14 @@ func historyCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history KEY [--at AT] [--limit N]",
 		Short: "List the versions of a key, newest first",
-		Long: "List the versions of a key, newest first, including deletions. The columns are the seq of the record\n" +
+		Long: "List the versions of a key, including deletions, with who wrote them, when and why. To read an earlier\n" +
+			"version, pass its record number to \"graven get KEY --at\"." +
+			cli.Details +
+			"A terminal gets a table with a header. In a pipe or a file, the columns are the seq of the record\n" +
 			"that wrote the version, the version number, the size, the record's time, the value's id (its\n" +
 			"SHA-256 hash) or the word \"deleted\", and the actor, if the record names one. For an encrypted value,\n" +
 			"the size and the id are those of its ciphertext.\n\n" +
-			"If the write has a reason, the line ends with \"reason:\" and the quoted text.\n\n" +
-			"On a terminal, the output is a table that marks erased versions and shortens ids and times.",
+			"If the write has a reason, the line ends with \"reason:\" and the quoted text.",
 		Example:     "  graven history notes/today\n  graven get notes/today --at 17   # the value that record 17 wrote",
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.ExactArgs(1)),
@@ -94,10 +96,10 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 	origin := authors.of(e, tx)
 	if l.Table != nil {
 		if !e.Live {
-			return l.Table.Add(e.Seq, e.N, item.at, nil, nil, "deleted", actorCell(name), why.words())
+			return l.Table.Add(e.Seq, e.N, item.at, nil, nil, "deleted", actorCell(l.App, name), why.words())
 		}
-		hash, state := notes.hashAndState(w, e, notes.add(item.Key, e.Seq, whereabouts(w.Locate(e))))
-		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), hash, state, actorCell(name), why.words())
+		hash, state := notes.hashAndState(w, e, notes.add(l.App.Key(e.Key), e.Seq, whereabouts(w.Locate(e))))
+		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), hash, state, actorCell(l.App, name), why.words())
 	}
 	if !e.Live {
 		out := map[string]any{"key": item.Key, "seq": item.Seq, "n": item.N, "time": item.Time, "deleted": true}
@@ -133,9 +135,12 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 }
 
 // actorCell is an actor's name in a table, where a record without one has an empty cell.
-func actorCell(name string) string {
+func actorCell(a *cli.App, name string) string {
 	if name == "" {
 		return ""
+	}
+	if a.Key([]byte(name)) == name {
+		return keyWords(a, []byte(name))
 	}
 	return cli.FormatActor(name)
 }

@@ -141,7 +141,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	o.Store, _ = os.Stat(a.Conf.Store) // with --server there may be none
 	advice := "Leave out a refused file with --exclude, or store it under another key with graven put."
 	o.Skipped = func(path, why string) {
-		a.Talk("skipped %s: %s", cli.OneLine(path), cli.OneLine(why))
+		a.Talk("skipped %s: %s", a.Line(path), cli.OneLine(why))
 	}
 	o.Failed = func(err error) {
 		if errors.Is(err, errreason.NeedsSubject) {

@@ -173,7 +173,7 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 		return refusalOfChange(err, changes)
 	}
 	t.records[r.Seq] = true
-	return t.a.Receipt(r)
+	return t.a.Receipt(r, func() string { return importWords(changes) })
 }
 
 func (t treeVault) Committed(seq uint64) bool { return t.records[seq] }

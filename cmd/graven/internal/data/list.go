@@ -1,6 +1,7 @@
 package data
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -65,18 +66,21 @@ func describeWithRecord(w target.View, e graven.Entry) (listed, *logRecord, erro
 func (i *listed) when() string { return cmp.Or(i.Time, "-") }
 
 func listCommand(a *cli.App) *cobra.Command {
-	var at, from, to string
+	var at, from, to, match string
 	var limit int
 	var reverse, long bool
 	cmd := &cobra.Command{
-		Use:   "list [PREFIX] [--from KEY] [--to KEY] [--at AT] [--limit N] [--reverse] [--long]",
-		Short: "List keys in byte order",
+		Use:   "list [PREFIX] [--match PATTERN] [--from KEY] [--to KEY] [--at AT] [--limit N] [--reverse] [--long]",
+		Short: "List keys, or search them by name",
 		Long: "List the keys that begin with PREFIX, in byte order, one per line. --from (inclusive) and --to\n" +
 			"(exclusive) limit the range. With --long, the columns are the seq of the key's newest record, the\n" +
 			"version number, the size, the record's time, and the key. The size of an encrypted value is that of\n" +
 			"its ciphertext, which is 72 bytes longer.\n\n" +
+			"--match searches by name. It keeps the keys that contain PATTERN, in upper or lower case. If PATTERN\n" +
+			"has * (any text) or ? (one character), it must match the whole key, or the part after a slash. Every\n" +
+			"key under PREFIX is read for that.\n\n" +
 			"What the vault records about lanes is listed only if PREFIX begins with " + lanes.Prefix + ".",
-		Example:     "  graven list notes/ --long\n  graven list --at 2026-11-21 --reverse --limit 10",
+		Example:     "  graven list\n  graven list notes/ --long\n  graven list --match invoice\n  graven list --match '*.pdf'\n  graven list --at 2026-11-21 --reverse --limit 10",
 		Args:        cli.Args(cobra.MaximumNArgs(1)),
 		Annotations: cli.CSVAnnotation(),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -93,15 +97,25 @@ func listCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
+			pattern, err := parseNamePattern(match)
+			if err != nil {
+				return err
+			}
+			if match != "" {
+				q.Limit = 0 // it counts the matches
+			} else if bytes.ContainsAny(q.Prefix, "*?") {
+				a.Talk("Search by name with: graven list --match %s", cli.Quote(a.Line(argv[0])))
+			}
 			l := a.Listing("key", "seq", "n", "time", "value", "size", "type")
 			if long {
-				l.Titled("RECORD", "VERSION", "TIME (UTC)", "SIZE", "KEY", "STATE")
+				l.Titled("RECORD", "VERSION", "TIME (UTC)", "SIZE", "KEY", "STATE", "SPELLING")
 			} else {
-				l.Titled("KEY", "STATE")
+				l.Titled("KEY", "STATE", "SPELLING")
 			}
 			notes := &goneNotes{a: a, table: l.Table}
 			defer notes.end()
 			return l.End(target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
+				found := 0
 				for e, err := range lanes.ListData(w.List, q) {
 					if err == nil {
 						err = cmd.Context().Err()
@@ -109,9 +123,18 @@ func listCommand(a *cli.App) *cobra.Command {
 					if err != nil {
 						return err
 					}
+					if !pattern.matches(e.Key) {
+						continue
+					}
 					if err := printKey(l, w, e, long, notes); err != nil {
 						return err
 					}
+					if found++; found == limit && match != "" {
+						break
+					}
+				}
+				if found == 0 && match != "" {
+					a.Talk("No key matches %s.", cli.Quote(a.Line(match)))
 				}
 				return nil
 			}))
@@ -119,6 +142,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	}
 	cli.AtFlag(cmd, &at)
 	cli.RangeFlags(cmd, &from, &to)
+	cmd.Flags().StringVar(&match, "match", "", "list only the keys that contain this text, or match it as a `PATTERN` with * and ?")
 	cmd.Flags().IntVar(&limit, "limit", 0, "list at most this many keys (0 for all)")
 	cmd.Flags().BoolVar(&reverse, "reverse", false, "list in descending order")
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show seq, version, size and time")
@@ -127,11 +151,11 @@ func listCommand(a *cli.App) *cobra.Command {
 
 // printKey prints one entry of a list. It reads the entry's record only if the output has its time.
 func printKey(l *cli.Listing, w target.View, e graven.Entry, long bool, notes *goneNotes) error {
-	name := cli.FormatKey(e.Key)
+	name := l.App.Key(e.Key)
 	where := notes.add(name, e.Seq, whereabouts(w.Locate(e)))
 	notes.addHidden(w, e, where)
 	if !long && l.Table != nil {
-		return l.Table.Add(name, notes.state(where))
+		return l.Table.Add(name, notes.state(where), cli.Spelling(name))
 	}
 	if !long && !l.App.JSON() && !l.App.CSV() {
 		_, err := fmt.Fprintln(l.App.Out, name)
@@ -143,7 +167,7 @@ func printKey(l *cli.Listing, w target.View, e graven.Entry, long bool, notes *g
 	}
 	if l.Table != nil {
 		_, state := notes.hashAndState(w, e, where)
-		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), name, state)
+		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), name, state, cli.Spelling(name))
 	}
 	item.Where = where
 	return l.Print(item, func(o io.Writer) {

@@ -19,24 +19,32 @@ import (
 func logCommand(a *cli.App) *cobra.Command {
 	var o logOptions
 	cmd := &cobra.Command{
-		Use: "log [-n N] [--from SEQ] [--to SEQ] [--since AT] [--until AT] [--actor NAME] [--prefix PREFIX] [--table NAME] " +
+		Use: "log [KEY] [-n N] [--from SEQ] [--to SEQ] [--since AT] [--until AT] [--actor NAME] [--prefix PREFIX] [--table NAME] " +
 			"[--kind KIND] [--no-commits] [--follow]",
 		Short: "List the records of the log, newest first",
 		Long: "List records, one per line, newest first. With --from, start at that record and list in ascending\n" +
 			"order. A record is listed if it passes all filters. --actor lists the transactions of one actor; only\n" +
 			"the flag filters, not GRAVEN_ACTOR or the settings file. Changes made in SQL are shown with their\n" +
-			"table and primary key.\n\n" +
+			"table and primary key. With KEY, only the transactions that wrote that key are listed.\n\n" +
+			"On a terminal, the commit record that follows each write is left out. Show it with --kind commit or\n" +
+			"--no-commits=false.\n\n" +
 			"--follow lists in ascending order, waits for new records and does not block writers. It begins at\n" +
 			"--from or --since, and then -n ends it after N records. Without these two flags it begins with the\n" +
 			"newest N matching records (default 10) and keeps running, like tail -f.\n\n" +
 			"With -o json, each line is the stored record, byte for byte. Only on a terminal are invisible\n" +
 			"characters written as JSON escapes.",
 		Example: "  graven log -n 20\n  graven log --from 1000 -o json\n" +
-			"  graven log --actor alice --prefix invoices/ --since 2026-11-01 -o csv\n  graven log --follow --no-commits",
-		Args:        cli.Args(cobra.NoArgs),
+			"  graven log --actor alice --prefix invoices/ --since 2026-11-01 -o csv\n  graven log --follow",
+		Args:        cli.Args(cobra.MaximumNArgs(1)),
 		Annotations: cli.CSVAnnotation(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			if a.ForPerson() && len(o.kinds) == 0 && !cmd.Flags().Changed("no-commits") {
+				o.noCommits = true
+			}
 			filter, err := o.filter(cmd.Flags(), a.Now)
+			if err == nil && len(argv) > 0 {
+				err = filter.selectKey(argv[0])
+			}
 			if err != nil {
 				return err
 			}
@@ -69,6 +77,14 @@ func (p *logPrinter) list(ctx context.Context, w target.View) error {
 	for _, seq := range []*uint64{p.filter.first, p.filter.last} {
 		if seq != nil && *seq > w.Seq() {
 			return target.Reached(w, *seq)
+		}
+	}
+	if p.filter.exact {
+		for _, err := range target.NewestVersions(w, p.filter.prefix, 1) { // a key that was never written is an error
+			if err != nil {
+				return err
+			}
+			break
 		}
 	}
 	table, err := findTable(w, p.filter.table)

@@ -42,7 +42,7 @@ func (o *logOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.prefix, "prefix", "", "only transactions that put or delete a key with this prefix")
 	f.StringVar(&o.table, "table", "", "only transactions that change the SQL table with this name, or its rows")
 	f.StringSliceVar(&o.kinds, "kind", nil, "only records of these kinds: "+strings.Join(recordKinds(), ", "))
-	f.BoolVar(&o.noCommits, "no-commits", false, "hide commit records")
+	f.BoolVar(&o.noCommits, "no-commits", false, "hide commit records (default on a terminal)")
 	f.BoolVarP(&o.follow, "follow", "f", false, "wait for new records and print them as they arrive")
 }
 
@@ -55,6 +55,7 @@ type logFilter struct {
 
 	actor     *string
 	prefix    []byte
+	exact     bool // prefix is a whole key
 	table     string
 	kinds     []string
 	noCommits bool
@@ -87,6 +88,16 @@ func (o *logOptions) filter(flags *pflag.FlagSet, now time.Time) (f logFilter, e
 		return f, err
 	}
 	return f, f.setBounds(o, now)
+}
+
+// selectKey narrows the filter to the writes of one key.
+func (f *logFilter) selectKey(text string) (err error) {
+	if len(f.prefix) > 0 {
+		return cli.Usage("KEY and --prefix cannot be used together")
+	}
+	f.exact = true
+	f.prefix, err = cli.ParseKey(text)
+	return err
 }
 
 // setBounds reads --from, --to, --since and --until. The last two take a seq or a time.
@@ -230,5 +241,8 @@ func (f *logFilter) matches(r *logRecord, tables *tableReader) (bool, error) {
 }
 
 func (f *logFilter) writesPrefix(op record.Op) bool {
+	if f.exact && len(op.Key) != len(f.prefix) {
+		return false
+	}
 	return op.Kind.WritesKey() && op.Space == record.SpaceUser && bytes.HasPrefix(op.Key, f.prefix)
 }

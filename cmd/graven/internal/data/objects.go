@@ -26,7 +26,7 @@ func currentVersion(a *cli.App, w target.View, key []byte) (graven.Entry, error)
 	switch {
 	case errors.Is(err, graven.ErrDenied):
 		a.Talk("warning: the newest version of %s was deleted through S3, so an earlier one may be current; "+
-			"to get that, use S3 or a grant that may read the entire vault", cli.FormatKey(key))
+			"to get that, use S3 or a grant that may read the entire vault", a.Key(key))
 	case err != nil:
 		return graven.Entry{}, err
 	case revived != nil:
@@ -39,13 +39,13 @@ func currentVersion(a *cli.App, w target.View, key []byte) (graven.Entry, error)
 }
 
 func noteRevived(a *cli.App, r *target.Revived) {
-	a.Talk("note %s: record %d made the version of record %d current again through S3; to prove it, use --at %[3]d", cli.FormatKey(r.Key), r.By, r.Seq)
+	a.Talk("note %s: record %d made the version of record %d current again through S3; to prove it, use --at %[3]d", a.Key(r.Key), r.By, r.Seq)
 }
 
 // noteDeleted names a version that record by has hidden, unless by is 0. For a pruned version, the read says more.
 func noteDeleted(a *cli.App, w target.View, e graven.Entry, by uint64) {
 	if by != 0 && !whereabouts(w.Locate(e)).Gone() {
-		a.Talk("note %s: record %d deleted this version through S3; the ledger keeps it, so export and get still return it", cli.FormatKey(e.Key), by)
+		a.Talk("note %s: record %d deleted this version through S3; the ledger keeps it, so export and get still return it", a.Key(e.Key), by)
 	}
 }
 

@@ -29,7 +29,7 @@ func showCommand(a *cli.App) *cobra.Command {
 			"as it is stored instead.\n\n" +
 			"--raw prints exactly the bytes of the record, without a newline. The SHA-256 of a zero byte followed\n" +
 			"by these bytes is the record's leaf hash in the Merkle tree. Only on a terminal are invisible\n" +
-			"characters written as JSON escapes.",
+			"characters written as JSON escapes, and a newline is added.",
 		Example:     "  graven show 2\n  { printf '\\000'; graven show 2 --raw; } | sha256sum",
 		Args:        cli.Args(cobra.ExactArgs(1)),
 		Annotations: cli.CSVAnnotation(),
@@ -54,7 +54,7 @@ func showCommand(a *cli.App) *cobra.Command {
 					return show(cmd.Context(), a, out, r, all)
 				}
 				if out.Terminal {
-					r.line = cli.EscapeJSON(r.line)
+					r.line = append(slices.Clip(cli.EscapeJSON(r.line)), '\n')
 				}
 				_, err = a.Out.Write(r.line)
 				return err
@@ -91,7 +91,9 @@ func show(ctx context.Context, a *cli.App, out *cli.Listing, r *logRecord, all b
 		return fmt.Errorf("record %d: %w; print its bytes with --raw", r.Seq, err)
 	}
 	if out.Terminal && !a.JSON() && !a.CSV() {
-		if err := a.Print(nil, func(o io.Writer) { fmt.Fprintf(o, "%s\n\n", (&describer{a: a}).describe(r, rec)) }); err != nil {
+		if err := a.Print(nil, func(o io.Writer) {
+			fmt.Fprintf(o, "%s\n\n", cli.Sentence((&describer{a: a}).describe(r, rec).String()))
+		}); err != nil {
 			return err
 		}
 	}

@@ -13,13 +13,13 @@ import (
 )
 
 // commit commits a transaction and prints its receipt. An interrupt does not
-// reach into a transaction that is under way.
-func commit(ctx context.Context, a *cli.App, v target.Ledger, tx target.Transaction) error {
+// reach into a transaction that is under way. did is as for [cli.App.Receipt].
+func commit(ctx context.Context, a *cli.App, v target.Ledger, tx target.Transaction, did func(*graven.Receipt) string) error {
 	r, err := v.Commit(context.WithoutCancel(ctx), tx)
 	if err != nil {
 		return err
 	}
-	return a.Receipt(r)
+	return a.Receipt(r, func() string { return did(r) })
 }
 
 // idFlag is the idempotency id of the verbs that write one transaction.
@@ -80,7 +80,13 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 			return err
 		}
 		add(tx, c)
-		if err := commit(ctx, a, v, tx); err != nil {
+		did := func(r *graven.Receipt) string {
+			if key == nil {
+				return "stored a value without a key"
+			}
+			return storedWords(a, key, target.VersionWritten(v, tx, r, key))
+		}
+		if err := commit(ctx, a, v, tx, did); err != nil {
 			c.Discard() // does nothing if a transaction took it
 			return err
 		}
@@ -123,12 +129,17 @@ func putCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "put KEY [FILE|-] [--if-absent | --if-seq N] [--id ID] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT]",
 		Short: "Store a file or standard input under a key",
-		Long: "Set KEY to the contents of FILE, or of standard input. The value can have any length. It is durable\n" +
-			"and signed once the receipt is printed:\n\n" +
+		Long: "Set KEY to the contents of FILE, or of standard input. A key is a name that you choose, such as a\n" +
+			"path. If it exists, the value becomes its next version, and the earlier ones are kept.\n\n" +
+			"To be able to erase a person's data later, store it with --data-subject in an encrypted --class. See\n" +
+			"\"graven help shred\"." +
+			cli.Details +
+			"The value can have any length. It is durable and signed once the receipt is printed. A terminal gets\n" +
+			"the receipt in words, and a pipe or a file gets this line:\n\n" +
 			"  seq=N size=N root=BASE64\n\n" +
 			"seq is the number of the record that was written, size is the number of records in the log, and root\n" +
 			"is the Merkle root hash over those records.",
-		Example: "  graven put notes/today notes.txt --type text/plain --actor alice\n  date | graven put now\n" +
+		Example: "  graven put reports/2026.pdf report.pdf\n  graven put notes/today notes.txt --reason 'after the meeting'\n  date | graven put now\n" +
 			"  graven put t/1 trade.json --class trades --data-subject c-4711",
 		Args: cli.Args(cobra.RangeArgs(1, 2)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -159,7 +170,7 @@ func appendCommand(a *cli.App) *cobra.Command {
 		Use:   "append [FILE|-] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT]",
 		Short: "Store a value without a key",
 		Long: "Store the contents of FILE, or of standard input, without a key. To read the value back, pass the\n" +
-			"seq from the receipt to \"graven get --record\".",
+			"record number from the receipt to \"graven get --record\".",
 		Example: "  echo \"door opened\" | graven append --type text/plain",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -195,7 +206,7 @@ func deleteCommand(a *cli.App) *cobra.Command {
 			return target.WithKeyValues(cmd.Context(), a, false, func(v target.Ledger) error {
 				if ifExists && id == "" && cond == nil {
 					if _, err := currentVersion(a, v.View(), key); errors.Is(err, graven.ErrNotFound) {
-						a.Talk("%s is absent: nothing to delete", cli.FormatKey(key))
+						a.Talk("%s is absent: nothing to delete", a.Key(key))
 						return nil
 					}
 				}
@@ -204,7 +215,9 @@ func deleteCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				tx.Delete(key, graven.DeleteOptions{AllowAbsent: ifExists, If: cond})
-				return adviseOnRevived(a, v, key, commit(cmd.Context(), a, v, tx))
+				return adviseOnRevived(a, v, key, commit(cmd.Context(), a, v, tx, func(*graven.Receipt) string {
+					return "marked " + keyWords(a, key) + " as deleted; its history is kept"
+				}))
 			})
 		},
 	}

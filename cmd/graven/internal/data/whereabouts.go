@@ -90,7 +90,7 @@ func (g *goneNotes) addHidden(w target.View, e graven.Entry, where *retention.Wh
 		return
 	}
 	if hidden, _ := target.IsHidden(w, e); hidden && e.N > 1 { // the listing does not depend on it
-		g.a.Talk("note %s: that version was deleted through S3, so graven get may give an earlier one", cli.FormatKey(e.Key))
+		g.a.Talk("note %s: that version was deleted through S3, so graven get may give an earlier one", g.a.Key(e.Key))
 	}
 }
 

@@ -29,13 +29,13 @@ type copied struct {
 
 func (c copied) String() string {
 	if c.own {
-		return fmt.Sprintf("%s has no regular files, so a sample file is used", c.dir)
+		return "The folder has no regular files, so a sample file is used, in a temporary directory."
 	}
-	text := fmt.Sprintf("%d files (%s) from %s, without .git, copied to a temporary directory", c.files, cli.FormatBytes(c.bytes), c.dir)
+	text := fmt.Sprintf("Store a temporary copy of %s (%s)", cli.CountOf(c.files, "file"), cli.FormatBytes(c.bytes))
 	if c.more {
-		text += fmt.Sprintf(" (at most %d files and %s; the rest was left out)", demoFiles, cli.FormatBytes(demoBytes))
+		return text + ", a part of " + c.dir
 	}
-	return text
+	return text + " from " + c.dir
 }
 
 // copyTree copies regular files below dir to a new folder, within the limits.

@@ -207,5 +207,14 @@ func (s *sink) report(failed error) error {
 		eventfiling.Counts
 		Seq uint64 `json:"seq,omitempty"`
 	}{s.total, s.seq}
-	return s.app.Print(out, func(w io.Writer) { fmt.Fprintf(w, "events=%d seq=%d\n", s.total.Events, s.seq) })
+	return s.app.Print(out, func(w io.Writer) {
+		switch {
+		case !s.app.ForPerson():
+			fmt.Fprintf(w, "events=%d seq=%d\n", s.total.Events, s.seq)
+		case s.total.Events == 0:
+			fmt.Fprintln(w, "added no events")
+		default:
+			fmt.Fprintf(w, "added %s to the stream %s (record %d)\n", cli.CountOf(s.total.Events, "event"), cli.OneLine(s.stream.Name), s.seq)
+		}
+	})
 }

@@ -46,7 +46,7 @@ func setCommand(a *cli.App) *cobra.Command {
 		Short: "Set how a stream's events are read and kept",
 		Long: "Change how later events of a stream are filed, and create the stream if it is new. Stored events stay as they\n" +
 			"are. A flag that is left out keeps its setting, and an empty value restores the default. A dot in FIELD leads\n" +
-			"into an object. A stream of 0.3.0 gets the present rules for times, also without any flag.\n\n" +
+			"into an object. The stream also gets the newest rules for reading times, even without a flag.\n\n" +
 			"Common fields and forms of times need no setting. --time-layout has these directives:\n" +
 			"  %Y %y  year          %m %b  month, its name   %d  day      %a  weekday   %F  %Y-%m-%d\n" +
 			"  %H %I  hour          %p     AM or PM          %M  minute   %S  second    %T  %H:%M:%S\n" +

@@ -45,13 +45,13 @@ func (s *summary) add(o federation.Outcome) error {
 		return skipAdvice(fmt.Errorf("key %q: %w", o.Key, o.Skipped))
 	case errors.Is(o.Skipped, graven.ErrWrittenOff):
 		s.Lost++
-		s.a.Talk("lost: %s: %s", cli.FormatKey(o.Key), cli.OneLine(o.Skipped.Error()))
+		s.a.Talk("lost: %s: %s", s.a.Key(o.Key), cli.OneLine(o.Skipped.Error()))
 	case errors.Is(o.Skipped, graven.ErrErased):
 		s.Erased++
-		s.a.Talk("erased: %s: %s", cli.FormatKey(o.Key), cli.OneLine(o.Skipped.Error()))
+		s.a.Talk("erased: %s: %s", s.a.Key(o.Key), cli.OneLine(o.Skipped.Error()))
 	case o.Skipped != nil:
 		s.Skipped++
-		s.a.Talk("skipped: %s: %s", cli.FormatKey(o.Key), cli.OneLine(o.Skipped.Error()))
+		s.a.Talk("skipped: %s: %s", s.a.Key(o.Key), cli.OneLine(o.Skipped.Error()))
 		if s.failure == nil {
 			s.failure = o.Skipped
 		}

@@ -60,8 +60,7 @@ func bindCommand(a *cli.App) *cobra.Command {
 			"a table, and the command says how many of them then expire.\n\n" +
 			"--subject-segment counts the parts of a key between slashes, from 1. Keys cannot be erased, so use\n" +
 			"an opaque id there.\n\n" +
-			"A binding that protects later values less than the present one requires --override. The first binding\n" +
-			"makes the vault read-only for Graven 0.1.0 and 0.2.0.",
+			"A binding that protects later values less than the present one requires --override.",
 		Example: "  graven retention bind patients --prefix patients/ --require-subject\n" +
 			"  graven retention bind patients --prefix charts/ --subject-segment 2\n" +
 			"  graven retention bind orders --table orders --subject-column customer",

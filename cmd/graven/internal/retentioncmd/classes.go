@@ -65,10 +65,8 @@ func setCommand(a *cli.App) *cobra.Command {
 			"ago. Current versions stay, and so does whatever a period, a lock or a hold keeps.\n\n" +
 			"--from-own-date counts the period of a file from the date that graven import --metadata records for it,\n" +
 			"which is the importer's claim. Only a new class can choose it.\n\n" +
-			"Expired values in clear text go only after --close, or with --free-expired. Releases before 0.5.0 open\n" +
-			"a vault read-only once it has used --from-own-date or --free-expired.\n\n" +
-			"--encrypt and --close cannot be undone. The first class switches retention on for the vault, and\n" +
-			"Graven 0.1.0 then opens the vault read-only.",
+			"Expired values in clear text go only after --close, or with --free-expired.\n\n" +
+			"--encrypt and --close cannot be undone.",
 		Example: "  graven retention set trades --keep 6y --mode compliance --encrypt\n" +
 			"  graven retention set main --prune-after 30d\n" +
 			"  graven retention set accounts --keep 5y --from-event --officer carol\n" +

@@ -33,8 +33,7 @@ func disposeCommand(a *cli.App) *cobra.Command {
 			"--version destroys version N of KEY and nothing else. N is the second column of graven history KEY.\n" +
 			"It requires a --reason, and an approval if shreds do. A hold, an extension, a lock, a write-once rule\n" +
 			"or a period in compliance mode refuses it, with exit code 4. A period in governance mode yields to\n" +
-			"--override. The report names the copies that remain. Releases before 0.5.0 then open the vault\n" +
-			"read-only.\n\n" +
+			"--override. The report names the copies that remain.\n\n" +
 			"A vault that prunes also frees a block of which a fifth or more may go: it first moves the other values\n" +
 			"into files of their own. In any other vault, graven policy set --moves allows that.\n\n" +
 			"Freeing values that are not shredded takes a read of the whole log, but a server continues to take\n" +

@@ -34,8 +34,7 @@ func closeCommand(a *cli.App) *cobra.Command {
 			"the closing and its successor, for \"graven verify\". On a vault that is closed or removed, the command\n" +
 			"changes nothing, and gives the proof again.\n\n" +
 			"Closing changes the vault policy. If authority keys that are held elsewhere must sign that, use\n" +
-			"--propose; see \"graven authority\". With --server it requires the role admin. Graven 0.1.0 and 0.2.0\n" +
-			"open a closed vault read-only.",
+			"--propose; see \"graven authority\". With --server it requires the role admin.",
 		Example: "  graven vault create books-2032 >books-2032.vkey\n" +
 			"  graven vault close books-2031 --successor @books-2032.vkey --prove books-2031.proof",
 		Args: cli.Args(cobra.ExactArgs(1)),

@@ -56,16 +56,15 @@ func placeCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "place MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] [--all-vaults] --reason TEXT",
 		Short: "Place a legal hold",
-		Long: "Keep the selected values, present and future, until MATTER is released. Run the command again to add\n" +
-			"another selection to the same matter.\n\n" +
+		Long: "Keep the selected values, present and future, until MATTER is released. MATTER is your name for the\n" +
+			"case. Run the command again to add another selection to the same matter.\n\n" +
 			"--since and --until narrow the selection to what was written in that range, and alone they select from\n" +
 			"the whole vault. They do not end the hold. A file that was imported with --metadata is also kept if its\n" +
 			"modification time is in the range. A held table stays held when it is renamed or dropped.\n\n" +
 			"The matter and the reason are stored in clear text and can never be erased, so keep personal data out\n" +
-			"of them. Of a data subject, only a pseudonym is stored.\n\n" +
-			"A hold switches retention on for the vault, and Graven 0.1.0 then opens the vault read-only. After a\n" +
-			"hold on a table or on dates, so does 0.2.0.",
-		Example: "  graven hold place case-17 --prefix t/ --reason 'subpoena of 3 May'\n" +
+			"of them. Of a data subject, only a pseudonym is stored.",
+		Example: "  graven hold place case-17 --prefix contracts/ --reason 'subpoena of 3 May'\n" +
+			"  graven hold place case-17 --key report.pdf --reason 'evidence'\n" +
 			"  graven hold place case-17 --table orders --since 2025-01-01 --until 2025-12-31 --reason 'orders of 2025'\n" +
 			"  graven hold place case-17 --data-subject c-4711 --reason 'named in the complaint'",
 		Args: cli.Args(cobra.ExactArgs(1)),
@@ -102,7 +101,7 @@ func placeHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reason 
 		if err != nil {
 			return seq, err
 		}
-		a.Talk("The legal hold %q covers %s until it is released.", matter, cli.OneLine(s.String()))
+		a.Talk("The legal hold %q covers %s until it is released.", matter, a.Line(s.String()))
 		sayEarlierVersions(a, *s)
 		for _, text := range warnings {
 			a.Talk("warning: %s", cli.OneLine(text))

@@ -173,8 +173,7 @@ func eventCommand(a *cli.App) *cobra.Command {
 			"concerns only classes that were set with --from-event. An event cannot be withdrawn. Values that are\n" +
 			"written to the selection later start their period at once, and their write warns of that.\n\n" +
 			"If the account opens again, repeat the selection with --reopen. Whatever was written since the last event,\n" +
-			"or is written later, then waits for the next event. The periods of earlier values keep running. Releases\n" +
-			"before 0.5.0 open a vault read-only after a reopening.\n\n" +
+			"or is written later, then waits for the next event. The periods of earlier values keep running.\n\n" +
 			"The prefix accounts/1 also selects accounts/17, so check a selection with --dry-run first.",
 		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'\n" +
 			"  graven retention event --data-subject c-4711 --reopen --reason 'new contract'",

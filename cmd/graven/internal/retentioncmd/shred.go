@@ -21,10 +21,16 @@ func shredCommand(a *cli.App) *cobra.Command {
 	var r retention.ShredRequest
 	cmd := &cobra.Command{
 		Use:   "shred (--data-subject SUBJECT [--partial] [--all-vaults] | --expired) [--class CLASS] [--dry-run] [--reason TEXT]",
-		Short: "Erase encrypted values by destroying their data keys",
-		Long: "Destroy the data keys of one data subject, or those whose values have all outlived the period of their\n" +
-			"class. The values can then no longer be read in this store, its replicas or its ledger backups. This\n" +
-			"cannot be undone. Every proof still verifies.\n\n" +
+		Short: "Erase a person's data, or expired values, for good",
+		Long: "Only values that were stored encrypted can be erased. A data subject is your name or id for the person\n" +
+			"whom a value is about. So create an encrypted class once, and store each value with its subject:\n\n" +
+			"  graven retention set people --encrypt\n" +
+			"  graven put staff/17/cv.pdf cv.pdf --class people --data-subject c-4711\n\n" +
+			"This command destroys the encryption keys of one data subject, or those whose values have all outlived\n" +
+			"the period of their class. The values can then no longer be read in this store, its replicas or its\n" +
+			"ledger backups. This cannot be undone. Every proof still verifies.\n\n" +
+			"To destroy a value that was stored without encryption, see \"graven help dispose\"." +
+			cli.Details +
 			"Shredding is deletion. If a period or a legal hold covers any value of the subject, nothing is\n" +
 			"shredded and the exit code is 4. With --partial, the keys that are free are shredded anyway. With\n" +
 			"--expired, held keys are listed and left alone. --dry-run changes nothing, and exits with 0 even if\n" +
@@ -39,7 +45,16 @@ func shredCommand(a *cli.App) *cobra.Command {
 			"were written without encryption.",
 		Example: "  graven shred --data-subject c-4711 --dry-run\n  graven shred --data-subject c-4711 --reason 'request 2031-114'\n" +
 			"  graven shred --expired --class trades",
-		Args: cli.Args(cobra.NoArgs),
+		Args: func(cmd *cobra.Command, argv []string) error {
+			if len(argv) == 0 {
+				return nil
+			}
+			word := cli.Quote(a.Line(argv[0]))
+			return cli.WithUsageHint(cli.Args(cobra.NoArgs)(cmd, argv), cmd, "Nothing was erased. This command erases the data of a person, not a key.\n"+
+				"If that is a person, see what would be erased with: graven shred --data-subject "+word+" --dry-run\n"+
+				"If it is a key, mark it as deleted with: graven delete "+word+"\n"+
+				"See how to destroy a single version with: graven help dispose")
+		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if r.Expired == (r.DataSubject != "") {
 				return cli.Usage("expected either --data-subject SUBJECT or --expired")

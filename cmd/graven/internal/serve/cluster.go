@@ -36,18 +36,19 @@ func clusterCommand(a *cli.App) *cobra.Command {
 	cmd.AddCommand(
 		&cobra.Command{
 			Annotations: cli.CSVAnnotation(),
-			Use:         "status", Short: "Show the cluster's status, as seen by the --server node", Args: cli.Args(cobra.NoArgs),
+			Use:         "status", Short: "Show the cluster's status, as seen by the --server node", Example: "  graven cluster status --server https://a.example.com:7410", Args: cli.Args(cobra.NoArgs),
 			RunE: func(cmd *cobra.Command, _ []string) error { return clusterStatus(cmd.Context(), a) },
 		},
 		&cobra.Command{
 			Annotations: cli.CSVAnnotation(),
-			Use:         "members", Short: "List the nodes", Args: cli.Args(cobra.NoArgs),
+			Use:         "members", Short: "List the nodes", Example: "  graven cluster members --server https://a.example.com:7410", Args: cli.Args(cobra.NoArgs),
 			RunE: func(cmd *cobra.Command, _ []string) error { return clusterMembers(cmd.Context(), a) },
 		},
 		clusterNewCommand(a), clusterAddCommand(a), clusterAddressCommand(a), clusterRecoverCommand(a), clusterPolicyCommand(a),
 		clusterRemoveCommand(a), clusterSignChangesCommand(a), clusterRenewCommand(a),
 		&cobra.Command{
 			Use: "transfer", Short: "Transfer leadership from the --server node to other nodes",
+			Example: "  graven cluster transfer --server https://a.example.com:7410",
 			Long: "Transfer leadership of every group that the --server node leads to other nodes, for example before\n" +
 				"maintenance on its machine. graven serve does this automatically when it shuts down. The node can\n" +
 				"become a leader again later.",
@@ -58,6 +59,7 @@ func clusterCommand(a *cli.App) *cobra.Command {
 		},
 		&cobra.Command{
 			Use: "move-vault VAULT GROUP", Short: "Move a vault to another replication group in its region",
+			Example: "  graven cluster move-vault main 2 --server https://a.example.com:7410",
 			Long: "Move a vault to another replication group in its region, so that a different node can lead it.\n" +
 				"Writes pause for a second or two. graven cluster status shows the group numbers and the group of\n" +
 				"each vault.",
@@ -68,7 +70,7 @@ func clusterCommand(a *cli.App) *cobra.Command {
 		},
 		&cobra.Command{
 			Annotations: cli.CSVAnnotation(),
-			Use:         "residency VAULT", Short: "Show which nodes hold a replica of a vault", Args: cli.Args(cobra.ExactArgs(1)),
+			Use:         "residency VAULT", Short: "Show which nodes hold a replica of a vault", Example: "  graven cluster residency main --server https://a.example.com:7410", Args: cli.Args(cobra.ExactArgs(1)),
 			RunE: func(cmd *cobra.Command, argv []string) error { return residency(cmd.Context(), a, argv[0]) },
 		},
 	)

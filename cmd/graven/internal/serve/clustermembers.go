@@ -262,6 +262,7 @@ func clusterRemoveCommand(a *cli.App) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use: "remove NAME [--authority DIR]", Short: "Remove a node permanently",
+		Example: "  graven cluster remove c --server https://a.example.com:7410",
 		Long: "Remove a node from the cluster permanently. The data on its disk is not deleted. If the node is\n" +
 			"still running, stop it when the command has returned; the other nodes refuse it from then on. The\n" +
 			"machine can rejoin only as a new node with an empty store. The command is refused if the remaining\n" +
@@ -285,8 +286,9 @@ func clusterAddressCommand(a *cli.App) *cobra.Command {
 	var m cluster.Member
 	var dir string
 	cmd := &cobra.Command{
-		Use:   "address NAME HOST:PORT [--api URL] [--authority DIR]",
-		Short: "Change the address of a node",
+		Use:     "address NAME HOST:PORT [--api URL] [--authority DIR]",
+		Short:   "Change the address of a node",
+		Example: "  graven cluster address b b.example.com:7411 --server https://a.example.com:7410",
 		Long: "Change the address at which the other nodes reach a node. --api sets the URL at which clients reach\n" +
 			"it. Stop the node first, then start it at its new address with graven serve --cluster TICKET\n" +
 			"--cluster-listen HOST:PORT. Move one node at a time, while all the others are running. Until the node\n" +

@@ -24,7 +24,7 @@ func PrintReceipt(a *cli.App, v Ledger, seq uint64) error {
 	if err != nil {
 		return fmt.Errorf("record %d is durable, but: %w", seq, err)
 	}
-	return a.Receipt(r)
+	return a.Receipt(r, func() string { return describeChange(v.View(), seq) })
 }
 
 // receipt describes a record under the checkpoint of w.

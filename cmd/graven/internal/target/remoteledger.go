@@ -56,6 +56,7 @@ func (r *Remote) View() View {
 type remoteTx struct {
 	client.Tx
 	puts, deletes [][]byte // keys, for Admits
+	proof         []byte   // of its record, once it is committed
 }
 
 func sent(c Content) client.Content {
@@ -158,6 +159,7 @@ func (r *Remote) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, e
 	if err != nil {
 		return nil, Answered(err)
 	}
+	tx.(*remoteTx).proof = got.Proof
 	out := &graven.Receipt{
 		Seq: got.Seq, Size: got.Checkpoint.Size, Root: got.Checkpoint.Root, Time: got.Time, Checkpoint: got.Note, Replayed: got.Replayed,
 		Warnings: got.Warnings,

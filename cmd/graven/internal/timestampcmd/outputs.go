@@ -35,9 +35,7 @@ func (o *outputs) check(a *cli.App) error {
 		{"--client-key", c.ClientKey},
 		{"--config", c.File},
 	}
-	if name, isFile := strings.CutPrefix(c.LogKey, "@"); isFile {
-		taken = append(taken, namedFile{"--vkey", name})
-	}
+	taken = append(taken, namedFile{"--vkey", c.Env.ExpandHome(strings.TrimPrefix(c.LogKey, "@"))})
 	for _, out := range []namedFile{{"--out", o.record}, {"--data", o.data}, {"--token", o.token}} {
 		if out.name == "" {
 			continue

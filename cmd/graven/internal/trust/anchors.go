@@ -29,7 +29,7 @@ func anchorCommand(a *cli.App) *cobra.Command {
 	}
 	for _, c := range []*cobra.Command{
 		anchorSetCommand(a), anchorOffCommand(a), anchorNowCommand(a), anchorListCommand(a),
-		{Use: "status", Short: "Show where the vault is anchored, and up to which record", Args: cli.Args(cobra.NoArgs), RunE: status},
+		{Use: "status", Short: "Show where the vault is anchored, and up to which record", Example: "  graven anchor status", Args: cli.Args(cobra.NoArgs), RunE: status},
 	} {
 		c.DisableFlagsInUseLine = true
 		cmd.AddCommand(c)
@@ -212,6 +212,7 @@ func anchorListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:         "list",
 		Short:       "List the recorded anchors, the oldest first",
+		Example:     "  graven anchor list",
 		Long:        "List the recorded anchors. The time is when this vault stored each one, by its own clock.",
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.NoArgs),

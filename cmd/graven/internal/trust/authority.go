@@ -90,8 +90,9 @@ func keyHandoverCommand(a *cli.App) *cobra.Command {
 func authorityCommand(a *cli.App) *cobra.Command {
 	show := func(cmd *cobra.Command, argv []string) error { return showAuthority(cmd.Context(), a, argv) }
 	cmd := &cobra.Command{
-		Use:   "authority [show | propose … | sign … | apply …]",
-		Short: "Show or change who must sign changes to the vault's keys and policy",
+		Use:     "authority [show | propose … | sign … | apply …]",
+		Short:   "Show or change who must sign changes to the vault's keys and policy",
+		Example: "  graven authority\n  graven authority propose --add alice.vkey --out change.proposal",
 		Long: "Show the current authority: the log's keys, the authority keys, and the threshold. The threshold is\n" +
 			"the number of authority keys that must sign the next change of the authority or the vault policy. In\n" +
 			"a new vault, the log's key is the only authority key.\n\n" +
@@ -102,10 +103,11 @@ func authorityCommand(a *cli.App) *cobra.Command {
 		RunE: show,
 	}
 	cmd.AddCommand(&cobra.Command{
-		Use:   "show [PROPOSAL]",
-		Short: "Show the current authority, or a proposal and who has signed it",
-		Args:  cli.Args(cobra.MaximumNArgs(1)),
-		RunE:  show,
+		Use:     "show [PROPOSAL]",
+		Short:   "Show the current authority, or a proposal and who has signed it",
+		Example: "  graven authority show\n  graven authority show change.proposal",
+		Args:    cli.Args(cobra.MaximumNArgs(1)),
+		RunE:    show,
 	}, authorityProposeCommand(a), &cobra.Command{
 		Use:   "sign PROPOSAL --sign KEYFILE",
 		Short: "Sign a proposal, without a store",
@@ -264,7 +266,7 @@ func applyProposal(ctx context.Context, a *cli.App, names []string) error {
 			}
 			target.NoteNewKeys(a)
 		}
-		return a.Receipt(r)
+		return a.Receipt(r, func() string { return "applied the " + p.Kind + " proposal" })
 	})
 }
 

@@ -39,12 +39,14 @@ func grantCommand(a *cli.App) *cobra.Command {
 			"  audit   what read and prove allow, and the raw log, status, policy and backups; no changes\n" +
 			"  admin   do anything in this vault\n\n" +
 			"With --prefix, the roles apply only to keys with that prefix. A proof also reveals some other keys,\n" +
-			"so a grant with a prefix needs the prove role in addition to read to get proofs.\n\n" +
+			"so a grant with a prefix needs the prove role in addition to read to get proofs. graven get, graven\n" +
+			"list and the console need those proofs.\n\n" +
 			"--table allows actions on one SQL table, view or sequence: select, insert, update, delete, ddl, or\n" +
 			"all of them. NAME is written as in SQL; SCHEMA.* stands for everything in a schema, and * for everything.\n" +
 			"The grant applies to whichever table has that name. In SQL, the role read allows select on all\n" +
 			"tables, append allows insert, and both together allow everything.",
-		Example: "  graven grant ci --role append,read --prefix build/ --expires 90d\n" +
+		Example: "  graven grant clerk --role read > clerk.token\n" +
+			"  graven grant ci --role append,read,prove --prefix build/ --expires 90d\n" +
 			"  graven grant shop --table orders=select,insert --table products=select\n" +
 			"  graven grant auditor --role audit --cert auditor.example.com\n" +
 			"  graven grant auditors --role audit --oidc-group \"https://login.example.com auditors\"\n" +
@@ -109,6 +111,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 				warnOfMissingTables(a, v, g.Tables)
 				explainCredential(a, g.Credential)
 				describeGrant(a, g, earlier, expires)
+				warnIfUnprovable(a, g, token != "")
 				return printGrant(a, g, token)
 			})
 		},
@@ -128,13 +131,15 @@ func grantCommand(a *cli.App) *cobra.Command {
 	list := &cobra.Command{
 		Use:         "list",
 		Short:       "List the current grants",
+		Example:     "  graven grant list",
 		Args:        cli.Args(cobra.NoArgs),
 		Annotations: cli.CSVAnnotation(),
 		RunE:        func(cmd *cobra.Command, _ []string) error { return listGrants(cmd.Context(), a) },
 	}
 	revoke := &cobra.Command{
-		Use:   "revoke ACTOR|CREDENTIAL",
-		Short: "Revoke a grant",
+		Use:     "revoke ACTOR|CREDENTIAL",
+		Short:   "Revoke a grant",
+		Example: "  graven grant revoke clerk",
 		Long: "Revoke every grant of ACTOR in this vault, or the one of CREDENTIAL. These are the first and the last\n" +
 			"column that graven grant list prints.",
 		Args: cli.Args(cobra.ExactArgs(1)),
@@ -161,6 +166,7 @@ func printGrant(a *cli.App, g server.Grant, secret string) error {
 		return printAccessKey(a, out, id, secret)
 	}
 	out["token"] = secret
+	protectTokenFile(a)
 	return a.Print(out, func(w io.Writer) { fmt.Fprintln(w, secret) })
 }
 

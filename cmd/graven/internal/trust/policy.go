@@ -21,8 +21,9 @@ import (
 
 func policyCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "policy [show | set …]",
-		Short: "Show or change who may write, and whose writes must be signed",
+		Use:     "policy [show | set …]",
+		Short:   "Show or change who may write, and whose writes must be signed",
+		Example: "  graven policy\n  graven policy set --key alice=alice.vkey",
 		Long: "Show the current vault policy: the actors that it lists and their verifier keys, whether other\n" +
 			"actors may write, and the retention classes. A listed actor must sign every transaction with one of\n" +
 			"their keys.\n\n" +
@@ -32,10 +33,11 @@ func policyCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return showPolicy(cmd.Context(), a) },
 	}
 	cmd.AddCommand(&cobra.Command{
-		Use:   "show",
-		Short: "Show the current vault policy",
-		Args:  cli.Args(cobra.NoArgs),
-		RunE:  func(cmd *cobra.Command, _ []string) error { return showPolicy(cmd.Context(), a) },
+		Use:     "show",
+		Short:   "Show the current vault policy",
+		Example: "  graven policy show",
+		Args:    cli.Args(cobra.NoArgs),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return showPolicy(cmd.Context(), a) },
 	}, policySetCommand(a))
 	return cmd
 }
@@ -73,8 +75,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"are held elsewhere, add them in advance with --append-only-tables, --retention and --class, or\n" +
 			"--timestamps. --protection adds the rule for retention with bindings, approvals, write-offs, and\n" +
 			"holds on tables and dates.\n\n" +
-			"These rules can never be removed. Graven 0.1.0 opens a vault read-only if it has the rule for\n" +
-			"append-only tables, retention or time stamps. After --protection, so does Graven 0.2.0.\n\n" +
+			"These rules can never be removed.\n\n" +
 			"--propose writes the change to a file instead of applying it, so that authority keys held elsewhere\n" +
 			"can sign it; see \"graven authority\".\n\n" +
 			"With --server, the role admin can make changes that weaken nothing. Other changes, such as\n" +
@@ -241,7 +242,7 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 		if err != nil {
 			return err
 		}
-		return a.Receipt(r)
+		return a.Receipt(r, func() string { return "changed the policy of the vault" })
 	})
 }
 

@@ -67,6 +67,7 @@ func proveCommand(a *cli.App) *cobra.Command {
 			"written as short lines of base64, which \"graven verify\" finds in a message even if they were\n" +
 			"wrapped, indented or quoted.",
 		Example: "  graven prove notes/today --out today.proof\n" +
+			"  graven verify today.proof --vkey log.vkey --subject notes/today\n" +
 			"  graven prove notes/today --armor\n" +
 			"  graven prove notes/today --stamped --out today.proof\n" +
 			"  graven prove --record 2 --out record.proof\n" +

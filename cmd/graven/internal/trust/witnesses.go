@@ -19,8 +19,9 @@ import (
 
 func witnessesCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "witnesses [set FILE | clear]",
-		Short: "Show or change the witnesses that cosign the vault's checkpoints",
+		Use:     "witnesses [set FILE | clear]",
+		Short:   "Show or change the witnesses that cosign the vault's checkpoints",
+		Example: "  graven witnesses\n  graven witnesses set witnesses.policy",
 		Long: "Show the vault's witnesses and which of them have cosigned its checkpoint. With --server, also show\n" +
 			"the quorum that each recent checkpoint reached, and any problem with a witness.\n\n" +
 			"Only graven serve requests cosignatures. To act as a witness for other logs, see graven witness. See\n" +
@@ -69,9 +70,10 @@ func witnessesCommand(a *cli.App) *cobra.Command {
 	set.Flags().Lookup("wait").NoOptDefVal = "10s"
 	set.Flags().StringArrayVar(&change.Mirrors, "mirror", nil, "name of a witness in FILE that is a tlog mirror and receives all records")
 	cmd.AddCommand(set, &cobra.Command{
-		Use:   "clear [--propose FILE]",
-		Short: "Remove all witnesses from the vault",
-		Args:  cli.Args(cobra.NoArgs),
+		Use:     "clear [--propose FILE]",
+		Short:   "Remove all witnesses from the vault",
+		Example: "  graven witnesses clear",
+		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cli.RefuseEmpty(cmd, "propose"); err != nil {
 				return err
