@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/record"
 )
 
@@ -22,18 +23,19 @@ const (
 	actorCommands = "ingest, vault remove, lane merge, lane resolve"
 )
 
-// proposeLoginName sets [cli.Config.LoginName] if a person runs a local command that records an actor, and has named none.
-// Scripts keep writing without an actor.
-func proposeLoginName(a *cli.App, cmd *cobra.Command) {
+// defaultActor returns the login name if a person runs a local command that records an actor, and has named none.
+// Otherwise it returns "". Scripts keep writing without an actor.
+func defaultActor(a *cli.App, cmd *cobra.Command) string {
 	use, _ := flagUseOf(cmd)
 	switch {
 	case !a.ForPerson(), a.Conf.ActorGiven, a.Conf.Server != "", a.Conf.Sign != "":
-	case !listsFlag(use.always+" "+use.local, "actor"):
+	case !listsFlag(use.always+" "+use.local, "actor"), cmd.Name() == "log": // there it is a filter
 	case slices.Contains(strings.Split(actorCommands, ", "), commandName(cmd)):
 	case slices.ContainsFunc(strings.Fields(actorFlags), cmd.Flags().Changed):
-	default:
-		a.Conf.LoginName = loginName(a.Conf.Env)
+	case target.TreatsActorsAlike(cmd.Context(), a):
+		return loginName(a.Conf.Env)
 	}
+	return ""
 }
 
 // loginName returns "" if the user has no name that could be shown as an actor.

@@ -77,7 +77,9 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 		if err := checkPlatform(runtime.GOOS, a, cmd); err != nil {
 			return err
 		}
-		proposeLoginName(a, cmd)
+		if name := defaultActor(a, cmd); name != "" {
+			a.Conf.Actor = name
+		}
 		return checkCommandLine(a, cmd, args)
 	}
 	if len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd) {

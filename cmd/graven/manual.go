@@ -82,7 +82,7 @@ var taskPages = map[string]string{
 	"backup":    "restore backups",
 	"proofs":    "prove proof verify",
 	"access":    "login grant token",
-	"commands":  "search find list put get",
+	"commands":  "search",
 	"files":     "import export",
 }
 

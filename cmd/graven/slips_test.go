@@ -86,10 +86,10 @@ func TestSlipsInPrefixesOfRules(t *testing.T) {
 			"People/": `some begin with "people/"`, "hr/pay/": `some begin with "HR/Pay/"`,
 		} {
 			v.vars["PREFIX"] = prefix
-			v.warns("grant ann --role read --prefix $PREFIX", warning)
+			v.warns("grant ann --role read,prove --prefix $PREFIX", warning)
 			v.warns("retention bind people --prefix $PREFIX", warning)
 		}
-		v.warns("grant ann --role read --prefix hr/", "")
+		v.warns("grant ann --role read,prove --prefix hr/", "")
 	})
 }
 

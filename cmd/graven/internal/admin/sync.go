@@ -213,8 +213,7 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 	}
 	if to.dir != "" {
 		undo := cli.Undoing(to.dir)
-		raised, mark := a.CopyRaises(to.dir)
-		defer mark()
+		raised := a.CopyRaises(to.dir)
 		defer func() { undo(err) }()
 		if owner.Keep(to.dir); from.dir != "" {
 			a.PrepareCopy(from.dir, to.dir)

@@ -64,8 +64,6 @@ type Config struct {
 	VaultGiven bool `koanf:"-"`
 	// ActorGiven is true if a flag, a variable or the settings file chose Actor, even an empty one.
 	ActorGiven bool `koanf:"-"`
-	// LoginName, unless it is empty, becomes Actor when a write begins, if the vault treats all actors alike.
-	LoginName string `koanf:"-"`
 	// VaultFlag is true if --vault was given, which overrides VaultSetting.
 	VaultFlag bool `koanf:"-"`
 	// VaultSetting names the variable or the settings file that sets a vault, if one does.

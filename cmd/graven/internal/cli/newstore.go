@@ -54,24 +54,13 @@ func StoreCreator(store string) creator.Release {
 	return creator.Release(oldest)
 }
 
-// CopyRaises is [App.NoteStoreRaise] for the store that a command copies vaults to, and creates if it does not exist. The
-// caller must call mark at its end, which does [MarkNewStore] for a store that it has created.
-func (a *App) CopyRaises(store string) (raised func(notice string), mark func()) {
-	isNew := !IsDirectory(filepath.Join(store, "vaults"))
-	createdBy := StoreCreator(store)
-	if isNew {
-		createdBy = creator.Release(formatgate.Current)
+// CopyRaises returns [App.NoteRaise] for the store that a command copies vaults to. Call it before that store is opened.
+// If the command creates the store, no older release has used it, and the notices are dropped.
+func (a *App) CopyRaises(store string) func(notice string) {
+	if IsDirectory(filepath.Join(store, "vaults")) {
+		return a.NoteRaise
 	}
-	raised = func(notice string) {
-		if !createdBy.Hides(notice) {
-			a.NoteRaise(notice)
-		}
-	}
-	return raised, func() {
-		if vaults, _ := os.ReadDir(filepath.Join(store, "vaults")); isNew && len(vaults) > 0 {
-			MarkNewStore(store, vaults[0].Name())
-		}
-	}
+	return func(string) {}
 }
 
 // NoteStoreRaise is [App.NoteRaise] for a vault of the chosen local store. It drops the notice if the release that

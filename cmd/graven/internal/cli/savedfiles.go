@@ -68,6 +68,9 @@ func (a *App) ReadVKey(ctx context.Context, s string, types ...byte) (string, er
 		if err != nil && existsAsFile(a.Conf.Env.ExpandHome(s)) { // a valid key is never taken for a file
 			return a.ReadVKey(ctx, "@"+s, types...)
 		}
+		if err != nil && s != "" && !strings.Contains(s, "+") { // every key has one
+			return "", Usage("%q is not a verifier key, and there is no such file", Shortened(s))
+		}
 		if damaged := (*saved.DamageError)(nil); errors.As(err, &damaged) && s != "" {
 			return "", Usage("verifier key: %s; %s", strings.Replace(damaged.Cause, "the file", "the key", 1), "copy the key again, or give its file as @FILE")
 		} else if err != nil {

@@ -61,7 +61,7 @@ func (a *App) Warn(texts ...string) {
 			text = `further warnings are not shown; "graven retention coverage" lists what is unprotected`
 		}
 		w.printed = append(w.printed, text)
-		a.Talk("warning: %s", OneLine(text))
+		a.Talk("warning: %s", a.Line(text))
 	}
 }
 

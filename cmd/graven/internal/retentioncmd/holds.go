@@ -25,7 +25,7 @@ func holdCommand(a *cli.App) *cobra.Command {
 		Long: "A legal hold keeps values from being shredded or disposed of until it is released, even after their\n" +
 			"period has ended. Each hold belongs to a matter, such as a lawsuit. Any number of matters can cover\n" +
 			"the same value. Placing and releasing are records with an actor and a reason.",
-		Example: "  graven hold place case-17 --prefix t/ --reason 'subpoena of 3 May'\n  graven hold list\n" +
+		Example: "  graven hold place case-17 --prefix contracts/ --reason 'subpoena of 3 May'\n  graven hold list\n" +
 			"  graven hold release case-17 --reason settled",
 		Args:        cli.Args(cobra.NoArgs),
 		Annotations: cli.CSVAnnotation(),

@@ -42,7 +42,6 @@ func Choose(ctx context.Context, a *cli.App) (end func()) {
 	if a.Conf.Server != "" {
 		return func() {}
 	}
-	adoptLoginName(ctx, a)
 	socket := awaitSocket(ctx, a)
 	if a.Socket = socket; socket == nil {
 		return func() {}
