@@ -141,7 +141,7 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		if advised := (*advisedError)(nil); errors.As(err, &advised) {
 			hint = advised.hint
 		}
-		a.Talk("graven: %s\n%s", OneLine(err.Error()), hint)
+		a.Talk("graven: %s\n%s", a.Line(err.Error()), hint)
 		a.explainExposed(err)
 		return ExitUsage
 	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):
@@ -154,7 +154,7 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		}
 		return s.code()
 	}
-	a.Talk("graven: %s", OneLine(strings.ReplaceAll(err.Error(), "\n", "; ")))
+	a.Talk("graven: %s", a.Line(strings.ReplaceAll(err.Error(), "\n", "; ")))
 	if errors.As(err, &start) {
 		return start.code()
 	}
