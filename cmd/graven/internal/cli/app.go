@@ -48,7 +48,8 @@ type App struct {
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {
-			if !cmd.HasSubCommands() && strings.HasPrefix(err.Error(), "unknown command") { // so says cobra.NoArgs
+			takesNone := len(args) > 0 && check(cmd, nil) == nil && check(cmd, args[:1]) != nil
+			if takesNone && !cmd.HasSubCommands() { // cobra would call the argument an unknown command
 				err = fmt.Errorf("unexpected argument %q", args[0])
 			}
 			return Usage("%w; usage: %s", err, Synopsis(cmd))

@@ -52,7 +52,7 @@ func getCommand(a *cli.App) *cobra.Command {
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				e, err := currentVersion(a, w, key)
 				if err != nil {
-					return err
+					return adviseOnSpelling(a, key, err)
 				}
 				val, err := w.Value(e)
 				if errors.Is(err, graven.ErrDamaged) {

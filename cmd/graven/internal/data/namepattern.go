@@ -1,11 +1,15 @@
 package data
 
 import (
+	"bytes"
+	"errors"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
 )
 
@@ -34,3 +38,12 @@ func (p namePattern) matches(key []byte) bool {
 
 // typedForm returns a name as it would be typed. NFKC also turns spaces of other widths into plain ones.
 func typedForm(name string) string { return strings.ReplaceAll(norm.NFKC.String(name), "’", "'") }
+
+// adviseOnSpelling adds a hint for a person who has not found a key that can be spelled in several ways.
+func adviseOnSpelling(a *cli.App, key []byte, err error) error {
+	mayVary := bytes.ContainsFunc(key, func(r rune) bool { return r == ' ' || r == '\'' || r >= utf8.RuneSelf })
+	if !mayVary || !a.ForPerson() || !errors.Is(err, graven.ErrNotFound) || a.Key(key) != string(key) {
+		return err
+	}
+	return cli.WithHint(err, "Spaces and accents can differ from what you typed. Search for the key with: graven list --match "+cli.Quote(string(key)))
+}
