@@ -32,7 +32,7 @@ func TestPassphraseAtTerminal(t *testing.T) {
 		typed, sees string // sees begins straight behind the prompt: what is typed is not shown
 		code        int
 	}{
-		{put, "geheim\r", prompt + "\r\nseq=", 0},
+		{put, "geheim\r", prompt + "\r\nstored ", 0},
 		{put, "falsch\r", prompt + "\r\ngraven: vault \"main\": read-only: a signing key is locked: meta/keys/priv/log.skey: the passphrase is wrong", cli.ExitDenied},
 		{put, "\r", prompt + "\r\ngraven: vault \"main\": read-only: a signing key is locked: meta/keys/priv/log.skey: no passphrase was given", cli.ExitDenied},
 		{put, "ge\x03", prompt, 130},

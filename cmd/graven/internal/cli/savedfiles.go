@@ -69,7 +69,7 @@ func (a *App) ReadVKey(ctx context.Context, s string, types ...byte) (string, er
 			return a.ReadVKey(ctx, "@"+s, types...)
 		}
 		if err != nil && s != "" && !strings.Contains(s, "+") { // every key has one
-			return "", Usage("%q is not a verifier key, and there is no such file", Shortened(s))
+			a.Talk("note: %q is not a verifier key, and there is no such file", Shortened(s))
 		}
 		if damaged := (*saved.DamageError)(nil); errors.As(err, &damaged) && s != "" {
 			return "", Usage("verifier key: %s; %s", strings.Replace(damaged.Cause, "the file", "the key", 1), "copy the key again, or give its file as @FILE")

@@ -433,7 +433,7 @@ func (c *capture) commit(ctx context.Context, files *outputFiles, run runRecord)
 			return c.json(cli.ReceiptOf(r))
 		}
 		if c.a.ForPerson() {
-			c.a.Talk("recorded the run under %s (record %d)", keyWords(c.a, []byte(c.key+"/")), r.Seq)
+			c.a.Talk("recorded: the run is stored under %s (record %d)", keyWords(c.a, []byte(c.key+"/")), r.Seq)
 			return nil
 		}
 		c.a.Talk("recorded: seq=%d size=%d root=%v", r.Seq, r.Size, r.Root)
