@@ -50,7 +50,7 @@ func (a *App) Suggest(message string) string {
 // there the message stays as it is, and the complete commands follow on standard error when the run ends.
 func (a *App) SuggestInResult(message string) string {
 	complete, commands := a.suggest(message)
-	if ReachesTerminal(a.Out) {
+	if a.ForPerson() {
 		return complete
 	}
 	line := &a.root().line
@@ -71,7 +71,7 @@ func (a *App) PrintReport(v any, text func(w io.Writer)) error {
 		var report strings.Builder
 		text(&report)
 		for line := range strings.Lines(report.String()) {
-			if ReachesTerminal(a.Out) || strings.HasPrefix(line, "warning") {
+			if a.ForPerson() || strings.HasPrefix(line, "warning") {
 				line = a.SuggestInResult(strings.TrimSuffix(line, "\n")) + "\n"
 			}
 			fmt.Fprint(w, line)
@@ -151,7 +151,7 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 		}
 		flags += " --" + name
 		if c.Target.Flag(name).NoOptDefVal == "" {
-			flags += " " + Quote(OneLine(value))
+			flags += " " + Quote(a.Line(value))
 		}
 	}
 	_, storeGiven := line.given("store")

@@ -54,6 +54,15 @@ func StoreCreator(store string) creator.Release {
 	return creator.Release(oldest)
 }
 
+// CopyRaises returns [App.NoteRaise] for the store that a command copies vaults to. Call it before that store is opened.
+// If the command creates the store, no older release has used it, and the notices are dropped.
+func (a *App) CopyRaises(store string) func(notice string) {
+	if IsDirectory(filepath.Join(store, "vaults")) {
+		return a.NoteRaise
+	}
+	return func(string) {}
+}
+
 // NoteStoreRaise is [App.NoteRaise] for a vault of the chosen local store. It drops the notice if the release that
 // created the store can still use the vault.
 func (a *App) NoteStoreRaise(notice string) {
