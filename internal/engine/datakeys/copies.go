@@ -25,6 +25,8 @@ type Copy struct {
 	ID string `json:"id,omitempty"`
 	// Continuous says that this process keeps the backup up to date. It is not stored.
 	Continuous bool `json:"continuous,omitempty"`
+	// InBackup says that it is the folder of the keys in a backup of the ledger, which "graven backup" updates.
+	InBackup bool `json:"inBackup,omitempty"`
 	// Ahead says that the backup marks keys as shredded which this keyring still has.
 	Ahead bool `json:"ahead,omitempty"`
 	// Writer is the copy that made this note. Foreign says that another one owns the backup, and Shared that several write to it.
@@ -54,14 +56,17 @@ func (c Copy) Warnings() (warnings []string) {
 	if c.Refused != "" {
 		warnings = append(warnings, backup+": "+c.Refused+`; if it is another copy's backup, run "graven keyring forget" with it`)
 	}
-	if c.Succeeded != "" {
+	if c.Succeeded != "" && c.InBackup {
+		warnings = append(warnings, "this copy has taken over "+backup+" from the one in "+c.Succeeded+", which is no longer there; "+
+			"if that one was only moved and is in service, repeat its backup with --take-over")
+	} else if c.Succeeded != "" {
 		warnings = append(warnings, "this copy has taken over "+backup+" from the one in "+c.Succeeded+", which is no longer there; "+
 			`if that one was only moved and is in service, run "graven keyring backup --take-over" on it`)
 	}
 	if c.CopiedNode {
 		warnings = append(warnings, "only other nodes remove shredded keys from "+backup+", because "+backupwire.CopiedNodeAdvice)
 	} else if c.Shared {
-		warnings = append(warnings, backup+" is also that of another copy of this vault, so no new shred reaches it; "+TakeOverAdvice)
+		warnings = append(warnings, backup+" is also that of another copy of this vault, so no new shred reaches it; "+c.TakeOverAdvice())
 	}
 	return warnings
 }
@@ -223,12 +228,14 @@ func PendingCopies(copies []Copy, seq uint64, node string) (pending []string) {
 		orDestroy := `, or destroy it and run "graven keyring forget"`
 		advice := "back up to it again" + orDestroy
 		switch {
-		case strings.HasSuffix(c.Name, "#"+c.ID):
+		case c.InBackup && node == "" && (c.hasVanished() || !c.CopiedNode && !c.Foreign && !c.Shared):
+			advice = c.updateAdvice()
+		case c.hasVanished():
 			advice = "it vanished from that folder; mount it again" + orDestroy
 		case c.CopiedNode:
 			advice = "only other nodes remove them, because " + backupwire.CopiedNodeAdvice
 		case c.Foreign, c.Shared:
-			advice = "another copy of this vault uses it; " + TakeOverAdvice
+			advice = "another copy of this vault uses it; " + c.TakeOverAdvice()
 		case c.Continuous:
 			advice = "the server removes them within seconds if it can reach the backup, so run this again" + orDestroy
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/retentionadmin"
@@ -68,12 +69,22 @@ func Run(ctx context.Context, s Store, name string, target fsx.Disk, o Options) 
 	return run(ctx, s, name, target, o, resumeFrom)
 }
 
+// RunWith is [Run] with a step between the last file and the manifest, while the folder is locked. The step is told the
+// number of records that the backup will have. If it fails, the earlier backup stays in force.
+func RunWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, beforeCommit func(size uint64) error) (*Report, error) {
+	return runWith(ctx, s, name, target, o, resumeFrom, beforeCommit)
+}
+
 func run(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64) (*Report, error) {
+	return runWith(ctx, s, name, target, o, resumeFrom, nil)
+}
+
+func runWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64, beforeCommit func(size uint64) error) (*Report, error) {
 	t, err := openBackup(target, s.Host().Owner)
 	if err != nil {
 		return nil, base.MarkFull(err)
 	}
-	t.verify, t.resumeFrom = o.Verify, resumeFrom
+	t.verify, t.resumeFrom, t.beforeCommit = o.Verify, resumeFrom, beforeCommit
 	report, err := backup(ctx, s, name, t, o)
 	if t.plan != nil && (errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrUnavailable)) {
 		report, err = t.partially(ctx, func(*receivingDir) (*Report, error) { return backup(ctx, s, name, t, o) })
@@ -157,6 +168,12 @@ func backup(ctx context.Context, s Store, name string, t backupTarget, o Options
 		report.Written += n
 		pass.End()
 	}
+	if dir, is := t.(*backupDir); is && dir.beforeCommit != nil {
+		if err := dir.beforeCommit(m.head.Size); err != nil {
+			return report, err
+		}
+		report.Warnings = p.warnAgain() // the step may have saved the keys that they were about
+	}
 	notes, err := t.finish(m)
 	report.Notes = append(p.notes, notes...)
 	if err != nil {
@@ -179,10 +196,8 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, held *H
 		}
 		p, err := planBackup(ctx, v, o, held, earlier, roots, progress.scan.Add)
 		if err == nil {
-			p.warnings = append(retentionadmin.New(forWarnings(s, v)).Warnings(), CapacityWarnings(v.Ledger())...)
-			if warning := s.Unrecovered(name); warning != "" {
-				p.warnings = append(p.warnings, warning)
-			}
+			p.warnAgain = func() []string { return warningsOf(s, name, v) }
+			p.warnings = p.warnAgain()
 			return p, nil
 		}
 		// A wrong length in the earlier manifest also looks like damage, so a plan without that manifest decides.
@@ -198,6 +213,14 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, held *H
 			return nil, base.WrapDamage(err)
 		}
 	}
+}
+
+func warningsOf(s Store, name string, v *vault.Vault) []string {
+	warnings := append(retentionadmin.New(forWarnings(s, v)).Warnings(), CapacityWarnings(v.Ledger())...)
+	if warning := s.Unrecovered(name); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return warnings
 }
 
 // goesOn refuses to write over the backup of something else.

@@ -40,7 +40,8 @@ type backupDir struct {
 	verify  bool        // see [Options.Verify]
 	notes   []string    // about files of the earlier backup that were lost or damaged
 
-	resumeFrom int64 // see the constant
+	resumeFrom   int64                   // see the constant
+	beforeCommit func(size uint64) error // see [RunWith]; may be nil
 
 	lenient *Held            // nil unless the backup is a partial one
 	faults  map[string]error // the blocks that it lacks

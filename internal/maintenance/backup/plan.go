@@ -63,6 +63,8 @@ type backupPlan struct {
 
 	held   *Held
 	waited time.Duration // for evicted blocks that were unavailable
+
+	warnAgain func() []string // computes warnings anew
 }
 
 func (p *backupPlan) close() error {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/engine/datakeys"
 	"graven/internal/engine/clockwatch"
 	"graven/record/retention"
 )
@@ -47,7 +48,9 @@ func (a *Admin) Warnings() (warnings []string) {
 	case slices.ContainsFunc(keys.Backups, func(b retention.KeyringBackup) bool { return b.Files > keys.Files }):
 		warn(`the keyring has fewer files than its backup, so some encrypted values may be unreadable; run "graven keyring restore DIR"`)
 	case keys.Unbacked > 0 && !served:
-		warn(`%d of %d files of the keyring have no backup, and losing them loses the encrypted values; run "graven keyring backup DIR"`, keys.Unbacked, keys.Files)
+		_, noKey := v.Ledger().Host.Disk.Stat(datakeys.RecoveryKeyFile)
+		warn("%d of %d files of the keyring have no backup, and losing them loses the encrypted values; save them with: %s",
+			keys.Unbacked, keys.Files, datakeys.SaveCommand(v.Ledger().DataKeys.Copies(), noKey == nil))
 	}
 	return slices.Concat(warnings, a.restoreWarnings(w, facts), a.pseudonymWarnings())
 }

@@ -121,12 +121,7 @@ func (ids Identities) open(line string) (secret []byte, err error) {
 // among reports whether one of the keys is in a list of fingerprints.
 func (ids Identities) among(list string) bool {
 	return slices.ContainsFunc(ids, func(id age.Identity) bool {
-		switch id := id.(type) {
-		case *age.X25519Identity:
-			return strings.Contains(list, fingerprint(id.Recipient()))
-		case *age.HybridIdentity:
-			return strings.Contains(list, fingerprint(id.Recipient()))
-		}
-		return false
+		public := publicHalf(id)
+		return public != "" && strings.Contains(list, fingerprint(public))
 	})
 }

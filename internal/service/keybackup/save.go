@@ -202,7 +202,7 @@ func (s *saver) noteCopy(id string, change func(*datakeys.Copy)) error {
 			*c = datakeys.Copy{ID: id}
 			c.Time = s.v.Ledger().Host.Now().UTC()
 		}
-		c.Continuous = s.continuous
+		c.Continuous, c.InBackup = s.continuous, isInBackup(s.place)
 		change(c)
 	})
 }

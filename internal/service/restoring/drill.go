@@ -46,12 +46,14 @@ func (r *Run) drillVault(ctx context.Context, v *graven.Vault, f *Findings) (err
 		err = errreason.With(fmt.Errorf("%w: %s", graven.ErrNoKey, inv.Locked.Cause), errreason.InMessage(inv.Locked.Cause)...)
 	case isMirror(v) || !inv.Incomplete():
 		f.Conclusion = append(f.Conclusion, "decrypted "+countValues(inv.Readable.Values))
+	case r.Keys == nil && r.HasKeys:
+		err = loss("it has encrypted classes, and the data keys in the backup are encrypted; give the private key with --recovery-key")
 	case r.Keys == nil && errors.Is(signingErr, graven.ErrPassphrase): // the passphrase decides the exit code
 		f.Conclusion = append(f.Conclusion, "name the backup of the data keys with --key-backup")
 	case r.Keys == nil:
 		err = loss("it has encrypted classes, and a backup of the ledger holds no data keys; name their backup with --key-backup")
 	default:
-		err = loss("the key backup lacks data keys, so a restore would lose %s; back up the keyring again, and the ledger too", countValues(inv.Missing.Values))
+		err = loss("the key backup lacks data keys, so a restore would lose %s; back up the ledger and its keys again", countValues(inv.Missing.Values))
 	}
 	return errors.Join(signingErr, err)
 }

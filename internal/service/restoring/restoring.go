@@ -35,6 +35,7 @@ type Run struct {
 	Salvage bool
 
 	Keys       *KeyBackup     // may be nil
+	HasKeys    bool           // the source is a folder with a key backup in it
 	KeyOptions graven.Options // open and protect the keys
 	Passphrase bool           // one was given
 	TempDir    string         // the parent of temporary stores; empty for the system's

@@ -131,6 +131,9 @@ func (r *Run) testSigningKey(ctx context.Context, vault string, t KeyTest, state
 	case r.sourceHas(vault, file): // a backup leaves such a file in place, and drops it from its manifest
 		return keyFails, "the backup's copy is outdated or damaged; back up with --with-keys", nil
 	}
+	if r.HasKeys && r.Keys == nil {
+		return keyNotTested, "the keys in the backup are encrypted; test them with --recovery-key FILE", nil
+	}
 	return keyNotTested, "the backup does not hold it; test your own copy with --key FILE", nil
 }
 

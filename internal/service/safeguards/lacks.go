@@ -83,9 +83,11 @@ func (a *assessment) keyBackup() *ledgerpb.Lack {
 	// A new recovery key would lock the earlier one out of its backup.
 	publicKey, keygen := "PUBLIC_KEY_FILE", []string(nil)
 	if a.point.KeyBackup == "" && !recovery.HadKeyBackup(a.vault) {
-		publicKey, keygen = "recovery.pub", []string{"graven keygen --type recovery --out recovery.key >recovery.pub"}
+		publicKey, keygen = "recovery.pub", []string{recovery.Keygen}
 	}
 	switch {
+	case a.knowsRecoveryKey && (a.point.KeyBackup == "" || !a.Served):
+		lack.Commands = []string{a.command(strings.TrimPrefix(recovery.SaveCommand(a.vault), "graven "))}
 	case a.Served || a.report.SigningKeys == elsewhere: // the master key may be out of a command's reach
 		switch {
 		case a.point.KeyBackup != "":
@@ -96,10 +98,8 @@ func (a *assessment) keyBackup() *ledgerpb.Lack {
 			lack.Text += "; add two flags to the server"
 		}
 		lack.Commands = append(keygen, "graven serve ... --key-backup KEYDIR --recovery-key "+publicKey)
-	case a.report.SigningKeys == saved && keygen != nil: // by a backup --with-keys
-		lack.Commands = []string{a.command("keyring backup KEYDIR")}
 	default:
-		lack.Commands = append(keygen, a.command("keyring backup KEYDIR --recovery-key "+publicKey))
+		lack.Commands = append(keygen, a.command("backup DIR --recovery-key "+publicKey))
 	}
 	return lack
 }

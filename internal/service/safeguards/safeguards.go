@@ -92,6 +92,11 @@ func Assess(v *graven.Vault, s Situation) *ledgerpb.Safeguards {
 	a.mirror = a.status.Mirror != ""
 	a.ring, a.ringErr = v.Keyring().Describe()
 	a.unread = recovery.UnreadableNotes(v)
+	if !s.Remote { // only a command on the store's machine can save the keys with the ledger
+		var err error
+		a.knowsRecoveryKey, err = recovery.KnowsKey(v)
+		a.unread.KeyBackup = cmp.Or(a.unread.KeyBackup, err)
+	}
 	a.report = &ledgerpb.Safeguards{Closed: policy.Closed()}
 	if b := a.lastBackup; b != nil {
 		a.report.Backup = &ledgerpb.KnownBackup{Kind: b.Kind, Size: b.Size, Time: timeOf(b.Time)}
@@ -113,6 +118,8 @@ type assessment struct {
 	ringErr    error
 	unread     recovery.Unreadable
 	report     *ledgerpb.Safeguards
+
+	knowsRecoveryKey bool
 }
 
 func (a *assessment) signingKeys() string {

@@ -45,7 +45,7 @@ func adoptCommand(a *cli.App) *cobra.Command {
 			"If the log's signing key is permanently lost and other keys form the vault's authority, they can\n" +
 			"give the log a new key. Pass the proposal that they signed with --authority, and the new signing\n" +
 			"keys with --key.\n\n" + newOriginHelp,
-		Example: "  graven adopt --newest witness/checkpoint --key log.skey --key cosigner.skey\n" +
+		Example: "  graven adopt --newest witness/checkpoint\n" +
 			"  graven adopt --new-origin --reason 'the data center burned down' --newest receipt.json",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -175,7 +175,7 @@ func adviseAdoption(a *cli.App, intro string, names, keyless []string) {
 	if len(keyless) > 0 {
 		a.Talk("The signing keys were not in the backup of %s: add --key FILE for log.skey and again for cosigner.skey. "+
 			"Each vault has its own keys, from vaults/NAME/meta/keys/priv in the original store. If a signer holds them, pass --signer-socket instead. "+
-			"If a key backup has them, repeat the restore with --key-backup and --recovery-key.", strings.Join(keyless, ", "))
+			"If they were saved under a recovery key, repeat the restore with --recovery-key, and with --key-backup if they are in another place.", strings.Join(keyless, ", "))
 	}
 }
 

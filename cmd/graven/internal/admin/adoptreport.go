@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/keybackup/recovery"
 	"graven/record/retention"
 )
 
@@ -44,6 +45,9 @@ func adviseAdoptCommands(a *cli.App, intro string, names []string) {
 // is durable, so an error is only a warning.
 func reportAdopted(ctx context.Context, a *cli.App, s *graven.Store, name string, out map[string]any) {
 	err := withReader(ctx, a, graven.Options{}, name, func(v *graven.Vault) error {
+		for _, command := range recovery.TakeOverCommands(v) {
+			a.Talk("Unless this is a test copy, let its erasures reach the backup's keys once all vaults are adopted: %s", cli.OneLine(command))
+		}
 		rules, err := v.Retention().Overview(ctx)
 		if err != nil || !slices.ContainsFunc(rules.Classes, func(c retention.Class) bool { return c.Encrypt || c.Expires() }) {
 			return err

@@ -130,15 +130,14 @@ func ledgerOf(vault string, names []string) (ledger string, found bool) {
 // opener returns a function that opens the store. The commands open it once for each vault, so that
 // their memory does not grow with the number of vaults, and each vault is recovered if it needs to be.
 // The passphrase is read, or asked for, only once.
-func opener(ctx context.Context, a *cli.App) (func(readOnly bool) (*graven.Store, error), error) {
-	options, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait, SnapshotCommits: -1, SnapshotEvery: -1})
+func opener(ctx context.Context, a *cli.App, options graven.Options) func(readOnly bool) (*graven.Store, error) {
 	return func(readOnly bool) (*graven.Store, error) {
 		o := options
 		if o.ReadOnly = readOnly; readOnly && !a.Conf.Passphrase().Given() {
 			o.OpenKey, o.SealKey = nil, nil // a reader is never asked for the passphrase
 		}
 		return target.OpenWith(ctx, a, o)
-	}, err
+	}
 }
 
 // outcomes collects the results of a command for each of its vaults.

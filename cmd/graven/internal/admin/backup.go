@@ -12,44 +12,70 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/fsx/owner"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
+	"graven/internal/service/keybackup/recovery"
 	"graven/reads"
 )
 
 func backupCommand(a *cli.App) *cobra.Command {
 	var keys, verify bool
+	var f keyFlags
 	cmd := &cobra.Command{
-		Use:   "backup TARGET [--with-keys] [--verify]",
+		Use:   "backup TARGET [--recovery-key FILE] [--verify]",
 		Short: "Back up the store, verifying the data as it is copied",
-		Long: "Back up every vault of the store, read ledgers included, to the directory TARGET or to\n" +
-			"s3://BUCKET/PREFIX. Each vault is copied as of its published checkpoint, and can stay in use. If\n" +
-			"TARGET already holds a backup, only new data is read, and the earlier backup stays valid until the\n" +
-			"new one is complete.\n\n" +
-			"The signing keys are included only with --with-keys, because anyone who has them can sign as this\n" +
-			"log. The keyring of encrypted values is never included, so that erasure also reaches this backup.\n" +
-			"Back it up with \"graven keyring backup\"." +
+		Long: "Back up every vault of the store to the directory TARGET. The store can stay in use. If TARGET already\n" +
+			"holds a backup, only new data is copied, and the earlier backup stays valid until the new one is\n" +
+			"complete.\n\n" +
+			"A restore also needs the store's keys. Give the public half of a recovery key once, here or to\n" +
+			"\"graven init\". The store remembers it, and from then on each backup to a directory also saves the data\n" +
+			"keys and the signing keys, encrypted to it. Keep the private half elsewhere, for \"graven restore\".\n" +
+			"An erasure reaches those keys with the next backup, so TARGET must allow files to be replaced." +
 			cli.Details +
+			"Each vault, read ledgers included, is copied as of its published checkpoint. TARGET can also be\n" +
+			"s3://BUCKET/PREFIX or -. Those backups never have the encrypted keys, because no erasure could reach\n" +
+			"them. \"graven manual backup-methods\" compares all the ways to back up.\n\n" +
+			"Another --recovery-key replaces the one that the store knows. --forget-recovery-key needs no TARGET.\n" +
+			"After a restore or a move, pass --take-over once, so that this store's erasures reach the keys in\n" +
+			"TARGET. Never do that from a test copy.\n\n" +
 			"With --vault, only that vault is backed up. --vault '' backs up all vaults even if GRAVEN_VAULT or\n" +
 			"the vault setting selects one.\n\n" +
 			"TARGET has the layout of a vault directory, plus a manifest, backup.txt, that you can check with\n" +
 			"sha256sum -c. Further vaults are in other-vaults/NAME, each with its own backup.txt, and vaults.txt\n" +
-			"lists them all. If TARGET is -, a full backup is written to standard output as a .tar.zst archive,\n" +
-			"and the result to standard error.\n\n" +
+			"lists them all. The encrypted keys are in keys. If TARGET is -, a full backup is written to standard\n" +
+			"output as a .tar.zst archive, and the result to standard error.\n\n" +
 			"Every log line, root hash, block and value is verified as it is copied. A damaged vault is reported\n" +
 			"and its earlier backup stays valid. The other vaults are still backed up.\n\n" +
 			"Data that is already in TARGET is not read again, so a later backup does not notice damage to it.\n" +
 			"Run it with --verify now and then. That reads every file in TARGET and the vault's whole log, and\n" +
-			"copies again what is damaged in TARGET.\n\n" +
+			"copies again what is damaged in TARGET. The files of the keys are compared in every backup.\n\n" +
 			"With --server, the backup is fetched from a running server or any cluster node, and TARGET is on\n" +
-			"this machine. That requires the role audit. A server never sends its signing keys.\n\n" +
+			"this machine. That requires the role audit. A server never sends its keys.\n\n" +
 			"In a bucket, Object Lock keeps the backup for as long as the ledger's retention periods and holds\n" +
 			"require. AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL say how to reach\n" +
 			"the bucket. Signing keys are never uploaded. See \"graven manual archive\".",
-		Example: "  graven backup /mnt/backup/ledger\n  (cd /mnt/backup/ledger && sha256sum -c backup.txt)\n  graven backup - | ssh elsewhere 'cat >ledger.tar.zst'\n  graven backup s3://records/ledger",
-		Args:    cli.Args(cobra.ExactArgs(1)),
+		Example: "  graven backup /mnt/backup/ledger\n\n" +
+			"  # Once, unless graven init had --recovery-key:\n" +
+			"  " + recovery.Keygen + "\n" +
+			"  graven backup /mnt/backup/ledger --recovery-key recovery.pub",
+		Args: cli.Args(func(cmd *cobra.Command, argv []string) error {
+			if f.forget && len(argv) == 0 {
+				return nil
+			}
+			return cobra.ExactArgs(1)(cmd, argv)
+		}),
 		RunE: func(cmd *cobra.Command, argv []string) error {
+			if err := f.check(a, strings.Join(argv, "")); err != nil {
+				return err
+			}
+			if f.forget {
+				if _, err := f.recipients(cmd.Context(), a); err != nil || len(argv) == 0 {
+					return err
+				}
+				f.forget = false
+			}
 			if argv[0] == "" {
 				return cli.Usage("TARGET is empty: expected a directory, or - for standard output")
 			}
@@ -59,7 +85,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 			if s3archive.IsURL(argv[0]) {
 				if keys {
 					return cli.WithHint(cli.Usage("--with-keys cannot be used with a bucket, because signing keys are never uploaded"),
-						"Keep a copy of each vault's meta/keys/priv elsewhere.")
+						"Leave it out, and also back up to a folder. "+target.SaveKeysAdvice(cmd.Context(), a))
 				}
 				bucket, place, err := openBucket(argv[0])
 				if err != nil {
@@ -68,18 +94,20 @@ func backupCommand(a *cli.App) *cobra.Command {
 				return backup(cmd.Context(), a, argv[0], &backupRun{verify: verify, archive: s3archive.New(bucket, place, s3archive.Options{})})
 			}
 			if keys && a.Conf.Server != "" {
-				return cli.WithHint(cli.Usage("--with-keys cannot be used with --server, because a server never sends its signing keys"),
-					"Run this on the server's machine, where the server can keep running: graven --store DIR backup TARGET --with-keys")
+				return cli.WithHint(cli.Usage("--with-keys cannot be used with --server, because a server never sends its signing keys"), onServersMachine)
 			}
 			if argv[0] != "-" {
 				if err := cli.Apart("TARGET", argv[0], a.Conf.Store); err != nil {
 					return err
 				}
 			}
-			return backup(cmd.Context(), a, argv[0], &backupRun{withKeys: keys, verify: verify})
+			return backup(cmd.Context(), a, argv[0], &backupRun{withKeys: keys, verify: verify, keyFlags: f})
 		},
 	}
-	cmd.Flags().BoolVar(&keys, "with-keys", false, "include the signing keys, readable only by their owner (mode 0600)")
+	cmd.Flags().StringArrayVar(&f.files, "recovery-key", nil, "file with the public recovery key, which the store remembers for later backups; can be repeated")
+	cmd.Flags().BoolVar(&f.forget, "forget-recovery-key", false, "make the store forget its recovery key, so that backups have only the ledger")
+	cmd.Flags().BoolVar(&f.takeOver, "take-over", false, "after a restore or a move, let this store's erasures reach the keys in TARGET; never on a test copy")
+	cmd.Flags().BoolVar(&keys, "with-keys", false, "also copy the files of the signing keys, which no recovery key protects (mode 0600)")
 	cmd.Flags().BoolVar(&verify, "verify", false, "also read what TARGET already has, and copy again what is damaged there")
 	return cmd
 }
@@ -90,6 +118,8 @@ type backupRun struct {
 	coverage
 	withKeys       bool
 	verify         bool
+	keyFlags       keyFlags
+	keys           *keySaver // nil unless the keys are saved under a recovery key
 	source         source
 	archive        *s3archive.Archive // nil unless the target is a bucket
 	progress       *cli.VaultsProgress
@@ -120,6 +150,12 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 		a.Out = a.Err // standard output has the archive
 		defer func() { a.Out = out }()
 	} else {
+		if store, is := b.source.(*storeSource); is {
+			if err := b.prepareKeys(ctx, store, target); err != nil {
+				return err
+			}
+		}
+		warnOfArchiveName(a, target)
 		undo := cli.Undoing(target)
 		if !remote {
 			a.PrepareCopy(a.Conf.Store, target)
@@ -133,7 +169,7 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 	if live && len(b.keyed)+len(b.keyless) > 0 {
 		a.Talk("note: another process has the store open for writing, so the backup ends at the last published checkpoint and may lack the newest writes")
 	}
-	b.noteOmissions()
+	b.noteOmissions(ctx, target)
 	return errors.Join(b.print(b.summary), b.err("backup"), b.gap)
 }
 
@@ -234,7 +270,14 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 	if warnings := b.withWarning(r.Warnings); len(warnings) > 0 {
 		item["warnings"] = warnings
 	}
+	var keysErr error
+	if b.keys != nil {
+		text, keysErr = b.reportKeys(name, text, item)
+	}
 	b.add(item, text)
+	if keysErr != nil {
+		b.fail(name, keysErr)
+	}
 	if noKeys && !r.Keys && !b.info[name].Mirror { // a mirror never has keys
 		b.fail(name, cli.WithHint(
 			fmt.Errorf("the vault was backed up without its signing keys, because meta/keys/priv/log.skey is not in the store: %w", fs.ErrNotExist),
@@ -257,7 +300,7 @@ func (b *backupRun) noteSet(set *backupset.Writer, target string) {
 }
 
 // noteOmissions says whether the signing keys are in the backup, and what else is not.
-func (b *backupRun) noteOmissions() {
+func (b *backupRun) noteOmissions(ctx context.Context, where string) {
 	which := func(names, others []string) string {
 		if len(others) == 0 {
 			return ""
@@ -267,18 +310,11 @@ func (b *backupRun) noteOmissions() {
 	if len(b.keyed) > 0 {
 		b.a.Talk("The signing keys%s are in this backup: anyone who can read it can sign with them. Protect it as you protect the keys.", which(b.keyed, b.keyless))
 	}
-	if len(b.keyless) > 0 {
-		where := ""
-		if b.a.Conf.Server != "" {
-			where = " and --store on the server's machine"
-		}
-		if b.archive != nil {
-			where = " to a directory" + where
-		}
-		b.a.Talk("The signing keys%s are not in this backup, and a restored vault cannot be written without them. "+
-			"Keep a copy of each vault's meta/keys/priv elsewhere, or back up with --with-keys%s. "+
-			"A key backup under a recovery key also has the keys in meta/keys/priv (see: graven manual key-backup). "+
-			"If a signer or an envelope holds the keys, copy them from its folder.", which(b.keyless, b.keyed), where)
+	if len(b.keyless) > 0 && b.keys == nil {
+		b.noteMissingKeys(ctx, where, which(b.keyless, b.keyed))
+	}
+	if len(b.items) > 0 {
+		b.warnOfOldKeys(where)
 	}
 	if ledger, found := ledgerOf(b.names[0], b.all); found && b.a.Conf.VaultGiven && len(b.items) > 0 {
 		b.a.Talk("The read ledger %s was not backed up, and a server cannot answer reads of the restored vault without it. To include it, %s.", ledger, b.a.Conf.HowToCoverAll())

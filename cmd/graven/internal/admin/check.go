@@ -352,7 +352,7 @@ func isAboutStamps(f graven.Finding) bool { return strings.HasPrefix(f.What, ins
 const ledgerAdvice = "The files are intact, but the vault and its read ledger disagree, which a repair cannot change.\n" +
 	"If one was replaced by an older copy, move its folder out of the store, and run: graven restore BACKUP --vault NAME\n" +
 	"Keep the moved folder: it may have the only copy of the vault's keys and of later writes.\n" +
-	"The restored vault is read-only until you run graven adopt with those keys; see: graven manual backup"
+	"The restored vault is read-only until you run graven adopt with those keys; see: graven manual restore"
 
 func isAboutLedger(f graven.Finding) bool { return strings.HasPrefix(f.What, inspect.LedgerPrefix) }
 

@@ -16,8 +16,11 @@ func (b *backupRun) noteRemovals(ctx context.Context, note func(present []string
 	if len(b.keyed)+len(b.keyless) == 0 || errors.Is(errors.Join(b.errs...), graven.ErrConflict) {
 		return
 	}
-	err := note(b.all, func(name string) (*retention.End, error) { return target.Tombstone(ctx, b.a, name) })
-	if err != nil {
+	tombstone := func(name string) (*retention.End, error) { return target.Tombstone(ctx, b.a, name) }
+	if b.keys != nil {
+		tombstone = b.keys.noteRemovals(ctx, tombstone)
+	}
+	if err := note(b.all, tombstone); err != nil {
 		b.a.Talk("warning: a restore from this backup may not know of removed vaults: %s", cli.OneLine(err.Error()))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/service/archive"
+	"graven/internal/service/keybackup"
 	"graven/internal/service/restoring"
 	"graven/local"
 )
@@ -22,16 +23,22 @@ type restoreFlags struct {
 	vkey, before, keyBackup, drillDir string
 	recoveryKeys, keys, upTo          []string
 	drill, storeGiven                 bool
+	hasKeys, ownKeys                  bool // SOURCE has a key backup in it; that is the one in keyBackup
 }
 
 func (f *restoreFlags) usesKeys() bool { return f.drill || f.keyBackup != "" }
 
-func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command) error {
+func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command, source string) error {
+	var inSource string
+	if inSource, f.hasKeys = keybackup.InBackup(source); f.hasKeys && len(f.recoveryKeys) > 0 && !cmd.Flags().Changed("key-backup") {
+		f.keyBackup, f.ownKeys = inSource, true
+	}
 	switch err := cli.RefuseEmpty(cmd, "vkey", "uploaded-before", "key-backup", "drill-dir"); {
 	case err != nil:
 		return err
 	case len(f.recoveryKeys) > 0 && f.keyBackup == "":
-		return cli.Usage("--recovery-key requires --key-backup PLACE")
+		return cli.WithHint(cli.Usage("%s is not a backup folder with keys in it, so --recovery-key requires --key-backup PLACE", cli.OneLine(source)),
+			"Check the path. If the keys were saved elsewhere, name that place with --key-backup. To restore only the ledger, leave out --recovery-key.")
 	case !f.drill && f.drillDir != "":
 		return cli.Usage("--drill-dir requires --drill")
 	case !f.drill && len(f.keys) > 0:
@@ -39,7 +46,7 @@ func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command) error {
 	}
 	for _, name := range []string{"passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command"} {
 		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() != "" && !f.usesKeys() {
-			a.Talk("note: --%s has no effect on %s without --key-backup or --drill", name, cmd.CommandPath())
+			a.Talk("note: --%s has no effect on %s without --recovery-key, --key-backup or --drill", name, cmd.CommandPath())
 		}
 	}
 	return nil
@@ -48,15 +55,15 @@ func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command) error {
 func restoreCommand(a *cli.App) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
-		Use:   "restore SOURCE [--vkey KEY|@FILE] [--key-backup PLACE [--recovery-key FILE]] [--drill]",
+		Use:   "restore SOURCE [--recovery-key FILE] [--vkey KEY|@FILE] [--drill]",
 		Short: "Restore the vaults of a backup",
-		Long: "Restore every vault of a backup, and verify it. SOURCE is a backup directory, s3://BUCKET/PREFIX, a\n" +
-			".tar.zst file, or - to read such a file from standard input. The store is created if it does not\n" +
-			"exist. To finish an interrupted restore, run it again.\n\n" +
+		Long: "Restore every vault of the backup in the directory SOURCE, and verify it. With the private half of the\n" +
+			"recovery key in --recovery-key, the data keys and the signing keys are restored too. The store is\n" +
+			"created if it does not exist. To finish an interrupted restore, run it again.\n\n" +
 			"You can read a restored vault and create proofs from it, but it is read-only until you run\n" +
-			"\"graven adopt\", because others may have seen records that were written after the backup. Unless the\n" +
-			"backup includes the signing keys, pass your own copies to \"graven adopt\" with --key." +
+			"\"graven adopt\", because others may have seen records that were written after the backup." +
 			cli.Details +
+			"SOURCE can also be s3://BUCKET/PREFIX, a .tar.zst file, or - to read such a file from standard input.\n\n" +
 			"With --vault, only that vault and its read ledger are restored. --vault '' restores all vaults even\n" +
 			"if GRAVEN_VAULT or the vault setting selects one. A vault keeps its name. An earlier restore of it\n" +
 			"that has not been adopted is replaced if this backup continues it; no other vault is ever replaced.\n\n" +
@@ -65,9 +72,9 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"the backup is reported and not restored; the others are.\n\n" +
 			"With --vkey, the vault that --vault names, or else the backup's first vault, must belong to the log\n" +
 			"with that verifier key. GRAVEN_LOG_KEY and the setting log-key apply to the vault whose log they name.\n\n" +
-			"A backup of the ledger has no data keys. --key-backup restores the keyrings too, and with\n" +
-			"--recovery-key also the signing keys. The passphrase or master key that you give protects them in\n" +
-			"the new store. The command says which encrypted values are readable, erased or without a key.\n\n" +
+			"If the keys are in another place than SOURCE, as those of a server are, name it with --key-backup.\n" +
+			"The passphrase or master key that you give protects the keys in the new store. The command says\n" +
+			"which encrypted values are readable, erased or without a key.\n\n" +
 			"--drill only tests the backups. It restores into a temporary folder, decrypts every value, checks\n" +
 			"that the saved signing keys fit, prints a report and removes the folder. It fails if a real restore\n" +
 			"would lose anything that the backups should hold. If --store is the store that was backed up, the\n" +
@@ -76,12 +83,12 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"by delete markers. SOURCE can also be a directory to which such an archive was downloaded; see\n" +
 			"\"graven manual archive\". An interrupted restore from a bucket keeps its downloads for the next run.\n" +
 			"For that, --leave-blocks, --up-to and --salvage, see \"graven manual partial-restore\".",
-		Example: "  graven restore /mnt/backup/ledger --store /srv/ledger\n" +
-			"  graven restore s3://records/ledger --store /srv/ledger --vkey @log.vkey\n" +
-			"  graven restore s3://records/ledger --key-backup s3://keys/ledger --recovery-key recovery.key --drill",
+		Example: "  graven restore /mnt/backup/ledger --recovery-key recovery.key\n" +
+			"  graven restore /mnt/backup/ledger --recovery-key recovery.key --drill\n" +
+			"  graven restore s3://records/ledger --key-backup s3://keys/ledger --recovery-key recovery.key --vkey @log.vkey",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			if err := f.check(a, cmd); err != nil {
+			if err := f.check(a, cmd, argv[0]); err != nil {
 				return err
 			}
 			f.storeGiven = cmd.Flags().Changed("store")
@@ -95,8 +102,8 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.vkey, "vkey", "", "refuse the backup unless its log has this verifier key (or @FILE to read the key from a file)")
 	cmd.Flags().StringVar(&f.before, "uploaded-before", "", "from a bucket, restore the newest backup that was uploaded before this time, date or age")
 	cmd.Flags().StringArrayVar(&f.upTo, "up-to", nil, "VAULT=SIZE: from a bucket, restore that vault's newest backup with at most SIZE records; can be repeated")
-	cmd.Flags().StringVar(&f.keyBackup, "key-backup", "", "also restore the keys from this directory or s3://BUCKET/PREFIX")
-	cmd.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil, "file with the private key to which the key backup is encrypted; can be repeated")
+	cmd.Flags().StringVar(&f.keyBackup, "key-backup", "", "take the keys from this directory or s3://BUCKET/PREFIX instead of SOURCE")
+	cmd.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil, "file with the private recovery key, which decrypts the saved keys; can be repeated")
 	cmd.Flags().BoolVar(&f.drill, "drill", false, "only test the backups, in a temporary folder")
 	cmd.Flags().StringVar(&f.drillDir, "drill-dir", "", "directory for the temporary folder of --drill (default $TMPDIR)")
 	cmd.Flags().StringArrayVar(&f.keys, "key", nil, "with --drill, a file with a saved signing key to test; can be repeated")
@@ -106,8 +113,8 @@ func restoreCommand(a *cli.App) *cobra.Command {
 
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
-	r := &restoreRun{outcomes: outcomes{a: a}, advice: memberAdvice, partial: f.partial}
-	r.Run = restoring.Run{Source: source, Earlier: f.before != "", Salvage: f.partial.salvage, Passphrase: a.Conf.Passphrase().Given(), TempDir: f.drillDir}
+	r := &restoreRun{outcomes: outcomes{a: a}, advice: memberAdvice, partial: f.partial, ownKeys: f.ownKeys}
+	r.Run = restoring.Run{Source: source, Earlier: f.before != "", Salvage: f.partial.salvage, Passphrase: a.Conf.Passphrase().Given(), TempDir: f.drillDir, HasKeys: f.hasKeys}
 	if r.upTo, err = f.parseUpTo(archived); err != nil {
 		return err
 	}
@@ -120,6 +127,10 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 	}
 	if f.keyBackup != "" {
 		if r.Keys, err = openKeySource(ctx, f.keyBackup, f.recoveryKeys); err != nil {
+			if f.ownKeys && (errors.Is(err, keybackup.ErrWrongKey) || errors.Is(err, graven.ErrNotFound)) {
+				err = cli.WithHint(err, "Nothing was restored. Give the private half of the recovery key that the store had at its last backup to this folder. "+
+					"To restore only the ledger, leave out --recovery-key.")
+			}
 			if f.drill && !endsCommand(ctx, err) && !errors.As(err, new(*cli.UsageError)) { // such as a key that no longer fits
 				r.errs = append(r.errs, err)
 				r.noteDrill(ctx, a, f.storeGiven)

@@ -22,6 +22,9 @@ import (
 // openKeySource finds a wrong place or recovery key before the ledger is downloaded.
 func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k *restoring.KeyBackup, err error) {
 	k = &restoring.KeyBackup{Plain: len(recoveryKeys) == 0}
+	if inside, found := keybackup.InBackup(place); found {
+		place = inside
+	}
 	if k.Place, err = target.KeyPlace("--key-backup", place); err != nil {
 		return nil, err
 	}
@@ -109,6 +112,19 @@ func (r *restoreRun) restoreKeys(ctx context.Context) error {
 	return nil
 }
 
+// skipsKeys reports whether the source has keys that this restore does not take.
+func (r *restoreRun) skipsKeys() bool { return r.HasKeys && r.Keys == nil }
+
+// recallRecoveryKey lets the next backup of the restored store save its keys again.
+func (r *restoreRun) recallRecoveryKey(ctx context.Context) {
+	if !r.ownKeys || len(r.restored) == 0 {
+		return
+	}
+	if err := target.RecallRecoveryKey(ctx, r.a, r.store, r.Keys.Place, r.Keys.Identities, r.Keys.Vaults); err != nil {
+		r.warnings = append(r.warnings, fmt.Sprintf("the store does not know its recovery key: %v. %s", err, giveRecoveryKey))
+	}
+}
+
 // withReader opens one vault for reading, while this process holds the store's lock.
 func withReader(ctx context.Context, a *cli.App, o graven.Options, name string, fn func(*graven.Vault) error) (err error) {
 	o.ReadOnly = true
@@ -143,7 +159,7 @@ func (r *restoreRun) keysOf(ctx context.Context, v *graven.Vault, item map[strin
 		if r.Drill != nil {
 			r.describe(name, append(target.InventoryLines(inv), found.Conclusion...)...)
 		} else {
-			target.TellInventory(r.a, inv, name, v.Status().Mirror != "")
+			target.TellInventory(r.a, inv, name, v.Status().Mirror != "" || r.skipsKeys()) // finish says how to add them
 		}
 	}
 	if errors.Is(err, restoring.ErrShredsSkipped) {

@@ -29,6 +29,7 @@ type restoreRun struct {
 
 	described map[string][]string // the lines of a drill's report, by vault
 	warnings  []string
+	ownKeys   bool // the keys come from the source's own folder
 	installed bool     // this run has taken private keys from the key backup
 	signable  []string // VAULT=SIZE, for each vault whose log key is saved only up to that size
 
@@ -238,6 +239,7 @@ func (r *restoreRun) finish(ctx context.Context) error {
 			return r.existsError(name, present)
 		}
 	}
+	r.recallRecoveryKey(ctx)
 	if r.installed && !r.a.Conf.Passphrase().Given() && !r.a.JSON() {
 		r.a.Talk("note: no passphrase was given, so none protects the restored keys; set one for each vault with: graven key encrypt --store %s --vault NAME",
 			cli.Quote(cli.OneLine(r.a.Conf.Store)))
@@ -263,6 +265,11 @@ func (r *restoreRun) finish(ctx context.Context) error {
 		r.a.Talk("note: restored as mirrors, which need no adoption: %s", strings.Join(r.mirrors, ", "))
 	}
 	waiting := slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return slices.Contains(r.mirrors, name) })
+	if r.skipsKeys() && len(waiting) > 0 {
+		r.a.Talk("The backup also has the keys, which encrypted values and new writes need. Before you adopt, add them with: graven restore %s --recovery-key PRIVATE_KEY_FILE",
+			cli.Quote(cli.OneLine(r.Source)))
+		r.keyless = nil
+	}
 	switch len(waiting) {
 	case 0:
 	case 1:

@@ -7,6 +7,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/inspect"
@@ -39,8 +40,8 @@ func openSource(ctx context.Context, a *cli.App) (source, coverage, error) {
 	if err != nil {
 		return nil, c, err
 	}
-	open, err := opener(ctx, a)
-	return &storeSource{a: a, open: open}, c, err
+	options, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait, SnapshotCommits: -1, SnapshotEvery: -1})
+	return &storeSource{a: a, options: options, open: opener(ctx, a, options)}, c, err
 }
 
 // storeSource opens the store once for each vault, except for checks that share its lock.
@@ -48,6 +49,9 @@ type storeSource struct {
 	a      *cli.App
 	open   func(readOnly bool) (*graven.Store, error)
 	locked *graven.Store // for checks; nil if the store cannot be opened for writing
+
+	options graven.Options // of open
+	keys    *keySaver      // nil unless a backup to a folder saves the keys too
 }
 
 // beginChecks takes the store's lock if it can. With the lock a check can recover and rebuild; without
@@ -96,7 +100,12 @@ func (l *storeSource) beginSet(dir string, names, all []string) (*backupset.Writ
 }
 
 func (l *storeSource) backup(ctx context.Context, name, dir string, o graven.BackupOptions) (*graven.BackupReport, error) {
-	return l.reading(ctx, name, func(s *graven.Store) (*graven.BackupReport, error) { return local.Backup(ctx, s, name, dir, o) })
+	return l.reading(ctx, name, func(s *graven.Store) (*graven.BackupReport, error) {
+		if l.keys != nil {
+			return l.keys.backup(ctx, s, name, dir, o)
+		}
+		return local.Backup(ctx, s, name, dir, o)
+	})
 }
 
 func (l *storeSource) stream(ctx context.Context, name string, to graven.BackupStream, o graven.BackupOptions) (*graven.BackupReport, error) {

@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/keybackup"
+	"graven/internal/service/keybackup/recovery"
 	"graven/local"
 	"graven/reads"
 )
@@ -19,21 +22,33 @@ import (
 func initCommand(a *cli.App) *cobra.Command {
 	var origin string
 	var ifMissing bool
+	var recoveryKeys []string
 	cmd := &cobra.Command{
-		Use:   "init [--origin ORIGIN] [--if-missing]",
+		Use:   "init [--recovery-key FILE] [--origin ORIGIN] [--if-missing]",
 		Short: "Create a store with its first vault",
 		Long: "Create a store in --store with its first vault (--vault, default main), and print the log's verifier\n" +
 			"key. The directory must be new or empty, and not inside another store or backup.\n\n" +
 			"Anyone who verifies your proofs needs the verifier key. Send it through a channel that you both\n" +
 			"trust.\n\n" +
+			"With --recovery-key, the store remembers that public key, and \"graven backup DIR\" saves all that a\n" +
+			"restore needs. You can also give the key later, to the first backup.\n\n" +
 			"The vault's keys are stored under meta/keys in its folder, and the signing keys stay there. With\n" +
 			"--passphrase-file, they are encrypted before they are first written to disk. If the signer of\n" +
 			"--signer-socket has unused keys that are named after --origin, the vault uses those instead.",
-		Example: "  graven init --store /srv/ledger --origin ledger.example.com/main",
+		Example: "  graven init >log.vkey\n\n" +
+			"  # With a recovery key for backups, in another directory, and with a public name:\n" +
+			"  " + recovery.Keygen + "\n" +
+			"  graven init --recovery-key recovery.pub --store /srv/ledger --origin ledger.example.com/main",
 		Args:    cli.ArgsWithHint(cobra.NoArgs, "To choose the store's directory, use: graven init --store DIR"),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cli.Apart("--store", a.Conf.Store, ""); err != nil {
 				return err
+			}
+			var to keybackup.Recipients
+			if len(recoveryKeys) > 0 {
+				if to, err = target.RecoveryRecipients(cmd.Context(), recoveryKeys); err != nil {
+					return err
+				}
 			}
 			o, err := target.WithKeys(cmd.Context(), a, graven.Options{})
 			if err != nil {
@@ -42,7 +57,7 @@ func initCommand(a *cli.App) *cobra.Command {
 			s, err := local.Create(cmd.Context(), a.Conf.Store, graven.CreateOptions{Vault: a.Conf.Vault, Origin: origin}, o)
 			if ifMissing && errors.Is(err, graven.ErrStoreExists) {
 				a.Talk("%s already holds a store; nothing was changed.", a.Conf.Store)
-				return target.CompareStore(cmd.Context(), a)
+				return errors.Join(target.CompareStore(cmd.Context(), a), compareRecoveryKey(cmd.Context(), a, to))
 			} else if err != nil {
 				return err
 			}
@@ -57,12 +72,34 @@ func initCommand(a *cli.App) *cobra.Command {
 			}
 			noteKeyFiles(a, s, v.Name(), origin)
 			a.NoteOpenFolder()
-			return welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()})
+			if err := welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()}); err != nil || len(recoveryKeys) == 0 {
+				return err
+			}
+			if err := target.RememberRecoveryKey(a, s, to); err != nil {
+				return cli.WithHint(err, "The store was created. "+giveRecoveryKey)
+			}
+			return nil
 		},
 	}
+	cmd.Flags().StringArrayVar(&recoveryKeys, "recovery-key", nil, "file with the public recovery key to which graven backup encrypts the store's keys; can be repeated")
 	cmd.Flags().StringVar(&origin, "origin", "", "public name of the log, its C2SP origin (default graven.local/<vault id>)")
 	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed without changing anything if the store already exists")
 	return cmd
+}
+
+const giveRecoveryKey = "Give it the recovery key with: graven backup DIR --recovery-key PUBLIC_KEY_FILE"
+
+// compareRecoveryKey warns if a store that exists does not know the recovery keys that were given, if any.
+func compareRecoveryKey(ctx context.Context, a *cli.App, given keybackup.Recipients) error {
+	if len(given.PublicKeys()) == 0 {
+		return nil
+	}
+	return target.WithStoreNotes(ctx, a, func(s *graven.Store) error {
+		if known, err := keybackup.Known(s); err != nil || !slices.Equal(known.PublicKeys(), given.PublicKeys()) {
+			a.Talk("warning: the store does not use this --recovery-key. %s", giveRecoveryKey)
+		}
+		return nil
+	})
 }
 
 // noteKeyFiles warns someone who may have expected the signer's keys for a new vault.
@@ -75,7 +112,11 @@ func noteKeyFiles(a *cli.App, s *graven.Store, vault, origin string) {
 // welcome says what was made, and what to keep.
 func welcome(a *cli.App, where string, v target.Made) error {
 	a.Talk("Created vault %q in %s.", v.Vault, where)
-	a.Talk("Anyone who verifies your proofs needs this verifier key. Send it through a channel that you both trust:")
+	if cli.IsTerminal(a.Out) {
+		a.Talk("Anyone who verifies your proofs needs this verifier key. Send it through a channel that you both trust:")
+	} else {
+		a.Talk("Its verifier key went to standard output. Anyone who verifies your proofs needs it, so send it through a channel that you both trust.")
+	}
 	return a.Print(v, func(w io.Writer) { fmt.Fprintln(w, v.Keys[0]) })
 }
 

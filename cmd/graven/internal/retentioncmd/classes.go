@@ -210,8 +210,7 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 		a.Talk("note: the class is not encrypted, so graven dispose destroys its expired values only after --close, or with --free-expired")
 	}
 	if c.Encrypt && !before.Encrypt {
-		a.Talk("The data keys are in the vault's keyring, which graven backup does not copy. Losing the keyring loses the\n" +
-			"encrypted values, so back it up after you write: graven keyring backup DIR")
+		a.Talk("Encrypted values can be read only with the data keys in the vault's keyring, so back those up after you write.\n%s", target.SaveKeysAdvice(ctx, a))
 	}
 	bindsAll := slices.ContainsFunc(o.Bindings, func(b retention.Binding) bool { return b.Scope.Value == "" })
 	if c.Encrypt && !before.Encrypt && !bindsAll && name == defaultClass(v) {

@@ -123,20 +123,34 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 	if err != nil {
 		return err
 	}
+	inside, inBackup := keybackup.InBackup(where)
+	if inBackup {
+		where = inside
+	}
 	place, err := target.KeyPlace("DIR", where)
 	if err != nil {
 		return err
 	}
+	var restored []keybackup.Vault // without mirrors, whose backups need no keys
 	restore := func(v *graven.Vault) error {
 		r, err := keybackup.Restore(ctx, v, place, ids)
 		if err != nil {
-			return notFound(err, "Give the place that --key-backup named. It has a folder for the id of each vault, which graven status shows.")
+			return notFound(err, "Give the folder of graven backup, or the place that --key-backup named. The keys there have a folder for the id of each vault, which graven status shows.")
+		}
+		if v.Status().Mirror == "" {
+			restored = append(restored, r.Vault)
 		}
 		k.warnIfRemoved(v, r.Vault)
 		r.CheckProtection(k.a.Conf.Passphrase().Given(), k.a.Conf.MasterKey().Given())
 		return k.printRestored(v, r, k.tellInventory(ctx, v))
 	}
-	return k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })
+	err = k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })
+	if !inBackup || len(restored) == 0 {
+		return err
+	}
+	return errors.Join(err, target.WithStoreNotes(ctx, k.a, func(s *graven.Store) error {
+		return target.RecallRecoveryKey(ctx, k.a, s, place, ids, restored)
+	}))
 }
 
 // printRestored fails if the backup could not supply all that it should have.

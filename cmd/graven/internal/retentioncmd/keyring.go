@@ -24,17 +24,17 @@ func keyringCommand(a *cli.App) *cobra.Command {
 	status := func(cmd *cobra.Command, _ []string) error { return keyringStatus(cmd.Context(), a) }
 	return withSubcommands(&cobra.Command{
 		Use:   "keyring [status | backup DIR | restore DIR | forget DIR | rotate | write-off]",
-		Short: "Back up, restore and protect the data keys of encrypted values",
+		Short: "Show, protect and restore the data keys of encrypted values",
 		Long: "The keyring holds the data keys of a vault's encrypted values. It is in meta/keys/data in the vault's\n" +
-			"folder, outside the ledger, so that a key can be destroyed. Ledger backups and mirrors do not have it.\n" +
-			"Losing the keyring loses the encrypted values.\n\n" +
+			"folder, outside the ledger, so that a key can be destroyed. Losing the keyring loses the encrypted\n" +
+			"values. \"graven backup\" saves it once the store knows its recovery key. A mirror does not have it.\n\n" +
 			"A master key wraps the data keys. A new keyring protects it with the first of these that is given:\n\n" +
 			"  --master-key-file FILE   32 bytes as hex, base64 or raw: openssl rand -hex 32\n" +
 			"  --signer-socket FILE     a signer that has the file master.key in its directory\n" +
 			"  --passphrase-file FILE   the passphrase of the signing keys\n" +
 			"  none of them             only the permissions of its file\n\n" +
 			"\"graven keyring rotate\" changes the protection of an existing keyring.",
-		Example: "  graven keyring backup /mnt/keys/ledger\n  graven keyring status",
+		Example: "  graven keyring status",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE:    status,
 	}, &cobra.Command{

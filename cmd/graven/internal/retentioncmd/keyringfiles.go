@@ -150,8 +150,10 @@ func keyringBackupCommand(a *cli.App) *cobra.Command {
 	}
 	cmd := withRecoveryKey(a, dirCommand(a, &cobra.Command{
 		Use:   "backup DIR [--recovery-key FILE] [--take-over]",
-		Short: "Back up the keyring of every vault",
-		Long: "Copy the keyring of every vault, or of --vault, to a folder in DIR that is named after the vault's id.\n" +
+		Short: "Back up the keys to another place than the ledger",
+		Long: "Most stores do not need this command, because \"graven backup\" saves the keys with the ledger once the\n" +
+			"store knows its recovery key. Use it if the ledger's backup is in a bucket or on write-once media.\n\n" +
+			"Copy the keyring of every vault, or of --vault, to a folder in DIR that is named after the vault's id.\n" +
 			"The store can stay in use. New data keys are made as values are written, so back up the keyring after\n" +
 			"every \"graven backup\".\n\n" +
 			"An earlier backup in DIR is brought up to date, and so loses the keys that were shredded since. Keep\n" +
@@ -160,7 +162,7 @@ func keyringBackupCommand(a *cli.App) *cobra.Command {
 			"signer is needed to make the backup and to restore it.\n\n" +
 			"With --recovery-key, the backup is the one that \"graven serve --key-backup\" keeps. It has the signing\n" +
 			"keys too, needs only the private recovery key for a restore, and DIR may be s3://BUCKET/PREFIX.",
-		Example: "  graven backup /mnt/backup/ledger\n  graven keyring backup /mnt/keys/ledger",
+		Example: "  graven keyring backup /mnt/keys/ledger --recovery-key recovery.pub",
 	}, plain), "also save the signing keys, and encrypt all keys to the public recovery key in this file", encrypted)
 	cmd.Flags().BoolVar(&takeOver, "take-over", false, "after a recovery or a move, make this store the backup's owner, so that its shreds reach DIR and other copies are refused; never on a test copy")
 	return cmd
@@ -170,7 +172,7 @@ func (k *keyrings) backup(ctx context.Context, dir string) error {
 	if err := cli.WantDirectory("DIR", dir); err != nil {
 		return err
 	}
-	if err := cli.Outside("DIR", dir); err != nil {
+	if err := target.OutsideLedgers("DIR", dir); err != nil {
 		return err
 	}
 	found, unprotected := false, false
@@ -202,8 +204,10 @@ func (k *keyrings) backup(ctx context.Context, dir string) error {
 	})
 	err = k.noteRemovals(ctx, err, func(end *retention.End) error { return keybackup.NotePlainRemoval(dir, end) })
 	if unprotected {
-		k.a.Talk("The master key in this backup is not protected: anyone who can read it and the ledger can read the encrypted values. " +
-			"To protect it, run graven keyring rotate with --new-master-key-file FILE or --to passphrase, and back up again.")
+		k.a.Talk("The master key in this backup is not protected: anyone who can read it and the ledger can read the encrypted values.\n"+
+			"To protect it, create a key file with: %s\n"+
+			"Then run: graven keyring rotate --new-master-key-file master.key\n"+
+			"From then on, pass --master-key-file master.key to every command, and first repeat this backup.", makeMasterKey("master.key"))
 	}
 	if err == nil && !found {
 		k.a.Talk("There is no keyring, so nothing was backed up. A vault gets one with its first encrypted class.")
@@ -229,15 +233,20 @@ func keyringRestoreCommand(a *cli.App) *cobra.Command {
 			"mirror, unless a hold or a period keeps the key. Without --vault, every vault is restored.\n\n" +
 			"Run it after \"graven restore\", before or after \"graven adopt\". It also gives a mirror the keys to read\n" +
 			"encrypted values. No other process may be writing to the store.\n\n" +
-			"With --recovery-key, DIR is a key backup, and may be s3://BUCKET/PREFIX. Before \"graven adopt\", the\n" +
-			"signing keys are installed too. The passphrase or master key that you give protects what is restored.",
-		Example: "  graven restore /mnt/backup/ledger --store ledger\n  graven keyring restore /mnt/keys/ledger --store ledger",
+			"With --recovery-key, DIR is the folder of \"graven backup\", or a separate key backup, which may be\n" +
+			"s3://BUCKET/PREFIX. Before \"graven adopt\", the signing keys are installed too. The passphrase or master\n" +
+			"key that you give protects what is restored.",
+		Example: "  graven keyring restore /mnt/backup/ledger --recovery-key recovery.key",
 	}, (*keyrings).restore), "file with the private recovery key of a key backup", (*keyrings).restoreKeys)
 }
 
 func (k *keyrings) restore(ctx context.Context, dir string) error {
 	if _, err := os.Stat(dir); err != nil {
 		return err
+	}
+	if _, found := keybackup.InBackup(dir); found {
+		return cli.WithHint(cli.Usage("the keys in %s are encrypted to a recovery key", dir),
+			"Give its private half: graven keyring restore "+cli.Quote(cli.OneLine(dir))+" --recovery-key PRIVATE_KEY_FILE")
 	}
 	found := false
 	restore := func(v *graven.Vault) error {
@@ -299,7 +308,13 @@ func keyringForgetCommand(a *cli.App) *cobra.Command {
 func (k *keyrings) forget(ctx context.Context, dir string) error {
 	found := false
 	err := k.eachVault(ctx, func(v *graven.Vault) error {
-		if err := v.Keyring().ForgetBackup(dir); errors.Is(err, graven.ErrNotFound) {
+		dir := dir
+		err := v.Keyring().ForgetBackup(dir)
+		if errors.Is(err, graven.ErrNotFound) { // it may be the folder of graven backup
+			dir = filepath.Join(dir, keybackup.Subfolder)
+			err = v.Keyring().ForgetBackup(dir)
+		}
+		if errors.Is(err, graven.ErrNotFound) {
 			return nil
 		} else if err != nil {
 			return err

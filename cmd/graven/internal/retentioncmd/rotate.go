@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 
 	"github.com/spf13/cobra"
 
@@ -33,7 +34,7 @@ func rotateCommand(a *cli.App) *cobra.Command {
 			"rotated and destroyed what protected the old master key. Back up the keyring before you destroy that.",
 		Example: "  (umask 077; openssl rand -hex 32 >new.key)\n" +
 			"  graven keyring rotate --master-key-file old.key --new-master-key-file new.key\n" +
-			"  graven keyring backup /mnt/keys/ledger --master-key-file new.key",
+			"  graven backup /mnt/backup/ledger --master-key-file new.key",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cli.RefuseEmpty(cmd, "new-master-key-file", "new-master-key-command", "to"); err != nil {
@@ -61,12 +62,18 @@ type protection struct {
 	external target.MasterKey
 }
 
+// makeMasterKey returns the shell command that creates a master key file. It never overwrites one.
+func makeMasterKey(file string) string { return "(set -C; umask 077; openssl rand -hex 32 >" + file + ")" }
+
 func chooseProtection(ctx context.Context, a *cli.App, source cli.SecretSource, to string) (protection, error) {
 	switch {
 	case source.Given() && to != "":
 		return protection{}, cli.Usage("--%s and --to cannot be used together", source.Flag())
 	case source.Given():
 		key, err := target.ReadMasterKey(ctx, a, source)
+		if errors.Is(err, fs.ErrNotExist) && source.Command == "" {
+			err = cli.WithHint(err, "The file must hold the new key. Create it with: "+makeMasterKey(cli.Quote(cli.OneLine(source.File))))
+		}
 		return protection{byExternal, key}, err
 	case to == "signer" && a.Conf.SignerSocket == "":
 		return protection{}, cli.Usage("--to signer requires --signer-socket FILE")
@@ -96,8 +103,8 @@ func (k *keyrings) rotate(ctx context.Context, next protection) error {
 		})
 	})
 	if found {
-		k.a.Talk("Earlier backups of the keyring still need the old protection. Before you destroy that, run: graven keyring backup DIR\n" +
-			"A backup that was made with --recovery-key is not affected.")
+		k.a.Talk("Keys that were saved under a recovery key are not affected. Any other copy of the keyring still needs the old\n" +
+			"protection, so make that copy again before you destroy the old master key or passphrase.")
 	} else if err == nil {
 		k.a.Talk("There is no keyring, so nothing was changed. A vault gets one with its first encrypted class.")
 	}

@@ -29,8 +29,7 @@ func writeOffCommand(a *cli.App) *cobra.Command {
 			"A write-off ends no period and no legal hold. If a lost key is restored later, its values can be read\n" +
 			"again. With nothing lost, nothing is written.\n\n" +
 			"It requires the rights and approvals of a shred. It is refused while the keyring is locked or damaged,\n" +
-			"a backup folder has a key, or a node of the cluster does not answer. Graven 0.2.0 opens a vault with a\n" +
-			"write-off read-only.",
+			"a backup folder has a key, or a node of the cluster does not answer.",
 		Example: "  graven keyring write-off --dry-run\n  graven keyring write-off --reason 'lost with the disk, incident 114'",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -3,12 +3,12 @@ package target
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
 )
 
 // KeyPlace opens the key backup that a flag or an argument names. It makes no request.
@@ -29,7 +29,18 @@ func KeyPlaceToWrite(flag, text string) (keybackup.Place, error) {
 	if err != nil || archive.IsURL(text) {
 		return place, err
 	}
-	return place, cli.Outside(flag, text)
+	return place, OutsideLedgers(flag, text)
+}
+
+// OutsideLedgers is [cli.Outside] for a separate backup of keys.
+func OutsideLedgers(flag, dir string) error {
+	err := cli.Outside(flag, dir)
+	for _, backup := range []string{dir, filepath.Dir(filepath.Clean(dir))} {
+		if err != nil && cli.IsBackup(backup) {
+			return cli.WithHint(err, "To keep the keys in that backup, use: graven backup "+cli.Quote(cli.OneLine(backup))+" --recovery-key PUBLIC_KEY_FILE")
+		}
+	}
+	return err
 }
 
 // RecoveryKeyText reads one file of --recovery-key.
@@ -75,6 +86,7 @@ func RecoveryIdentities(ctx context.Context, files ...string) (keybackup.Identit
 // NoteNewKeys follows a change of signing keys. With JSON output only "graven status" says so.
 func NoteNewKeys(a *cli.App) {
 	if a.Conf.Output == "text" {
-		a.Talk("Earlier backups of the signing keys are now outdated. With --key-backup, graven status warns until the server has saved the new keys. A signer needs its own backup. Otherwise %s.", recovery.SaveAgain)
+		a.Talk("Earlier backups of the signing keys are now outdated. A server with --key-backup saves the new keys by itself, and a signer needs its own backup. " +
+			"Otherwise back up now. Until then, this shows a warning and the command: graven status")
 	}
 }

@@ -133,8 +133,8 @@ func rewriteKeys(ctx context.Context, a *cli.App, o graven.Options, become strin
 	}
 	return a.Print(map[string]any{"vault": a.Conf.Vault, "files": files, "now": become}, func(w io.Writer) {
 		fmt.Fprintf(w, "ok: %s of vault %s: now %s\n", strings.Join(files, ", "), a.Conf.Vault, become)
-		a.Talk("Copies of these files are now outdated, because they keep their old protection. Run graven backup DIR --with-keys and " +
-			"graven keyring backup DIR again. A backup that was made with --recovery-key is not affected.")
+		a.Talk("Copies of these files are now outdated, because they keep their old protection. Keys that were saved under a recovery key " +
+			"are not affected. If you keep other copies, make them again.")
 	})
 }
 

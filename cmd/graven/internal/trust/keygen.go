@@ -37,11 +37,12 @@ func keygenCommand(a *cli.App) *cobra.Command {
 			"With --from, the key is an existing Ed25519 key in an HSM or a key service, and FILE gets a reference\n" +
 			"to it. DEVICE is ssh-agent:SOCKET, or the URL of a Transit key, https://HOST/v1/MOUNT/keys/NAME.\n" +
 			"--sign accepts the reference, and graven signer loads it if FILE ends in .keyref.\n\n" +
-			"--type recovery needs no NAME. It writes an age identity that decrypts key backups, and prints the\n" +
-			"public key for \"graven serve --recovery-key\".",
-		Example: "  graven keygen alice --out alice.skey >alice.vkey\n" +
-			"  graven keygen safe --from ssh-agent:/run/hsm/agent --out safe.keyref >safe.vkey\n" +
-			"  graven keygen --type recovery --out recovery.key >recovery.pub",
+			"--type recovery needs no NAME. It writes the private half of a recovery key to FILE, and prints the\n" +
+			"public half. Give the public half to \"graven init\", \"graven backup\" or \"graven serve\" with\n" +
+			"--recovery-key. Keep FILE away from the store: \"graven restore\" needs it to decrypt the saved keys.",
+		Example: "  graven keygen --type recovery --out recovery.key >recovery.pub\n" +
+			"  graven keygen alice --out alice.skey >alice.vkey\n" +
+			"  graven keygen safe --from ssh-agent:/run/hsm/agent --out safe.keyref >safe.vkey",
 		Args: cli.Args(func(cmd *cobra.Command, argv []string) error {
 			if o.kind == "recovery" && len(argv) == 0 {
 				return nil

@@ -33,7 +33,7 @@ func generateRecoveryKey(a *cli.App, out string) error {
 		return errors.Join(err, os.Remove(out))
 	}
 	return a.Print(map[string]string{"publicKey": key.Recipient().String(), "file": out}, func(w io.Writer) {
-		a.Talk("Keep %s safe, and off the server. Without it, the key backup cannot be restored.", cli.OneLine(out))
+		a.Talk("Keep %s safe, away from the store and its backups. Without it, the keys in a backup cannot be restored.", cli.OneLine(out))
 		fmt.Fprintln(w, key.Recipient())
 	})
 }

@@ -1,6 +1,6 @@
 // Package recovery keeps a machine's notes on what would survive the loss of a vault: the last backup, the recovery
 // point, the last restore drill, and whether the signing keys in force were saved. The notes hold no secrets. Losing one
-// only hides a backup or a drill, or repeats a warning.
+// only hides a backup or a drill, or repeats a warning. It also keeps the public recovery keys that a store knows.
 package recovery
 
 import (
@@ -186,8 +186,8 @@ func BeginCopy(s *graven.Store, name string) (done func() error) {
 	}
 }
 
-// SaveAgain is the advice after a change of signing keys.
-const SaveAgain = `save them with "graven keyring backup PLACE --recovery-key FILE" or "graven backup DIR --with-keys"`
+// Keygen is the command that creates a recovery key.
+const Keygen = "graven keygen --type recovery --out recovery.key >recovery.pub"
 
 // SameDiskWarning is the warning for [Note.SameDisk].
 const SameDiskWarning = "the key backup is on the same file system as the store, so the recovery point does not survive the loss of that disk; mount its disk, or choose another place"
@@ -244,5 +244,5 @@ func outdated(v *graven.Vault) []string {
 	if !changed {
 		return nil
 	}
-	return []string{"the signing keys or their passphrase have changed, and no backup of them is known since, so saved keys may be outdated; " + SaveAgain}
+	return []string{"the signing keys or their passphrase have changed, and no backup of them is known since, so saved keys may be outdated; save them with: " + SaveCommand(v)}
 }

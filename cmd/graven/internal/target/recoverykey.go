@@ -1,0 +1,80 @@
+package target
+
+// This file tells a store its recovery key, to which "graven backup" encrypts the keys that it saves.
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/keybackup"
+	"graven/internal/service/keybackup/recovery"
+)
+
+// WithStoreNotes calls fn with the local store, which may be in use. fn must open no vault.
+func WithStoreNotes(ctx context.Context, a *cli.App, fn func(*graven.Store) error) error {
+	s, err := OpenWith(ctx, a, graven.Options{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	return errors.Join(fn(s), s.Close())
+}
+
+// RememberRecoveryKey makes a store know recovery keys, or none, and says what has changed.
+func RememberRecoveryKey(a *cli.App, s *graven.Store, to keybackup.Recipients) error {
+	dropped, changed, err := keybackup.Remember(s, to)
+	switch forgets := len(to.PublicKeys()) == 0; {
+	case err != nil:
+	case forgets && changed:
+		a.Talk("The store has forgotten its recovery key, so graven backup saves only the ledger. The keys in earlier backups stay there.")
+	case forgets:
+		a.Talk("The store knows no recovery key; nothing was changed.")
+	case len(dropped) > 0:
+		a.Talk("The store's recovery key is replaced. It no longer encrypts to %s. Keep that private key: other backup folders need it until "+
+			"you back up to them again.", strings.Join(dropped, ", "))
+	case changed:
+		a.Talk("The store knows its recovery key. Each backup to a folder also saves the store's keys, encrypted to it.")
+	}
+	return err
+}
+
+// RecallRecoveryKey gives a restored store the recovery key of its backup, unless the store knows one.
+func RecallRecoveryKey(ctx context.Context, a *cli.App, s *graven.Store, place keybackup.Place, ids keybackup.Identities, vaults []keybackup.Vault) error {
+	if known, err := keybackup.Known(s); err != nil || len(known.PublicKeys()) > 0 {
+		return err
+	}
+	to, others, err := keybackup.RecipientsOf(ctx, place, ids, vaults)
+	if err != nil {
+		return err
+	}
+	if err := RememberRecoveryKey(a, s, to); err != nil || others == 0 {
+		return err
+	}
+	a.Talk("warning: the backup is also encrypted to %s, which the store does not know and its next backup would drop. "+
+		"To keep all of them, give that backup each public key with --recovery-key.", cli.CountOf(others, "other recovery key"))
+	return nil
+}
+
+// NewRecoveryKey is the advice for a store that knows no recovery key. dir is quoted, or a placeholder.
+func NewRecoveryKey(dir string) string {
+	return "Unless you have a recovery key, create one with: " + recovery.Keygen + "\n" +
+		"Then save the ledger and its keys with: graven backup " + dir + " --recovery-key recovery.pub"
+}
+
+// SaveKeysAdvice says how the next backup gets the keys of the store or the server.
+func SaveKeysAdvice(ctx context.Context, a *cli.App) string {
+	if a.Conf.Server != "" {
+		return "A server with --key-backup saves them by itself. Otherwise back up on the server's machine, as \"graven manual backup\" describes."
+	}
+	var known []string
+	_ = WithStoreNotes(ctx, a, func(s *graven.Store) (err error) { // the advice for an unknown key also replaces a damaged note
+		known, err = recovery.PublicKeys(s)
+		return err
+	})
+	if len(known) == 0 {
+		return NewRecoveryKey("DIR")
+	}
+	return "Save the ledger and its keys with: graven backup DIR"
+}

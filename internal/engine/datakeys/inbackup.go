@@ -1,0 +1,58 @@
+package datakeys
+
+// This file has the advice about a key backup that "graven backup" keeps inside a backup of the ledger.
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+)
+
+// RecoveryKeyFile is the file at the top of a store that has the public recovery keys of "graven backup".
+const RecoveryKeyFile = "recovery-key.json"
+
+// BackupCommand returns the command that updates a backup with [Copy.InBackup].
+func (c Copy) BackupCommand() string { return "graven backup " + shellWord(filepath.Dir(c.Name)) }
+
+// TakeOverAdvice is the constant of that name, with the command for this backup.
+func (c Copy) TakeOverAdvice() string {
+	if !c.InBackup {
+		return TakeOverAdvice
+	}
+	return "a test copy needs a backup folder of its own; only if this is the store in service, run: " + c.BackupCommand() + " --take-over"
+}
+
+// updateAdvice says how a shred reaches a backup with [Copy.InBackup].
+func (c Copy) updateAdvice() string {
+	first := "to remove them, run"
+	if c.hasVanished() {
+		first = "another disk has taken its place; to remove them, mount its disk there again, and run"
+	}
+	return fmt.Sprintf(`if you have destroyed that copy, tell "graven keyring forget"; %s: %s`, first, c.BackupCommand())
+}
+
+func (c Copy) hasVanished() bool { return strings.HasSuffix(c.Name, "#"+c.ID) }
+
+// SaveCommand returns the command that saves the newest keys. knowsKey says that the store has a [RecoveryKeyFile].
+func SaveCommand(copies []Copy, knowsKey bool) string {
+	var newest Copy
+	for _, c := range copies {
+		if c.InBackup && !c.Foreign && !c.Time.Before(newest.Time) { // a test copy must not be sent to its original's backup
+			newest = c
+		}
+	}
+	switch {
+	case !knowsKey:
+		return "graven backup DIR --recovery-key PUBLIC_KEY_FILE"
+	case newest.InBackup:
+		return newest.BackupCommand()
+	}
+	return "graven backup DIR"
+}
+
+func shellWord(s string) string {
+	if strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-") == "" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

@@ -1,0 +1,25 @@
+package backupset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"graven"
+	"graven/internal/engine/store"
+	"graven/internal/fsx/osfs"
+	"graven/internal/maintenance/backup"
+)
+
+// BackupWith is [graven.Store.Backup] to an existing directory, with the step of [backup.RunWith].
+func BackupWith(ctx context.Context, s *graven.Store, name, dir string, o graven.BackupOptions, beforeCommit func(size uint64) error) (*graven.BackupReport, error) {
+	disk, err := osfs.Open(dir)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	r, err := backup.RunWith(ctx, (*store.Store)(s), name, disk, backup.Options(o), beforeCommit)
+	if err = errors.Join(err, disk.Close()); err != nil {
+		err = fmt.Errorf("%s: %w", dir, err)
+	}
+	return (*graven.BackupReport)(r), err
+}
