@@ -178,6 +178,7 @@ var officeJobs = []job{
 	// Copies that are up to date but for one change.
 	afterOnePut(local, "backup backup").besides("backup/backup.txt").readsMore(everyDataKey),
 	afterOnePut(remote, "backup fetched --vault main").besides("fetched/backup.txt"),
+	afterOnePut(local, "backup keyed --recovery-key recovery.pub").besides("keyed/backup.txt").grows(everyDataKey, records),
 	afterOnePut(local, "keyring backup keys --recovery-key recovery.pub").grows(everyDataKey, records),
 	afterOnePut(local, "sync store mirror --vault main"),
 	afterOnePut(remote, "sync {url} follower --vault main"),

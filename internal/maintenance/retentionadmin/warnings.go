@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"graven/internal/engine/datakeys"
 	"graven/internal/engine/clockwatch"
+	"graven/internal/engine/datakeys"
 	"graven/record/retention"
 )
 

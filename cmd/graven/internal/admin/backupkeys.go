@@ -16,6 +16,7 @@ import (
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
+	"graven/internal/service/lanes"
 	"graven/record/retention"
 )
 
@@ -153,6 +154,9 @@ func (b *backupRun) reportKeys(name, text string, item map[string]any) (string, 
 		return strings.Replace(text, "ok: ", "incomplete: ", 1), b.keyAdvice(err)
 	}
 	item["keyBackup"] = result.Saved
+	if b.info[name].Mirror && !lanes.IsCopy(name) {
+		b.vaultNote(name, "a mirror has no signing keys, and only the data keys that it was given; back up the keys at its source")
+	}
 	signing := "no signing keys"
 	for i, key := range result.SigningKeys {
 		if key.State != keybackup.KeySaved {

@@ -39,7 +39,7 @@ func initCommand(a *cli.App) *cobra.Command {
 			"  # With a recovery key for backups, in another directory, and with a public name:\n" +
 			"  " + recovery.Keygen + "\n" +
 			"  graven init --recovery-key recovery.pub --store /srv/ledger --origin ledger.example.com/main",
-		Args:    cli.ArgsWithHint(cobra.NoArgs, "To choose the store's directory, use: graven init --store DIR"),
+		Args: cli.ArgsWithHint(cobra.NoArgs, "To choose the store's directory, use: graven init --store DIR"),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cli.Apart("--store", a.Conf.Store, ""); err != nil {
 				return err

@@ -63,7 +63,9 @@ type protection struct {
 }
 
 // makeMasterKey returns the shell command that creates a master key file. It never overwrites one.
-func makeMasterKey(file string) string { return "(set -C; umask 077; openssl rand -hex 32 >" + file + ")" }
+func makeMasterKey(file string) string {
+	return "(set -C; umask 077; openssl rand -hex 32 >" + file + ")"
+}
 
 func chooseProtection(ctx context.Context, a *cli.App, source cli.SecretSource, to string) (protection, error) {
 	switch {

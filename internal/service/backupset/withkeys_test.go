@@ -1,0 +1,58 @@
+package backupset
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"graven"
+	"graven/local"
+)
+
+// A failing step stands for a crash between the keys and the manifest.
+func TestBackupWithCommitsAfterItsStep(t *testing.T) {
+	t.Parallel()
+	ctx, dir := t.Context(), t.TempDir()
+	s, err := local.Create(ctx, filepath.Join(t.TempDir(), "store"), graven.CreateOptions{Vault: "main"}, graven.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	manifest := func() []byte {
+		text, err := os.ReadFile(filepath.Join(dir, "backup.txt"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return text
+	}
+	var told uint64
+	first, err := BackupWith(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) error {
+		told = size
+		return nil
+	})
+	if err != nil || told != first.Size {
+		t.Fatalf("the step was told %d records, and the backup is %+v, %v", told, first, err)
+	}
+	earlier := manifest()
+
+	v, err := s.Vault(ctx, "main")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := v.Put(ctx, []byte("a"), []byte("1")); err != nil {
+		t.Fatal(err)
+	}
+	crash := errors.New("crash")
+	_, err = BackupWith(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) error {
+		told = size
+		return crash
+	})
+	if !errors.Is(err, crash) || told <= first.Size {
+		t.Fatalf("the step was told %d records after %d, and the error is %v", told, first.Size, err)
+	}
+	if !bytes.Equal(manifest(), earlier) {
+		t.Error("the backup lists records whose step has failed")
+	}
+}
