@@ -229,7 +229,7 @@ func canSignOrigin(now *rules.Authority, o NewOriginOptions) error {
 		return fmt.Errorf("%w: a signer holds the log's key; give the signer a key that is named after the new origin, and pass its verifier key with --new-key; also %s", base.ErrInvalid, propose)
 	case o.Propose:
 	case now.Hands.Author == nil:
-		return fmt.Errorf("%w: the log's signing key, %s, is missing; pass it with --key FILE, or repeat graven restore with --key-backup and --recovery-key; if it is elsewhere, or lost and the vault has other authority keys, %s", base.ErrReadOnly, vaultdir.LogKey, propose)
+		return fmt.Errorf("%w: the log's signing key, %s, is missing; pass it with --key FILE, or repeat graven restore with --recovery-key, and with --key-backup if the keys are in another place; if it is elsewhere, or lost and the vault has other authority keys, %s", base.ErrReadOnly, vaultdir.LogKey, propose)
 	case now.Threshold > 1 || !slices.Contains(signers, now.Vkeys[0]):
 		return fmt.Errorf("%w: a new origin requires %d of the authority keys %s; %s", base.ErrDenied, now.Threshold, rules.IDsOf(signers), propose)
 	}

@@ -41,7 +41,9 @@ func TestBackupWithCommitsAfterItsStep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := v.Put(ctx, []byte("a"), []byte("1")); err != nil {
+	tx := &graven.Tx{}
+	tx.Put([]byte("a"), graven.Bytes([]byte("1")), graven.PutOptions{})
+	if _, err := v.Commit(ctx, tx); err != nil {
 		t.Fatal(err)
 	}
 	crash := errors.New("crash")

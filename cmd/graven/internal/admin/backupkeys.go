@@ -172,6 +172,8 @@ func (b *backupRun) keyAdvice(err error) error {
 	switch {
 	case errors.Is(err, graven.ErrFull):
 		return backupAdvice(err, nil)
+	case errors.Is(err, graven.ErrPassphrase):
+		return cli.WithHint(err, "New keys must be read before they can be encrypted to the recovery key. Repeat the backup with --passphrase-file FILE.")
 	case errors.Is(err, graven.ErrConflict), errors.Is(err, graven.ErrReadOnly), errors.Is(err, keybackup.ErrRotated):
 		return cli.WithHint(err, "") // the message says what to do
 	}

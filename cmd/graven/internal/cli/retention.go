@@ -32,7 +32,7 @@ func retentionHint(err error, vault string) (hint string, is bool) {
 	case errors.Is(err, graven.ErrNoKey) && errors.Is(err, errreason.ExternalMasterKey):
 		return "Give the master key with --master-key-file FILE or --master-key-command COMMAND, or the signer that has it with --signer-socket FILE.", true
 	case errors.Is(err, graven.ErrNoKey) && errors.Is(err, errreason.KeyringIncomplete):
-		return "Restore the keyring with: graven keyring restore DIR", true
+		return "Restore the keyring with: graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE", true
 	case errors.Is(err, graven.ErrClock), deniedFor(err, errreason.NeedsFeature, errreason.ApprovalsOn, errreason.KeyNotLost, errreason.HomeOnly):
 		return "", true // the message says what to do
 	case deniedFor(err, errreason.NeedsSubject):
