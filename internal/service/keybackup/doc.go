@@ -5,7 +5,8 @@
 //
 // A [Place] has a folder for each vault id, with a file for each batch of the keyring, one for each signing key, and a
 // state. Key ids and shred marks are readable, so a writer needs no secret to shred. [Save] makes one backup. A
-// [Follower] keeps it up to date for a server, and derives the recovery point from it and from the archive.
+// [Follower] keeps it up to date for a server, and derives the recovery point from it and from the archive. [SaveInBackup]
+// keeps one inside a backup of the ledger, for the recovery keys that the store knows.
 //
 // # Invariants
 //

@@ -113,7 +113,7 @@ func (k *keySaver) backup(ctx context.Context, s *graven.Store, name, dir string
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	return backupset.BackupWith(ctx, s, name, dir, o, func(size uint64) error {
+	return keybackup.BackUpLedger(ctx, s, name, dir, o, func(size uint64) error {
 		saved, err := k.save(ctx, name, size)
 		k.results[name] = keyOutcome{saved, err}
 		return ctx.Err()

@@ -1,4 +1,4 @@
-package backupset
+package keybackup
 
 import (
 	"context"
@@ -11,8 +11,9 @@ import (
 	"graven/internal/maintenance/backup"
 )
 
-// BackupWith is [graven.Store.Backup] to an existing directory, with the step of [backup.RunWith].
-func BackupWith(ctx context.Context, s *graven.Store, name, dir string, o graven.BackupOptions, beforeCommit func(size uint64) error) (*graven.BackupReport, error) {
+// BackUpLedger is [graven.Store.Backup] to an existing directory, with the step of [backup.RunWith], in which the caller
+// runs [SaveInBackup].
+func BackUpLedger(ctx context.Context, s *graven.Store, name, dir string, o graven.BackupOptions, beforeCommit func(size uint64) error) (*graven.BackupReport, error) {
 	disk, err := osfs.Open(dir)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)

@@ -1,4 +1,4 @@
-package backupset
+package keybackup
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 )
 
 // A failing step stands for a crash between the keys and the manifest.
-func TestBackupWithCommitsAfterItsStep(t *testing.T) {
+func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 	t.Parallel()
 	ctx, dir := t.Context(), t.TempDir()
 	s, err := local.Create(ctx, filepath.Join(t.TempDir(), "store"), graven.CreateOptions{Vault: "main"}, graven.Options{})
@@ -28,7 +28,7 @@ func TestBackupWithCommitsAfterItsStep(t *testing.T) {
 		return text
 	}
 	var told uint64
-	first, err := BackupWith(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) error {
+	first, err := BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) error {
 		told = size
 		return nil
 	})
@@ -47,7 +47,7 @@ func TestBackupWithCommitsAfterItsStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	crash := errors.New("crash")
-	_, err = BackupWith(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) error {
+	_, err = BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) error {
 		told = size
 		return crash
 	})
