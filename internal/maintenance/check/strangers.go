@@ -41,7 +41,7 @@ func (c *checker) noteStrangers() error {
 
 // belongs reports whether a vault, or a backup that is checked as one, can have a file or folder of this name.
 func belongs(name string) bool {
-	if slices.Contains([]string{"blocks/evicted", "backup.txt", "vaults.txt", "other-vaults", "lost+found"}, name) {
+	if slices.Contains([]string{"blocks/evicted", "backup.txt", "vaults.txt", "other-vaults", "keys", "lost+found"}, name) {
 		return true
 	}
 	return slices.ContainsFunc(fsx.VaultRules(), func(r fsx.Rule) bool { return strings.HasPrefix(r.Pattern+"/", name+"/") })

@@ -158,7 +158,9 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 	_, serverGiven := line.given("server")
 	// A service has settings of its own, which other commands do not read.
 	ownSettings := ServiceOf(line.cmd) != nil
-	switch needsFiles = remote && !line.uses(c.Target, "server", true) && line.uses(c.Target, "store", false); {
+	// Only a backup on the server's machine can save the keys.
+	savesKeys := c.Target.Name() == "backup" && c.Target != line.cmd
+	switch needsFiles = remote && (savesKeys || !line.uses(c.Target, "server", true) && line.uses(c.Target, "store", false)); {
 	case needsFiles:
 		remote = false
 		add("store", "STORE")
