@@ -109,7 +109,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The keyring of vault {{ $labels.vault }} has {{ $value }} files without a backup
-          description: Backups of the ledger do not have the data keys, and losing the keys loses the encrypted values. Run `graven keyring backup DIR` on the server.
+          description: Losing the data keys loses the encrypted values. Check the server's `--key-backup`, or run `graven backup DIR` on its machine, the first time with `--recovery-key`.
 
       - alert: GravenClock
         expr: graven_vault_clock_warning == 1

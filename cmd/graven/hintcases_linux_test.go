@@ -7,9 +7,15 @@ const sampledHints = 8
 func hintCases(tsa, root string) []hintCase {
 	const (
 		person    = "g retention set staff --encrypt; g put p a.txt --class staff --data-subject ann; "
-		noKeyring = person + "g keyring backup keys; rm -r 'my store/vaults/hr/meta/keys/data'"
-		damage    = "sed -i s/hello/jello/ 'my store'/vaults/hr/blocks/open/*.blk"
-		damaged   = "graven backup copy --store 'my store'; " + damage
+		keygen    = "graven keygen --type recovery --out recovery.key >recovery.pub; "
+		saved     = keygen + person + "graven backup copy --store 'my store' --recovery-key recovery.pub; "
+		noKeyring = saved + "rm -r 'my store/vaults/hr/meta/keys/data'"
+		// Only hr is lost, so that the test can still compare the vault main.
+		lost     = saved + "rm -r 'my store/vaults/hr'; "
+		restored = lost + "g restore copy --recovery-key recovery.key; "
+		keyFiles = "DIR copy PRIVATE_KEY_FILE recovery.key PUBLIC_KEY_FILE recovery.pub"
+		damage   = "sed -i s/hello/jello/ 'my store'/vaults/hr/blocks/open/*.blk"
+		damaged  = "graven backup copy --store 'my store'; " + damage
 	)
 	authority := "URL " + tsa + " FILE " + root
 	one := func(begins ...string) []string { return begins }
@@ -17,14 +23,14 @@ func hintCases(tsa, root string) []hintCase {
 		// These hints make the first command succeed.
 		{first: `g sql "CREATE TABLE p (id int PRIMARY KEY) WITH (class = 'people')"`, follow: one("graven retention set")},
 		{setup: damaged, first: "g get a", follow: one("graven repair"), fill: "BACKUP copy"},
-		{setup: noKeyring, first: "g get p", follow: one("graven keyring restore"), fill: "DIR keys"},
+		{setup: noKeyring, first: "g get p", follow: one("graven keyring restore"), fill: keyFiles},
 		{first: "graven --store 'new store' --vault hr put a a.txt", follow: one("graven init")},
 		{setup: damaged, first: "graven check --store 'my store'", follow: one("graven repair"), fill: "BACKUP copy"},
 		// These show something, or replace the first command.
 		{setup: person + "g shred --data-subject ann --reason asked", first: "g get p", follow: one("graven show"), shows: "shred"},
 		{
 			setup: person + damage, first: "g check", follow: one("sh"), shows: "plaintext outside",
-			fill: "rescued rescued||true", then: `grep -rq hello rescued/plain; ! grep -rq hello 'my store'; echo plaintext outside`,
+			more: " || true", then: `grep -rq hello rescued/plain; ! grep -rq hello 'my store'; echo plaintext outside`,
 		},
 		{setup: `mkdir "Ann's files"; cp a.txt "Ann's files/b"`, first: `g put docs "Ann's files"`, follow: one("graven import"), then: "g get b", shows: "hello"},
 
@@ -40,8 +46,27 @@ func hintCases(tsa, root string) []hintCase {
 		{first: "graven --store 'my store' --vault sales put a a.txt", follow: one("graven vault create")},
 		{setup: damaged, first: "g check", follow: one("graven repair"), fill: "BACKUP copy"},
 		{setup: damaged, first: "g backup second", follow: one("graven repair"), fill: "BACKUP copy"},
-		{setup: noKeyring, first: "g check", follow: one("graven keyring restore"), fill: "DIR keys"},
-		{setup: noKeyring, first: "g put q a.txt --class staff --data-subject ann", follow: one("graven keyring restore"), fill: "DIR keys"},
+		{setup: person + "g keyring backup copy; rm -r 'my store/vaults/hr/meta/keys/data'", first: "g check", follow: one("graven keyring restore"), fill: keyFiles},
+		{setup: person, first: "g keyring rotate --new-master-key-file 'new key'", follow: one("(set -C")},
+		{setup: person + "g keyring backup keys", first: "g status --check", follow: one("graven keygen", "graven backup"), fill: keyFiles},
+		{setup: keygen + person, first: "g status --check", follow: one("graven backup"), fill: keyFiles},
+		{setup: saved + "g put q a.txt --class staff --data-subject bob", first: "g status --check", follow: one("graven backup")},
+		{setup: saved + "echo x >'my store/recovery-key.json'", first: "graven backup copy --store 'my store'", follow: one("graven backup"), fill: keyFiles},
+		{setup: keygen, first: "graven backup copy --take-over --store 'my store'", follow: one("graven backup"), fill: keyFiles},
+		{setup: lost + "g restore copy", first: "g get p", follow: one("graven keyring restore"), fill: keyFiles},
+		{setup: restored, first: "g put b a.txt", follow: one("graven adopt")},
+		{setup: restored, first: "g hold place suit --key a --reason court", follow: one("graven adopt")},
+		{
+			setup: restored + "g adopt --nothing-newer; g shred --data-subject ann --reason asked; cp -R 'my store' moved",
+			first: "graven backup copy --store moved", follow: one("graven backup"),
+		},
+		{
+			setup: "g retention approvers ann bob; " + person, first: "g shred --data-subject ann --reason asked --actor ann",
+			follow: one("graven retention approve"), more: " --actor bob",
+		},
+		{first: "g retention bind people --table t --subject-column name", follow: one("graven retention set")},
+		{first: "g events set app --subject-field user --class people", follow: one("graven retention set"), fill: "PERIOD 1y"},
+		{setup: noKeyring, first: "g put q a.txt --class staff --data-subject ann", follow: one("graven keyring restore"), fill: keyFiles},
 		{first: "g timestamp now", follow: one("graven timestamp set"), fill: authority},
 		{first: "g prove a --stamped --out a.proof", follow: one("graven timestamp set", "graven timestamp now"), fill: authority},
 		{first: "g evidence a --out a.ers", follow: one("graven timestamp set", "graven timestamp now"), fill: authority},
@@ -53,9 +78,19 @@ func hintCases(tsa, root string) []hintCase {
 		},
 
 		// More that show something, or replace the first command.
+		{first: "g search a", follow: one("graven list"), fill: "TEXT a", shows: "a\n"},
+		{first: "g find a", follow: one("graven list"), shows: "a\n"},
+		{first: "g login", follow: one("graven help remote"), shows: "GRAVEN_TOKEN"},
+		{setup: person, first: "g shred ann", follow: one("graven shred"), shows: "1 value"},
+		{setup: lost, first: "g restore copy", follow: one("graven restore"), fill: keyFiles, then: "g get p", shows: "hello"},
+		{setup: saved, first: "g keyring backup copy", follow: one("graven backup"), fill: keyFiles, shows: "keys: the signing keys"},
+		{
+			setup: restored + "g adopt --nothing-newer", first: "graven backup second --store 'my store'", follow: one("graven hold confirm"),
+			then: "g retention list | grep -q 'lost legal holds' || echo confirmed", shows: "confirmed",
+		},
 		{first: "g import a.txt", follow: one("graven put"), then: "g get a.txt", shows: "hello"},
 		{first: "g put a.txt </dev/null", follow: one("graven put"), then: "g get a.txt", shows: "hello"},
-		{first: "g init", follow: one("graven key"), fill: "hr hr>again.vkey", then: "head -n 1 again.vkey | cmp - hr.vkey && echo same", shows: "same"},
+		{first: "g init", follow: one("graven key"), more: " >again.vkey", then: "head -n 1 again.vkey | cmp - hr.vkey && echo same", shows: "same"},
 		{first: "g get b", follow: one("graven list"), shows: "a\n"},
 		{first: "g show 99", follow: one("graven log"), shows: "3"},
 		{setup: "g put a a.txt --id once", first: "g put b a.txt --id once", follow: one("graven show"), shows: "once"},

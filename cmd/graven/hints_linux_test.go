@@ -22,6 +22,7 @@ type hintCase struct {
 	first  string
 	follow []string // the first words of each suggested command that is run, in order
 	fill   string   // pairs of a placeholder and its value
+	more   string   // what the reader adds to each command
 	// After a hint that only shows something, or that replaces the first command, this is in the output of the last
 	// suggested command or of then. Without it, the first command must now succeed.
 	shows, then string
@@ -79,6 +80,9 @@ func (p *hintPlace) must(line string) string {
 // printedCommand copies the last command with these first words from a message, as a reader would: up to the
 // punctuation, or up to the first word of prose after a flag and its value.
 func printedCommand(message, begins string) string {
+	if strings.HasPrefix(begins, "(") { // a subshell fills its line
+		return regexp.MustCompile(regexp.QuoteMeta(begins) + `.*`).FindString(message)
+	}
 	const word = `(?:(?:'[^']*'|\\'|[^\s'"` + "`" + `;,()])*(?:'[^']*'|[^\s'"` + "`" + `;,().]))`
 	all := regexp.MustCompile(`\b`+regexp.QuoteMeta(begins)+`(?: `+word+`)*`).FindAllString(message, -1)
 	all = slices.DeleteFunc(all, func(command string) bool { return strings.HasSuffix(command, " --help") })
@@ -110,7 +114,7 @@ func (p *hintPlace) play(c hintCase) {
 		if command == "" {
 			p.t.Fatalf("no %q in\n%s", begins, hint)
 		}
-		out = p.must(strings.NewReplacer(strings.Fields(c.fill)...).Replace(command))
+		out = p.must(strings.NewReplacer(strings.Fields(c.fill)...).Replace(command) + c.more)
 	}
 	if c.then != "" {
 		out = p.must(c.then)

@@ -145,7 +145,7 @@ var (
 	// streams and nodes, which have no special characters.
 	safeWord = regexp.MustCompile(`^$|Quoted?\(|(?i)(vault|bucket|class|stream|node|page)(\.Name)?(\(\))?$|^(\w+\.)?[nN]ame(\(\))?$`)
 	// builtWords are constants, or variables that hold quoted words or further text.
-	builtWords = strings.Fields("events.Prefix flag publicKey store still demands")
+	builtWords = strings.Fields(`events.Prefix flag publicKey store still demands word dir roles expires commandName(cmd) strings.Join(words,"")`)
 	// incomplete has the beginnings of strings whose commands lack arguments. The first two are released results on
 	// standard output, and the third is continued by its users.
 	incomplete = regexp.MustCompile(`^(proposed: have |Other signatures on the checkpoint|graven retention approve $)`)
@@ -236,7 +236,7 @@ func TestSuggestedCommandsParse(t *testing.T) {
 				t.Errorf("%v: %s: %v", m.at, command, err)
 			}
 			for _, match := range filledWord.FindAllStringSubmatch(command, -1) {
-				if i, _ := strconv.Atoi(match[1]); !m.isHelp && !safeWord.MatchString(m.filled[i]) && !slices.Contains(builtWords, m.filled[i]) {
+				if i, _ := strconv.Atoi(match[1]); !m.isHelp && !safeWord.MatchString(m.filled[i]) && !slices.Contains(builtWords, strings.ReplaceAll(m.filled[i], " ", "")) {
 					t.Errorf("%v: %s: %s is not quoted", m.at, command, m.filled[i])
 				}
 			}

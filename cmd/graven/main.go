@@ -102,19 +102,19 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 	return a.Finish(ctx, cmd, err)
 }
 
-// afterWrongArguments lets every command below the root load its settings if its arguments are refused, which happens
-// first. The advice can then name the store and the vault.
-func afterWrongArguments(parent *cobra.Command, begin func(*cobra.Command, []string) error) {
-	for _, sub := range parent.Commands() {
+// afterWrongArguments lets every command of a tree load its settings if its arguments are refused, which happens first.
+// The advice can then name the store and the vault.
+func afterWrongArguments(top *cobra.Command, begin func(*cobra.Command, []string) error) {
+	for _, sub := range top.Commands() {
 		afterWrongArguments(sub, begin)
-		if check := sub.Args; check != nil {
-			sub.Args = func(cmd *cobra.Command, argv []string) error {
-				err := check(cmd, argv)
-				if err != nil {
-					_ = begin(cmd, argv) // the arguments are reported first
-				}
-				return err
+	}
+	if check := top.Args; check != nil {
+		top.Args = func(cmd *cobra.Command, argv []string) error {
+			err := check(cmd, argv)
+			if err != nil {
+				_ = begin(cmd, argv) // the arguments are reported first
 			}
+			return err
 		}
 	}
 }

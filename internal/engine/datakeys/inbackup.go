@@ -30,7 +30,7 @@ func (c Copy) updateAdvice() string {
 	if c.hasVanished() {
 		first = "another disk has taken its place; to remove them, mount its disk there again, and run"
 	}
-	return fmt.Sprintf(`if you have destroyed that copy, tell "graven keyring forget"; %s: %s`, first, c.BackupCommand())
+	return fmt.Sprintf(`if you have destroyed that copy, run "graven keyring forget %s"; %s: %s`, shellword.Quote(c.Name), first, c.BackupCommand())
 }
 
 func (c Copy) hasVanished() bool { return strings.HasSuffix(c.Name, "#"+c.ID) }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -100,7 +101,7 @@ func (a *App) suggest(message string) (complete string, commands []string) {
 		if c.Mention || !c.Target.HasParent() || c.Has("help") || line.typed(c) || a.isElsewhere(c) {
 			continue
 		}
-		flags, needsFiles := a.flagsFor(line, c)
+		flags, needsFiles := a.inVaultOf(line, message[:c.Start]).flagsFor(line, c)
 		if flags == "" {
 			continue
 		}
@@ -113,6 +114,18 @@ func (a *App) suggest(message string) (complete string, commands []string) {
 		text.WriteString("\nRun a command with --store STORE on the server's machine.")
 	}
 	return text.String(), commands
+}
+
+// namedVault finds the label that a command over several vaults puts before each of its messages.
+var namedVault = regexp.MustCompile(`(?m)(?:^|[:;] )vault "?([a-z0-9][a-z0-9._-]*)"?[:,] `)
+
+// inVaultOf returns the App for the vault that a message is about. before is the text before a suggested command.
+func (a *App) inVaultOf(line *commandLine, before string) *App {
+	several := CoversAllVaults(line.cmd) || slices.Contains([]string{"status", "adopt", "serve"}, line.cmd.Name())
+	if labels := namedVault.FindAllStringSubmatch(before, -1); several && len(labels) > 0 {
+		return a.InAnyVault(labels[len(labels)-1][1])
+	}
+	return a
 }
 
 // isElsewhere reports whether c is for another place or, like an approval, for another person.
@@ -170,8 +183,9 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 		add("store", a.Conf.Store)
 	}
 	otherVault := a.Conf.Vault != run.Vault
+	overridden := run.VaultFlag && (run.VaultGiven || run.VaultSetting != "" && !CoversAllVaults(c.Target))
 	// A backup of one vault would leave out the others.
-	if (run.VaultFlag && run.VaultGiven || otherVault || ownSettings && run.VaultGiven) && c.Target.Name() != "backup" {
+	if (otherVault || overridden || ownSettings && run.VaultGiven) && c.Target.Name() != "backup" {
 		add("vault", a.Conf.Vault)
 	}
 	if needsFiles || a.Conf.Server != run.Server || a.Conf.Store != run.Store {

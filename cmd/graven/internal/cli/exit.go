@@ -213,6 +213,8 @@ func (a *App) Hint(err error) string {
 		return "To name one, run: graven timestamp set --tsa URL --tsa-root FILE"
 	case errors.Is(err, anchoring.ErrNoLog):
 		return "To name one, run: graven anchor set --log URL --anchor-key @FILE"
+	case errors.Is(err, graven.ErrReadOnly) && a.awaitsAdoption():
+		return "If nothing newer than the backup was ever given out, run: graven adopt --nothing-newer\nOtherwise see: graven manual restore"
 	case errors.Is(err, graven.ErrUnfinished):
 		return "Run the sync again; it resumes where it stopped."
 	case errors.Is(err, graven.ErrVaultExists):

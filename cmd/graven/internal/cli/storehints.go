@@ -29,6 +29,17 @@ func (a *App) RepairHint() string {
 	return "Restore the damaged files with: graven repair --from BACKUP\nIf you have no backup, save what is intact with: " + a.RescueCommand()
 }
 
+// awaitsAdoption reports whether a local vault was restored and nothing shows that it has lost records, unless the run is
+// itself an adoption.
+func (a *App) awaitsAdoption() bool {
+	has := func(mark string) bool {
+		_, err := os.Stat(filepath.Join(a.Conf.Store, "vaults", a.Conf.Vault, "meta", "host", mark))
+		return err == nil
+	}
+	cmd := a.root().line.cmd
+	return cmd != nil && cmd.Name() != "adopt" && a.Conf.Server == "" && has("restored") && !has("newest") && !has("mirror")
+}
+
 // ownerHint returns advice if a command of the store's owner was denied because someone else owns a file in the store.
 // That happens after root has copied or edited one.
 func (a *App) ownerHint(err error) string {

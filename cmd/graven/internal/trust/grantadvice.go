@@ -19,7 +19,7 @@ func warnIfUnprovable(a *cli.App, g server.Grant, isToken bool) {
 	if g.Prefix == "" || !has("read") || has("prove") || has("audit") || has("admin") || strings.HasPrefix(g.Credential, server.S3Credential) {
 		return
 	}
-	a.Talk("warning: graven get, graven list and the console will refuse this grant. They verify what they read, and under a prefix\n" +
+	a.Talk("warning: the commands get and list, and the console, will refuse this grant. They verify what they read, and under a prefix\n" +
 		"that needs the role prove too, because proofs show the names of neighbouring keys. Plain HTTP downloads work.")
 	roles := strings.Join(append(slices.Clone(g.Roles), "prove"), ",")
 	if !isToken {
