@@ -15,6 +15,7 @@
 //   - Bytes of others reach the page as text nodes alone; the policy forbids every other way.
 //   - There is no cookie, and no right that the API does not give. A write is a request to the API, which refuses
 //     those of other sites. A sign-in through a [Provider] only obtains a token.
+//   - A token stays in the storage of a tab. A new tab asks the open ones for it; see assets/lib/tabs.js.
 //   - Tenants share a web origin, so the browser keeps what it knows of each under that tenant's name.
 //     See [ForTenants] and assets/lib/scope.js.
 //

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,6 +25,8 @@ import (
 
 // An export reads much of a vault, and holds some tens of MiB outside the budget of responses.
 const maxExports, maxOwnExports = 4, 2
+
+var topFolder = regexp.MustCompile(`^[\w-]([\w.-]{0,98}[\w-])?$`)
 
 // exports counts the audit packages, or the backups, that are being written.
 type exports struct {
@@ -131,6 +134,10 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	if err := flagsOf(r.URL.Query(), map[string]*bool{"zip": &zipped}); err != nil {
 		return err
 	}
+	folder := r.URL.Query().Get("folder")
+	if r.URL.Query().Has("folder") && !topFolder.MatchString(folder) {
+		return invalid("query parameter folder is %.40q; expected up to 100 ASCII letters, digits, dots, hyphens and underscores, with no dot at either end", folder)
+	}
 	// Every client that asks for a zip archive knows version 2.
 	options.PreferVersion1 = !zipped && !routes.Prefers(r.Header, routes.PreferPackage2)
 	options.PreferVersion2 = routes.Prefers(r.Header, routes.PreferPackage2) && !routes.Prefers(r.Header, routes.PreferPackage3)
@@ -193,6 +200,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	h.Set("Content-Type", contentType)
 	archive := newArchive(buffered, "")
 	defer archive.Abort()
+	archive.SetTopFolder(folder)
 	if _, err := export.Write(eventlog.WithCensus(ctx, &s.census), v, selection, archive, options); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,8 +37,9 @@ const (
 // versionSearch is a request to GET /versions/{vault}.
 type versionSearch struct {
 	keys         graven.Query
-	words        []string // folded; a key must contain all
-	actor        string   // folded
+	words        []string         // folded; a key must contain all
+	patterns     []*regexp.Regexp // a folded key must match all
+	actor        string           // folded
 	from, before time.Time
 	history      bool
 	anonymous    bool   // the caller may not know actors
@@ -45,6 +47,7 @@ type versionSearch struct {
 	below        uint64 // of the key keys.From, only versions before this record are left
 	limit        int
 	unaccent     bool
+	asTyped      bool // the name may have phrases and wildcards, and punctuation is folded
 	status       statusFilter
 }
 
@@ -69,6 +72,7 @@ type foundVersions struct {
 	Prefix   []byte         `json:"prefix64,omitempty"`
 	Versions []foundVersion `json:"versions"`
 	Cursor   string         `json:"cursor,omitempty"`
+	Patterns bool           `json:"patterns,omitempty"` // confirms the parameter, which an older node ignores
 }
 
 // foldText makes texts equal that differ only in case, or in how their accents are encoded.
@@ -79,7 +83,9 @@ var plainLetters = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø",
 
 // fold is foldText, and on request removes accents. It keeps the marks of other scripts, such as Devanagari's vowels.
 func (s *versionSearch) fold(text string) string {
-	text = foldText(text)
+	if text = foldText(text); s.asTyped {
+		text = strings.Map(plainPunctuation, text)
+	}
 	if !s.unaccent || utf8.RuneCountInString(text) == len(text) {
 		return text
 	}
@@ -109,10 +115,15 @@ func parseVersionSearch(q url.Values) (s versionSearch, err error) {
 		}
 		s.keys.Prefix, s.keys.To = []byte(q.Get("key")), []byte(q.Get("key")+"\x00")
 	}
-	if err := flagsOf(q, map[string]*bool{"history": &s.history, "deleted": &s.keys.Deleted, "unaccent": &s.unaccent}); err != nil {
+	if err := flagsOf(q, map[string]*bool{"history": &s.history, "deleted": &s.keys.Deleted, "unaccent": &s.unaccent, "patterns": &s.asTyped}); err != nil {
 		return s, err
 	}
 	s.words, s.actor = strings.Fields(s.fold(q.Get("name"))), s.fold(q.Get("actor"))
+	if s.asTyped {
+		if s.words, s.patterns, err = parseNamePatterns(s.fold(q.Get("name"))); err != nil {
+			return s, err
+		}
+	}
 	s.keys.Deleted = s.keys.Deleted || s.history
 	if err := timesOf(q, map[string]*time.Time{"from": &s.from, "before": &s.before}); err != nil {
 		return s, err
@@ -188,7 +199,7 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 	if err != nil {
 		return nil, err
 	}
-	found := &foundVersions{Seq: w.Seq(), Prefix: s.keys.Prefix, Versions: []foundVersion{}}
+	found := &foundVersions{Seq: w.Seq(), Prefix: s.keys.Prefix, Versions: []foundVersion{}, Patterns: s.asTyped}
 	// Keys that were written together share their record.
 	var last *record.Record
 	stopsAt := func(key []byte, below uint64) bool {
@@ -209,8 +220,9 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 		if stopsAt(newest.Key, below) {
 			break
 		}
+		nameWork := 1 + patternWork(s.patterns, newest.Key)
 		if newest.Seq < first || !s.matchesName(newest.Key) {
-			work--
+			work -= nameWork
 			continue
 		}
 		for e, err := range s.versions(w, newest, below) {
@@ -252,7 +264,7 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 			}
 			found.Versions = append(found.Versions, version)
 		}
-		work--
+		work -= nameWork
 	}
 	return found, nil
 }
@@ -279,7 +291,7 @@ func (s *versionSearch) records(w *graven.View) (first, end uint64, err error) {
 }
 
 func (s *versionSearch) matchesName(key []byte) bool {
-	if len(s.words) == 0 {
+	if len(s.words)+len(s.patterns) == 0 {
 		return true
 	}
 	name := s.fold(string(key))
@@ -288,7 +300,7 @@ func (s *versionSearch) matchesName(key []byte) bool {
 			return false
 		}
 	}
-	return true
+	return !slices.ContainsFunc(s.patterns, func(p *regexp.Regexp) bool { return !p.MatchString(name) })
 }
 
 // versions yields the versions of a key that the search covers and that precede a record, the newest first.

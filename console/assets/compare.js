@@ -3,9 +3,11 @@ import { rowChange } from './lib/columns.js';
 import { hintedKeys, hintedRows, provenChanges } from './lib/differences.js';
 import { element } from './lib/element.js';
 import { join } from './lib/keybytes.js';
+import { rightsIn } from './lib/manage.js';
 import { button, growing, ifAllowed, latest, query, start } from './lib/page.js';
 import { positionOf } from './lib/position.js';
-import { $, fill, foreign, formatKey, h, keyLink, link, number, parseKey, quiet, recordLink, short, table, time, word } from './lib/show.js';
+import { ownPrefix } from './lib/refusal.js';
+import { $, fill, foreign, formatKey, h, keyLink, link, number, parseKey, quiet, recordLink, short, table, time, utf8, word } from './lib/show.js';
 import { Snapshot } from './lib/snapshot.js';
 import { briefView, differenceView } from './lib/value.js';
 import { openVault } from './lib/vault.js';
@@ -134,12 +136,21 @@ async function compareRows(snapshots, name, moments) {
   });
 }
 
+/** A grant for a prefix can compare only its own keys. @param {import('./lib/snapshot.js').Vault} vault */
+async function goToOwnFolder(vault) {
+  const prefix = ownPrefix((await ifAllowed(rightsIn(vault))) ?? {});
+  if (!prefix) return;
+  location.replace(link('compare', { ...query, prefix: formatKey(utf8(prefix)) }).href);
+  await new Promise(() => {});
+}
+
 start(async () => {
   const [prefix, name] = [parseKey(query.prefix ?? ''), parseName(query.table)];
   if (name !== undefined) {
     element('prefix', HTMLElement).replaceWith(h('input', { type: 'hidden', name: 'table', value: query.table }));
   }
   const vault = await openVault();
+  if (prefix.length === 0 && name === undefined) await goToOwnFolder(vault);
   const to = (await positionOf(vault, query.to ?? '')) ?? vault.size - 1;
   const from = query.from?.trim() ? ((await positionOf(vault, query.from)) ?? to) : Math.max(1, to - recentRecords);
   if (from > to) throw new Error(`"From" is record ${number(from)}, which is later than "To", record ${number(to)}. Exchange them.`);

@@ -4,6 +4,7 @@ import { spellTime } from '../verifier/eventbatch.js';
 import { partRead, stepsOf, unwrapped, withAliases } from '../verifier/eventpages.js';
 import { NOT_PROVEN, Search, describeSearch } from '../verifier/events.js';
 import { ApiError, ask, asciiJSON } from './lib/api.js';
+import { save } from './lib/download.js';
 import { prepareForm, queryOfForm } from './lib/eventform.js';
 import { Counts, Result } from './lib/eventresult.js';
 import { BatchSource } from './lib/eventsource.js';
@@ -49,16 +50,6 @@ async function saidElsewhere(vault, { stream, from, before }) {
 }
 
 /**
- * @param {string} name
- * @param {BlobPart[]} parts
- */
-function save(name, parts) {
-  const href = URL.createObjectURL(new Blob(parts, { type: 'application/octet-stream' }));
-  h('a', { href, download: name }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
-}
-
-/**
  * A row as graven events search -o csv writes it. No cell is a formula.
  * @param {Found} match
  */
@@ -74,15 +65,16 @@ function csvRow({ line, time: nanos, seq }) {
  * @param {Found[] | null} found null if they are too many
  */
 function downloads(vault, asked, at, found) {
-  const path = `/packages/${vault.name}?${new URLSearchParams({ events: asciiJSON(asked), seq: String(at) })}`;
+  const folder = `${asked.stream}-proof`;
+  const path = `/packages/${vault.name}?${new URLSearchParams({ events: asciiJSON(asked), seq: String(at), zip: 'true', folder })}`;
   // Only alternatives and aliases need a version that older verifiers refuse.
   const more = asked.any || asked.anyText || asked.aliases ? { Prefer: 'graven-package-2, graven-package-3, graven-package-4' } : {};
   return [
-    h('p', {},
+    h('p', { class: 'actions' },
       found && button('Save as JSON Lines', () => save(`${asked.stream}.jsonl`, found.map(({ line }) => bytesOf(`${line}\n`)))),
       found && button('Save as CSV', () => save(`${asked.stream}.csv`, ['time,record,event\r\n', ...found.map(csvRow)])),
-      button('Save the proof', async () => save(`${asked.stream}-proof.tar`, [await (await ask('Proof of the search', null, path, undefined, { more })).blob()]))),
-    h('p', { class: 'quiet' }, 'The proof contains all events of these hours, and requires the audit role. Unpack it, and check it with its index.html or with graven verify.'),
+      button('Save the proof', async () => save(`${folder}.zip`, [await (await ask('Proof of the search', null, path, undefined, { more })).blob()]))),
+    h('p', { class: 'quiet' }, 'The proof contains all events of these hours, and requires the audit role. To check it, give the zip file as it is to ', link('verify', {}, 'Verify a file'), ' or to graven verify.'),
   ];
 }
 
@@ -90,7 +82,7 @@ function downloads(vault, asked, at, found) {
 const eventText = (raw) => h('code', { class: 'event' }, h('bdi', { dir: 'ltr' }, visible(textOfLine(raw.slice(0, shownLength)) + (raw.length > shownLength ? '…' : ''))));
 
 /** @param {Found[]} found */
-const eventTable = (found) => table('Events', ['Time', 'Record', 'Event'], found.map(({ line, time: nanos, seq }) => [time(spellTime(nanos)), recordLink(seq), eventText(line)]));
+const eventTable = (found) => table('Events', ['Time', 'Record', 'Event'], found.map(({ line, time: nanos, seq }) => [time(spellTime(nanos)), recordLink(seq), eventText(line.replace(/\r$/, ''))]));
 
 /** @param {number} n */
 const matches = (n) => `${number(n)} ${n === 1 ? 'match' : 'matches'}`;
@@ -193,7 +185,7 @@ class Run {
       h('p', { class: 'quiet' }, `Not proven: ${NOT_PROVEN}`),
       seconds.size > 0 && histogram(seconds),
       counts && await countsView(counts),
-      !complete && h('p', { class: 'problem' }, `Only the ${this.newestFirst ? 'newest' : 'first'} ${number(found.length)} matches fit in this page. Narrow the search, save the proof, or use graven events search.`),
+      !complete && h('p', { class: 'problem' }, `Only the ${this.newestFirst ? 'newest' : 'first'} ${matches(found.length)} fit in this page. Narrow the search, save the proof, or use graven events search.`),
       downloads(vault, read, at, complete ? found : null),
       h('div', { id: 'events' }, eventTable(found.slice(0, this.#shown)),
         hasMore && h('p', {}, button('More', () => this.#showMore()))));

@@ -7,10 +7,11 @@ import { baseName } from './lib/download.js';
 import { statePath } from './lib/draw.js';
 import { keptView } from './lib/kept.js';
 import { slash } from './lib/keybytes.js';
-import { action, button, growing, ifAllowed, proofFile, query, start } from './lib/page.js';
+import { action, button, growing, ifAllowed, proofFile, query, queryNumber, start } from './lib/page.js';
 import { $, code, facts, fill, foreign, h, link, number, parseKey, quiet, recordLink, recordTime, size, time, word } from './lib/show.js';
 import { slider } from './lib/slider.js';
 import { badge } from './lib/status.js';
+import { showUnprovenDocument } from './lib/unproven.js';
 import { differenceView, plainSize, valueView } from './lib/value.js';
 import { openVault } from './lib/vault.js';
 import { changeOf, provenVersion, saidPage, saidPages, versionListing } from './lib/versions.js';
@@ -59,7 +60,7 @@ async function* historyRows(vault, key, versions, move, kept) {
     const [writer] = version.record ? [version.record] : await writersOf(vault, [version]);
     const compare = async () => {
       const [before, after] = await Promise.all([versionAt(vault, key, version.seq - 1), writer.said ? versionAt(vault, key, version.seq) : { version }]);
-      fill($('difference'), h('h2', {}, `Changes in version ${after.version?.n}`), await differenceView(vault, before.version, after.version)).focus();
+      fill($('difference'), h('h2', {}, `Changes in version ${after.version?.n}`), await differenceView(vault, ...[before, after].map((it) => it.version && { ...it.version, key }))).focus();
     };
     const erased = Boolean((await kept?.(version))?.erased);
     const show = async () => {
@@ -92,7 +93,8 @@ start(async () => {
   fill($('subject'), foreign(key.subarray(key.lastIndexOf(slash, -2) + 1)));
   fill($('folders'), breadcrumbs(key, {}));
   const vault = await openVault();
-  const now = await vault.key(key);
+  const now = await vault.key(key).catch((error) => showUnprovenDocument(vault, key, queryNumber('at'), error));
+  if (!now) return;
   fill($('tree'), statePath(now));
 
   const kept = now.version && (await ifAllowed(vault.hasRetention())) ? retentionOf(vault, key) : undefined;

@@ -18,10 +18,20 @@ async function firstRow(activity, record) {
   return change?.columns && h('div', { class: 'quiet' }, code(change.text), rows.length > 1 && ` and ${number(rows.length - 1)} more`);
 }
 
-async function entry(activity, record) {
+async function cellsOf(activity, record) {
   const description = await activity.describe(record);
   const what = h('div', { class: description.routine ? 'sentence quiet' : 'sentence' }, sentence(description));
-  return { seq: record.seq, row: row([recordLink(record.seq), [what, await firstRow(activity, record)], time(record.time), await activity.reason(record)]) };
+  return [recordLink(record.seq), [what, !description.load && (await firstRow(activity, record))], time(record.time), await activity.reason(record)];
+}
+
+async function entry(activity, record) {
+  const line = row(await cellsOf(activity, record));
+  activity.readOnSight(record, line, async (thorough) => {
+    const cells = await cellsOf(thorough, record);
+    for (const i of [1, 3]) fill(line.cells[i], cells[i]); // the link to the record keeps the focus
+    if (!cells[3]) line.cells[3].removeAttribute('data-label');
+  });
+  return { seq: record.seq, row: line };
 }
 
 start(async () => {

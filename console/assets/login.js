@@ -4,6 +4,7 @@ import { fillFromFile, keyInFile, tokenInFile } from './lib/keyfile.js';
 import { action, query, start } from './lib/page.js';
 import { $ } from './lib/show.js';
 import { beginSignIn, finishSignIn, identityOf } from './lib/signin.js';
+import { borrowLogin } from './lib/tabs.js';
 
 const nameOf = (c) => (/\s/.test(c) ? 'a space or a line break' : `U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}`);
 
@@ -29,6 +30,8 @@ start(async () => {
     if (wrong) throw new Error(`An access token contains only ASCII characters and no spaces, but character ${wrong.index + 1} is ${nameOf(wrong[0])}. Copy it again.`);
     if (takeKey()) await logIn({ token, ...wishes() }, 'The server does not recognise this access token.');
   });
+  // A tab that has a login is here because the server has refused it. Someone who has begun to type wants another one.
+  if (query.next && !session.open()) borrowLogin((login) => $('token').value || action(() => logIn({ ...login, next: query.next }, 'The login of your other tab has ended. Log in again.'))());
   if (query.state) {
     const signedIn = await finishSignIn(query);
     await logIn(signedIn, `You are signed in, but have no access here yet. Ask an administrator to grant access to this identity: ${identityOf(signedIn.token)}`);

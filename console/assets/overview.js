@@ -12,7 +12,7 @@ const statusEvery = 10_000; // milliseconds; the log itself is looked at more of
 
 const figures = (published, status, rate) => h('p', { class: 'figures quiet' },
   `Checkpoint of ${number(published.size)} records, root hash `, short(published.root), ' · ', rate === undefined ? 'measuring the write rate…' : `${number(rate)} records/s`,
-  status && [h('br', {}), 'Newest record: ', time(status.time), `. Keys, including internal ones: ${number(status.keys)}. Size: ${size(Number(status.logBytes ?? 0) + Number(status.blockBytes ?? 0))}. `, word()]);
+  status && [h('br', {}), 'Newest record: ', time(status.time), `. Size: ${size(Number(status.logBytes ?? 0) + Number(status.blockBytes ?? 0))}. `, word()]);
 
 /** A part with the focus stays, except for its table: the focus is on the frame around that. */
 function replace(old, part) {

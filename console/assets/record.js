@@ -1,4 +1,4 @@
-import { Activity, sentence } from './lib/activity.js';
+import { Activity, largeOps, sentence } from './lib/activity.js';
 import { changeLines } from './lib/columns.js';
 import { merklePath } from './lib/draw.js';
 import { button, growing, proofFile, queryNumber, start } from './lib/page.js';
@@ -50,7 +50,7 @@ start(async () => {
   fill($('line'), visible(proven.line));
   fill($('tree'), merklePath(proven));
   fill($('proof'), proofFile(proven));
-  const activity = new Activity(vault);
+  const activity = new Activity(vault, largeOps);
   await showSummary(activity, proven.record);
   const known = await activity.ops(proven.record);
   // The stored form of the vault's own keys adds little to the sentence.

@@ -3,7 +3,7 @@ import { ProofError, idOf } from '../verifier/index.js';
 import { change, headerValue } from './lib/api.js';
 import { field, offer, rightsIn, tell } from './lib/manage.js';
 import { ifAllowed, isLie, query, start } from './lib/page.js';
-import { protectionOf, rulesOf } from './lib/protection.js';
+import { bindingOf, protectionOf, rulesOf } from './lib/protection.js';
 import { $, fill, h, hex, keyLink, number, size, utf8, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
@@ -33,8 +33,9 @@ async function isStored(vault, key, seq, bytes) {
  * only warn, after a write that cannot be taken back.
  * @param {import('./lib/manage.js').Vault} vault
  * @param {Uint8Array} key
+ * @param {import('./lib/protection.js').Binding | undefined} binding
  */
-async function keepProtection(vault, key) {
+async function keepProtection(vault, key, binding) {
   const [className, person] = [field('class'), field('person')];
   /** @param {HTMLInputElement} input @param {string} why */
   const refuse = (input, why) => {
@@ -42,14 +43,16 @@ async function keepProtection(vault, key) {
     input.focus();
     throw new Error(`Nothing was stored. ${why}`);
   };
-  /** @type {{ class: string, dataKey?: string, pseudonym?: string, rules?: { kind: string }[] }[] | undefined} */
+  /** @type {{ seq: string, class: string, dataKey?: string, pseudonym?: string, rules?: { kind: string }[] }[] | undefined} */
   const versions = await ifAllowed(vault.saidKept(key, 1)).catch((/** @type {{ code?: string }} */ error) => (error.code === 'not_found' ? [] : Promise.reject(error)));
   if (!versions && !className.value.trim()) refuse(className, 'Your role cannot see how the existing version is protected, so name the retention class of the new one.');
   const previous = versions?.[0];
   if (!previous?.dataKey && !previous?.rules?.some((rule) => rule.kind === 'period')) return;
   className.value = className.value.trim() || previous.class;
   if (previous.dataKey && className.value !== previous.class) refuse(className, `The existing version is encrypted in the class ${previous.class}. To change its class, use the command graven put.`);
-  if (previous.pseudonym && !person.value.trim()) refuse(person, 'The existing version belongs to a person. Name that person, so that erasing them also erases the new version.');
+  // A version from before the binding may belong to another person than the one in its name.
+  const isNamedByFolder = binding?.subjectSegment && binding.seq < Number(previous.seq);
+  if (previous.pseudonym && !isNamedByFolder && !person.value.trim()) refuse(person, 'The existing version belongs to a person. Name that person, so that erasing them also erases the new version.');
 }
 
 /** @param {File} file */
@@ -88,7 +91,7 @@ start(async () => {
     if (file.size > maxBytes) throw new Error(`${file.name} is ${size(file.size)}, and this page takes at most ${size(maxBytes)}. Use the command graven put.`);
     if (field('name').value.endsWith('/')) throw new Error('The name ends with a slash. Add the name of the file.');
     const [key, bytes] = [utf8(field('name').value), new Uint8Array(await file.arrayBuffer())];
-    if (field('replace').checked) await keepProtection(vault, key).finally(sayProtection);
+    if (field('replace').checked) await keepProtection(vault, key, bindingOf(rules, field('name').value)).finally(sayProtection);
     const said = await change('PUT', `/values/${vault.name}?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}`, bytes, headersFor(file)).catch((error) => {
       throw error.kind === 'conflict' ? new Error('Nothing was stored, because this name exists. Choose another name, or allow a new version.') : error;
     });

@@ -92,8 +92,12 @@ func (s *Search) Verdict(t *Tally, position uint64, elsewhere *Elsewhere) []stri
 
 // VerdictOfNewest is [Search.Verdict] for a search by descending time that has stopped after so many matches.
 func (s *Search) VerdictOfNewest(t *Tally, matches, position uint64) []string {
-	says := sentences{fmt.Sprintf("These are the newest %d matches up to record %d, by the hours under which events are filed, and no newer match is left out. "+
-		"Each batch has the hash that the log names.", matches, position)}
+	found := fmt.Sprintf("These are the newest %d matches", matches)
+	if matches == 1 {
+		found = "This is the newest match"
+	}
+	says := sentences{fmt.Sprintf("%s up to record %d, by the hours under which events are filed, and no newer match is left out. "+
+		"Each batch has the hash that the log names.", found, position)}
 	says.count(erasedBatches, t.Erased)
 	says = append(says, s.Doubts(t, &Elsewhere{})...)
 	return append(says, "NOT SEARCHED: older events. More of them may match, and one whose time was guessed may be newer than it seems.", notProven)

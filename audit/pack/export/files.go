@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"hash"
 	"io"
+	"path"
 
 	"graven"
 	"graven/audit/pack/internal/batch"
@@ -97,7 +98,7 @@ func deliver(s *step, sink Sink, name string, content []byte) error {
 		return putFile(sink, name, content)
 	}
 	if archive, is := sink.(*Archive); is && archive.zip != nil {
-		return archive.zip.deliver(s, name, content)
+		return archive.zip.deliver(s, path.Join(archive.top, name), content)
 	}
 	s.Then(func() error { return putFile(sink, name, content) })
 	return nil

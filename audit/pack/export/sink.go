@@ -3,6 +3,7 @@ package export
 import (
 	"archive/tar"
 	"io"
+	"path"
 	"time"
 )
 
@@ -16,11 +17,12 @@ type Sink interface {
 	Create(name string, size int64) (io.WriteCloser, error)
 }
 
-// Archive is a [Sink] that writes a tar or zip stream, without a top folder. The report is its last file.
+// Archive is a [Sink] that writes a tar or zip stream. The report is its last file.
 type Archive struct {
 	begin   func(name string, size int64) (io.WriteCloser, error)
 	end     func() error
 	zip     *zipWriter // nil for a tar stream
+	top     string     // the folder of all files; empty for none
 	tempDir string
 	spools  map[*spool]bool // the open ones
 }
@@ -49,8 +51,12 @@ func (t *Archive) Create(name string, size int64) (io.WriteCloser, error) {
 		t.spools[s] = true
 		return s, nil
 	}
-	return t.begin(name, size)
+	return t.begin(path.Join(t.top, name), size)
 }
+
+// SetTopFolder puts all files into one folder, so that unpacking the archive does not scatter them. By default, and for an
+// empty name, there is none. Call it before [Write], with a name that has no slash.
+func (t *Archive) SetTopFolder(name string) { t.top = name }
 
 // Commit ends the stream. Call it after [Write] has succeeded.
 func (t *Archive) Commit() error { return t.end() }

@@ -202,9 +202,9 @@ export class EventSearch implements AsyncIterable<EventMatch> {
     const notProven = `NOT PROVEN: ${NOT_PROVEN}`;
     if (unproven > 0) doubts.push(`NOT VERIFIED: erasures that only the server claims, which trustErasures has accepted: ${unproven}.`);
     if (!limited) return [complete, ...doubts, notProven];
-    if (!this.#newestFirst) return [`The search stopped at its limit of ${this.#limit} matches. These events are verified up to record ${position}, but more may match.`, ...doubts, notProven];
+    if (!this.#newestFirst) return [`The search stopped at its limit of ${this.#limit} ${this.#limit === 1 ? "match" : "matches"}. These events are verified up to record ${position}, but more may match.`, ...doubts, notProven];
     return [
-      `These are the newest ${this.#limit} matches up to record ${position}, by the hours under which events are filed, and no newer match is left out. Each batch has the hash that the log names.`,
+      `${this.#limit === 1 ? "This is the newest match" : `These are the newest ${this.#limit} matches`} up to record ${position}, by the hours under which events are filed, and no newer match is left out. Each batch has the hash that the log names.`,
       ...doubts,
       "NOT SEARCHED: older events. More of them may match, and one whose time was guessed may be newer than it seems.",
       notProven,

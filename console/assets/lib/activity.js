@@ -2,6 +2,7 @@
 import { ApiError } from './api.js';
 import { describe, isReason } from './describe.js';
 import { order } from './keybytes.js';
+import { inBackground } from './page.js';
 import { foreign, formatKey, h, link, textOf } from './show.js';
 import { Changes } from './sql.js';
 
@@ -9,7 +10,8 @@ import { Changes } from './sql.js';
 /** @typedef {import('./describe.js').Op} Op */
 /** @typedef {import('./describe.js').Description} Description */
 
-const largestOps = 256_000; // bytes of a wide transaction's operations that are fetched unasked
+const smallOps = 256_000; // bytes of a wide transaction's operations that are fetched before a list is shown
+export const largeOps = 4 << 20; // and for a record that the viewer looks at; a batch of graven load has about 1 MB
 const largestValue = 65_536;
 
 /**
@@ -38,17 +40,36 @@ export class Activity {
   /** @type {Set<string | undefined>} Families of keys that the viewer may not read. A vault may record each refusal. */
   #denied = new Set();
 
+  #largestOps;
+  #reading = Promise.resolve();
+
   /** @param {import('./snapshot.js').Vault} vault */
-  constructor(vault) {
+  constructor(vault, largestOps = smallOps, changes = new Changes(vault)) {
     this.#vault = vault;
-    this.changes = new Changes(vault);
+    this.#largestOps = largestOps;
+    this.changes = changes;
+  }
+
+  /**
+   * If a record's operations were too large to read at once, calls `redraw` when its element comes into view, with an
+   * Activity that reads them. One record is read at a time.
+   * @param {LogRecord} record @param {Element} element @param {(thorough: Activity) => Promise<unknown>} redraw
+   */
+  readOnSight({ wide }, element, redraw) {
+    if (!wide || wide.size <= this.#largestOps || wide.size > largeOps) return;
+    const observer = new IntersectionObserver((entries) => {
+      if (!entries.some((entry) => entry.isIntersecting)) return;
+      observer.disconnect();
+      this.#reading = this.#reading.then(() => inBackground(() => element.isConnected && redraw(new Activity(this.#vault, largeOps, this.changes))));
+    });
+    observer.observe(element);
   }
 
   /** The verified operations of a record, or null if they are too large or refused. @param {LogRecord} record @returns {Promise<Op[] | null>} */
   ops(record) {
     return once(this.#ops, record, async () => {
       if (!record.wide) return record.ops ?? [];
-      return record.wide.size > largestOps ? null : unlessRefused(this.#vault.ops(record));
+      return record.wide.size > this.#largestOps ? null : unlessRefused(this.#vault.ops(record));
     });
   }
 

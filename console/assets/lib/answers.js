@@ -21,7 +21,7 @@ const section = (question, ...content) => h('div', { class: 'question' }, h('h3'
 const claim = (isFine, text) => h('p', { class: isFine ? 'answer' : 'answer doubt' }, h('strong', {}, text), ' ', word());
 
 /** @param {string} what */
-const hidden = (what) => h('p', { class: 'answer quiet' }, `Your role cannot see ${what}. That requires the role audit.`);
+const hidden = (what) => h('p', { class: 'answer quiet' }, `Your role cannot see ${what}. That requires the role audit for the whole vault.`);
 
 const unreported = () => h('p', { class: 'answer quiet' }, 'This server does not report that.');
 
@@ -148,6 +148,9 @@ function lacking({ text, commands = [] }) {
     h('summary', {}, 'What the operator can run'), commands.map((command) => h('code', {}, foreign(command.replace('--server URL', () => server)))))];
 }
 
+/** Whether a warning says what a lack says too, with the commands for it. @param {Status} status @param {string} warning */
+const repeatsLack = (status, warning) => warning.includes('files of the keyring have no backup') && lacks(status, 'key_backup');
+
 /** @param {{notWritable?: string}} listed @param {Status | undefined} status */
 function attention(listed, status) {
   const question = 'What needs attention?';
@@ -162,7 +165,7 @@ function attention(listed, status) {
     ...attesters.map((a) => problems.has(a.problem ?? '') && [attesterName(a), problems.get(a.problem ?? '')]),
     !status.mirror && readOnly,
     heldBack && ['The continuous backup is held back: ', foreign(heldBack)],
-    ...(status.warnings ?? []).map((warning) => ['Warning: ', foreign(warning)]),
+    ...(status.warnings ?? []).filter((warning) => !repeatsLack(status, warning)).map((warning) => ['Warning: ', foreign(warning)]),
     ...missing.map(lacking),
   ].filter(Boolean);
   return section(question,

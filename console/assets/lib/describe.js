@@ -13,10 +13,11 @@ import { grantPattern, kinds, spaces, words } from './phrases.js';
  * @property {(seq: number) => Promise<Table[] | null>} [tables] Right after a record.
  */
 /** @typedef {string | { name: string, key?: Uint8Array, prefix?: Uint8Array }} Part Fixed words, or a quoted name. */
-/** @typedef {{ who: string, what: string, text: string, parts: Part[], reasons: string[], routine: boolean, unknown: boolean }} Description */
+/** @typedef {{ who: string, what: string, text: string, parts: Part[], reasons: string[], routine: boolean, load: boolean, unknown: boolean }} Description */
 
 const maxAlike = 3;
 const maxValues = 8;
+const loadsTable = 'graven_loads';
 const emptyID = 'sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855';
 const patterns = new Map([grantPattern, ...Object.values(spaces).flat().map((rule) => rule.key)].map((key) => [key, new RegExp(`^(?:${key ?? ''})$`, 's')]));
 
@@ -40,7 +41,7 @@ function orNull(decode) {
   }
 }
 
-const illegible = /^\p{M}|[^ -~\p{L}\p{M}\p{N}\p{Pd}\p{Sc}]|[\u02b0-\u02ff\p{Default_Ignorable_Code_Point}]/gu;
+const illegible = /^\p{M}|[^ -~\u2018\u2019\u202f\p{L}\p{M}\p{N}\p{Pd}\p{Sc}]|[\u02b0-\u02ff\p{Default_Ignorable_Code_Point}]/gu;
 const illegibleInLatin = new RegExp(`${illegible.source}|[\\p{Script=Cyrillic}\\p{Script=Greek}]`, 'gu');
 /** @param {string} word */
 const escapeWord = (word) => word.replace(/[A-Za-z]/.test(word) ? illegibleInLatin : illegible, (c) => `\\u{${c.codePointAt(0)?.toString(16)}}`);
@@ -199,6 +200,10 @@ class Clauses {
   async #addRow(rule, op, number) {
     const table = (await this.#catalog(this.seq))?.find((it) => String(it.table) === number);
     if (!table) return false;
+    if (table.name === loadsTable && op.op === 'put' && !this.hasTopic('load')) {
+      this.add({ topic: 'load', with: 'row' }, words.progress);
+      return true;
+    }
     const refilled = op.op === 'put' && table.earlier?.length && !(await this.#catalog(this.seq - 1))?.some((it) => it.table === table.table);
     this.add(rule, refilled ? words.refilled : phraseOf(spaces['named row'][0], op), raw(table.name));
     return true;
@@ -214,7 +219,8 @@ class Clauses {
     if (!now) return true;
     const old = before.find((it) => identity(it) === identity(now));
     if (old && old.name !== now.name) this.add(rule, words.renamed, raw(old.name), name);
-    if (!old) this.add(rule, words.created, name);
+    if (!old && name === loadsTable) this.add({ topic: rule.topic, with: 'row' }, words.loads);
+    else if (!old) this.add(rule, words.created, name);
     else if (old.table !== now.table) this.add(rule, words.renumbered, name);
     else if (old.name === now.name && !onlyReserves(old, now)) this.add(rule, words.altered, name);
     return true;
@@ -228,10 +234,14 @@ class Clauses {
     this.add(rule, rule.put ?? '', known ? String(record.name ?? record.class ?? record.number ?? record.epoch) : `${record.kind}/${record.v}`);
   }
 
+  /** @param {string} topic */
+  hasTopic(topic) {
+    return [...this.changes.values()].some(({ rule }) => rule.topic === topic);
+  }
+
   /** The changes that do not merely accompany another. */
   shown() {
-    const all = [...this.changes.values()];
-    return all.filter(({ rule }) => !rule.with || !all.some((other) => other.rule.topic === rule.with));
+    return [...this.changes.values()].filter(({ rule }) => !rule.with || !this.hasTopic(rule.with));
   }
 }
 
@@ -263,5 +273,6 @@ export async function describe(record, wideOps, source = {}) {
   const nobody = routine || !isTransaction ? words.vault : words.unnamed;
   const who = actor ? { name: quote(actor) } : nobody;
   const parts = [who, ' ', ...what];
-  return { who: textOf([who]), what: textOf(what), text: textOf(parts), parts, reasons: [...found.reasons], routine, unknown: shown.some(({ rule }) => rule.unknown) };
+  const load = found.hasTopic('load') && found.hasTopic('row');
+  return { who: textOf([who]), what: textOf(what), text: textOf(parts), parts, reasons: [...found.reasons], routine, load, unknown: shown.some(({ rule }) => rule.unknown) };
 }

@@ -1,12 +1,10 @@
 // Groups keys into folders. A list that runs into a large folder continues after it, so the size of a folder costs nothing.
+import { isEventBatch } from './counts.js';
 import { order, slash, startsWith } from './keybytes.js';
 
 /** @typedef {{ folder?: Uint8Array, first: import('./snapshot.js').Version, count: number | null, single: boolean, skipped?: boolean }} Item `count` is of the keys with a value. */
 
 const probeLimit = 4; // keys to read after a list that showed only one folder: the next may be as large
-
-/** Such a key has a generated name, which says less than its folder's. @param {{ type?: string }} version */
-const isEventBatch = ({ type = '' }) => /^application\/vnd\.graven\.events/.test(type);
 
 /**
  * One page of the keys and folders directly below a prefix, in the order in which they were read.
@@ -32,7 +30,7 @@ export async function listFolder(snapshot, range, flat) {
       const folder = end > 0 ? entry.key.subarray(0, end) : undefined;
       const last = items.at(-1);
       if (folder && last?.folder && order(folder, last.folder) === 0) Object.assign(last, { count: (last.count ?? 0) + Number(entry.live), single: false });
-      else items.push({ folder, first: entry, count: Number(entry.live), single: !folder || !isEventBatch(entry) });
+      else items.push({ folder, first: entry, count: Number(entry.live), single: !folder || !isEventBatch(entry) }); // a batch's name says less than its folder's
     }
     rest = page.rest;
     const last = items.at(-1);

@@ -55,7 +55,7 @@ export async function searchByName(vault) {
   const prefix = parseKey(query.prefix ?? '');
   const search = {
     name: query.name, actor: query.actor?.trim(), ...dayRange(query.first, query.last), prefix, history: query.versions !== 'current', seq: at,
-    unaccent: true, status: query.status,
+    unaccent: true, patterns: true, status: query.status,
   };
   /** @type {Awaited<ReturnType<typeof verifiedRows>>} */
   const rows = [];
@@ -76,7 +76,7 @@ export async function searchByName(vault) {
     }
     ({ cursor } = page);
     const said = rows.some((it) => it.said);
-    const current = !search.history && ' Deleted documents and earlier versions were not searched.';
+    const current = [search.name?.trim() && ' Only names were searched, not contents.', !search.history && ' Deleted documents and earlier versions were not searched.'].filter(Boolean);
     const within = page.prefix.length > prefix.length && [' Your access token covers only the keys that begin with ', foreign(page.prefix), '.'];
     fill($('summary'), h('h2', {}, cursor ? `The first ${number(rows.length)} matches` : `${number(rows.length)} ${rows.length === 1 ? 'match' : 'matches'}`), rows.length === 0
       ? h('p', { class: 'doubt' }, h('strong', {}, 'Not verified by this browser.'), ' The server reports that nothing matches.', current, within)

@@ -1,7 +1,9 @@
 // What all pages do: begin, react, and say what went wrong.
 import { ProofError } from '../../verifier/index.js';
-import { ApiError, session } from './api.js';
-import { $, fill, foreign, h, hides, link, pre, table } from './show.js';
+import { ApiError, ask, session } from './api.js';
+import { explainRefusal, ownPrefix } from './refusal.js';
+import { $, fill, foreign, formatKey, h, hides, link, pre, table, utf8 } from './show.js';
+import { logOut } from './tabs.js';
 
 export const query = Object.fromEntries(new URLSearchParams(location.search));
 
@@ -88,14 +90,30 @@ export function warn(error) {
   fill($('problem'), error instanceof Unverified ? [h('h2', {}, 'Not verified'), error.paragraphs.map((text) => h('p', {}, foreign(text)))] : foreign(error.message));
 }
 
+export const isRefusal = (error) => error instanceof ApiError && error.code === 'permission_denied';
+
+/** Shows a refusal in amber, as what the viewer's grant covers and what it lacks. */
+async function warnOfRefusal(error) {
+  const { vault } = document.body.dataset;
+  const said = error.message.replace(/^The server [a-z ]+: (denied: )?/, '');
+  const rights = vault && (await ask('Your rights', null, `/access/${vault}/self`).then((answer) => answer.json()).catch(() => null));
+  const explanation = rights && explainRefusal(said, rights);
+  const folder = explanation && !location.pathname.endsWith('/keys') && ownPrefix(rights);
+  markFailed();
+  fill($('problem'), h('h2', {}, 'Your access does not include this'), h('p', {}, foreign(explanation || `The server gives this reason: ${said}`)),
+    folder ? h('p', {}, link('keys', { prefix: formatKey(utf8(folder)) }, 'Go to your documents'), '.') : null);
+}
+
 const stopped = () => document.body.classList.contains('stopped');
 
-function fail(error) {
+async function fail(error) {
   if (isLie(error)) {
     document.body.classList.add('stopped');
     alarm(error);
   } else if (error instanceof ApiError && error.code === 'unauthenticated' && !(session.open() && $('alarm').hasChildNodes())) { // no server leads away from an alarm
     location.replace(`login?${new URLSearchParams({ next: location.pathname.split('/').pop() + location.search + location.hash })}`);
+  } else if (isRefusal(error) && error.refusal?.includes('needs-grant')) {
+    await warnOfRefusal(error);
   } else {
     warn(error);
   }
@@ -111,21 +129,37 @@ export const action = (work) => async (event) => {
   try {
     await work(event);
   } catch (error) {
-    fail(error);
+    await fail(error);
   }
   $('main').ariaBusy = String(--busy > 0);
 };
+
+/** Does work that the viewer has not asked for. Its errors reach the viewer, and it leaves earlier ones on the page. */
+export async function inBackground(work) {
+  try {
+    await work();
+  } catch (error) {
+    await fail(error);
+  }
+}
+
+// These pages have a form for another request, or a part that was allowed. The others would show only empty headings.
+const usableAfterRefusal = /\/(compare|events|search|tables|checkpoints)$/;
 
 /** Begins a page. */
 export function start(work) {
   for (const field of document.querySelectorAll('main form [name]:not([type=hidden])')) field.value = query[field.name] ?? '';
   $('logout').hidden = !session.open();
-  $('logout').onclick = () => {
-    session.end();
-    location.replace('login');
-  };
+  $('logout').onclick = logOut;
   addEventListener('pageshow', (event) => event.persisted && location.reload()); // it may be behind a logout, or an alarm
-  action(work)();
+  action(async () => {
+    try {
+      await work();
+    } catch (error) {
+      if (isRefusal(error) && !usableAfterRefusal.test(location.pathname)) $('content').hidden = true;
+      throw error;
+    }
+  })();
   const odd = [...new URLSearchParams(location.search).values()].find(hides); // a form would show a harmless question, and the page the answer to another
   if (odd) $('verdict').after(h('p', { class: 'problem' }, 'The URL asks for ', foreign(odd), ', which contains characters that are invisible in the form.'));
 }
@@ -141,7 +175,7 @@ export async function every(milliseconds, work) {
       failed = false;
     } catch (error) {
       failed = true;
-      fail(error);
+      await fail(error);
     }
   }
 }

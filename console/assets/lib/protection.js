@@ -5,7 +5,7 @@ import { isLie } from './page.js';
 import { foreign, h } from './show.js';
 
 /** @typedef {import('./manage.js').Vault} Vault */
-/** @typedef {{ prefix: string, class: string, requireSubject?: boolean, subjectSegment?: number }} Binding */
+/** @typedef {{ prefix: string, seq: number, class: string, requireSubject?: boolean, subjectSegment?: number }} Binding */
 /** @typedef {{ encrypt?: boolean, keep?: string, fromEvent?: boolean, fromOwnDate?: boolean }} Class */
 /** @typedef {{ classes: Map<string, Class>, bindings: Binding[], usual: string }} Rules */
 
@@ -20,10 +20,10 @@ export async function rulesOf(vault) {
     /** @type {Rules} */
     const rules = { classes: new Map(), bindings: [], usual: (await vault.record(0)).record.class };
     for await (const { name, note } of listed(vault, 'class', classes)) rules.classes.set(name, note.class ?? {});
-    for await (const { name, note } of listed(vault, 'bind', bindings)) {
+    for await (const { seq, name, note } of listed(vault, 'bind', bindings)) {
       const [kind, prefix] = cut(name, ':');
       const { binding } = /** @type {{ binding?: Binding }} */ (note);
-      if (kind === 'prefix' && binding) rules.bindings.push({ ...binding, prefix });
+      if (kind === 'prefix' && binding) rules.bindings.push({ ...binding, prefix, seq });
     }
     rules.bindings.sort((a, b) => b.prefix.length - a.prefix.length);
     return rules;
@@ -52,6 +52,9 @@ function periodOf({ keep = 'none', fromEvent, fromOwnDate }) {
   return `the retention period ${periodText(String(keep))}${fromEvent ? ' after an event' : ''}${fromOwnDate ? " after a record's own date" : ''}`;
 }
 
+/** The binding that decides for a name. @param {Rules | null} rules @param {string} name */
+export const bindingOf = (rules, name) => rules?.bindings.find(({ prefix }) => name.startsWith(prefix));
+
 /**
  * Describes the protection of a file, and warns if its name narrowly misses an encrypted binding.
  * @param {Rules | null} rules
@@ -61,17 +64,18 @@ function periodOf({ keep = 'none', fromEvent, fromOwnDate }) {
  */
 export function protectionOf(rules, name, chosenClass, person) {
   if (!rules) return [h('p', {}, 'The rules of the folder apply. This page could not read them, so it cannot say whether the file will be encrypted.')];
-  const own = rules.bindings.find(({ prefix }) => name.startsWith(prefix));
+  const own = bindingOf(rules, name);
   const className = own?.class ?? (chosenClass || rules.usual);
   const got = rules.classes.get(className) ?? {};
   const hasPerson = Boolean(person || own?.subjectSegment);
-  const form = got.encrypt ? `encrypted, ${hasPerson ? 'as the data of a person' : 'without a person'}` : 'in clear text';
+  const form = got.encrypt ? `encrypted, ${hasPerson || own?.requireSubject ? 'as the data of a person' : 'without a person'}` : 'in clear text';
   const isNear = (/** @type {Binding} */ b) => loosePrefix(b).length > loosePrefix(own).length && loose(name).startsWith(loosePrefix(b));
   const missed = rules.bindings.find((b) => rules.classes.get(b.class)?.encrypt && isNear(b));
   const lacksPerson = !hasPerson && Boolean(missed?.requireSubject || missed?.subjectSegment);
   const getsLess = !got.encrypt || lacksPerson;
   return [
     h('p', {}, 'The file will be stored ', h('strong', {}, form), '. Its class ', foreign(className), ' has ', foreign(periodOf(got)), '.'),
+    own?.requireSubject && !hasPerson && h('p', { class: 'problem' }, 'This folder requires a person. Name them under “Retention class and person”.'),
     missed && getsLess && h('p', { class: 'problem' }, 'Warning: this name narrowly misses the encrypted folder ', foreign(missed.prefix), '. Check its spelling.'),
   ];
 }

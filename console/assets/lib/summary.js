@@ -1,8 +1,12 @@
 // The top of a vault's card on the overview: what it holds, and what has happened lately. All of it is proven.
 import { Activity } from './activity.js';
 import { ApiError } from './api.js';
+import { Tally, othersIn } from './counts.js';
 import { factPrefix } from './facts.js';
-import { foreign, h, link, number, time, utc } from './show.js';
+import { rightsIn } from './manage.js';
+import { ownPrefix } from './refusal.js';
+import { fill, foreign, formatKey, h, link, number, time, utc, utf8 } from './show.js';
+import { Snapshot } from './snapshot.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
 
@@ -19,22 +23,26 @@ async function lastErasure(vault) {
   return seq > 0 ? utc((await vault.record(seq)).record.time).slice(0, 10) : 'None';
 }
 
-/** @param {Vault} vault */
-async function tiles(vault) {
-  /** @param {{ count: number }} proven */
-  const counted = ({ count }) => number(count);
-  /** @param {string} page @param {string} label @param {Promise<string>} pending */
-  const tile = async (page, label, pending, query = {}) => {
-    const figure = await optional(pending);
-    return figure && link(page, { vault: vault.name, ...query }, h('span', {}, label), ' ', h('strong', {}, figure));
-  };
-  const [documents, ...others] = await Promise.all([
-    tile('keys', 'Documents', vault.count(new Uint8Array()).then(counted)),
-    tile('holds', 'Legal holds', vault.countFacts(`${factPrefix}hold/`).then(number)),
-    tile('erase', 'Last erasure', lastErasure(vault), { days: 'all' }),
-  ]);
-  return h('div', {}, h('div', { class: 'tiles' }, documents, others),
-    documents && h('p', { class: 'quiet' }, 'The number of documents includes any that were erased, and counts each batch of events as one.'));
+/** @param {Vault} vault @param {string} page @param {string} label @param {string | null} figure */
+const tile = (vault, page, label, figure, query = {}) => figure && link(page, { vault: vault.name, ...query }, h('span', {}, label), ' ', h('strong', {}, figure));
+
+/** Counts as the page of a folder does: the whole vault, or the viewer's own folder. @param {Vault} vault @param {boolean} mayReadLog */
+async function documentsTile(vault, mayReadLog) {
+  const prefix = utf8(mayReadLog ? '' : ownPrefix(await rightsIn(vault)));
+  const snapshot = await Snapshot.open(vault, undefined, prefix);
+  const [total, others] = await Promise.all([snapshot.count({ prefix }), othersIn(snapshot, prefix)]);
+  const { label, count } = new Tally(others ?? []).addFolder(prefix, total ?? 0).headline;
+  return tile(vault, 'keys', prefix.length > 0 ? `${label} that you may see` : label, number(count), { prefix: formatKey(prefix) });
+}
+
+/** @param {Vault} vault @param {boolean} mayReadLog */
+async function tiles(vault, mayReadLog) {
+  const all = await Promise.all([
+    documentsTile(vault, mayReadLog),
+    vault.countFacts(`${factPrefix}hold/`).then((count) => tile(vault, 'holds', 'Legal holds', number(count))),
+    lastErasure(vault).then((day) => tile(vault, 'erase', 'Last erasure', day, { days: 'all' })),
+  ].map(optional));
+  return all.some(Boolean) ? h('div', { class: 'tiles' }, all) : h('p', { class: 'quiet' }, 'Your access includes no proofs of these figures, so there is no summary.');
 }
 
 /** @param {Vault} vault */
@@ -43,7 +51,10 @@ async function recent(vault) {
   const items = [];
   for (const record of (await vault.records(Math.max(0, vault.size - searchedRecords), vault.size)).reverse()) {
     const { routine, text } = await activity.describe(record);
-    if (!routine) items.push(h('li', {}, link('record', { vault: vault.name, seq: record.seq }, foreign(text)), ' ', time(record.time)));
+    if (routine) continue;
+    const sentence = link('record', { vault: vault.name, seq: record.seq }, foreign(text));
+    activity.readOnSight(record, sentence, async (thorough) => fill(sentence, foreign((await thorough.describe(record)).text)));
+    items.push(h('li', {}, sentence, ' ', time(record.time)));
     if (items.length === shownChanges) break;
   }
   return h('div', { class: 'recent' },
@@ -52,4 +63,4 @@ async function recent(vault) {
 }
 
 /** A read ledger has no documents, and reading it would add to it. @param {Vault} vault @param {boolean} mayReadLog */
-export const summaryOf = (vault, mayReadLog) => Promise.all(vault.name.endsWith('.reads') ? [] : [tiles(vault), mayReadLog && optional(recent(vault))]);
+export const summaryOf = (vault, mayReadLog) => Promise.all(vault.name.endsWith('.reads') ? [] : [tiles(vault, mayReadLog), mayReadLog && optional(recent(vault))]);

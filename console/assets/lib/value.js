@@ -1,15 +1,17 @@
-// Values, and what differs between two. Only verified bytes are shown, and never as markup.
+// Values, and what differs between two. Bytes are never shown as markup. They are verified, unless the version is `said`.
 import { OVERHEAD, hasWebCrypto } from '../../verifier/encrypted.js';
 import { fileName } from './download.js';
 import { erasedView, provenErasure, shredOf } from './erased.js';
-import { csvView, isCSV, typeName } from './filetypes.js';
+import { csvView, isCSV, typeName, typeOf } from './filetypes.js';
 import { button, ifAllowed, saveButton } from './page.js';
 import { code, fill, h, hex, number, pre, quiet, size, textOf, visible, word } from './show.js';
+import { describeForm, describeFormChange, readText } from './text.js';
 
 const shownBytes = 32_000; // shown as text
 const unaskedBytes = 8e6; // fetched when a document is opened
 const mostBytes = 256e6; // held in a tab
 const comparedBytes = 1e6;
+const hexBytes = 256;
 const briefLength = 200; // characters of a value in a cell of a table
 
 // By its first bytes, not by what its writer has said. SVG and HTML can hold script, and are never among these.
@@ -36,48 +38,54 @@ function indented(text) {
   });
 }
 
-function asText(bytes) {
-  const text = textOf(bytes.subarray(0, shownBytes), bytes.length > shownBytes);
-  const binary = text === null || text.includes('\0');
-  const most = binary ? 256 : shownBytes;
-  return [
-    pre(binary ? Array.from(bytes.subarray(0, most), (b, i) => hex(b) + (i % 16 === 15 ? '\n' : ' ')).join('') : text),
-    bytes.length > most && h('p', { class: 'quiet' }, `Only the first ${size(most)} are shown. All ${size(bytes.length)} were verified.`),
-  ];
-}
+/** The text in a file, or null. A PDF may be all ASCII, and is still not for reading. */
+const textIn = (bytes) => (previewType(bytes) ? null : readText(bytes.subarray(0, comparedBytes), bytes.length > comparedBytes));
 
-let previewed; // the address of the one preview that is held in memory
+const cutNote = (version, shown, bytes) => h('p', { class: 'quiet' }, `Only the first ${shown} are shown.`, !version.said && ` All ${size(bytes.length)} were verified.`);
 
-function preview(bytes, type) {
-  URL.revokeObjectURL(previewed);
-  previewed = URL.createObjectURL(new Blob([bytes], { type }));
-  return type === 'application/pdf' ? h('iframe', { src: `${previewed}#toolbar=0&navpanes=0&view=FitH`, title: 'The document as a PDF' }) : h('img', { src: previewed, alt: 'The document as an image' });
-}
+/** No-break spaces are common in prose. A comparison of versions marks them. */
+const textView = (version, bytes, text) => [
+  h('pre', { tabindex: 0 }, visible(text.slice(0, shownBytes).toWellFormed(), '\n\t\u00a0\u202f')), text.length > shownBytes && cutNote(version, `${number(shownBytes)} characters`, bytes)];
 
-const noPreview = () => h('p', { class: 'empty' }, 'This file has no preview here. It is verified: save it, and open it in its own program.');
+const hexView = (version, bytes) => [
+  pre(Array.from(bytes.subarray(0, hexBytes), (b, i) => hex(b) + (i % 16 === 15 ? '\n' : ' ')).join('')), bytes.length > hexBytes && cutNote(version, size(hexBytes), bytes)];
 
-/** Verified bytes as what they are, with a switch to their raw form. */
-function contentView(version, bytes) {
+const previewed = new Map(); // for each place on the page, the address of the preview that is held in memory
+
+/** A PDF or an image, or null if the browser cannot show it. */
+function preview(bytes, place, label) {
   const type = previewType(bytes);
-  const isText = textOf(bytes.subarray(0, shownBytes), bytes.length > shownBytes)?.includes('\0') === false;
-  const text = isText && bytes.length <= comparedBytes ? (textOf(bytes) ?? '') : '';
-  const json = bytes.length <= shownBytes && indented(text);
+  if (!type || (type === 'application/pdf' && !navigator.pdfViewerEnabled)) return null; // a frame would start a download
+  URL.revokeObjectURL(previewed.get(place));
+  const src = URL.createObjectURL(new Blob([bytes], { type }));
+  previewed.set(place, src);
+  return type === 'application/pdf' ? h('iframe', { src: `${src}#toolbar=0&navpanes=0&view=FitH`, title: `${label} as a PDF` }) : h('img', { src, alt: `${label} as an image` });
+}
+
+const noPreview = (version) => h('p', { class: 'empty' }, `This file has no preview here. ${version.said ? 'Save' : 'It is verified: save'} it, and open it in its own program.`);
+
+/** The bytes of a version as what they are, with a switch to their raw form. */
+function contentView(version, bytes) {
+  const read = textIn(bytes);
+  const json = read && bytes.length <= shownBytes && indented(read.text);
   const render = () => {
-    if (type === 'application/pdf' && !navigator.pdfViewerEnabled) return noPreview(); // a frame would start a download
-    if (type) return preview(bytes, type);
-    if (!isText) return noPreview();
-    return json ? pre(json) : isCSV(version) && csvView(text);
+    if (!read) return preview(bytes, 'content', 'The document') ?? noPreview(version);
+    return json ? pre(json) : isCSV(version) && bytes.length <= comparedBytes && csvView(read.text);
   };
   const rendered = render();
-  const body = h('div', {}, rendered || asText(bytes));
+  const rawView = () => (read ? textView(version, bytes, read.text) : hexView(version, bytes));
+  const body = h('div', {}, rendered || rawView());
   const raw = Object.assign(button('Raw', () => {
     const wasRaw = raw.ariaPressed === 'true';
     raw.ariaPressed = String(!wasRaw);
-    fill(body, wasRaw ? rendered : asText(bytes));
+    fill(body, wasRaw ? rendered : rawView());
   }), { ariaPressed: 'false' });
   const textType = json ? 'application/json' : 'text/plain';
-  const name = fileName(version, type ?? (version.type || (isText ? textType : '')));
-  return [h('p', { class: 'actions' }, saveButton('Save', name, bytes), rendered && raw, quiet(size(bytes.length), version.enc && ', stored encrypted')), body];
+  const name = fileName(version, previewType(bytes) ?? (version.type || (read ? textType : '')));
+  const form = read && describeForm(read);
+  return [
+    h('p', { class: 'actions' }, saveButton('Save', name, bytes), rendered && raw, quiet(size(bytes.length), version.enc && ', stored encrypted'), version.said && word()),
+    body, form ? h('p', { class: 'quiet text-form' }, form, ' Save gives you the exact bytes.') : null];
 }
 
 /** The length of a version's plaintext. */
@@ -92,7 +100,7 @@ async function unreadable(vault, version, headline = 'Erased.') {
 }
 
 /** The bytes of a version, or an element that says which record erased them. */
-const bytesOrErased = (vault, version, headline = 'Erased.') => vault.value(version).catch(async (error) => {
+const bytesOrErased = (vault, version, headline = 'Erased.') => (version.said ? vault.saidValue(version) : vault.value(version)).catch(async (error) => {
   if (!error.erased) throw error;
   const erasure = await ifAllowed(provenErasure(vault, version, error.erased)); // a grant for a prefix may not read that record
   return erasure ? erasedView(erasure, headline) : h('p', { class: 'card' }, h('strong', {}, headline), ` The server reports that record ${number(error.erased.seq)} erased this value: `, word());
@@ -122,9 +130,10 @@ export async function briefView(vault, version, show = briefText, headline = 'Er
   if (!bytes?.length) return quiet(bytes ? 'empty' : `${size(plainSize(version))}, not fetched`);
   const type = previewType(bytes);
   if (type && version.key) return quiet(typeName(type), `, ${size(bytes.length)}`);
-  const text = textOf(bytes);
+  const read = readText(bytes);
+  const text = read?.text ?? textOf(bytes);
   if (text === null) return [quiet(`${size(bytes.length)}, binary: `), code(Array.from(bytes.subarray(0, 16), hex).join(' ') + (bytes.length > 16 ? ' …' : ''))];
-  return show(text);
+  return read?.guessed ? [show(text), quiet(` (guessed to be ${read.encoding})`)] : show(text);
 }
 
 /** The lines of both, each with '-', '+' or ' ': by a longest common subsequence, if that is cheap enough. */
@@ -151,22 +160,43 @@ function difference(a, b) {
   return out.concat(a.slice(a.length - end).map(same));
 }
 
+/** Two versions that have no lines to compare, for the viewer to look at or to save. */
+function sideBySide(versions, values) {
+  const previews = versions.map((version, i) => version && preview(values[i], i, `Version ${version.n}`));
+  const side = (version, i) => {
+    const [bytes, label] = [values[i], `version ${number(version.n)}`];
+    const type = previewType(bytes) ?? version.type ?? '';
+    const name = fileName(version, type).replace(/(\.[^.]*)?$/, ` (${label})$1`);
+    return h('div', {}, h('p', { class: 'actions' }, saveButton(`Save ${label}`, name, bytes), quiet(typeOf({ ...version, type }), `, ${size(bytes.length)}`)), previews[i]);
+  };
+  const advice = previews.every(Boolean) ? 'Compare them below, or save both.' : 'Save both, and compare them in their own program.';
+  const change = versions[0] ? 'This version deleted the document.' : 'This version added the document.';
+  return [
+    h('p', {}, versions.every(Boolean) ? `The two versions differ. This page can mark changes only in plain text of up to ${size(comparedBytes)}. ${advice}` : change),
+    h('div', { class: 'sides' }, versions.map((version, i) => version && side(version, i)))];
+}
+
 /** An element with what differs between two versions; the first may be null. */
 export async function differenceView(vault, before, after) {
   const versions = [before, after].map((v) => (v?.live ? v : null));
   const sizes = versions.map((v) => size(v ? plainSize(v) : 0)).join(' before, ');
   if (versions[0]?.value === versions[1]?.value) return h('p', {}, 'The two versions have identical content.');
-  if (versions.some((v) => v?.size > comparedBytes)) return h('p', {}, `The versions differ, but are too large to compare here: ${sizes} after.`);
+  if (versions.some((v) => v?.size > unaskedBytes)) return h('p', {}, `The versions differ, but are too large to compare here: ${sizes} after. Show each one, and save it.`);
   const values = await Promise.all(versions.map(async (v) => (v ? ((await unreadable(vault, v)) ?? bytesOrErased(vault, v)) : new Uint8Array())));
   const missing = values.find((it) => it instanceof Element);
   if (missing) return [h('p', {}, 'The versions cannot be compared, because one of them cannot be read.'), missing];
   // Encryption gives equal plaintexts different hashes.
   if (versions.every(Boolean) && values[0].length === values[1].length && values[0].every((byte, i) => byte === values[1][i])) return h('p', {}, 'The two versions have identical content.');
-  const texts = values.map((bytes) => textOf(bytes));
-  if (texts.includes(null)) {
-    const first = values[0].findIndex((byte, i) => byte !== values[1][i]);
-    return h('p', {}, `The versions cannot be compared as text. They first differ at byte ${first < 0 ? values[0].length : first}. Size: ${sizes} after.`);
-  }
+  const read = values.map(textIn);
+  if (read.includes(null) || values.some((bytes) => bytes.length > comparedBytes)) return sideBySide(versions, values);
+  const form = versions.every(Boolean) ? describeFormChange(read[0], read[1]) : describeForm(read[versions[0] ? 0 : 1]);
+  const texts = read.map(({ text }) => text);
+  if (texts[0] === texts[1]) return h('p', {}, versions.every(Boolean) ? form : 'The document has no text.');
+  return [form ? h('p', {}, form) : null, linesView(texts)];
+}
+
+/** The changed lines of two texts, with those around them. */
+function linesView(texts) {
   const json = texts.map((text) => indented(text) ?? text);
   const lines = difference(...(json[0] === json[1] ? texts : json).map((text) => (text ? text.split('\n') : [])));
   const near = (i) => lines.slice(Math.max(0, i - 3), i + 4).some(([sign]) => sign !== ' ');

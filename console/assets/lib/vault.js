@@ -14,6 +14,7 @@ import { evidence, given, memory, names, origins, witnesses } from './trusted.js
 const lie = (message) => new ProofError('proof', message);
 const encryptionOverhead = 72; // bytes that a stored value has beyond its plaintext
 const pageLength = 50; // versions
+const partial = 'Your access covers only a part of the vault, and not the record that gives its name. ';
 const bytesOf = async (answer) => new Uint8Array(await answer.arrayBuffer());
 const atFlag = (at) => (at ? ['--at', at] : []);
 
@@ -32,7 +33,10 @@ export async function openVault(name = document.body.dataset.vault, listed = und
   const vault = new Vault(name, origins.get(name));
   await vault.update();
   if (given.get(vault.origin) && !names.get(vault.origin)) {
-    const genesis = await vault.record(0).catch((error) => (error instanceof ApiError ? null : Promise.reject(error)));
+    const genesis = await vault.record(0).catch((error) => {
+      if (!(error instanceof ApiError)) throw error;
+      vault.isPartial = error.code === 'permission_denied';
+    });
     if (genesis) names.set(vault.origin, genesis.record.name);
   }
   vault.watch(listed ? null : $('verdict'));
@@ -41,6 +45,7 @@ export async function openVault(name = document.body.dataset.vault, listed = und
 
 class Vault {
   /** @type {string} */ name;
+  isPartial = false; // the viewer's grant does not cover the record that names the vault
   #verdict;
   #values = new Map(); // of SQL and of retention facts, by the ids of their stored bytes
 
@@ -52,6 +57,12 @@ class Vault {
   watch(verdict) {
     this.#verdict = verdict && this.showVerdict(verdict);
     addEventListener('storage', () => !document.body.classList.contains('alarmed') && memory.known(this.origin)?.alarm && location.reload());
+  }
+
+  /** Puts a warning in the place of the verdict, for good. */
+  withdrawVerdict(...warning) {
+    if (this.#verdict) fill(this.#verdict, warning).className = 'doubt';
+    this.#verdict = null;
   }
 
   get size() { return this.head.size; }
@@ -127,7 +138,7 @@ class Vault {
   showVerdict(element) {
     const own = given.get(this.origin);
     const name = names.get(this.origin);
-    const which = name !== this.name && (name ? [' However, this log belongs to the vault ', foreign(name), `, not to ${this.name}.`] : ` The server's claim that this log belongs to the vault ${this.name} is unverified.`);
+    const which = name !== this.name && (name ? [' However, this log belongs to the vault ', foreign(name), `, not to ${this.name}.`] : ` ${this.isPartial ? partial : ''}That this log belongs to the vault ${this.name} is unverified.`);
     const unused = given.keys().filter((origin) => !memory.known(origin)?.checkpoint);
     element.className = own && !which ? 'good' : 'doubt';
     return fill(element, '✓ Verified in this browser: the log of ', foreign(this.origin), ', ',
@@ -261,6 +272,10 @@ class Vault {
     return record.ops ?? wideOps(record, await bytesOf(await this.#get('Operations of a large transaction', ['show', record.seq], 'records', `/${record.seq}`)));
   }
 
+  #getValue(key, seq) { return this.#get('Value', ['get', formatKey(key), '--at', seq], 'values', `?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}&seq=${seq}`); }
+
+  async saidValue({ key, seq }) { return bytesOf(await this.#getValue(key, seq)); }
+
   /** The bytes of a version, or with `op` of that op of record `seq`. Of an encrypted value they are the plaintext. */
   async value({ key, seq, op, value, size, enc }) {
     let answer;
@@ -270,7 +285,7 @@ class Vault {
     } else if (size <= 1 << 20 && !enc) { // by a way on which a key may also be ".."
       bytes = fromBase64((await this.#call('Value', ['get', formatKey(key), '--at', seq], 'Get', { key64: toBase64(key), at: { seq } })).value ?? '');
     } else {
-      answer = await this.#get('Value', ['get', formatKey(key), '--at', seq], 'values', `?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}&seq=${seq}`);
+      answer = await this.#getValue(key, seq);
     }
     bytes ??= await bytesOf(answer);
     // Without a length, a browser takes a broken connection for the end of the body.

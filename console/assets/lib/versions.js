@@ -21,6 +21,9 @@ export async function saidPage(search) {
   }));
   const selectsByStatus = search.status && search.status !== 'any';
   if (selectsByStatus && versions.some((v) => !v.status)) throw new Error('The node that answered cannot search by status. Upgrade all nodes of the cluster.');
+  if (search.patterns && !said.patterns && /[^\p{L}\p{M}\p{N} ./_]/u.test(`${search.name ?? ''}${search.actor ?? ''}`)) {
+    throw new Error('The node that answered can search only for plain words, without wildcards, quotes, apostrophes or dashes. Leave those out, or upgrade all nodes of the cluster.');
+  }
   return { versions, prefix: fromBase64(said.prefix64 ?? ''), cursor: /** @type {string | undefined} */ (said.cursor) };
 }
 

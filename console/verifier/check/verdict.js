@@ -63,17 +63,31 @@ function caveatsOf({ report: { complete, counts }, signed, doubts }, { stampsTru
 }
 
 /**
+ * Counts the documents if the package has nothing else. The report counts only keys with their whole history, and does not
+ * tell documents from batches of events.
+ * @param {Result} result
+ */
+function amountOf({ report: { selection, counts }, matches }) {
+  if (selection.events) return counted(matches, "event");
+  const [files, prefix] = [counted(counts.values, "file"), selection.prefix ?? ""];
+  const mayHaveEvents = "events/".startsWith(prefix) || prefix.startsWith("events/");
+  const isNarrower = selection.hold || selection.pseudonym || selection.from || selection.before;
+  if (!counts.keys || mayHaveEvents || isNarrower || selection.tables?.length) return `${files}, counting versions and notes such as reasons`;
+  if (counts.keys === 1) return `1 document, with its versions and notes in ${files}`;
+  return `${counted(counts.keys, "document")} including any deleted ones, with their versions and notes in ${files}`;
+}
+
+/**
  * Returns three sentences: what the package holds, that it is intact, and whom that rests on. The caveats say what was
  * left out or not checked, and must be shown with them.
  * @type {(result: Result, grounds: Grounds) => { sentences: string[], caveats: string[] }}
  */
 export function verdictOf(result, grounds) {
-  const { selection, time, counts, origin, complete } = result.report;
-  const amount = selection.events ? counted(result.matches, "event") : `${counted(counts.values, "file")}, counting versions and notes such as reasons`;
+  const { selection, time, origin, complete } = result.report;
   const isSealed = result.signed && complete && !grounds.hidesFiles;
   const signers = [...new Set([origin, ...(grounds.cosigners ?? [])])].map((name, i) => `the ${i > 0 ? "witness" : "vault"} ${quoted(name)}`);
   const sentences = [
-    `This package contains ${describe(selection)}, as of ${moment(time)} (${amount}).`,
+    `This package contains ${describe(selection)}, as of ${moment(time)} (${amountOf(result)}).`,
     isSealed ? "It is intact: nothing was changed, added or removed." : "Its records are intact: each is exactly as the vault stored it.",
     `This rests on the ${signers.length > 1 ? "signatures" : "signature"} of ${listed(signers)}, checked with ${grounds.basis}.`,
   ];

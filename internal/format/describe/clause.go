@@ -141,6 +141,9 @@ func legible(r rune) bool {
 	if r <= '~' {
 		return r >= ' '
 	}
+	if r == '‘' || r == '’' || r == '\u202f' { // Office and macOS put these into the names of files
+		return true
+	}
 	likeQuote := r >= 0x2b0 && r <= 0x2ff // spacing modifier letters
 	invisible := unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
 	return !likeQuote && !invisible && unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.Pd, unicode.Sc)

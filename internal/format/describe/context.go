@@ -127,12 +127,20 @@ func (t *transaction) catalog(seq uint64) catalog {
 	return c
 }
 
+// loadsTable is where graven load notes its progress, with one row in each transaction. Any writer can use that name, so only
+// one row is left out of a sentence.
+const loadsTable = "graven_loads"
+
 // addRow names the table of a row. It reports false if no table has the number, as in a large transaction that has not
 // committed yet.
 func (t *transaction) addRow(r *rule, op *record.Op, number string) bool {
 	table := t.catalog(t.seq).byNumber[number]
 	if table == nil {
 		return false
+	}
+	if table.Name == loadsTable && op.Kind == record.OpPut && !t.hasTopic("load") {
+		t.add(&rule{Topic: "load", With: "row"}, words["progress"])
+		return true
 	}
 	phrase := spaces["named row"][0].phrase(op)
 	// A rewrite stores the old rows again, as first versions under a new number.
@@ -159,6 +167,10 @@ func (t *transaction) addTable(r *rule, op *record.Op, name string) bool {
 		return true
 	}
 	old := before.byIdentity[now.identity()]
+	if old == nil && name == loadsTable {
+		t.add(&rule{Topic: r.Topic, With: "row"}, words["loads"])
+		return true
+	}
 	if old == nil {
 		t.add(r, words["created"], name)
 		return true

@@ -5,7 +5,7 @@
 //
 //   - It claims only what the record shows. An import looks like any other write, so it "adds" documents.
 //   - It names every kind of change in the transaction. It leaves out only conditions, reasons, and ops that accompany
-//     a change that it names, such as the index entries of a row.
+//     a change that it names, such as the index entries of a row, or the note of how far a load has come.
 //   - Text that a writer chose is one word of ASCII, or else quoted and escaped.
 //   - It never depends on a user's value. Without a [Source] it is plainer, but still true.
 //
@@ -40,6 +40,8 @@ type Description struct {
 	Reasons []string
 	// Routine is set if the record is only bookkeeping.
 	Routine bool
+	// Load is set if the record has a batch of rows from graven load.
+	Load bool
 	// Unknown is set if this release has no words for the record's kind, or for one of its keys.
 	Unknown bool
 }

@@ -51,6 +51,8 @@ var words = map[string]string{
 	"renamed":    "renamed the table {1} to {2}",
 	"altered":    "changed the definition of the table {1}",
 	"refilled":   "stored a row in the table {1}|stored {n} rows in the table {1}",
+	"loads":      "created the table graven_loads",
+	"progress":   "wrote a row of the table graven_loads",
 	"renumbered": "emptied, loaded or rewrote the table {1}",
 }
 

@@ -100,6 +100,7 @@ func (t *transaction) describe(ops []record.Op) Description {
 			texts = append(texts, (&clause{phrase: words["more"], count: c.more}).text())
 		}
 	}
+	d.Load = t.hasTopic("load") && t.hasTopic("row")
 	d.What, d.Reasons = strings.Join(texts, "; "), t.reasons
 	return d
 }

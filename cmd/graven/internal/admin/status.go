@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -55,7 +56,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 // vaultStatus renders a report as text and as JSON.
 type vaultStatus struct {
 	*target.Report
-	forPerson bool // the affected keys come before the findings and their hashes
+	forPerson bool // the output is for a terminal, so it may differ from what scripts read
 }
 
 func (s *vaultStatus) json() map[string]any {
@@ -129,7 +130,7 @@ func (s *vaultStatus) printContents(w io.Writer) {
 	fmt.Fprintf(w, "vault      %s  %s\norigin     %s\n", s.Name, s.Vault, cli.OneLine(s.Origin))
 	fmt.Fprintf(w, "size       %d records, commit %d, epoch %d\n", s.Size, s.Height, s.Epoch)
 	fmt.Fprintf(w, "newest     %s\nroot       %v\nstate      %v\n", cli.FormatTime(s.Time), s.Root, s.State)
-	fmt.Fprintf(w, "keys       %d now, %d ever, %d versions\n", s.Live, s.Keys, s.Versions)
+	s.printKeys(w)
 	fmt.Fprintf(w, "artifacts  %d in blocks of %s; log %s\n", s.Artifacts, cli.FormatBytes(s.BlockBytes), cli.FormatBytes(s.LogBytes))
 	if s.Evicted.Blocks > 0 {
 		fmt.Fprintf(w, "evicted    %s of %s to %s; %s of blocks and stubs are local\n", cli.CountOf(s.Evicted.Blocks, "block"),
@@ -144,6 +145,31 @@ func (s *vaultStatus) printContents(w io.Writer) {
 	if s.Closed != nil {
 		fmt.Fprintf(w, "closed     it accepts no new data; successor: %s\n", cli.OneLine(cmp.Or(s.Closed.Successor, "none")))
 	}
+}
+
+// printKeys gives a person the number that graven list shows. The totals also count table rows and the vault's own keys.
+func (s *vaultStatus) printKeys(w io.Writer) {
+	totals := fmt.Sprintf("%d now, %d ever, %d versions", s.Live, s.Keys, s.Versions)
+	if !s.forPerson {
+		fmt.Fprintf(w, "keys       %s\n", totals)
+		return
+	}
+	if c := s.Counts; c != nil && c.Batches == 0 {
+		fmt.Fprintf(w, "keys       %d\n", c.Listed)
+	} else if c != nil {
+		batches := fmt.Sprintf("%d batches", c.Batches)
+		if c.Batches == 1 {
+			batches = "1 batch"
+		}
+		fmt.Fprintf(w, "keys       %d: %s and %s of events\n", c.Listed, cli.CountOf(c.Listed-c.Batches, "document"), batches)
+	}
+	fmt.Fprintf(w, "entries    %s, with table rows and settings\n", totals)
+}
+
+// repeatsLack reports whether a warning says what a line "lacks" says too, with the commands for it.
+func (s *vaultStatus) repeatsLack(warning string) bool {
+	return strings.Contains(warning, "files of the keyring have no backup") &&
+		slices.ContainsFunc(s.Lacks, func(lack target.Lack) bool { return lack.Kind == "key_backup" })
 }
 
 func (s *vaultStatus) printHealth(w io.Writer) {
@@ -177,7 +203,9 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 		fmt.Fprintf(w, "writing    not possible: %s\n", cli.OneLine(why))
 	}
 	for _, text := range s.Warnings {
-		fmt.Fprintf(w, "warning    %s\n", cli.OneLine(text))
+		if !s.forPerson || !s.repeatsLack(text) {
+			fmt.Fprintf(w, "warning    %s\n", cli.OneLine(text))
+		}
 	}
 	if s.Point != nil {
 		fmt.Fprintf(w, "recovery point  %v\n", s.Point)

@@ -133,7 +133,7 @@ func (p *logPrinter) addRow(r *logRecord, summary string) error {
 	if rec, err := r.parse(); err == nil {
 		d := p.describer.describe(r, rec)
 		text = d.String()
-		namesRow := len(r.changes) > 0 && r.changes[0].Object == changes.Row
+		namesRow := !d.Load && len(r.changes) > 0 && r.changes[0].Object == changes.Row
 		picksKey := len(p.filter.prefix) > 0 && len(r.ops)-countReasons(r.ops) > 1
 		if namesRow || picksKey {
 			text += " (" + sentence.Quote(summary) + ")"

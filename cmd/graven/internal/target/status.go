@@ -45,6 +45,7 @@ type Report struct {
 	Lacks        []Lack                // nil if a server is too old to tell
 	Oldest       *graven.OldestRelease // nil if a server does not tell this caller
 	Problems     []Problem             // of this vault, and of all others unless the user has chosen one
+	Counts       *KeyCounts            // only for a person, and nil if they are not known
 	NewStore     bool                  // Oldest is no later than the release that created the store
 }
 
@@ -59,6 +60,9 @@ func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bo
 			r.judge(others())
 		}
 		r.Closed = Closing(ctx, v)
+		if a.ForPerson() {
+			r.Counts = countKeys(ctx, v)
+		}
 		if r.Predecessors, err = Predecessors(ctx, v, r.Status); err != nil {
 			return err
 		}

@@ -52,12 +52,27 @@ func printPackageSummary(w io.Writer, a *cli.App, r *packverify.Result, t trust,
 
 func (s packageSummary) isSealed() bool { return s.Signed && s.Report.Complete }
 
+// amount counts the documents if the package has nothing else. The report counts only keys with their whole history, and
+// does not tell documents from batches of events.
+func (s packageSummary) amount() string {
+	if s.Events != nil {
+		return groupedCount(s.Events.Matches, "event")
+	}
+	r, files := s.Report, groupedCount(s.Report.Values, "file")
+	chosen, prefix := r.Selection, string(r.Selection.Prefix)
+	mayHaveEvents := strings.HasPrefix("events/", prefix) || strings.HasPrefix(prefix, "events/")
+	isNarrower := chosen.Hold != "" || chosen.Pseudonym != "" || !chosen.Dates.IsZero()
+	switch {
+	case r.Keys == 0 || mayHaveEvents || isNarrower || len(chosen.Tables) > 0:
+		return files + ", counting versions and notes such as reasons"
+	case r.Keys == 1:
+		return "1 document, with its versions and notes in " + files
+	}
+	return groupedCount(r.Keys, "document") + " including any deleted ones, with their versions and notes in " + files
+}
+
 // sentences says what the package holds, that it is intact, and whom that rests on.
 func (s packageSummary) sentences() []string {
-	amount := groupedCount(s.Report.Values, "file") + ", counting versions and notes such as reasons"
-	if s.Events != nil {
-		amount = groupedCount(s.Events.Matches, "event")
-	}
 	intact := "Its records are intact: each is exactly as the vault stored it."
 	if s.isSealed() {
 		intact = "It is intact: nothing was changed, added or removed."
@@ -70,7 +85,7 @@ func (s packageSummary) sentences() []string {
 		}
 	}
 	return []string{
-		fmt.Sprintf("This package contains %s, as of %s UTC (%s).", describeSelection(s.Report.Selection), s.Report.Time.UTC().Format(time.DateTime), amount),
+		fmt.Sprintf("This package contains %s, as of %s UTC (%s).", describeSelection(s.Report.Selection), s.Report.Time.UTC().Format(time.DateTime), s.amount()),
 		intact,
 		fmt.Sprintf("This rests on the %s of %s, checked with %s.", noun, joinWithAnd(signers), s.basis),
 	}

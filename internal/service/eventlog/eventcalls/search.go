@@ -63,7 +63,11 @@ func Search(ctx context.Context, from Searched, s *events.Search, o events.Searc
 		r.Verdict = s.VerdictOfNewest(&r.Tally, delivered, r.Position)
 	default:
 		r.Verdict = s.Verdict(&r.Tally, r.Position, r.Elsewhere)
-		r.Verdict[0] = fmt.Sprintf("The search stopped at its limit of %d matches. These events are verified up to record %d, but more may match.", delivered, r.Position)
+		limit := fmt.Sprintf("%d matches", delivered)
+		if delivered == 1 {
+			limit = "1 match"
+		}
+		r.Verdict[0] = fmt.Sprintf("The search stopped at its limit of %s. These events are verified up to record %d, but more may match.", limit, r.Position)
 	}
 	return r, nil
 }

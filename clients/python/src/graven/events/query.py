@@ -188,8 +188,10 @@ class Query:
         """Say what a search proves, what it could not see, and what it does not prove."""
         unsearched = []
         if limited and newest:
+            count = tally.matches
+            found = "This is the newest match" if count == 1 else f"These are the newest {count} matches"
             first = (
-                f"These are the newest {tally.matches} matches up to record {position}, by the hours under which "
+                f"{found} up to record {position}, by the hours under which "
                 "events are filed, and no newer match is left out. Each batch has the hash that the log names."
             )
             elsewhere = Elsewhere()
@@ -199,8 +201,8 @@ class Query:
             )
         elif limited:
             first = (
-                f"The search stopped at its limit of {tally.matches} matches. These events are verified up to record "
-                f"{position}, but more may match."
+                f"The search stopped at its limit of {tally.matches} {'match' if tally.matches == 1 else 'matches'}. "
+                f"These events are verified up to record {position}, but more may match."
             )
         else:
             first = (
