@@ -87,7 +87,7 @@ start(async () => {
   const { vault } = document.body.dataset;
   const ledger = await openVault(`${vault}.reads`).catch(async (error) => {
     if (!error.code && (await recordingIsOff(vault))) return null;
-    throw error.code ? error : new Error(`${error.message} Reads are recorded only after an operator turns recording on (graven policy set --reads strict). Viewing them requires the audit role.`);
+    throw error.code ? error : new Error(`The server shows you no record of the reads of the vault ${vault}. Viewing one requires the audit role for the whole vault. Reads are recorded only after an operator turns recording on (graven policy set --reads strict).`, { cause: error });
   });
   if (!ledger) {
     $('form').hidden = $('source').hidden = true;

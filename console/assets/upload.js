@@ -101,5 +101,6 @@ start(async () => {
       ? h('p', { class: 'good' }, stored, 'This browser has verified that the ledger has exactly your file.')
       : h('p', { class: 'doubt' }, stored, word(), ' This browser could not read it back to check that.'));
     field('file').value = '';
+    fill($('protection')); // the outcome has the server's own warning
   });
 });

@@ -49,7 +49,7 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
   await sees('#verdict.doubt', 'the verifier key that the server supplied on your first visit');
   for (const key of ['Tab', 'Enter', ...Array(7).fill('Tab'), 'Enter', 'Tab']) await page.keyboard.press(key); // skip the menu, and unfold the form
   await page.keyboard.type('limits/\n');
-  await sees('#range', '1 of 1 documents');
+  await sees('#range', '1 of 1 document,');
   assert.deepEqual(await context.cookies(), []);
   assert.ok(!(await page.evaluate(() => JSON.stringify(localStorage))).includes(auditor));
   await press('Log out');
@@ -237,7 +237,7 @@ story('travelling in time', async ({ page, unfold, resume, visit, sees, press, p
   await visit(`keys?vault=main&prefix=limits/&at=${first.seq - 1}`);
   await sees('#range', '0 of 0 documents');
   await page.press('#slider', 'End');
-  await sees('#range', '1 of 1 documents');
+  await sees('#range', '1 of 1 document,');
 });
 
 story("a PDF's history, and an image", async ({ page, resume, visit, sees, press, picture }) => {

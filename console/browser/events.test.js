@@ -1,7 +1,7 @@
 // The page of events, and its saved proof.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { assertUsableAt } from './accessible.js';
@@ -79,8 +79,7 @@ story('events are searched, shown as text and saved with their proof', async ({ 
   };
   assert.equal(readFileSync(await saved('Save as JSON Lines'), 'utf8'), `${expected}\n`);
   assert.equal(readFileSync(await saved('Save as CSV'), 'utf8'), `${expectedCSV}\r\n`);
-  mkdirSync('search');
-  sh(`tar -xf ${await saved('Save the proof')} -C search`);
+  sh(`python3 -m zipfile -e ${await saved('Save the proof')} unpacked; mv unpacked/*-proof search`);
   await calm();
   assert.match(sh(`graven verify search --vkey '${vkey}'`), /matches {4}86\n/);
 
@@ -176,10 +175,9 @@ story('a search takes alternatives and both spellings of a field, and counts by 
   await picture('events-alternatives');
 
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Save the proof' }).click()]);
-  mkdirSync('alternatives');
-  sh(`tar -xf ${await download.path()} -C alternatives`);
+  await download.saveAs('alternatives.zip');
   await calm();
-  assert.match(sh(`graven verify alternatives --vkey '${vkey}'`), /matches {4}2\n/);
+  assert.match(sh(`graven verify alternatives.zip --vkey '${vkey}'`), /matches {4}2\n/);
 
   for (const field of ['tags', 'items.tags']) {
     await visit(`${newest}&where=user!%3Du-1&count=${field}`);

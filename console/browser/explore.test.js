@@ -306,7 +306,7 @@ story('a grant for a prefix sees its own folders and changes', async ({ page, re
   assert.deepEqual(await shownChanges(page), changedKeys.slice(0, 3));
   await visit(`keys?vault=main&prefix=config/&at=${before + 1}`);
   assert.deepEqual(await column(page, '#entries'), ['limit', 'old', 'same']);
-  for (const path of [`search?vault=main&hash=${hashOf('hello')}`, ...(deep ? ['tables?vault=main'] : [])]) await visit(path, () => sees('#problem', 'denied'));
+  for (const path of [`search?vault=main&hash=${hashOf('hello')}`, ...(deep ? ['tables?vault=main'] : [])]) await visit(path, () => sees('#problem', 'Your access does not include this'));
 });
 
 story('encrypted and erased rows and values', async ({ page, resume, visit, sees, press }) => {

@@ -33,19 +33,19 @@ story('the first page answers four questions for each vault', async ({ page, log
   assert.match(vouched, /^Who else vouches for it\?1 outside party\. unverifiedWitness witness.example\/notary: \d+ records/);
   assert.equal(attention, 'What needs attention?Nothing. unverified');
   assert.equal(await page.locator('.tiles a').first().textContent(), 'Documents 2');
-  assert.match(await page.locator('.tiles + p').first().textContent(), /includes any that were erased.*batch of events/);
   assert.match(await page.locator('.recent li').first().textContent(), /^admin .*contracts\/2/);
   assert.equal(await page.locator('#menu a[href$="vault=main"]:visible').count(), 8);
 
   const lacking = await answersOf(page, 'new');
-  assert.match(lacking[1], /No backup is known/);
-  assert.match(lacking[2], /No witness, time stamp or anchor/);
-  assert.match(lacking[3], /3 items.*lacks a backup.*lacks a key backup.*lacks an outside witness/);
-  assert.ok(lacking[3].includes(`graven timestamp now --vault new --server ${server.site}`));
+  assert.match(lacking[1], /No backup is known.*How to get a backup.*How to get a key backup/);
+  assert.match(lacking[2], /No witness, time stamp or anchor.*How to get an outside witness/);
+  assert.equal(lacking[3], 'What needs attention?Only what the other answers name. unverified');
+  assert.ok(lacking[2].includes(`graven timestamp now --vault new --server ${server.site}`));
 
   const damaged = await answersOf(page, 'scans');
   assert.match(damaged[0], /^Is it intact\?No\. The server reports damaged files\. unverifiedpage, written in record/);
-  assert.match(damaged[3], /Found in storage: blocks\/open.*repair the damage first/);
+  assert.match(damaged[3], /Found in storage: blocks\/open/);
+  assert.match(damaged[1], /repair the damage first/);
   assert.equal(await page.locator('.card:has-text("damaged files") .good, .alarmed').count(), 0);
 
   await visit('trust');

@@ -34,6 +34,20 @@ const records = (count) => `${number(count)} ${Number(count) === 1 ? 'record' : 
 /** @param {Status} status @param {string} kind */
 const lacks = (status, kind) => Boolean(status.safeguards?.lacks?.some((lack) => lack.kind === kind));
 
+/** These lacks are the answers to their own questions, so the last question does not repeat them. */
+const [backupLacks, attestationLacks] = [['backup', 'key_backup'], ['attestation']];
+
+/** @param {Lack} lack */
+function remedy({ text, commands = [] }) {
+  const server = `--server ${new URL('..', location.href).href.slice(0, -1)}`;
+  return h('details', { class: 'commands' }, h('summary', {}, 'How to get ', foreign(text.split(':')[0])),
+    h('p', {}, foreign(`This vault lacks ${text}.`), commands.length > 0 && ' The operator can run:'),
+    commands.map((command) => h('code', {}, foreign(command.replace('--server URL', () => server)))));
+}
+
+/** @param {Status | undefined} status @param {string[]} kinds */
+const remedies = (status, kinds) => (status?.safeguards?.lacks ?? []).filter(({ kind }) => kinds.includes(kind)).map(remedy);
+
 /** The safeguards that are failing or stale. @param {Status | undefined} status @param {string[]} kinds none for all */
 const broken = (status, ...kinds) => (status?.safeguards?.checks ?? []).filter((c) => c.failure && (kinds.length === 0 || kinds.includes(c.kind)));
 
@@ -80,6 +94,7 @@ function backedUp(status) {
       signingKeys.get(status.safeguards.signingKeys ?? ''),
       !status.mirror && dataKeys.get(status.safeguards.dataKeys ?? ''),
     ]),
+    remedies(status, backupLacks),
     h('p', { class: 'quiet' }, backup ? 'The server does not know whether a backup still exists. Only a test restore shows that.' : 'The server does not know of copies that other tools have made.'));
 }
 
@@ -110,7 +125,9 @@ function vouchedFor(published, status) {
     verified.length > 0 && h('p', { class: 'good' }, '✓ Verified in this browser: ', foreign(verified.join(', ')), ` cosigned the first ${records(published.size)}.`),
     disputed && claim(false, 'A witness reports a different history.'),
     status?.safeguards && verified.length === 0 && !disputed && claim(count > 0 && !lacks(status, 'attestation') && broken(status, 'witness', 'timestamp', 'anchor').length === 0, said),
+    verified.length > 0 && status && lacks(status, 'attestation') && claim(false, 'Nobody vouches for new records.'),
     list([...attesters.map(reported), ...unlisted.map((name) => ['The checkpoint has a signature in the name of ', foreign(name), ', which this browser has not checked.'])]),
+    remedies(status, attestationLacks),
     unchecked.length > 0 && h('p', { class: 'quiet' }, 'To verify a witness\'s cosignature here, enter its verifier key on the ', link('trust', {}, 'Trust'), ' page.'),
     status ? !status.safeguards && unreported() : hidden('the server\'s report on witnesses, time stamps and anchors'));
 }
@@ -141,13 +158,6 @@ function safeguardTable(name, status) {
     h('h3', {}, 'Safeguards ', word()), table(`Safeguards of ${name}`, ['Safeguard', 'State', 'Last success', 'Notes'], checks.map(safeguardRow))]);
 }
 
-/** @param {Lack} lack */
-function lacking({ text, commands = [] }) {
-  const server = `--server ${new URL('..', location.href).href.slice(0, -1)}`;
-  return ['It lacks ', foreign(`${text}.`), commands.length > 0 && h('details', { class: 'commands' },
-    h('summary', {}, 'What the operator can run'), commands.map((command) => h('code', {}, foreign(command.replace('--server URL', () => server)))))];
-}
-
 /** Whether a warning says what a lack says too, with the commands for it. @param {Status} status @param {string} warning */
 const repeatsLack = (status, warning) => warning.includes('files of the keyring have no backup') && lacks(status, 'key_backup');
 
@@ -166,10 +176,11 @@ function attention(listed, status) {
     !status.mirror && readOnly,
     heldBack && ['The continuous backup is held back: ', foreign(heldBack)],
     ...(status.warnings ?? []).filter((warning) => !repeatsLack(status, warning)).map((warning) => ['Warning: ', foreign(warning)]),
-    ...missing.map(lacking),
+    ...missing.filter(({ kind }) => ![...backupLacks, ...attestationLacks].includes(kind)).map(remedy),
   ].filter(Boolean);
+  const nothing = missing.length > 0 ? 'Only what the other answers name.' : 'Nothing.';
   return section(question,
-    claim(items.length === 0, items.length === 0 ? 'Nothing.' : `${items.length} ${items.length === 1 ? 'item' : 'items'}.`), list(items),
+    claim(items.length === 0, items.length === 0 ? nothing : `${items.length} ${items.length === 1 ? 'item' : 'items'}.`), list(items),
     status.mirror && h('p', { class: 'quiet' }, 'This is a read-only mirror of ', foreign(status.mirror), '.'),
     closed && h('p', { class: 'quiet' }, 'This vault is closed, and accepts no new data.'));
 }

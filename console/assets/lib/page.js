@@ -97,7 +97,7 @@ async function warnOfRefusal(error) {
   const { vault } = document.body.dataset;
   const said = error.message.replace(/^The server [a-z ]+: (denied: )?/, '');
   const rights = vault && (await ask('Your rights', null, `/access/${vault}/self`).then((answer) => answer.json()).catch(() => null));
-  const explanation = rights && explainRefusal(said, rights);
+  const explanation = rights && explainRefusal(said, rights, /\/(record|tables|row|approvals|checkpoints|charts)$/.test(location.pathname));
   const folder = explanation && !location.pathname.endsWith('/keys') && ownPrefix(rights);
   markFailed();
   fill($('problem'), h('h2', {}, 'Your access does not include this'), h('p', {}, foreign(explanation || `The server gives this reason: ${said}`)),

@@ -21,15 +21,16 @@ export function ownPrefix(rights) {
  * Returns the sentences that explain a refusal, or null if its cause is not the extent of the grant.
  * @param {string} said The server's message.
  * @param {Grant & { groups?: Grant[] }} rights
+ * @param {boolean} needsAll The page is about the whole vault. The server names only the first thing that is lacking.
  */
-export function explainRefusal(said, rights) {
+export function explainRefusal(said, rights, needsAll) {
   const grants = grantsOf(rights);
   const role = /but this request requires ([a-z]+)(?: or [a-z]+)*$/.exec(said)?.[1];
   const isOutside = /only to keys that begin with/.test(said);
   if (grants.length === 0 || !(role || isOutside || /only keys that begin with|for the (whole|entire) vault/.test(said))) return null;
   const isLimited = grants.every(({ prefix }) => prefix);
-  let needs = isOutside ? 'What you asked for is outside that.' : 'This needs access to the whole vault.';
+  let needs = isOutside && !needsAll ? 'What you asked for is outside that.' : 'This needs access to the whole vault.';
   if (role && role !== 'prove') needs = `This needs the role ${role}${isLimited && role === 'audit' ? ' for the whole vault' : ''}.`;
-  else if (role) needs = 'This needs proofs, which that access does not include.';
+  else if (role && !(needsAll && isLimited)) needs = 'This needs the role prove too, because your browser checks proofs.';
   return `You have ${grants.map(describeGrant).join(', and ')}. ${needs} The vault's administrator can grant more.`;
 }

@@ -32,7 +32,8 @@ export function textOf(bytes, cut = false) {
 
 // Characters that one cannot see, or that move others: controls, marks of direction, odd spaces.
 const unseen = /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800])/u;
-const unseenOrAtEnd = new RegExp(`(^ | $|${unseen.source.slice(1)}`, 'u');
+// macOS names every screenshot with a narrow space before AM or PM.
+const unseenOrAtEnd = new RegExp(`(^ | $|(?!(?<=\\d)\\u202f[AP]M)${unseen.source.slice(1)}`, 'u');
 
 /** Whether a text has more in it than a form or a heading shows. */
 export const hides = (text) => unseen.test(text) || text !== text.trim();

@@ -4,7 +4,7 @@ import { actorView, markIf } from './author.js';
 import { breadcrumbs } from './breadcrumbs.js';
 import { offerCSV } from './csv.js';
 import { typeOf } from './filetypes.js';
-import { button, growing, ifAllowed, isRefusal } from './page.js';
+import { button, growing, isRefusal } from './page.js';
 import { $, fill, foreign, h, keyLink, number, size, time } from './show.js';
 import { marks } from './status.js';
 import { differenceView, plainSize, valueView } from './value.js';
@@ -23,11 +23,12 @@ function sayUnproven(vault, what) {
 }
 
 /**
- * Lists the documents in a folder and its subfolders, or throws the refusal if the viewer may not read them either.
+ * Lists the documents in a folder and its subfolders, if their proofs were refused. It fails if the viewer may not read them either.
  * @param {Vault} vault @param {{ prefix: Uint8Array, deleted: boolean }} range @param {unknown} refusal
  */
 export async function showUnprovenFolder(vault, range, refusal) {
-  if (!isRefusal(refusal) || !(await ifAllowed(saidPage({ ...range, limit: 1 })))) throw refusal;
+  if (!isRefusal(refusal)) throw refusal;
+  await saidPage({ ...range, limit: 1 });
   sayUnproven(vault, 'this list');
   fill($('folders'), breadcrumbs(range.prefix, {}));
   const search = { ...range, seq: vault.size - 1 };
@@ -41,13 +42,14 @@ export async function showUnprovenFolder(vault, range, refusal) {
 }
 
 /**
- * Shows a document with its history, or throws the refusal if the viewer may not read it either.
+ * Shows a document with its history, if its proof was refused. It fails if the viewer may not read it either.
  * @param {Vault} vault @param {Uint8Array} key @param {number | undefined} at @param {unknown} refusal
  */
 export async function showUnprovenDocument(vault, key, at, refusal) {
   /** @param {number | undefined} seq */
   const asOf = async (seq) => (await saidPage({ key, seq, deleted: true })).versions.map((version) => ({ ...version, said: true })).at(0);
-  if (!isRefusal(refusal) || !(await ifAllowed(saidPage({ key, limit: 1 })))) throw refusal;
+  if (!isRefusal(refusal)) throw refusal;
+  await saidPage({ key, limit: 1 });
   sayUnproven(vault, 'this document');
   /** @param {number | undefined} seq */
   const show = async (seq) => {
