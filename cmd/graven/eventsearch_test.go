@@ -45,6 +45,8 @@ func TestAlternativesAndNewestFirst(t *testing.T) {
 		}
 		said, _ := tryRun(t, s.store, search("--newest -n 2 --where user!=x --or usr=x")...)
 		wantParts(t, said, "verified: These are the newest 2 matches", "NOT SEARCHED: older events", `has the field "usr"`)
+		said, _ = tryRun(t, s.store, search("--newest -n 1")...)
+		wantParts(t, said, "verified: This is the newest match up to record")
 		proof := filepath.Join(t.TempDir(), "proof")
 		mustRun(t, s.store, search("--where user=bob --or user=eve --prove "+proof)...)
 		wantParts(t, mustRun(t, s.store, "verify", proof, "--vkey", s.vkey), "matches    2\n", `("user=bob" or "user=eve")`)

@@ -132,7 +132,7 @@ story('a package verifies, also on the page of another package', async (kit) => 
   assert.match(await verdict(), /^The package could not be verified: .* not the one that you entered/);
   await page.fill('#key', vkey);
   await page.keyboard.press('Enter');
-  assert.match(await verdict(), /^Verified as genuine: This package contains the documents whose names begin with "trades\/", as of .* \(3 files, counting versions and notes such as reasons\)\. It is intact: .* This rests on .* that you entered\. $/);
+  assert.match(await verdict(), /^Verified as genuine: This package contains the documents whose names begin with "trades\/", as of .* \(2 documents including any deleted ones, with their versions and notes in 3 files\)\. It is intact: .* This rests on .* that you entered\. $/);
 });
 
 /** Makes SHA256SUMS, the report and the page's index fit a changed package. Only the signature cannot be made again. */
