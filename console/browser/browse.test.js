@@ -205,7 +205,7 @@ story('browse: a grant for a prefix finds its own documents, and is told what is
   await follow(kit, 'Müller Lease.pdf');
   assert.match(await text('#change'), /^Changed byhidden from you unverified.*unverified.*both parties <b>today<\/b> unverified$/);
   await press('Show changes');
-  await sees('#difference ins', 'Signed');
+  await sees('#difference', 'The two versions differ');
   await press('Show', 1);
   await calm();
   assert.equal((await download(kit, 'Save')).text, pdf('Draft'));

@@ -73,7 +73,10 @@ function contentView(version, bytes) {
     return json ? pre(json) : isCSV(version) && bytes.length <= comparedBytes && csvView(read.text);
   };
   const rendered = render();
-  const rawView = () => (read ? textView(version, bytes, read.text) : hexView(version, bytes));
+  const rawView = () => {
+    const source = read ?? readText(bytes.subarray(0, comparedBytes), bytes.length > comparedBytes); // a text may begin like a PDF
+    return source ? textView(version, bytes, source.text) : hexView(version, bytes);
+  };
   const body = h('div', {}, rendered || rawView());
   const raw = Object.assign(button('Raw', () => {
     const wasRaw = raw.ariaPressed === 'true';

@@ -140,6 +140,11 @@ func IsReadableWarning(warning string) bool {
 	return Says(warning, " readable", "cannot be shredded")
 }
 
+// IsUnbackedKeyringWarning recognizes a status's warning that data keys have no backup.
+func IsUnbackedKeyringWarning(warning string) bool {
+	return Says(warning, "files of the keyring have no backup")
+}
+
 // HasSubject follows the name of another vault in each warning that it has a data subject.
 const HasSubject = " has readable values of the subject"
 

@@ -168,7 +168,7 @@ func (s *vaultStatus) printKeys(w io.Writer) {
 
 // repeatsLack reports whether a warning says what a line "lacks" says too, with the commands for it.
 func (s *vaultStatus) repeatsLack(warning string) bool {
-	return strings.Contains(warning, "files of the keyring have no backup") &&
+	return errreason.IsUnbackedKeyringWarning(warning) &&
 		slices.ContainsFunc(s.Lacks, func(lack target.Lack) bool { return lack.Kind == "key_backup" })
 }
 
