@@ -176,6 +176,7 @@ story('a search takes alternatives and both spellings of a field, and counts by 
 
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Save the proof' }).click()]);
   await download.saveAs('alternatives.zip');
+  sh('python3 -m zipfile -e alternatives.zip .; mv trail-proof alternatives');
   await calm();
   assert.match(sh(`graven verify alternatives.zip --vkey '${vkey}'`), /matches {4}2\n/);
 
