@@ -10,7 +10,7 @@ import { Counts, Result } from './lib/eventresult.js';
 import { BatchSource } from './lib/eventsource.js';
 import { absentStream, describeDates, spanOf, unsearchedView, withDefaultDates } from './lib/eventspan.js';
 import { histogram } from './lib/histogram.js';
-import { button, growing, ifAllowed, query, start } from './lib/page.js';
+import { button, growing, query, start } from './lib/page.js';
 import { $, fill, foreign, h, link, number, recordLink, table, time, visible, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
@@ -26,15 +26,6 @@ const drawEvery = 250; // milliseconds, while a search runs
 
 /** @param {string} line raw */
 const textOfLine = (line) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytesOf(line));
-
-/**
- * @param {Vault} vault
- * @returns {Promise<{ name: string, time?: string, subject?: string, list?: string, class?: string, last_arrival?: string }[]>}
- */
-async function saidStreams(vault) {
-  const answer = await ifAllowed(ask('List of streams', ['--vault', vault.name, 'events', 'list'], `/events/${vault.name}`));
-  return (await answer?.json())?.streams ?? [];
-}
 
 /**
  * Returns the server's count of the events in other hours that may belong to those of a query, or null.
@@ -203,7 +194,7 @@ class Run {
 start(async () => {
   prepareForm();
   const vault = await openVault();
-  const streams = await saidStreams(vault);
+  const streams = await vault.saidStreams();
   fill($('streams'), streams.map(({ name }) => h('option', { value: name })));
   if (!query.stream) {
     const rows = streams.map((s) => [link('events', { stream: s.name, order: 'newest' }, foreign(s.name)), foreign(s.time ?? 'automatic'), foreign(s.subject ?? ''), foreign(s.class ?? ''), foreign(s.last_arrival?.slice(0, 19).replace('T', ' ') ?? '')]);

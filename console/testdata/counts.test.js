@@ -10,8 +10,9 @@ async function count(names, text) {
   const within = (prefix) => all.filter(({ name }) => name.startsWith(Buffer.from(prefix).toString()));
   let requests = 0;
   const keys = {
+    vault: { saidStreams: async () => ++requests && all.filter(({ type }) => type).map(({ name }) => ({ name: name.split('/')[1] })).concat({ name: 'party' }) },
     count: async ({ prefix }) => ++requests && within(prefix).length,
-    list: async ({ prefix, from, limit }) => ++requests && { entries: within(prefix).filter(({ key }) => !from || Buffer.compare(key, from) >= 0).slice(0, limit) },
+    list: async ({ prefix, limit }) => ++requests && { entries: within(prefix).slice(0, limit) },
   };
   const prefix = Buffer.from(text);
   const tally = new Tally(await othersIn(keys, prefix)).addFolder(prefix, within(prefix).length);
@@ -25,10 +26,10 @@ test('batches and the records of offline writers are not documents', async () =>
     'events/app': '2,001 batches of events', 'events/app2/2027': '1 batch of events', a: '1 document', 'none/': '0 documents',
   })) assert.equal((await count(names, prefix)).text, expected);
   const { headline, requests } = await count(names, '');
-  assert.deepEqual([headline, requests], [{ label: 'Documents', count: 4 }, 8]);
+  assert.deepEqual([headline, requests], [{ label: 'Documents', count: 4 }, 7]);
 });
 
 test('with very many streams, the count says that it has both', async () => {
   const { headline, requests } = await count(['a', ...Array.from({ length: 500 }, (_, i) => batches(`s${i}`, 1)).flat()], '');
-  assert.deepEqual([headline, requests], [{ label: 'Documents and batches of events', count: 501 }, 67]);
+  assert.deepEqual([headline, requests], [{ label: 'Documents and batches of events', count: 501 }, 3]);
 });

@@ -1,10 +1,10 @@
-// Tells documents from the other keys of a vault, with proofs and without reading all keys. graven status counts in the same way.
-import { slash, startsWith } from './keybytes.js';
+// Tells documents from the other keys of a vault, with proofs and without reading all keys. graven status gives the same numbers.
+import { startsWith } from './keybytes.js';
 
 /** @typedef {{ prefix: Uint8Array, count: number, noun: string }} Other A folder whose keys are not documents. */
-/** @typedef {Pick<import('./snapshot.js').Snapshot, 'count' | 'list'>} Keys */
+/** @typedef {Pick<import('./snapshot.js').Snapshot, 'count' | 'list' | 'vault'>} Keys */
 
-const mostStreams = 64; // folders under events/ that are examined; each costs two requests
+const mostStreams = 64; // each costs two requests
 const [eventsFolder, lanesFolder] = ['events/', '.graven-lanes/'].map((name) => new TextEncoder().encode(name));
 const [documents, batches, laneRecords] = ['document|documents', 'batch of events|batches of events', 'record of an offline writer|records of offline writers'];
 const undecided = 'document or batch of events|documents and batches of events';
@@ -16,23 +16,18 @@ export const isEventBatch = ({ type = '' }) => /^application\/vnd\.graven\.event
 const narrower = (a, b) => (startsWith(a, b) ? a : startsWith(b, a) ? b : null);
 
 /**
- * Takes a folder under events/ for a stream if its first key is a batch. People may keep documents there too.
+ * The server names the streams, and a proof shows that the first key of each is a batch. People may keep documents under events/ too.
  * @param {Keys} keys @param {Uint8Array} prefix It begins with events/.
- * @returns {Promise<{ prefix: Uint8Array, noun: string }[]>}
  */
 async function streamsIn(keys, prefix) {
-  const streams = [];
-  /** @type {Uint8Array | undefined} */
-  let from;
-  for (let step = 0; step <= mostStreams; step++) {
-    const [first] = (await keys.list({ prefix, from, limit: 1 })).entries;
-    if (!first) return streams;
-    const folder = first.key.subarray(0, first.key.indexOf(slash, eventsFolder.length) + 1);
-    if (folder.length > 0 && isEventBatch(first)) streams.push({ prefix: narrower(folder, prefix) ?? folder, noun: batches });
-    if (folder.length > 0 && startsWith(prefix, folder)) return streams;
-    from = folder.length > 0 ? folder.with(-1, slash + 1) : Uint8Array.of(...first.key, 0);
-  }
-  return [{ prefix, noun: undecided }];
+  const names = new Set((await keys.vault.saidStreams()).map(({ name }) => String(name)));
+  const folders = [...names].filter((name) => /^[\w.-]+$/.test(name)).flatMap((name) => {
+    const folder = narrower(new TextEncoder().encode(`events/${name}/`), prefix);
+    return folder ? [folder] : [];
+  });
+  if (folders.length > mostStreams) return [{ prefix, noun: undecided }];
+  const firsts = await Promise.all(folders.map(async (folder) => (await keys.list({ prefix: folder, limit: 1 })).entries[0]));
+  return folders.filter((_, i) => firsts[i] && isEventBatch(firsts[i])).map((folder) => ({ prefix: folder, noun: batches }));
 }
 
 /**

@@ -5,7 +5,7 @@ import { historyPage } from '../../verifier/history.js';
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
 import { claimedLoss, describeLoss, newOrigins } from '../../verifier/origin.js';
 import { ApiError, asciiJSON, ask, call, listVaults } from './api.js';
-import { Unverified } from './page.js';
+import { Unverified, ifAllowed } from './page.js';
 import { encode, valuesOf } from './protobuf.js';
 import { $, fill, foreign, formatKey, fromBase64, hex, link, textOf, toBase64 } from './show.js';
 import { firstMessages } from './stream.js';
@@ -409,6 +409,12 @@ class Vault {
     const answer = await bytesOf(await ask('Values of a list', null, '/graven.v1.LedgerService/Prove', asciiJSON({ vault: this.name, subject, values: true }), options));
     const decrypted = valuesOf(answer, 4).map((it) => ({ value: valuesOf(it, 1).at(-1) ?? new Uint8Array(), valueKey: textOf(valuesOf(it, 2).at(-1)) ?? '' }));
     return { values: valuesOf(answer, 3), decrypted };
+  }
+
+  /** @returns {Promise<{ name: string, time?: string, subject?: string, list?: string, class?: string, last_arrival?: string }[]>} */
+  async saidStreams() {
+    const answer = await ifAllowed(ask('List of streams', ['--vault', this.name, 'events', 'list'], `/events/${this.name}`));
+    return (await answer?.json())?.streams ?? [];
   }
 
   saidRetention() { return this.#call('State of retention', null, 'GetRetention', {}, 'RetentionService'); }

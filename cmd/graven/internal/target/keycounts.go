@@ -12,7 +12,7 @@ import (
 	"graven/record"
 )
 
-// KeyCounts counts the keys that graven list shows. console/assets/lib/counts.js counts in the same way.
+// KeyCounts counts the keys that graven list shows. console/assets/lib/counts.js gives the same numbers.
 type KeyCounts struct {
 	Listed  uint64
 	Batches uint64 // of events, among the listed keys; 0 if there are too many streams to tell
