@@ -98,6 +98,7 @@ async function warnOfRefusal(error) {
   const said = error.message.replace(/^The server [a-z ]+: (denied: )?/, '');
   const rights = vault && (await ask('Your rights', null, `/access/${vault}/self`).then((answer) => answer.json()).catch(() => null));
   const explanation = rights && explainRefusal(said, rights, /\/(record|tables|row|approvals|checkpoints|charts)$/.test(location.pathname));
+  if (!explanation && !error.refusal) return warn(error);
   const folder = explanation && !location.pathname.endsWith('/keys') && ownPrefix(rights);
   markFailed();
   fill($('problem'), h('h2', {}, 'Your access does not include this'), h('p', {}, foreign(explanation || `The server gives this reason: ${said}`)),
@@ -112,7 +113,7 @@ async function fail(error) {
     alarm(error);
   } else if (error instanceof ApiError && error.code === 'unauthenticated' && !(session.open() && $('alarm').hasChildNodes())) { // no server leads away from an alarm
     location.replace(`login?${new URLSearchParams({ next: location.pathname.split('/').pop() + location.search + location.hash })}`);
-  } else if (isRefusal(error) && error.refusal?.includes('needs-grant')) {
+  } else if (isRefusal(error) && (error.refusal?.includes('needs-grant') ?? true)) { // the end of a stream names no reason
     await warnOfRefusal(error);
   } else {
     warn(error);
