@@ -2,12 +2,16 @@
 import { session } from './api.js';
 
 const patience = 100; // milliseconds to wait for further answers after the first
-const channel = new BroadcastChannel(`graven ${new URL('..', location.href).href}`); // each tenant has its own
+const base = new URL('..', location.href);
+const channel = new BroadcastChannel(`graven ${base.href}`); // each tenant has its own
+
+// Every page of an origin can listen on the channel. Below a path, the origin also has other tenants or applications.
+const hasOwnOrigin = base.pathname === '/';
 
 channel.addEventListener('message', ({ data }) => {
   const own = session.open();
   if (!own) return;
-  if (data.kind === 'ask') channel.postMessage({ kind: 'offer', login: own });
+  if (data.kind === 'ask' && hasOwnOrigin) channel.postMessage({ kind: 'offer', login: own });
   if (data.kind === 'logout' && data.token === own.token) {
     session.end();
     location.replace('login');
@@ -16,7 +20,7 @@ channel.addEventListener('message', ({ data }) => {
 
 /** Logs out in this tab, and in the others with the same access token. */
 export function logOut() {
-  channel.postMessage({ kind: 'logout', token: session.open()?.token });
+  if (hasOwnOrigin) channel.postMessage({ kind: 'logout', token: session.open()?.token });
   session.end();
   location.replace('login');
 }
