@@ -22,6 +22,7 @@ type docsSession struct {
 	dir     string
 	env     []string
 	piped   bool              // standard output is a pipe, and not a terminal
+	whole   bool              // the terminal also gets standard error, and the page shows samples of ids and times
 	actuals *strings.Replacer // of the server's address and token, as the page shows them
 }
 
@@ -35,6 +36,13 @@ func newDocsSession(t *testing.T) *docsSession {
 // docsPlay runs all transcripts of a page, which must have at least so many commands.
 func docsPlay(t *testing.T, page string, least int) *docsSession {
 	t.Helper()
+	s := newDocsSession(t)
+	s.play(t, page, least)
+	return s
+}
+
+func (s *docsSession) play(t *testing.T, page string, least int) {
+	t.Helper()
 	commands, err := docsTranscript(docsPage(t, page))
 	if err != nil {
 		t.Fatalf("%s: %v", page, err)
@@ -42,7 +50,6 @@ func docsPlay(t *testing.T, page string, least int) *docsSession {
 	if len(commands) < least {
 		t.Fatalf("%s has %d commands, expected at least %d", page, len(commands), least)
 	}
-	s := newDocsSession(t)
 	for _, c := range commands {
 		var err error
 		if missing := docsMissing(c.text); missing != "" {
@@ -56,7 +63,6 @@ func docsPlay(t *testing.T, page string, least int) *docsSession {
 			t.Fatalf("%s:%d: $ %s\n%v", page, c.line, c.text, err)
 		}
 	}
-	return s
 }
 
 // run runs one command in a new shell, and compares its exit code and output.
@@ -66,6 +72,9 @@ func (s *docsSession) run(ctx context.Context, c docsCommand) error {
 	if variable, ok := strings.CutPrefix(text, "export "); ok {
 		s.env = append(s.env, variable)
 		return nil
+	}
+	if s.whole {
+		text = "umask 077; exec 2>&1\n" + text // with a wider umask, commands add notes about permissions
 	}
 	ctx, cancel := context.WithTimeout(ctx, proctest.Limit)
 	defer cancel()
@@ -109,7 +118,12 @@ func outputOnTerminal(cmd *exec.Cmd) (string, error) {
 }
 
 func (s *docsSession) compare(c docsCommand, got string) error {
-	if !docsMatches(s.actuals.Replace(c.output), got) {
+	shown, printed := s.actuals.Replace(c.output), got
+	if s.whole {
+		printed = strings.NewReplacer(s.dir, "/home/sam", "\r\n", "\n").Replace(got) // CSV has its own carriage returns
+		shown, printed = docsWithoutSamples(shown), docsWithoutSamples(printed)
+	}
+	if !docsMatches(shown, printed) {
 		return fmt.Errorf("the output is:\n%s\nbut the page shows:\n%s", got, c.output)
 	}
 	return nil

@@ -29,7 +29,7 @@ import (
 // They run in order in one directory, each in a shell of its own that stops at
 // the first failure.
 //
-// README.md, docs/start/tutorial.md and docs/reference/commands.md use transcripts instead: see
+// README.md, docs/start/tutorial.md and many other pages use transcripts instead: see
 // docs_transcript_test.go.
 
 // docsBlock is a fenced block of a page.
@@ -266,18 +266,6 @@ func TestDocsReads(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/reads.md", "127.0.0.1:7410", freeAddress(t))
-}
-
-func TestDocsRetention(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsTest(t, "docs/prove/retention.md")
-}
-
-func TestDocsMistakes(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsTest(t, "docs/prove/mistakes.md")
 }
 
 // docsTest runs the blocks of a page, with some texts replaced by others: old, new, and so on.

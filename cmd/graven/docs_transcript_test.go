@@ -49,9 +49,9 @@ func docsTranscript(page string) ([]docsCommand, error) {
 				return nil, err
 			}
 			commands = append(commands, block...)
-		case "sh", "yaml":
+		case "sh", "yaml", "toml":
 		default:
-			return nil, fmt.Errorf("line %d: fence %q, expected console, sh or yaml", i+1, info)
+			return nil, fmt.Errorf("line %d: fence %q, expected console, sh, yaml or toml", i+1, info)
 		}
 		i += length + 1
 	}

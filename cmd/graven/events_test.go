@@ -76,12 +76,6 @@ func (s *eventStore) await(p *proctest.Process, expected string) {
 	}
 }
 
-func TestDocsEvents(t *testing.T) {
-	tally.FromCI(t)
-	t.Parallel()
-	docsTest(t, "docs/build/events.md")
-}
-
 func sortedLines(text string) string { return strings.Join(slices.Sorted(strings.Lines(text)), "") }
 
 func TestEventSearchesEqualJQ(t *testing.T) {

@@ -78,7 +78,11 @@ func pageAbout(task string) string {
 
 // taskPages lists the tasks of each page, separated by spaces.
 var taskPages = map[string]string{
-	"retention": "erase erasure shred forget gdpr hold holds dispose",
+	"erasure":   "erase shred forget gdpr",
+	"holds":     "hold",
+	"disposal":  "dispose prune",
+	"approvals": "approve approvers",
+	"lost-keys": "write-off",
 	"backup":    "restore backups",
 	"proofs":    "prove proof verify",
 	"access":    "login grant token",

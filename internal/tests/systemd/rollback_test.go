@@ -97,7 +97,7 @@ func TestServiceOfEarlierRelease(t *testing.T) {
 	if printed := m.install(current); !strings.Contains(printed, "makes the service ignore that file") {
 		t.Errorf("the package did not warn of the ignored backup:\n%s", printed)
 	}
-	m.run("chown graven /mnt/backup\n" + m.blockWith("service.md", "rm -f"))
+	m.run("chown graven /mnt/backup\n" + m.blockWith("upgrading.md", "rm -f"))
 	m.run("systemctl reload graven")
 	restartAs("0.3.0")
 	restartAs(current)

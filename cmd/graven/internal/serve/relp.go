@@ -27,7 +27,7 @@ const defaultRELPStream = "main/syslog"
 var relpStream = regexp.MustCompile(`^(?:([a-z0-9][a-z0-9._-]*)/)?([a-z0-9][a-z0-9._-]*)/([^/]+)$`)
 
 func (r *relpOptions) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&r.listen, "relp-listen", "", "address and port for rsyslog's RELP; requires --tls-client-ca; see graven manual events")
+	f.StringVar(&r.listen, "relp-listen", "", "address and port for rsyslog's RELP; requires --tls-client-ca; see graven manual events-shippers")
 	f.StringVar(&r.stream, "relp-stream", defaultRELPStream, "the stream that takes RELP messages, as VAULT/STREAM; with --tenants, TENANT/VAULT/STREAM")
 }
 
