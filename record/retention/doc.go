@@ -1,5 +1,5 @@
 // Package retention has the types of retention classes, legal holds and erasure. A vault's [graven.Retention] and a
-// client's both implement [Manager] with them. The manual begins at docs/prove/retention.md, and docs/format.md §26 has the format.
+// client's both implement [Manager] with them. docs/prove/retention.md is the manual, and docs/format.md §26 has the format.
 //
 // # Model
 //
