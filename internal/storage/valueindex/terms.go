@@ -89,12 +89,15 @@ var (
 	laneKey       = []byte(`,"key":"` + retain.LanePrefix)
 	typeField     = []byte(`,"type":"`)
 	markerKeyText = []byte(retain.MarkerPrefix)
+	markerOp      = []byte(`{"op":"put","space":"00","key":"` + retain.MarkerPrefix)
+	prevField     = []byte(`,"prev":`)
 )
 
 // termRows implements runRows.
 type termRows struct {
 	defaultClass []byte
 	records      map[string]*[]uint64 // of each term, ascending; nil after sort
+	markers      map[string]opFacts   // by the text of the op without its links; nil after sort
 	key          []byte               // a buffer
 
 	terms []string // after sort
@@ -107,7 +110,7 @@ type termRow struct {
 }
 
 func newTermRows(g *record.Genesis) runRows {
-	return &termRows{defaultClass: []byte(g.Class), records: map[string]*[]uint64{}}
+	return &termRows{defaultClass: []byte(g.Class), records: map[string]*[]uint64{}, markers: map[string]opFacts{}}
 }
 
 // note adds a row. term may be in the buffer.
@@ -143,7 +146,7 @@ func (r *termRows) addTransaction(seq uint64, line []byte, ops [][]byte) error {
 	var last opFacts
 	var deletes, explains bool
 	for i, text := range ops {
-		op, err := factsOf(text)
+		op, err := r.factsOf(text)
 		if err != nil {
 			return err
 		}
@@ -193,6 +196,23 @@ type opFacts struct {
 
 func (f *opFacts) hasTermsOf(other *opFacts) bool {
 	return f.form == other.form && f.table == other.table && f.marks == other.marks && f.dependent == other.dependent && bytes.Equal(f.enc, other.enc)
+}
+
+// factsOf parses the marker of each data key only once. A load for many data subjects repeats them in every transaction.
+func (r *termRows) factsOf(text []byte) (opFacts, error) {
+	if !bytes.HasPrefix(text, markerOp) {
+		return factsOf(text)
+	}
+	unlinked, _, _ := bytes.Cut(text, prevField)
+	f, known := r.markers[string(unlinked)]
+	if known {
+		return f, nil
+	}
+	f, err := parsedFactsOf(text)
+	if err == nil {
+		r.markers[string(unlinked)] = f
+	}
+	return f, err
 }
 
 // factsOf steps through the bytes of the ops that loads consist of, and parses all others.
@@ -289,7 +309,7 @@ func (r *termRows) sort() {
 			r.rows = append(r.rows, termRow{i, seq})
 		}
 	}
-	r.records = nil
+	r.records, r.markers = nil, nil
 }
 
 func (r *termRows) len() int        { return len(r.rows) }
