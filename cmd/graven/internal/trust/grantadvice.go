@@ -19,8 +19,8 @@ func warnIfUnprovable(a *cli.App, g server.Grant, isToken bool) {
 	if g.Prefix == "" || !has("read") || has("prove") || has("audit") || has("admin") || strings.HasPrefix(g.Credential, server.S3Credential) {
 		return
 	}
-	a.Talk("warning: the commands get and list, and the console, will refuse this grant. They verify what they read, and under a prefix\n" +
-		"that needs the role prove too, because proofs show the names of neighbouring keys. Plain HTTP downloads work.")
+	a.Talk("warning: the commands get and list will refuse this grant, and the console will show its documents as not verified.\n" +
+		"Under a prefix, verifying needs the role prove too, because proofs show the names of neighbouring keys. Plain HTTP downloads work.")
 	roles := strings.Join(append(slices.Clone(g.Roles), "prove"), ",")
 	if !isToken {
 		a.Talk("To allow them, repeat this command with --role %s.", roles)
