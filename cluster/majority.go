@@ -105,7 +105,7 @@ func (n *Node) Warnings(ctx context.Context) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("node %s: %s", c.Name, text))
 		}
 		if c.astray {
-			warnings = append(warnings, fmt.Sprintf("node %s does not answer at its address %s, and is still reached at %s; restart it at the new address, or correct that with graven cluster address %[1]s ADDRESS", c.Name, c.Address, c.Former))
+			warnings = append(warnings, fmt.Sprintf("node %s does not answer at its address %s, and is still reached at %s; restart it at the new address, or correct that with graven cluster address", c.Name, c.Address, c.Former))
 		}
 	}
 	return warnings

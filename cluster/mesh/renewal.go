@@ -30,7 +30,7 @@ func (e Expiry) Warning(now time.Time) string {
 	case end.Before(now):
 		verb = "expired"
 	}
-	return fmt.Sprintf("its %s %s on %s; run graven cluster renew TICKET on its ticket", what, verb, end.UTC().Format("2006-01-02 15:04 MST"))
+	return fmt.Sprintf("its %s %s on %s; run graven cluster renew on its ticket", what, verb, end.UTC().Format("2006-01-02 15:04 MST"))
 }
 
 // Expiry returns when the certificates in use expire.

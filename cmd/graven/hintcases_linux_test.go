@@ -90,6 +90,7 @@ func hintCases(tsa, root string) []hintCase {
 		},
 		{first: "g import a.txt", follow: one("graven put"), then: "g get a.txt", shows: "hello"},
 		{first: "g put a.txt </dev/null", follow: one("graven put"), then: "g get a.txt", shows: "hello"},
+		{setup: keygen, first: keygen, follow: one("grep -o"), more: " >recovery.pub", then: "g backup copy --recovery-key recovery.pub", shows: "keys:"},
 		{first: "g init", follow: one("graven key"), more: " >again.vkey", then: "head -n 1 again.vkey | cmp - hr.vkey && echo same", shows: "same"},
 		{first: "g get b", follow: one("graven list"), shows: "a\n"},
 		{first: "g show 99", follow: one("graven log"), shows: "3"},

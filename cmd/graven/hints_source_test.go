@@ -227,11 +227,11 @@ func TestSuggestedCommandsParse(t *testing.T) {
 			checked++
 			if m.isHelp {
 				c.Mention = c.Mention || !strings.HasSuffix(before, "  ")
-			} else if c.Mention && !mentionCue.MatchString(before) {
+			} else if c.Mention && !mentionCue.MatchString(before) && !strings.Contains(m.text[c.End:], " again") {
 				t.Errorf("%v: %q is neither suggested nor mentioned after %q, so it would not get the flags of the run", m.at, command, before[max(0, len(before)-20):])
 			}
-			repeated := strings.HasPrefix(strings.TrimLeft(m.text[c.End:], `"`), " again") // with the same arguments
-			c.Mention = c.Mention || repeated || incomplete.MatchString(m.text)
+			c.Mention = c.Mention || incomplete.MatchString(m.text)
+			c.Words = append(c.Words, strings.Fields(c.Missing())...)
 			if err := checkSuggestion(commandTree(t), c); err != nil {
 				t.Errorf("%v: %s: %v", m.at, command, err)
 			}

@@ -58,7 +58,11 @@ func TestSuggestKeepsTheFlagsOfTheRun(t *testing.T) {
 		{"backup|b", `warning: vault "hr": holds may be lost; run "graven hold confirm§"`, " --vault hr"},
 		{"status|--check", "attention: vault main, backup: old; vault hr, warning: run graven timestamp now§", " --vault hr"},
 		{"reads", `vault "main.reads": no such vault; run: graven policy set --reads strict§`, ""},
-		{"backup|b|--server|https://ledger.test", "Run graven backup§ again.", " --server https://ledger.test"},
+		{"backup|b|--server|https://ledger.test", "Run graven backup§ again.", ""},
+		{"restore|b|--store|s", "This backup is unfinished; run graven backup§ again.", ""},
+		{"adopt|--store|s|--vault|hr", "Others are read-only; run: graven adopt --store s --new-origin --reason TEXT§", ""},
+		{local, `Destroy it, and run "graven keyring forget§"`, " DIR --store s --vault hr"},
+		{local, `Run: graven history 'a'\\'b. c'§. Then try again.`, " --store s --vault hr"},
 		{remote, "Run: graven list§", " --server https://ledger.test --vault hr --token-file t --vkey @k"},
 		{remote, "Run: graven list --vault sales§", " --server https://ledger.test --token-file t"},
 		{"get|a|--server|https://ann:secret@ledger.test", "Run: graven list§", " --server https://USER:PASSWORD@ledger.test"},
@@ -71,6 +75,19 @@ func TestSuggestKeepsTheFlagsOfTheRun(t *testing.T) {
 	got := suggestFor(t, remote, "Run: graven repair --from BACKUP")
 	if want := "Run: graven repair --from BACKUP --store STORE --vault hr\nRun a command with --store STORE on the server's machine."; got != want {
 		t.Errorf("a command that needs the files:\n got %s\nwant %s", got, want)
+	}
+}
+
+func TestPipedErasureReportGetsItsFlags(t *testing.T) {
+	t.Parallel()
+	store := filepath.Join(t.TempDir(), "store")
+	mustRun(t, store, "init", "--vault", "hr")
+	mustRun(t, store, "retention", "set", "people", "--encrypt", "--vault", "hr")
+	mustRun(t, store, "put", "a", "main.go", "--class", "people", "--data-subject", "ann", "--vault", "hr")
+	var report, notes strings.Builder
+	code := runOnStore(t, store, []string{"shred", "--data-subject", "ann", "--vault", "hr"}, &report, &notes)
+	if code != cli.ExitOK || !strings.Contains(report.String(), `"graven keyring rotate"`) || !strings.Contains(notes.String(), "\n  graven keyring rotate --vault hr\n") {
+		t.Errorf("exit code %d\n%s%s", code, &report, &notes)
 	}
 }
 

@@ -51,17 +51,17 @@ func (c Copy) Warnings() (warnings []string) {
 		warnings = append(warnings, "a note of keyring backups cannot be read: "+c.Unreadable+unreadableAdvice)
 	}
 	if c.Ahead {
-		warnings = append(warnings, backup+` marks keys as shredded that this keyring still has; run "graven keyring restore DIR" with it to erase them here too`)
+		warnings = append(warnings, backup+` marks keys as shredded that this keyring still has; run "graven keyring restore" with it to erase them here too`)
 	}
 	if c.Refused != "" {
-		warnings = append(warnings, backup+": "+c.Refused+`; if it is another copy's backup, run "graven keyring forget DIR" with it`)
+		warnings = append(warnings, backup+": "+c.Refused+`; if it is another copy's backup, run "graven keyring forget" with it`)
 	}
 	if c.Succeeded != "" && c.InBackup {
 		warnings = append(warnings, "this copy has taken over "+backup+" from the one in "+c.Succeeded+", which is no longer there; "+
 			"if that one was only moved and is in service, repeat its backup with --take-over")
 	} else if c.Succeeded != "" {
 		warnings = append(warnings, "this copy has taken over "+backup+" from the one in "+c.Succeeded+", which is no longer there; "+
-			`if that one was only moved and is in service, run "graven keyring backup DIR --take-over" on it`)
+			`if that one was only moved and is in service, run "graven keyring backup --take-over" on it`)
 	}
 	if c.CopiedNode {
 		warnings = append(warnings, "only other nodes remove shredded keys from "+backup+", because "+backupwire.CopiedNodeAdvice)
@@ -225,7 +225,7 @@ func PendingCopies(copies []Copy, seq uint64, node string) (pending []string) {
 			pending = append(pending, fmt.Sprintf("unknown keyring backups may have the keys, because their note%s cannot be read: %s%s", where, c.Unreadable, unreadableAdvice))
 			continue
 		}
-		orDestroy := `, or destroy it and run "graven keyring forget DIR"`
+		orDestroy := `, or destroy it and run "graven keyring forget"`
 		advice := "back up to it again" + orDestroy
 		switch {
 		case c.InBackup && node == "" && (c.hasVanished() || !c.CopiedNode && !c.Foreign && !c.Shared):

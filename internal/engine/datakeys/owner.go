@@ -17,7 +17,7 @@ const OwnerFile = "owner"
 const maxWriters = 64
 
 // TakeOverAdvice ends a message about a backup that this copy does not own alone.
-const TakeOverAdvice = `a test copy or a replaced server needs a backup of its own; only if this is the vault in service, run "graven keyring backup DIR --take-over" with that backup`
+const TakeOverAdvice = `a test copy or a replaced server needs a backup of its own; only if this is the vault in service, run "graven keyring backup --take-over" with that backup`
 
 // Guest is a copy that adds keys to a backup which it does not own.
 type Guest struct {

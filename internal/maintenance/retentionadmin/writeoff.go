@@ -54,7 +54,7 @@ func (a *Admin) WriteOff(ctx context.Context, r retention.WriteOffRequest) (_ *r
 		return nil, err
 	} else if foreign > 0 {
 		w.warn(`%d of the data keys were shredded without this ledger's authority, and no backup was searched for them; `+
-			`"graven keyring restore DIR" can bring them back only before the write-off`, foreign)
+			`"graven keyring restore" can bring them back only before the write-off`, foreign)
 	}
 	if err := w.describe(ctx); err != nil {
 		return nil, err
@@ -143,7 +143,7 @@ func (w *writeOff) searchCopies(ctx context.Context, exists func(path string) bo
 		}
 	}
 	if searched != (datakeys.BatchID{}) && len(ring.Backups) == 0 && served == "" { // their list is lost with the keyring
-		w.warn(`no keyring backup was searched, because this keyring knows of none; if you have one, run "graven keyring restore DIR" with it`)
+		w.warn(`no keyring backup was searched, because this keyring knows of none; if you have one, run "graven keyring restore" with it`)
 	}
 	former, unreadable := w.ring.ReadFormer()
 	if unreadable != nil {
@@ -171,7 +171,7 @@ func (w *writeOff) listServed(ctx context.Context) (name string, batches map[dat
 }
 
 func errInBackup(k countedKey, backup string) error {
-	return errreason.KeyNotLost.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "graven keyring restore DIR"; `+
+	return errreason.KeyNotLost.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "graven keyring restore"; `+
 		`if its file %v.keys cannot be restored, move that out of the backup`, base.ErrDenied, k.ID, backup, datakeys.BatchOf(k.ID))
 }
 

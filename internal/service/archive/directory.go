@@ -112,7 +112,7 @@ func (d *directory) reach(filled bool) error {
 		return err
 	}
 	if filled {
-		return fmt.Errorf(`%w: %s %w; mount its disk, or start a new backup there with "graven backup DIR"`, ErrUnavailable, d.path, ErrGone)
+		return fmt.Errorf(`%w: %s %w; mount its disk, or start a new backup there with "graven backup"`, ErrUnavailable, d.path, ErrGone)
 	}
 	for _, dir := range []string{d.root, d.path} {
 		if err := makeFolder(dir); err != nil {

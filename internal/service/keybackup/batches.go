@@ -112,11 +112,11 @@ func (s *saver) judge(w *ledger.View, ids []datakeys.BatchID, outcomes []outcome
 			found.unshredded = true
 			found.problem = fmt.Errorf("%s is damaged, so no shred reaches it; restore what it has, or delete it: %w", name, o.unsaved)
 		case errors.Is(o.unsaved, errNoBatch) && o.before.intact && slices.Contains(needed, ids[i]):
-			found.problem = errreason.KeyringIncomplete.Errorf(`%w: only this backup has %s, under other recovery keys; run "graven keyring restore DIR" with one of them`, graven.ErrNoKey, name)
+			found.problem = errreason.KeyringIncomplete.Errorf(`%w: only this backup has %s, under other recovery keys; run "graven keyring restore" with one of them`, graven.ErrNoKey, name)
 		case o.unsaved != nil && slices.Contains(needed, ids[i]):
 			found.problem = fmt.Errorf("%s cannot be saved: %w", name, o.unsaved)
 		case o.ahead:
-			found.problem = fmt.Errorf(`%w: %s marks keys as shredded that this keyring still has; run "graven keyring restore DIR" with this backup to erase them here too`, graven.ErrConflict, name)
+			found.problem = fmt.Errorf(`%w: %s marks keys as shredded that this keyring still has; run "graven keyring restore" with this backup to erase them here too`, graven.ErrConflict, name)
 		case o.differences.Has(datakeys.Lacking | datakeys.Spared):
 			found.problem = fmt.Errorf("%s: %w", name, o.differences.Err())
 		case o.differences.Has(datakeys.Withheld) && !o.before.intact:

@@ -19,7 +19,7 @@ func TestShellReadsTheWordBack(t *testing.T) {
 }
 
 func TestQuotesOnlyWhereNeeded(t *testing.T) {
-	for name, want := range map[string]string{"a/b.txt": "a/b.txt", ".": ".", "@log.vkey": "@log.vkey", "v1.": "'v1.'", "a,": "'a,'", "c:": "'c:'"} {
+	for name, want := range map[string]string{"a/b.txt": "a/b.txt", ".": ".", "@log.vkey": "@log.vkey", "v1.": "'v1.'", "a,": "'a,'", "c:": "'c:'", "=e": "'=e'", `a\`: `'a'\\''`} {
 		if got := Quote(name); got != want {
 			t.Errorf("%q: got %s, expected %s", name, got, want)
 		}

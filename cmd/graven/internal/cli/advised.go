@@ -65,14 +65,14 @@ func (a *App) SuggestInResult(message string) string {
 	return message
 }
 
-// PrintReport is [App.Print] for a report whose lines suggest commands. In a pipe, only those of its warnings are
-// repeated, so that a script that finds nothing wrong prints nothing on standard error.
+// PrintReport is [App.Print] for a report whose lines suggest commands. In a pipe, only those of warnings and
+// pending steps are repeated, so that a script that has nothing left to do prints nothing on standard error.
 func (a *App) PrintReport(v any, text func(w io.Writer)) error {
 	return a.Print(v, func(w io.Writer) {
 		var report strings.Builder
 		text(&report)
 		for line := range strings.Lines(report.String()) {
-			if a.ForPerson() || strings.HasPrefix(line, "warning") {
+			if a.ForPerson() || strings.HasPrefix(line, "warning") || strings.HasPrefix(line, "pending") {
 				line = a.SuggestInResult(strings.TrimSuffix(line, "\n")) + "\n"
 			}
 			fmt.Fprint(w, line)
@@ -105,6 +105,7 @@ func (a *App) suggest(message string) (complete string, commands []string) {
 		if flags == "" {
 			continue
 		}
+		flags = c.Missing() + flags
 		text.WriteString(message[done:c.End] + flags)
 		done, onServer = c.End, onServer || needsFiles
 		commands = append(commands, message[c.Start:c.End]+flags)
@@ -172,7 +173,7 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 	// A service has settings of its own, which other commands do not read.
 	ownSettings := ServiceOf(line.cmd) != nil
 	// Only a backup on the server's machine can save the keys.
-	savesKeys := c.Target.Name() == "backup" && c.Target != line.cmd
+	savesKeys := c.Target.Name() == "backup"
 	switch needsFiles = remote && (savesKeys || !line.uses(c.Target, "server", true) && line.uses(c.Target, "store", false)); {
 	case needsFiles:
 		remote = false
@@ -184,8 +185,8 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 	}
 	otherVault := a.Conf.Vault != run.Vault
 	overridden := run.VaultFlag && (run.VaultGiven || run.VaultSetting != "" && !CoversAllVaults(c.Target))
-	// A backup of one vault would leave out the others.
-	if (otherVault || overridden || ownSettings && run.VaultGiven) && c.Target.Name() != "backup" {
+	// A backup of one vault would leave out the others. A command that names its store has also chosen its vaults.
+	if (otherVault || overridden || ownSettings && run.VaultGiven) && !savesKeys && !c.Has("store") {
 		add("vault", a.Conf.Vault)
 	}
 	if needsFiles || a.Conf.Server != run.Server || a.Conf.Store != run.Store {

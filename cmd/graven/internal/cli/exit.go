@@ -224,7 +224,7 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, graven.ErrNotEmpty):
 		return "Choose a new or empty directory with --store DIR."
 	case errors.Is(err, graven.ErrStoreExists):
-		return "Nothing in the store was changed. To print its verifier keys again, run: graven key"
+		return "Nothing in the store was changed. " + a.EmptiedOutput() + "To print the vault's verifier keys again, run: graven key"
 	case errors.Is(err, errkind.ErrElsewhere):
 		return "Nothing was read or written. Give a node of that region with --server URL."
 	case errors.Is(err, graven.ErrNoVault):

@@ -29,6 +29,17 @@ func (a *App) RepairHint() string {
 	return "Restore the damaged files with: graven repair --from BACKUP\nIf you have no backup, save what is intact with: " + a.RescueCommand()
 }
 
+// EmptiedOutput returns a sentence if standard output is an empty file. A shell empties the file of a redirection before
+// the command can refuse, so repeating a command loses the key that it printed the first time.
+func (a *App) EmptiedOutput() string {
+	if file, is := a.Out.(*os.File); is {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+			return "The file after > is now empty, so redirect the following command to it. "
+		}
+	}
+	return ""
+}
+
 // awaitsAdoption reports whether a local vault was restored and nothing shows that it has lost records, unless the run is
 // itself an adoption.
 func (a *App) awaitsAdoption() bool {

@@ -11,7 +11,7 @@
 //	use graven history KEY to list them                       within a sentence
 //
 // Within a sentence, a word in lower case ends the command, unless a flag follows it. A command is only mentioned, and
-// not suggested, after a word such as "that" or "while": "the file that graven prove wrote".
+// not suggested, after a word such as "that" or "while": "the file that graven prove wrote". So is one before "again".
 package suggested
 
 import (
@@ -30,6 +30,24 @@ type Command struct {
 	Words      []string       // after "graven", with their quotes
 	Mention    bool           // the message does not ask the reader to run it
 	Whole      bool           // it follows a colon or is in quotes, so its end is certain
+	operands   int
+}
+
+// usualOperands matches the placeholders at the start of a synopsis, such as "NAME HOST:PORT".
+var usualOperands = regexp.MustCompile(`^\S+((?: [A-Z][A-Z:]*\b)+)`)
+
+// Missing returns the placeholders of a command that needs operands and has none, each after a space. Released lines on
+// standard output name some commands in that way.
+func (c Command) Missing() string {
+	if match := usualOperands.FindStringSubmatch(c.Target.Use); match != nil && c.operands == 0 && !c.Target.HasSubCommands() && c.isBare() {
+		return match[1]
+	}
+	return ""
+}
+
+// isBare reports whether no flag takes the place of the operands, as --list does for prove.
+func (c Command) isBare() bool {
+	return !slices.ContainsFunc(c.Words, func(word string) bool { return word[0] == '-' && word != "--take-over" })
 }
 
 // Has reports whether the command has the flag with this long name.
@@ -59,6 +77,9 @@ func Find(root *cobra.Command, message string) (found []Command) {
 		c := Command{Start: start, End: match[3], Target: root, Mention: !cue.MatchString(before)}
 		c.Whole = certain.MatchString(before) || strings.HasSuffix(before, `"`) || strings.HasSuffix(before, "`")
 		c.take(split(message, c.End))
+		if strings.HasPrefix(strings.TrimLeft(message[c.End:], `"`), " again") { // the reader repeats their own command line
+			c.Mention = true
+		}
 		found, done = append(found, c), c.End
 	}
 	return found
@@ -85,6 +106,7 @@ func (c *Command) take(words []word) {
 			return
 		default:
 			inPath = false
+			c.operands++
 		}
 		isValue = isFlag && takesValue(c.Target, w.text)
 		c.Words, c.End = append(c.Words, w.text), w.end
@@ -143,7 +165,7 @@ func wordEnd(message string, at int) int {
 		switch c := message[at]; {
 		case c == '\n':
 			return at
-		case c == '\'' && (quoted || at == start || strings.ContainsRune("'=@", rune(message[at-1]))): // not an apostrophe
+		case c == '\'' && (quoted || at == start || strings.ContainsRune(`'=@\`, rune(message[at-1]))): // not an apostrophe
 			quoted = !quoted
 		case quoted:
 		case c == '\\' && at+1 < len(message):

@@ -79,7 +79,7 @@ func someNames(label string, names []string) string {
 // InventoryAdvice says what to do about the keys of a vault that is not a mirror.
 func InventoryAdvice(inv *retention.Inventory, vault string) (advice []string) {
 	if inv.Incomplete() {
-		advice = append(advice, `values without their data keys cannot be read: add the newest key backup with "graven keyring restore DIR", and keep the old disk if it exists; `+
+		advice = append(advice, `values without their data keys cannot be read: add the newest key backup with "graven keyring restore", and keep the old disk if it exists; `+
 			fmt.Sprintf(`if the keys are lost for good, run "graven keyring write-off --vault %s --reason TEXT" once the vault is writable`, vault))
 	}
 	if inv.ErasedLater.DataKeys > 0 {

@@ -23,7 +23,7 @@ func generateRecoveryKey(a *cli.App, out string) error {
 	}
 	f, err := private.Create(private.Paths{}, out)
 	if errors.Is(err, os.ErrExist) { // the shell has just emptied the file that was to take the public key
-		return cli.WithHint(err, "That file was not changed. If it holds a recovery key, this prints its public key again: grep -o 'age1.*' "+cli.Quote(cli.OneLine(out)))
+		return cli.WithHint(err, "That file was not changed. "+a.EmptiedOutput()+"If it holds a recovery key, this prints its public key again: grep -o 'age1.*' "+cli.Quote(cli.OneLine(out)))
 	}
 	if err != nil {
 		return err
