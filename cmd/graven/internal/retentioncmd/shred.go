@@ -161,7 +161,11 @@ func printReport(a *cli.App, vault string, r *retention.Report, request retentio
 		if len(r.Shredded)+len(r.Earlier) > 0 {
 			field(w, "remains", "%s", strings.Join(notErased, ", "))
 		}
-		field(w, "result", "%s", reportResult(r, request))
+		result := reportResult(r, request)
+		if a.ForPerson() {
+			result += stillReadable(r.Warnings)
+		}
+		field(w, "result", "%s", result)
 	})
 }
 
