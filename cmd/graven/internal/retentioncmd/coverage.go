@@ -27,6 +27,8 @@ type coverage struct {
 	gone int
 	// noTable is set for the name of a table that does not exist.
 	noTable bool
+	// otherCase is a key or prefix with values that differs from an empty selection only in letter case.
+	otherCase string
 }
 
 func coverageOf(ctx context.Context, v target.Ledger, s retention.Scope) coverage {
@@ -180,6 +182,9 @@ func (c coverage) say(a *cli.App, s retention.Scope) {
 	case !c.known:
 	case c.empty && c.deleted != "":
 		a.Talk("warning: %s selects no current value", cli.OneLine(s.String()))
+	case c.otherCase != "":
+		a.Talk("warning: %s selects no current value; letter case matters, so you may have meant --%s %s",
+			cli.OneLine(s.String()), s.Kind, cli.Quote(cli.FormatKey([]byte(c.otherCase))))
 	case c.empty:
 		a.Talk("warning: %s selects no current value; check its spelling", cli.OneLine(s.String()))
 	default:
@@ -205,7 +210,8 @@ func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Sc
 
 // changeScopeIn is changeScope for an open vault and a resolved scope.
 func changeScopeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, s *retention.Scope, others respelled, fn changeFunc) error {
-	return changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+	var sayLast func()
+	err := changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 		seq, err := fn(namingOtherVaults(ctx, a, s), m, by)
 		if err == nil {
 			s, dates := s.Dates()
@@ -213,7 +219,13 @@ func changeScopeIn(ctx context.Context, a *cli.App, v target.Ledger, reason stri
 			if c.empty && found {
 				c.known = false // the spelling is no typing error
 			}
-			if dates.IsZero() || c.empty { // its count ignores the dates
+			switch {
+			case c.known && c.empty && a.ForPerson(): // the receipt would hide the warning
+				sayLast = func() {
+					c.otherCase = inOtherCase(v.View(), s)
+					c.say(a, s)
+				}
+			case dates.IsZero() || c.empty: // its count ignores the dates
 				c.say(a, s)
 			}
 			if !dates.IsZero() {
@@ -222,6 +234,10 @@ func changeScopeIn(ctx context.Context, a *cli.App, v target.Ledger, reason stri
 		}
 		return seq, notFound(err, scopeHint)
 	})
+	if sayLast != nil {
+		sayLast()
+	}
+	return err
 }
 
 // previewEvent prints what the event of a scope selects and makes due, and changes nothing.
