@@ -103,7 +103,7 @@ func TestNamesAreReadableOnTerminal(t *testing.T) {
 	}
 	s.shows(`\nMu\x{308}ller .*\nMüller\n$`, "list", "--match", "müller")
 	s.shows(`AM.png`, "list", "--match", "10.00 am")
-	s.shows(`with: graven list --match '10.00 AM.png'\n`, "get", "10.00 AM.png")
+	s.shows(`with: graven list --match '10.00 AM.png' --store `, "get", "10.00 AM.png")
 	s.shows(`open a\x{202f}b: no such file`, "put", "k", "a\u202fb")
 	s.shows(`Neill`, "list", "--match", "o'neill")
 	for name, escaped := range map[string]string{"a\u202eb": "202e", "a\x1bb": "1b", "a\u200db": "200d", "a\ufe0fb": "fe0f"} {

@@ -49,10 +49,12 @@ func getCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
+			missing := missingKey{a: a, key: key, at: at}
+			err = target.WithKeyValuesAt(cmd.Context(), a, at, func(v target.Ledger, w target.View) error {
 				e, err := currentVersion(a, w, key)
 				if err != nil {
-					return adviseOnSpelling(a, key, err)
+					missing.searchVault(v, w, err)
+					return err
 				}
 				val, err := w.Value(e)
 				if errors.Is(err, graven.ErrDamaged) {
@@ -63,6 +65,7 @@ func getCommand(a *cli.App) *cobra.Command {
 				}
 				return value(cmd.Context(), a, w, e, val, o)
 			})
+			return missing.advise(cmd.Context(), err)
 		},
 	}
 	cli.AtFlag(cmd, &at)

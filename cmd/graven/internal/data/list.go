@@ -76,7 +76,7 @@ func listCommand(a *cli.App) *cobra.Command {
 			"(exclusive) limit the range. With --long, the columns are the seq of the key's newest record, the\n" +
 			"version number, the size, the record's time, and the key. The size of an encrypted value is that of\n" +
 			"its ciphertext, which is 72 bytes longer.\n\n" +
-			"--match searches by name. It keeps the keys that contain PATTERN, in upper or lower case. If PATTERN\n" +
+			"--match searches by name. It keeps the keys that contain PATTERN, ignoring case and accents. If PATTERN\n" +
 			"has * (any text) or ? (one character), it must match the whole key, or the part after a slash. Every\n" +
 			"key under PREFIX is read for that.\n\n" +
 			"What the vault records about lanes is listed only if PREFIX begins with " + lanes.Prefix + ".",

@@ -1,20 +1,17 @@
 package data
 
 import (
-	"bytes"
-	"errors"
 	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 )
 
-// A namePattern is the value of list --match. It ignores what a person cannot see or easily type: case, the spelling of
-// accents, and the kind of a space or an apostrophe. The zero value matches every key.
+// A namePattern is the value of list --match. It ignores what a person cannot see or easily type: case, accents,
+// and the kind of a space or an apostrophe. The zero value matches every key.
 type namePattern struct{ re *regexp.Regexp }
 
 func parseNamePattern(text string) (namePattern, error) {
@@ -36,14 +33,14 @@ func (p namePattern) matches(key []byte) bool {
 	return p.re == nil || p.re.MatchString(typedForm(string(key)))
 }
 
-// typedForm returns a name as it would be typed. NFKC also turns spaces of other widths into plain ones.
-func typedForm(name string) string { return strings.ReplaceAll(norm.NFKC.String(name), "’", "'") }
+// accents are the Combining Diacritical Marks, which the console's search ignores too.
+var accents = regexp.MustCompile(`[\x{300}-\x{36f}]`)
 
-// adviseOnSpelling adds a hint for a person who has not found a key that can be spelled in several ways.
-func adviseOnSpelling(a *cli.App, key []byte, err error) error {
-	mayVary := bytes.ContainsFunc(key, func(r rune) bool { return r == ' ' || r == '\'' || r >= utf8.RuneSelf })
-	if !mayVary || !a.ForPerson() || !errors.Is(err, graven.ErrNotFound) || a.Key(key) != string(key) {
-		return err
+// typedForm returns a name as it would be typed without accents. NFKD also turns spaces of other widths into plain ones.
+func typedForm(name string) string {
+	if !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return name
 	}
-	return cli.WithHint(err, "Spaces and accents can differ from what you typed. Search for the key with: graven list --match "+cli.Quote(string(key)))
+	plain := norm.NFC.String(accents.ReplaceAllString(norm.NFKD.String(name), ""))
+	return strings.ReplaceAll(plain, "’", "'")
 }

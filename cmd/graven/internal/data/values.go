@@ -69,6 +69,7 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 		if err := in.open(ctx, a); err != nil {
 			return err
 		}
+		twin := twinWarning(a, v, key)
 		c, err := v.StageKey(ctx, in.source(a), f, key)
 		if err != nil {
 			return err
@@ -89,6 +90,9 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 		if err := commit(ctx, a, v, tx, did); err != nil {
 			c.Discard() // does nothing if a transaction took it
 			return err
+		}
+		if twin != "" {
+			a.Warn(twin)
 		}
 		return nil
 	})
