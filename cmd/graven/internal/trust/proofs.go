@@ -195,6 +195,7 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 			return err
 		}
 		a.Talk("%s: %d bytes, for size %d; verify it with: %s", cli.OneLine(o.out), len(file), size, verifyLine(r, o.out)+demands)
+		a.Talk("%s", verifyAdvice(r.Claim()))
 	}
 	return printProof(a, file, r.Checkpoint(), o.out)
 }
@@ -252,6 +253,18 @@ func verifyLine(r *proof.Result, name string) string {
 		line += " --old CHECKPOINT"
 	}
 	return line
+}
+
+// verifyAdvice says where the key in [verifyLine] comes from, and how to check the document too.
+func verifyAdvice(claim proof.Claim) string {
+	const key = "FILE holds the verifier key. Print that with: graven key"
+	switch enc, ok := singleValue(claim); {
+	case !ok:
+		return key
+	case enc != "":
+		return key + "\nTo check the document too, add --value DOCUMENT --value-key VALUEKEY."
+	}
+	return key + "\nTo check the document too, add --value DOCUMENT."
 }
 
 // subject is what the flags ask for a proof of. w is the vault at the moment that they name.

@@ -18,14 +18,20 @@ import (
 )
 
 // encryptionOf returns how the one value of a claim is encrypted. It is empty if there is no such value.
-func encryptionOf(claim proof.Claim) (enc string) {
+func encryptionOf(claim proof.Claim) string {
+	enc, _ := singleValue(claim)
+	return enc
+}
+
+// singleValue reports whether a claim is about one value, and how that is encrypted.
+func singleValue(claim proof.Claim) (enc string, ok bool) {
 	switch c := claim.(type) {
 	case proof.Present:
-		return c.Enc
+		return c.Enc, true
 	case proof.Past:
-		return c.Version.Enc
+		return c.Version.Enc, c.Version.Live
 	case proof.OpProven:
-		return c.Op.Enc
+		return c.Op.Enc, c.Op.HasValue()
 	case proof.RecordProven:
 		values := 0
 		if tx, ok := c.Record.Body.(*record.Tx); ok {
@@ -36,10 +42,10 @@ func encryptionOf(claim proof.Claim) (enc string) {
 			}
 		}
 		if values == 1 {
-			return enc
+			return enc, true
 		}
 	}
-	return ""
+	return "", false
 }
 
 // checkValue compares the file of --value with the proven value. With --value-key it encrypts the file first. The
