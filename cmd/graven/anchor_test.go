@@ -112,7 +112,7 @@ func TestAnchorInAnotherVault(t *testing.T) {
 	says(s, cli.ExitNotFound, "graven anchor set", "anchor", "now")
 	s.ok("", set...)
 	s.ok("value", "put", "a")
-	says(s, cli.ExitNotFound, `"graven anchor now"`, "prove", "a", "--anchored")
+	says(s, cli.ExitNotFound, `"graven anchor now --store `, "prove", "a", "--anchored")
 	before := time.Now()
 	t.Setenv("GRAVEN_ANCHOR_TOKEN", "")
 	says(s, cli.ExitOK, "anchored", "anchor", "now", "--anchor-token-file", saveFile(t, "token", "\ufeff"+granted.Token+"\r\n"))

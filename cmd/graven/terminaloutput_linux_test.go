@@ -78,8 +78,8 @@ func TestDamageNamesTheKeyFirst(t *testing.T) {
 	block := filepath.Join(s.dir, "vaults/main/blocks/open/main-00000000.blk")
 	content, err := os.ReadFile(block)
 	cli.Must(errors.Join(err, os.WriteFile(block, bytes.Replace(content, []byte("both"), []byte("none"), 1), 0o600)))
-	s.shows(`(?s)graven repair --from BACKUP\n.*on this store, add: --store '?`+regexp.QuoteMeta(s.dir), "check")
-	s.shows(`(?s)graven check\n.*on this store, add: --store `, "get", "contract")
+	s.shows(`(?s)graven repair --from BACKUP --store '?`+regexp.QuoteMeta(s.dir), "check")
+	s.shows(`(?s)graven check --store `, "get", "contract")
 	for _, words := range [][]string{{"check"}, {"status"}, {"get", "contract"}, {"backup", t.TempDir()}, {"repair", "--from", saved}} {
 		s.shows(`(?s)key "?contract.*sha256:`, words...)
 	}

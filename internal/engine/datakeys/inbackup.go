@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"graven/internal/util/shellword"
+	"graven/internal/format/shellword"
 )
 
 // RecoveryKeyFile is the file at the top of a store that has the public recovery keys of "graven backup".

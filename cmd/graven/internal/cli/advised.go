@@ -90,7 +90,7 @@ func (a *App) printPipedCommands() {
 // suggest also returns the commands that it has changed.
 func (a *App) suggest(message string) (complete string, commands []string) {
 	line := &a.root().line
-	if line.cmd == nil || !strings.Contains(message, "graven ") {
+	if line.cmd == nil {
 		return message, nil
 	}
 	line.mu.Lock()

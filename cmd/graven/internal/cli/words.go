@@ -10,7 +10,7 @@ import (
 
 	"graven/internal/format/duration"
 	"graven/internal/format/keyprefix"
-	"graven/internal/util/shellword"
+	"graven/internal/format/shellword"
 	"graven/record"
 )
 
