@@ -89,6 +89,7 @@ func VaultRules() Rules {
 		{"meta/host/newest", Replace | Discard},
 		{"meta/host/recovery-point", Replace},
 		{"meta/host/saved-keys", Replace},
+		{"meta/host/recovery-keys", Replace},
 		{"meta/host/last-backup", Replace},
 		{"meta/host/last-drill", Replace},
 		{"meta/host/folder", Replace},

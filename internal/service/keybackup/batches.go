@@ -237,6 +237,9 @@ func (s *saver) refresh(w *ledger.View, id datakeys.BatchID, f *file) (o outcome
 	}
 	var exported []byte
 	exported, o.unsaved = s.export(w, id)
+	if exported != nil && f.intact && s.unreadable != nil {
+		exported, o.unsaved = nil, s.unreadable
+	}
 	if exported == nil {
 		return o, nil
 	}

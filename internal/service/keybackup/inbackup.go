@@ -119,14 +119,20 @@ func RecipientsOf(ctx context.Context, place Place, ids Identities, vaults []Vau
 			}
 		}
 	}
-	var texts []string
+	texts := slices.DeleteFunc(ids.publicKeys(), func(public string) bool {
+		return len(used) > 0 && !used[fingerprint(public)] // every state may be lost
+	})
+	to, err := ParseRecipients([]byte(strings.Join(texts, "\n")))
+	return to, max(0, len(used)-len(to.keys)), err
+}
+
+func (ids Identities) publicKeys() (texts []string) {
 	for _, id := range ids {
-		if public := publicHalf(id); public != "" && (len(used) == 0 || used[fingerprint(public)]) { // every state may be lost
+		if public := publicHalf(id); public != "" {
 			texts = append(texts, public)
 		}
 	}
-	to, err := ParseRecipients([]byte(strings.Join(texts, "\n")))
-	return to, max(0, len(used)-len(to.keys)), err
+	return texts
 }
 
 func publicHalf(id age.Identity) string {

@@ -26,6 +26,8 @@ var ErrWrongKey = fmt.Errorf("%w: it is encrypted to another recovery key", grav
 type Recipients struct {
 	keys []age.Recipient
 	ids  string // their fingerprints, sorted and joined with commas
+
+	oneVault bool // see [Recipients.ForOneVault]
 }
 
 // Identities are private recovery keys.

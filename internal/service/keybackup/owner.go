@@ -77,7 +77,7 @@ func (s *saver) lastWriter(ctx context.Context) (_ datakeys.Position, empty bool
 }
 
 func (s *saver) dropsRecoveryKey(st state) bool {
-	return slices.ContainsFunc(strings.Split(st.Recipients, ","), func(id string) bool { return !strings.Contains(s.to.ids, id) })
+	return slices.ContainsFunc(strings.Split(st.Recipients, ","), func(id string) bool { return !strings.Contains(s.wanted.ids, id) })
 }
 
 // followOwner lets a node that does not write learn that its cluster has taken the backup over.

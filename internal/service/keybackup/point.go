@@ -85,7 +85,7 @@ func (t *followed) isDue() bool {
 	switch t.urgent = [2]uint64{shred, w.Authority().Number}; {
 	case t.failure == "" && !t.waiting.IsZero():
 		pause = 0
-	case t.failure != "", !t.leads && t.point.Size < w.Size():
+	case t.failure != "", t.saved.Waiting, !t.leads && t.point.Size < w.Size():
 		pause = min(pause, retryEvery)
 	}
 	return t.urgent != before || time.Since(t.tried) >= pause
@@ -173,6 +173,7 @@ func (t *followed) observe(ctx context.Context) error {
 		t.point.HeldBack = fmt.Sprintf("the vault's leader has saved no keys in %v; all nodes need the same --key-backup", t.place)
 		return nil
 	}
+	t.followReplacement(st)
 	if t.point.HeldBack = st.HeldBack; st.Archive == t.point.Archive && (st.Point.Size == 0 || st.Point.in(w)) {
 		t.point.Size = st.Point.Size
 	}

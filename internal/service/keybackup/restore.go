@@ -70,7 +70,7 @@ func Vaults(ctx context.Context, place Place, ids Identities) (vaults []Vault, e
 	case len(vaults) == 0:
 		return nil, fmt.Errorf("%w: %v holds no key backup that was made with a recovery key", graven.ErrNotFound, place)
 	case !fits:
-		return nil, fmt.Errorf("key backup %v: %w", place, ErrWrongKey)
+		return nil, fmt.Errorf("key backup %v: %w; %s", place, ErrWrongKey, BothKeysAdvice)
 	}
 	return vaults, nil
 }
@@ -94,6 +94,8 @@ type Restored struct {
 	RefusedMarks string `json:"refusedMarks,omitempty"`
 	// Problems names the files that could not be used.
 	Problems []string `json:"problems,omitempty"`
+	// OtherRecoveryKey says that some of them are encrypted to a recovery key that was not given.
+	OtherRecoveryKey bool `json:"otherRecoveryKey,omitempty"`
 
 	plainLogKey bool
 	master      string // what protects the keyring
@@ -123,6 +125,9 @@ func (r Restored) Lines() []string {
 	}
 	if r.OtherS3Key {
 		lines = append(lines, "this store has another s3.key than the key backup, so the vault's S3 access keys must be granted again")
+	}
+	if r.OtherRecoveryKey {
+		lines = append(lines, "some files of the key backup are encrypted to another recovery key; "+BothKeysAdvice)
 	}
 	return slices.Concat(lines, r.Unprotected, r.Problems)
 }
@@ -168,6 +173,7 @@ type restorer struct {
 }
 
 func (r *restorer) problem(name string, err error) {
+	r.report.OtherRecoveryKey = r.report.OtherRecoveryKey || errors.Is(err, ErrWrongKey)
 	r.report.Problems = append(r.report.Problems, fmt.Sprintf("the key backup's file %s: %v", name, err))
 }
 
@@ -176,9 +182,13 @@ func (r *restorer) run(ctx context.Context) error {
 	if err != nil || !exists {
 		return cmp.Or(err, fmt.Errorf("%w: it has no keys of vault %s", graven.ErrNotFound, r.vault))
 	}
-	if r.report.Vault, r.state, err = r.open(ctx, r.ids); err != nil {
+	if r.report.Vault, r.state, err = r.open(ctx, r.ids); errors.Is(err, ErrWrongKey) {
+		return fmt.Errorf("%w; %s", err, BothKeysAdvice)
+	} else if err != nil {
 		return err
 	}
+	v, place := r.asPublic(), r.place.String()
+	_ = recovery.NoteRecipients(v, place, recovery.RecipientsAt(v, place).With(r.ids.publicKeys())) // only a later replacement of the key would miss it
 	if r.state.ID == "" {
 		r.problem(r.vault+"/"+datakeys.KeyBackupState, errors.New("it is missing or damaged, so the newest checkpoint is unknown"))
 	}

@@ -27,8 +27,10 @@ type Saved struct {
 	Repaired int `json:"repaired,omitempty"`
 	// PutBack says that some of those had lost keys to a shred that this ledger lacks.
 	PutBack bool `json:"putBack,omitempty"`
-	// DroppedRecoveryKey says that the backup was encrypted to a recovery key which is no longer given.
+	// DroppedRecoveryKey says that the replacement of a recovery key is complete.
 	DroppedRecoveryKey bool `json:"droppedRecoveryKey,omitempty"`
+	// Waiting says that an earlier recovery key stays until the store's other vaults have the new one. Save again then.
+	Waiting bool `json:"-"`
 }
 
 // DroppedKeyWarning explains [Saved.DroppedRecoveryKey].
@@ -55,7 +57,9 @@ type saver struct {
 	vaultFiles
 	v          *vault.Vault
 	keys       *ledger.DataKeys
-	to         Recipients
+	wanted     Recipients
+	to         Recipients // of this round; also the earlier keys while they are replaced
+	unreadable error      // why this round must leave intact files with their recovery keys
 	continuous bool
 	every      time.Duration // the longest pause of a continuous saver
 
@@ -76,26 +80,22 @@ type saver struct {
 
 func newSaver(v *graven.Vault, place Place, to Recipients) *saver {
 	e := (*vault.Vault)(v)
-	return &saver{vaultFiles: vaultFiles{place, v.ID().String()}, v: e, keys: e.Ledger().DataKeys, to: to, signed: map[uint64]bool{}}
+	return &saver{vaultFiles: vaultFiles{place, v.ID().String()}, v: e, keys: e.Ledger().DataKeys, wanted: to, to: to, signed: map[uint64]bool{}}
 }
 
 func (s *saver) save(ctx context.Context) error {
-	if err := s.round(ctx); err != nil {
+	if err := s.saveAndReplace(ctx); err != nil {
 		return fmt.Errorf("key backup %v: %w", s.place, err)
 	}
 	return nil
 }
 
 func (s *saver) round(ctx context.Context) error {
-	s.saved = Saved{}
 	ring, err := s.keys.Describe()
 	if err != nil {
 		return err
 	}
 	w := s.v.View()
-	if err := s.admit(ctx); err != nil {
-		return err
-	}
 	if err := s.begin(ctx); err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (s *saver) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	problem := cmp.Or(s.saveSigningKeys(ctx, w), found.problem, s.saveStoreKey(ctx))
+	problem := cmp.Or(s.saveSigningKeys(ctx, w), found.problem, s.saveStoreKey(ctx), s.unreadable)
 	s.lacking = found.problem != nil && (s.lacking || found.full)
 	now := position{w.Size(), w.Head().Root.String()}
 	// A crash before this write leaves files that the state does not claim yet.
@@ -112,15 +112,14 @@ func (s *saver) round(ctx context.Context) error {
 			delete(st.Checkpoints, w.Head().Origin)
 		}
 		st.see(w)
-		s.saved.DroppedRecoveryKey = s.dropsRecoveryKey(*st)
 		if s.rights.Sole { // whoever claimed to continue this origin was a test copy
 			delete(st.Ended, w.Head().Origin)
 		}
-		if st.Name, st.Recipients = s.v.Name(), s.to.ids; !found.unshredded {
+		if st.Name = s.v.Name(); !found.unshredded {
 			st.Shreds = now
 		}
 		if problem == nil {
-			st.Keys, st.Files = now, ring.Files
+			st.Keys, st.Files, st.Recipients = now, ring.Files, s.to.ids
 		}
 	}); err != nil {
 		return err

@@ -111,6 +111,8 @@ func (s *saver) refreshSigningKey(i int, vkey string, f *file) (KeyState, error)
 	switch {
 	case err != nil:
 		return "", err
+	case skey != "" && f.intact && s.unreadable != nil:
+		return KeySaved, nil
 	case skey != "":
 		f.line, err = s.to.seal([]byte(skey + "\n"))
 		f.rest, f.intact = vkey+"\n", true

@@ -30,7 +30,7 @@ func (s *saver) saveStoreKey(ctx context.Context) error {
 		if f.intact && f.rest != sum && !s.rights.Sole { // the owner's access keys depend on it
 			return nil
 		}
-		if !f.intact || !s.to.sealed(f.line) || f.rest != sum {
+		if !f.intact || !s.to.sealed(f.line) && s.unreadable == nil || f.rest != sum {
 			f.line, err = s.to.seal(key)
 			f.rest, f.intact = sum, true
 		}

@@ -55,6 +55,9 @@ func (r *Run) Complete(ctx context.Context, v *graven.Vault) (*Findings, error) 
 	return f, errors.Join(err, r.countKeys(ctx, v, f))
 }
 
+// NeedsOtherKey reports whether keys were left in the key backup for want of another recovery key. They are not lost.
+func (f *Findings) NeedsOtherKey() bool { return f.Taken != nil && f.Taken.OtherRecoveryKey }
+
 func (r *Run) countKeys(ctx context.Context, v *graven.Vault, f *Findings) error {
 	inv, err := v.Retention().Inventory(ctx, true)
 	if err != nil || inv.PseudonymKey == "" {
@@ -62,6 +65,9 @@ func (r *Run) countKeys(ctx context.Context, v *graven.Vault, f *Findings) error
 	}
 	f.Inventory = inv
 	if r.Keys != nil && inv.Incomplete() && !isMirror(v) {
+		if f.NeedsOtherKey() {
+			return loss("the ledger is restored, but some of its data keys are encrypted to another recovery key")
+		}
 		return loss("the ledger is restored, but the key backup lacks data keys that it uses")
 	}
 	return nil

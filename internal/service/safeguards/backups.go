@@ -90,6 +90,14 @@ func (a *assessment) checkKeyBackup() check {
 	if a.unread.KeyBackup != nil {
 		return unreadable(a.unread.KeyBackup)
 	}
+	c := a.checkKeyPlaces()
+	if places := recovery.Unfinished(a.vault); len(places) > 0 && c.failure == "" {
+		return check{lastSuccess: c.lastSuccess, failure: "the replacement of the recovery key is unfinished", cause: "keep both private keys, and repeat the backup to " + strings.Join(places, ", ")}
+	}
+	return c
+}
+
+func (a *assessment) checkKeyPlaces() check {
 	p, c := a.progress(), a.checkSavedKeys()
 	if p.KeyBackup == "" {
 		return c

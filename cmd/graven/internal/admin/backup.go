@@ -202,6 +202,9 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 	err = b.each(ctx, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
 		return b.source.backup(ctx, name, folder.Dir(name), o)
 	}, backupAdvice, set)
+	if err == nil && b.keys != nil {
+		b.finishReplacement(ctx)
+	}
 	if err == nil && set != nil {
 		b.noteSet(set, target)
 		b.noteRemovals(ctx, set.NoteRemovals)

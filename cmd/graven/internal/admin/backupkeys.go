@@ -16,6 +16,7 @@ import (
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
+	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/lanes"
 	"graven/record/retention"
 )
@@ -81,7 +82,8 @@ type keySaver struct {
 
 type keyOutcome struct {
 	keybackup.Saved
-	err error
+	size uint64 // of the ledger's backup
+	err  error
 }
 
 // prepareKeys sets b.keys if the store knows a recovery key.
@@ -115,7 +117,7 @@ func (k *keySaver) backup(ctx context.Context, s *graven.Store, name, dir string
 	}
 	return keybackup.BackUpLedger(ctx, s, name, dir, o, func(size uint64) error {
 		saved, err := k.save(ctx, name, size)
-		k.results[name] = keyOutcome{saved, err}
+		k.results[name] = keyOutcome{saved, size, err}
 		return ctx.Err()
 	})
 }
@@ -166,6 +168,24 @@ func (b *backupRun) reportKeys(name, text string, item map[string]any) (string, 
 		}
 	}
 	return fmt.Sprintf("%s\n  keys: %s and %s of data keys, encrypted to the recovery key", text, signing, cli.CountOf(result.Files, "file")), nil
+}
+
+// finishReplacement drops an earlier recovery key from the vaults that have waited for the others.
+func (b *backupRun) finishReplacement(ctx context.Context) {
+	for _, name := range b.names {
+		first := b.keys.results[name]
+		if !first.Waiting {
+			continue
+		}
+		switch saved, err := b.keys.save(ctx, name, first.size); {
+		case err != nil:
+			b.fail(name, b.keyAdvice(err))
+		case saved.Waiting:
+			b.a.Talk("warning: vault %s: %s", name, cli.OneLine(recovery.UnfinishedWarning(b.keys.place.String())))
+		case saved.DroppedRecoveryKey:
+			b.a.Talk("warning: vault %s: %s", name, keybackup.DroppedKeyWarning)
+		}
+	}
 }
 
 func (b *backupRun) keyAdvice(err error) error {

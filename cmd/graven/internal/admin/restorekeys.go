@@ -159,7 +159,7 @@ func (r *restoreRun) keysOf(ctx context.Context, v *graven.Vault, item map[strin
 		if r.Drill != nil {
 			r.describe(name, append(target.InventoryLines(inv), found.Conclusion...)...)
 		} else {
-			target.TellInventory(r.a, inv, name, v.Status().Mirror != "" || r.skipsKeys()) // finish says how to add them
+			target.TellInventory(r.a, inv, name, v.Status().Mirror != "" || r.skipsKeys() || found.NeedsOtherKey()) // other lines say how to add them
 		}
 	}
 	if errors.Is(err, restoring.ErrShredsSkipped) {

@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
+	"graven/internal/service/keybackup/recovery"
 	"graven/record/retention"
 )
 
@@ -51,6 +52,10 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 	if err != nil {
 		return err
 	}
+	if k.a.Conf.VaultGiven {
+		to = to.ForOneVault()
+	}
+	waiting := map[string]bool{}
 	err = k.eachVault(ctx, func(v *graven.Vault) error {
 		if k.takeOver {
 			v.Keyring().TakeOver(place.String())
@@ -63,6 +68,9 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 			return cli.WithHint(err, "")
 		} else if err != nil {
 			return err
+		}
+		if saved.Waiting {
+			waiting[v.Name()] = true
 		}
 		k.warn(v, keybackup.Warnings(v, place.String())...)
 		out := struct {
@@ -84,7 +92,26 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 			}
 		})
 	})
+	if err == nil && len(waiting) > 0 {
+		err = k.eachVault(ctx, func(v *graven.Vault) error {
+			if !waiting[v.Name()] {
+				return nil
+			}
+			return k.finishReplacement(ctx, v, place, to)
+		})
+	}
 	return k.noteRemovals(ctx, err, func(end *retention.End) error { return keybackup.NoteRemoval(ctx, place, end) })
+}
+
+// finishReplacement drops an earlier recovery key from a vault that has waited for the others.
+func (k *keyrings) finishReplacement(ctx context.Context, v *graven.Vault, place keybackup.Place, to keybackup.Recipients) error {
+	saved, err := keybackup.Save(ctx, v, place, to)
+	if saved.Waiting {
+		k.warn(v, recovery.UnfinishedWarning(place.String()))
+	} else if saved.DroppedRecoveryKey {
+		k.warn(v, keybackup.DroppedKeyWarning)
+	}
+	return err
 }
 
 // noteRemovals follows a backup with the result failure, and calls note for each removed vault of the store. It leaves the
@@ -142,6 +169,9 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 		}
 		k.warnIfRemoved(v, r.Vault)
 		r.CheckProtection(k.a.Conf.Passphrase().Given(), k.a.Conf.MasterKey().Given())
+		if r.OtherRecoveryKey { // the inventory would call those keys missing
+			return k.printRestored(v, r, nil)
+		}
 		return k.printRestored(v, r, k.tellInventory(ctx, v))
 	}
 	err = k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })

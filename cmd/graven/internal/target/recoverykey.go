@@ -32,8 +32,8 @@ func RememberRecoveryKey(a *cli.App, s *graven.Store, to keybackup.Recipients) e
 	case forgets:
 		a.Talk("The store knows no recovery key; nothing was changed.")
 	case len(dropped) > 0:
-		a.Talk("The store's recovery key is replaced. It no longer encrypts to %s. Keep that private key: other backup folders need it until "+
-			"you back up to them again.", strings.Join(dropped, ", "))
+		a.Talk("The store's recovery key is replaced. It no longer encrypts to %s. Keep that private key: each backup folder needs it until "+
+			"a backup of all vaults to that folder has succeeded.", strings.Join(dropped, ", "))
 	case changed:
 		a.Talk("The store knows its recovery key. Each backup to a folder also saves the store's keys, encrypted to it.")
 	}

@@ -201,6 +201,9 @@ const MirrorKeysWarning = "this mirror has no data keys, so its recovery point c
 // Warnings says why a vault's keys or its archive may not survive the loss of its disk.
 func Warnings(v *graven.Vault) []string {
 	warnings, note := outdated(v), read[Note](dirOf(v), pointFile)
+	for _, place := range Unfinished(v) {
+		warnings = append(warnings, UnfinishedWarning(place))
+	}
 	if note.ArchiveSameDisk {
 		warnings = append(warnings, ArchiveSameDiskWarning)
 	}
