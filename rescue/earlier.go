@@ -16,6 +16,7 @@ var earlier = []string{
 	"8ac581981f41f236aa6cecddb3f0ddfb4c94910f90532d16676e38ff6b627990",
 	"8717d29ebef56a1e8d030cb3cddaafed8d49a7773ce40cde222d12d6e7595ccc",
 	"15b5bb3fb76e181f6d9c0b43cf4b855602c6e8aed7fb9931101d2b960552d56e",
+	"8a33c4feb9ddc17586526d2f7eee84c1ebe15bce62dfc2d6931d8d5094dbca67",
 }
 
 // IsEarlier reports whether a text is the README.txt or the rescue.sh of an earlier release.

@@ -10,7 +10,7 @@
 #     --keyring DIR            a folder made by `graven keyring backup`; the default is meta/keys/data
 #     --master FILE            the keyring's file `master`, decrypted with `age -d` if a passphrase protects it
 #     --master-key-file FILE   the external key that protects the keyring: 32 bytes as hex, base64 or raw
-#     --recovery-key FILE      the private recovery key, if --keyring names a key backup; this requires age
+#     --recovery-key FILE      the private recovery key, for the keys/ of a backup or a key backup in --keyring; requires age
 #
 # It reads the vault's folder, changes nothing there, and writes into OUT (empty, or made; outside the store):
 #
@@ -1254,6 +1254,11 @@ file_key() { # prints the master key of batch, which is a file of a key backup
 }
 open_keyring() { # sets ring, and masters to its master keys; or locked to why there are none
 	ring=${KEYRING:-meta/keys/data} masters='' outer='' identity=''
+	if [ -z "$KEYRING" ] && { [ -n "$RECOVERY_KEY" ] || [ ! -d "$ring" ]; }; then
+		for one in ../../keys keys; do # the first is for a vault in other-vaults/NAME
+			if [ -d "$one/$vault/data" ]; then ring=$one; fi
+		done
+	fi
 	if [ -d "$ring/$vault" ]; then ring=$ring/$vault; fi
 	locked="there is no keyring of this vault in $ring; name a backup of it with --keyring DIR"
 	if ! command -v openssl >/dev/null; then
