@@ -209,6 +209,9 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 		b.noteSet(set, target)
 		b.noteRemovals(ctx, set.NoteRemovals)
 	}
+	if err == nil {
+		b.warnOfRemovedKeys(ctx, folder, target)
+	}
 	return err
 }
 

@@ -68,6 +68,7 @@ func shredCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
+			noteRemovedVaults(a, r.DataSubject)
 			return inChosenVaults(cmd, a, func(a *cli.App) error {
 				if all && !r.DryRun {
 					if err := refuseIdleShred(cmd.Context(), a, r); err != nil {
