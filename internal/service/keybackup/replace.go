@@ -27,32 +27,35 @@ func (r Recipients) ForOneVault() Recipients {
 
 func (s *saver) asPublic() *graven.Vault { return (*graven.Vault)(s.v) }
 
-// sealTo selects the keys of the next round.
-func (s *saver) sealTo(to Recipients) {
-	if s.to.ids != to.ids {
-		s.done = 0
-	}
-	s.to = to
-}
-
 // saveAndReplace saves the keys, in two rounds if that drops a recovery key. In a read-only store, its notes are left out.
 func (s *saver) saveAndReplace(ctx context.Context) error {
 	s.saved, s.unreadable = Saved{}, nil
-	if err := s.admit(ctx); err != nil {
-		return err
-	}
-	f, err := s.read(ctx, datakeys.KeyBackupState)
+	ring, err := s.keys.Describe()
 	if err != nil {
 		return err
 	}
-	v, place, st := s.asPublic(), s.place.String(), stateOf(f)
+	w := s.v.View()
+	round := func(to Recipients) error {
+		if s.to.ids != to.ids {
+			s.to, s.done = to, 0
+		}
+		return s.round(ctx, w, ring.Files)
+	}
+	if err := s.admit(ctx); err != nil {
+		return err
+	}
+	st, err := s.begin(ctx)
+	if err != nil {
+		return err
+	}
+	v, place := s.asPublic(), s.place.String()
 	noted, drops := recovery.RecipientsAt(v, place).With(s.wanted.PublicKeys()), s.dropsRecoveryKey(st)
 	if drops {
 		noted.Replacing = s.wanted.ids
 	}
 	_ = recovery.NoteRecipients(v, place, noted)
 	if drops {
-		if goOn, err := s.prepareReplacement(ctx, st); err != nil {
+		if goOn, err := s.prepareReplacement(ctx, st, round); err != nil {
 			return fmt.Errorf("%w; the replacement of the recovery key is unfinished, so keep the earlier private key", err)
 		} else if !goOn {
 			s.saved.Waiting = true
@@ -61,8 +64,7 @@ func (s *saver) saveAndReplace(ctx context.Context) error {
 	}
 	first := s.saved
 	s.saved = Saved{Repaired: first.Repaired, PutBack: first.PutBack}
-	s.sealTo(s.wanted)
-	if err := s.round(ctx); err != nil {
+	if err := round(s.wanted); err != nil {
 		return err
 	}
 	s.saved.DroppedRecoveryKey = noted.Replacing == s.wanted.ids
@@ -71,20 +73,18 @@ func (s *saver) saveAndReplace(ctx context.Context) error {
 }
 
 // prepareReplacement takes nothing from the earlier keys, and reports whether they may be dropped now.
-func (s *saver) prepareReplacement(ctx context.Context, st state) (bool, error) {
+func (s *saver) prepareReplacement(ctx context.Context, st state, round func(Recipients) error) (bool, error) {
 	both, possible := s.withEarlierKeys(st)
 	if !possible {
 		if s.unreadable = s.readAllKeys(); s.unreadable == nil {
 			return true, nil
 		}
-		s.sealTo(s.wanted)
-		if err := s.round(ctx); err != nil { // shreds must still reach the place
+		if err := round(s.wanted); err != nil { // shreds must still reach the place
 			return false, err
 		}
 		return false, s.unreadable
 	}
-	s.sealTo(both)
-	if err := s.round(ctx); err != nil {
+	if err := round(both); err != nil {
 		return false, err
 	}
 	if waits, err := s.waitsForOtherVaults(ctx); err != nil || waits {

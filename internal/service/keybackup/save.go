@@ -90,15 +90,8 @@ func (s *saver) save(ctx context.Context) error {
 	return nil
 }
 
-func (s *saver) round(ctx context.Context) error {
-	ring, err := s.keys.Describe()
-	if err != nil {
-		return err
-	}
-	w := s.v.View()
-	if err := s.begin(ctx); err != nil {
-		return err
-	}
+// round saves the keys of a view, at which the keyring had some number of files.
+func (s *saver) round(ctx context.Context, w *ledger.View, files int) error {
 	found, err := s.saveBatches(ctx, w)
 	if err != nil {
 		return err
@@ -119,7 +112,7 @@ func (s *saver) round(ctx context.Context) error {
 			st.Shreds = now
 		}
 		if problem == nil {
-			st.Keys, st.Files, st.Recipients = now, ring.Files, s.to.ids
+			st.Keys, st.Files, st.Recipients = now, files, s.to.ids
 		}
 	}); err != nil {
 		return err
@@ -131,11 +124,12 @@ func (s *saver) round(ctx context.Context) error {
 	return errors.Join(problem, s.note(w, s.state))
 }
 
-// begin makes sure that the place has a state, and that the vault knows of the place.
-func (s *saver) begin(ctx context.Context) error {
+// begin makes sure that the place has a state, and that the vault knows of the place. It returns the state that it found.
+func (s *saver) begin(ctx context.Context) (found state, _ error) {
 	var id string
 	if err := s.update(ctx, datakeys.KeyBackupState, func(f *file) error {
-		if id = stateOf(*f).ID; id == "" || f.line != s.text {
+		found = stateOf(*f)
+		if id = found.ID; id == "" || f.line != s.text {
 			s.done = 0
 		}
 		if id != "" {
@@ -154,12 +148,12 @@ func (s *saver) begin(ctx context.Context) error {
 			s.state.Point = position{}
 			clear(s.signed)
 		}
-		return s.put(f, state{ID: id, Name: s.v.Name(), Recipients: s.to.ids, Checkpoints: s.state.Checkpoints, Ended: s.state.Ended})
+		return s.put(f, state{ID: id, Name: s.v.Name(), Recipients: s.wanted.ids, Checkpoints: s.state.Checkpoints, Ended: s.state.Ended})
 	}); err != nil {
-		return err
+		return found, err
 	}
 	s.state.ID = id
-	return s.noteCopy(id, s.rights.Note)
+	return found, s.noteCopy(id, s.rights.Note)
 }
 
 func (s *saver) put(f *file, st state) error {
