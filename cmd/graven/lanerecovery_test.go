@@ -118,7 +118,7 @@ func TestLaneDamagedFolder(t *testing.T) {
 		s.do("", "L lane refresh", 0, "home has not merged")
 		file := s.change("usb/lane-*.delta", damage.edit)
 		s.do("", "lane merge $D/usb", damage.code, file)
-		s.do("", "lane merge $D/usb", damage.code, "run graven lane send there")
+		s.do("", "lane merge $D/usb", damage.code, "run graven lane send FOLDER --store LANE there")
 		s.do("", "L lane send $D/usb", 0, "")
 		s.do("", "lane merge $D/usb", 0, "1 transaction applied")
 		file = s.change("usb/home-*.delta", damage.edit)
