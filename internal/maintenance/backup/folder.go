@@ -27,6 +27,14 @@ type backupFolder struct {
 	f    fsx.File
 }
 
+// release closes the file that [backupFolder.Next] returned last, for a reader that stops before the end.
+func (b *backupFolder) release() {
+	if b.f != nil {
+		_ = b.f.Close() // it was only read
+		b.f = nil
+	}
+}
+
 // Next implements [Reader].
 func (b *backupFolder) Next() (string, io.Reader, error) {
 	if b.f != nil {

@@ -97,6 +97,9 @@ type RestoreReport struct {
 // The vault cannot be written until it is adopted: records that it lost may
 // be known to others (rule 9). See [store.Store.Adopt].
 func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*RestoreReport, error) {
+	if folder, ok := src.(*backupFolder); ok {
+		defer folder.release()
+	}
 	if s.Options().ReadOnly {
 		return nil, fmt.Errorf("store: %w", base.ErrReadOnly)
 	}
