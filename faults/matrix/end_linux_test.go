@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"graven/internal/keeper"
 	"graven/record/retention"
@@ -34,7 +35,8 @@ func testEnd(c *cell) {
 	}
 	refusal := c.failsAt(c.entry, exitDenied, remove...)
 	c.contains(refusal, "case-17")
-	c.contains(refusal, "graven hold list --vault "+c.vault)
+	_, advised, _ := strings.Cut(refusal, "graven hold list --server ")
+	c.contains(advised, " --vault "+c.vault+" ")
 	c.admin("hold", "release", "case-17", "--reason", "settled")
 	c.contains(c.admin(remove...), "removed by record")
 	for _, n := range c.nodes {

@@ -18,6 +18,7 @@ import (
 var notWaysIn = map[string]string{
 	"--debug-listen": "metrics and profiles", "--cluster-listen": "replication of what a node has admitted",
 	".": "the API", "internal/engine/vault": "the engine", "server/write.go": "the common path",
+	"eventlog": "the API for events in an embedded vault", "internal/service/eventlog/eventcalls": "commits only through eventlog or client",
 	"proof": "verifies commit lines", "internal/engine/logscan": "verifies commit lines",
 	"internal/envelope/guest": "graven-envelope is another program",
 	"server/grants.go":        "grants", "reads": "the read ledger", "tenants": "the isolation level",
