@@ -27,7 +27,7 @@ func endHint(err error, vault string) (hint string, is bool) {
 	case deniedFor(err, errreason.VaultClosed):
 		return "Nothing was written. To see which vault continues this one, run: graven policy", true
 	case deniedFor(err, errreason.VaultOpen) && errors.Is(err, errreason.Mirror):
-		return "Nothing was changed. Close the vault at its source, and then sync this mirror again. If the source is lost, add --source-lost.\n" +
+		return "Nothing was changed. Close the vault at the source, and then sync this mirror again. If the source is lost, add --source-lost.\n" +
 			"To close it, run: graven vault close " + vault + " --store SOURCE", true
 	case deniedFor(err, errreason.VaultOpen):
 		return "Nothing was changed. Closing cannot be undone, and a successor cannot be named later. To close it, run: graven vault close " + vault +
