@@ -18,7 +18,7 @@ import (
 
 // release is the version that this source tree is, or will become. The packaging
 // scripts ask the binary. A test keeps formatgate.Current equal to it.
-const release = "0.5.0"
+const release = "0.6.0"
 
 // A stamp describes the source of a build as a list separated by commas: the
 // commit, its Unix time, any tags, and the word "modified" if the tree had changes.

@@ -33,8 +33,9 @@ const (
 	V030 Release = "0.3.0"
 	V040 Release = "0.4.0"
 	V050 Release = "0.5.0"
+	V060 Release = "0.6.0"
 	// Current is the release that this source tree is, or will become.
-	Current = V050
+	Current = V060
 	// Later stands for a release that this program does not know. It is after all others.
 	Later Release = "newer than " + Current
 )
