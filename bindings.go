@@ -45,9 +45,12 @@ func (w *View) KeyBinding(key []byte) (Bound, error) {
 }
 
 // TableBinding returns the binding for the next rows of a table. numbers are those that it has had (docs/format.md §19),
-// by which it keeps a binding when it is renamed. A new table has none.
+// by which it keeps a binding when it is renamed. A new table has none. Without a binding, the result has
+// no scope, and has the default class if that is encrypted.
 func (w *View) TableBinding(name string, numbers ...int64) (Bound, error) {
-	return w.bound(func(s retain.Classes) *retention.Binding { return s.TableBinding(name, numbers) })
+	return w.bound(func(s retain.Classes) *retention.Binding {
+		return s.TableClass(name, numbers, w.engine().Ledger().Genesis.Class)
+	})
 }
 
 func (w *View) bound(find func(retain.Classes) *retention.Binding) (Bound, error) {

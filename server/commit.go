@@ -129,8 +129,8 @@ type builder struct {
 
 	batches map[string][]eventfiling.Batch // the puts under the prefix of each stream
 
-	// These are set only in a vault with retention. The last two say which kinds of values there are, companions aside.
-	retains, encrypted, clear bool
+	// These are set only in a vault with retention. The last three say which kinds of values there are, companions aside.
+	retains, encrypted, clear, unbound bool
 }
 
 func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*graven.Receipt, error) {
@@ -173,7 +173,7 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 // verifiesBindings reports whether the record may get a bound class that a verifying client has not asked for. That costs
 // the client a read, so it is only for clear text, which nothing but the disposal of its blocks can remove.
 func (b *builder) verifiesBindings(ctx context.Context) bool {
-	if !b.clear || b.encrypted || !routes.Prefers(bodyOf(ctx).request.Header, routes.PreferBoundClass) {
+	if !b.clear || b.encrypted || b.unbound || !routes.Prefers(bodyOf(ctx).request.Header, routes.PreferBoundClass) {
 		return false
 	}
 	_, refused := b.desk.May(read, nil)
@@ -229,7 +229,11 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, key []byte, m va
 		if err != nil {
 			return graven.Content{}, err
 		}
-		b.encrypted, b.clear = b.encrypted || encrypted, b.clear || !encrypted
+		bound, err := v.View().KeyBinding(key)
+		if err != nil {
+			return graven.Content{}, err
+		}
+		b.encrypted, b.clear, b.unbound = b.encrypted || encrypted, b.clear || !encrypted, b.unbound || bound.Class == ""
 	}
 	fields := m.ProtoReflect()
 	switch one := fields.WhichOneof(fields.Descriptor().Oneofs().ByName("value")); {

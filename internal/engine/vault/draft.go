@@ -115,10 +115,7 @@ func (d *Draft) Write(ctx context.Context, name string, key []byte, r io.Reader)
 	if err != nil {
 		return err
 	}
-	encrypts := func(key []byte) bool {
-		b := facts.KeyBinding(key)
-		return b != nil && facts.Encrypts(b.Class)
-	}
+	encrypts := func(key []byte) bool { return facts.Encrypts(v.filingOfKey(facts.Classes, key, "").class) }
 	data, err := d.dataKey(ctx, encrypts(key) || encrypts(nil) || facts.Encrypts(v.ledger.Genesis.Class))
 	if err != nil {
 		return err

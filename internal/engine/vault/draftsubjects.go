@@ -3,7 +3,6 @@ package vault
 // A draft is not in the ledger, so no shred covers it. This file finds the drafts of a data subject for the report.
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -105,11 +104,9 @@ func (d *Draft) upload() (key, pseudonym string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if b := facts.KeyBinding([]byte(upload.Key)); b != nil {
-		upload.DataSubject = cmp.Or(upload.DataSubject, b.SubjectIn([]byte(upload.Key)))
-	}
-	if upload.DataSubject != "" {
-		pseudonym, err = d.vault.ledger.DataKeys.Pseudonym(upload.DataSubject)
+	filed := d.vault.filingOfKey(facts.Classes, []byte(upload.Key), upload.DataSubject)
+	if pseudonym = filed.pseudonym; filed.subject != "" {
+		pseudonym, err = d.vault.ledger.DataKeys.Pseudonym(filed.subject)
 	}
 	return upload.Key, pseudonym, err
 }

@@ -92,7 +92,7 @@ func (e *encrypter) commit(ctx context.Context) (receipt *Receipt, err error) {
 	for _, c := range e.staged {
 		c.Discard() // a transaction that is durable, or on its way, keeps it
 	}
-	if rewritten := e.tx != e.plain || e.classes.EverBound(); rewritten && e.plain.ID != "" && (refusal != nil || errors.Is(err, base.ErrConflict)) {
+	if rewritten := e.tx != e.plain || !e.classes.IsZero(); rewritten && e.plain.ID != "" && (refusal != nil || errors.Is(err, base.ErrConflict)) {
 		receipt, err = e.answerRetry(ctx, err)
 	}
 	if err != nil {
@@ -104,15 +104,19 @@ func (e *encrypter) commit(ctx context.Context) (receipt *Receipt, err error) {
 	if facts, err := e.vault.View().Retention(); err == nil {
 		e.classes = facts.Classes // they now know the tables that the transaction has created
 	}
-	receipt.Warnings = e.warnings(receipt.Seq)
+	receipt.Warnings = e.warnings()
 	return receipt, nil
 }
 
 func (e *encrypter) run(ctx context.Context) (err error) {
-	if e.filings, err = e.vault.filings(e.classes, e.plain); err != nil {
+	if e.filings, err = e.vault.currentFilings(ctx, e.classes, e.plain); err != nil {
 		return err
 	}
-	if class := boundClass(e.classes, e.plain, e.filings); class != "" && e.vault.knowsClass(class) == nil {
+	implied, err := impliedClass(e.classes, e.plain, e.filings, e.vault.ledger.ClassName(e.plain.Class))
+	if err != nil {
+		return err
+	}
+	if class := cmp.Or(implied, boundClass(e.classes, e.plain, e.filings)); class != "" && (implied != "" || e.vault.knowsClass(class) == nil) {
 		e.edit().Class = class
 	}
 	for i, f := range e.filings {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/format/subjects"
@@ -21,21 +22,25 @@ import (
 type filing struct {
 	class, subject string
 	pseudonym      string // in place of the subject, if only that is known
-	bound          bool   // a binding has decided it
+	bound          bool   // a binding or the key's previous version has decided it
+	implied        bool   // the class is not what a verifier derives from the bindings
+	open           bool   // it depends on the key's previous version
 }
 
 // filings returns the filing of each op. With an error, they are still what the ops ask for.
 func (v *Vault) filings(classes retain.Classes, tx *Tx) (list []filing, err error) {
 	list = make([]filing, len(tx.ops))
+	w := v.View()
+	before := w.Predecessors(w.Size())
 	for i := range tx.ops {
 		op, asked := &tx.ops[i], cmp.Or(tx.contents[i].secret, &secret{})
 		f := filing{class: cmp.Or(asked.class, v.ledger.ClassName(tx.Class)), subject: cmp.Or(asked.subject, tx.DataSubject)}
+		var refusal error
 		switch b := classes.BindingOf(op); {
+		case isKeyValue(op):
+			list[i], refusal = v.fileKey(classes, before, op.Key, f, asked.class != "" || tx.Class != "")
 		case b != nil && retain.IsUsers(op):
-			var refusal error
-			if list[i], refusal = v.bound(classes, b, op.Key, f); refusal != nil && err == nil {
-				err = &base.OpError{Op: i, Err: refusal}
-			}
+			list[i], refusal = v.bound(classes, b, op.Key, f)
 		case b != nil && op.Kind == record.OpDelete: // for its reason
 			if list[i] = (filing{class: b.Class, subject: f.subject, bound: true}); op.Space == record.SpaceUser {
 				list[i].subject = cmp.Or(b.SubjectIn(op.Key), f.subject)
@@ -43,9 +48,12 @@ func (v *Vault) filings(classes retain.Classes, tx *Tx) (list []filing, err erro
 		case retain.IsUsers(op) || op.HasValue() && tx.contents[i].mustEncrypt():
 			list[i], list[i].bound = f, b != nil
 		}
+		if refusal != nil && err == nil {
+			err = &base.OpError{Op: i, Err: refusal}
+		}
 	}
-	if classes.EverBound() {
-		v.fileCompanions(classes, tx, list)
+	if !classes.IsZero() {
+		v.fileCompanions(classes, before, tx, list)
 	}
 	return list, err
 }
@@ -69,12 +77,11 @@ func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, 
 
 // fileCompanions gives a custody record the filing of its key, and a reason that of the bound values which it explains,
 // also deleted ones. A reason that concerns several data subjects belongs to none.
-func (v *Vault) fileCompanions(classes retain.Classes, tx *Tx, list []filing) {
+func (v *Vault) fileCompanions(classes retain.Classes, deleted *ledger.Predecessors, tx *Tx, list []filing) {
 	if !slices.ContainsFunc(tx.ops, func(op record.Op) bool { return op.Kind == record.OpAppend && retain.KindOf(&op).IsCompanion() }) {
 		return
 	}
-	byType, w := map[string]filing{}, v.View()
-	deleted := w.Predecessors(w.Size())
+	byType := map[string]filing{}
 	for i, f := range list {
 		if !f.bound {
 			continue

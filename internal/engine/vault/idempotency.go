@@ -69,8 +69,8 @@ func (e *encrypter) answerRetry(ctx context.Context, refusal error) (*Receipt, e
 		return nil, cmp.Or(err, refusal)
 	}
 	w, class := v.View(), tx.Class
-	if _, first, err := w.Transaction(seq); err == nil && class == "" && !tx.FixedClass && e.classes.EverBound() {
-		class = first.Class // the bindings of that time have chosen it
+	if _, first, err := w.Transaction(seq); err == nil && class == "" && !tx.FixedClass && !e.classes.IsZero() {
+		class = first.Class // the bindings or the previous versions of that time have chosen it
 	}
 	same, err := w.HasRequest(seq, class, tx.ops, func(op int) ledger.Plaintext {
 		c := tx.contents[op]

@@ -50,19 +50,19 @@ func (v *Vault) stageWith(ctx context.Context, r io.Reader, class string, key []
 	return v.stageClear(ctx, r, class)
 }
 
-// stagingClass returns the class of a large value's block, whether that class is encrypted, and whether a binding may
-// demand encryption.
+// stagingClass returns the class of a large value's block, whether that class is encrypted, and whether a binding or the
+// key's previous version may demand encryption.
 func (v *Vault) stagingClass(class string, key []byte, known bool) (_ string, encrypts, provisional bool, err error) {
 	facts, err := v.View().Retention()
 	if err != nil {
 		return class, false, false, err
 	}
 	provisional = !known && facts.BindsEncryption()
-	if b := facts.KeyBinding(key); known && b != nil {
-		if err := facts.Admits(b, class, v.ledger.Genesis.Class); err == nil && !facts.Encrypts(b.Class) {
-			class = b.Class
+	if known && !facts.IsZero() {
+		f := v.filingOfKey(facts.Classes, key, "")
+		if provisional = f.bound && facts.Encrypts(f.class); f.bound && !f.implied && !provisional && class == v.ledger.Genesis.Class {
+			class = f.class
 		}
-		provisional = facts.Encrypts(b.Class)
 	}
 	return class, facts.Encrypts(class), provisional, nil
 }

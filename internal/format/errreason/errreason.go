@@ -33,9 +33,11 @@ const (
 	KeyNotLost        Reason = "key-not-lost"    // a data key that still exists cannot be written off
 	KeyTooLong        Reason = "key-too-long"    // of one SQL row
 	KeyringIncomplete Reason = "keyring-incomplete"
-	Mirror            Reason = "mirror" // the change must be made at the mirror's source
+	LeftOut           Reason = "left-out" // an export would lack data of its subject
+	Mirror            Reason = "mirror"   // the change must be made at the mirror's source
 	NameRetired       Reason = "name-retired"
 	NeedsApproval     Reason = "needs-approval"
+	NeedsClass        Reason = "needs-class"   // without a named class, the value would be less protected than was meant
 	NeedsFeature      Reason = "needs-feature" // the authority must add a feature to the policy
 	NeedsGrant        Reason = "needs-grant"
 	NeedsOverride     Reason = "needs-override"
@@ -46,6 +48,7 @@ const (
 	PeriodFixed       Reason = "period-fixed"     // a date or an event cannot be taken back
 	RequestOp         Reason = "request-op"       // the server refused one op before the vault saw it
 	ResultTooLarge    Reason = "result-too-large"
+	StaysReadable     Reason = "stays-readable" // the data subject has data that no data key leads to
 	UnknownClass      Reason = "unknown-class"
 	UnrecordedShred   Reason = "unrecorded-shred" // only the keyring knows of the erasure
 	VaultClosed       Reason = "vault-closed"
@@ -69,8 +72,8 @@ const (
 
 var all = []Reason{
 	AfterCommit, AppendOnly, ApprovalsOn, Binding, ClassRule, ExternalMasterKey, FilesProtected, KeyNotLost, KeyTooLong, KeyringIncomplete,
-	Mirror, NameRetired, NeedsApproval, NeedsFeature, NeedsGrant, NeedsOverride, NeedsSignatures, NeedsSubject, NoSigningKey,
-	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, UnknownClass, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
+	LeftOut, Mirror, NameRetired, NeedsApproval, NeedsClass, NeedsFeature, NeedsGrant, NeedsOverride, NeedsSignatures, NeedsSubject, NoSigningKey,
+	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, StaysReadable, UnknownClass, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
 	AwaitsWriteOff, DeltaMismatch, ExposedFile, HomeOnly, KeyringLocked, LostInSalvage, NotAProof, UnknownLogKey, WrongMethod,
 }
 

@@ -71,6 +71,16 @@ func (s Classes) Encrypts(name string) bool {
 	return c != nil && c.Encrypt
 }
 
+// HasEncrypted reports whether any class is encrypted.
+func (s Classes) HasEncrypted() bool {
+	for _, c := range s.byName {
+		if c.Encrypt {
+			return true
+		}
+	}
+	return false
+}
+
 func (s Classes) countsOwnDates() bool {
 	for _, c := range s.byName {
 		if c.FromOwnDate {

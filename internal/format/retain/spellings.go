@@ -1,11 +1,9 @@
 package retain
 
 // A scope is compared byte by byte, and verifiers know no other rule. A writer keeps more: a hold or an extension also
-// covers the keys that look the same. Events, bindings and rules of pruning do not, because they lead to destruction.
+// covers the keys that look the same, and so does a binding. Events and rules of pruning do not, because they destroy.
 
 import (
-	"fmt"
-
 	"graven/internal/format/spelling"
 	"graven/record"
 	"graven/record/retention"
@@ -91,24 +89,4 @@ func (r *Reader) ofName(by By, name string) (Selection, error) {
 		all = append(all, userKeys(by, other))
 	}
 	return all, err
-}
-
-// MissedSpelling warns if a key lacks a binding only because it spells the bound prefix in another way. Otherwise it
-// returns "". class is the one that the key has got, and hasSubject whether it has a data subject.
-func (s Classes) MissedSpelling(key []byte, class string, hasSubject bool) string {
-	if len(s.bound.prefixes) == 0 || !spelling.MayVary(string(key)) {
-		return ""
-	}
-	own := s.KeyBinding(key)
-	for _, p := range s.bound.prefixes {
-		b := p.history.at(upcoming)
-		if b == nil || b.Class == class && (hasSubject || !b.NeedsSubject()) || !SelectsRespelled(b.Scope, string(key)) {
-			continue
-		}
-		if own == nil || !spelling.HasPrefix(own.Scope.Value, b.Scope.Value) { // otherwise its own is as specific
-			return fmt.Sprintf("the prefix %+.80q is bound to class %q, but keys that look the same and have another Unicode spelling are stored in class %q; "+
-				"bind that spelling too, or rename them", b.Scope.Value, b.Class, class)
-		}
-	}
-	return ""
 }

@@ -119,6 +119,15 @@ func (s Classes) TableBinding(name string, numbers []int64) *retention.Binding {
 	return s.bound.ofTable(s.tables.of(name, numbers), upcoming)
 }
 
+// TableClass is [Classes.TableBinding] for a writer. Without a binding, it returns an encrypted default class, with no scope.
+func (s Classes) TableClass(name string, numbers []int64, defaultClass string) *retention.Binding {
+	b := s.TableBinding(name, numbers)
+	if b == nil && s.Encrypts(defaultClass) {
+		return &retention.Binding{Class: defaultClass}
+	}
+	return b
+}
+
 // Definition is the part of a table's definition that the rule reads (docs/format.md §19).
 type Definition struct {
 	appendonly.Table

@@ -45,8 +45,8 @@ func (r Rules) Class(name string) retention.Class {
 // Weaker says how a class protects its values less than another one, or returns "".
 func (r Rules) Weaker(class, than string) string { return r.classes.Weaker(class, than) }
 
-// Binding is [graven.View.KeyBinding].
-func (r Rules) Binding(key []byte) graven.Bound { return r.bound(r.classes.KeyBinding(key)) }
+// Binding is [graven.View.KeyBinding], also for the other Unicode spellings of a bound prefix.
+func (r Rules) Binding(key []byte) graven.Bound { return r.bound(r.classes.MeantBinding(key)) }
 
 // NearMiss returns an encrypted binding that would cover a key if that were spelled a little differently.
 func (r Rules) NearMiss(key []byte) graven.Bound { return r.bound(r.classes.NearMiss(key)) }

@@ -34,6 +34,12 @@ func retentionHint(err error) (hint string, is bool) {
 			"If the copy in DIR was made without a recovery key, leave out that flag.", true
 	case errors.Is(err, graven.ErrClock), deniedFor(err, errreason.NeedsFeature, errreason.ApprovalsOn, errreason.KeyNotLost, errreason.HomeOnly):
 		return "", true // the message says what to do
+	case deniedFor(err, errreason.StaysReadable):
+		return "Abort unfinished uploads, and destroy versions in clear text as this describes: graven help dispose\nTo erase only the rest, add: --partial", true
+	case deniedFor(err, errreason.LeftOut):
+		return "Export that data by its prefix or table. See what it is with: graven shred --data-subject SUBJECT --dry-run\nTo export the rest, add: --partial", true
+	case deniedFor(err, errreason.NeedsClass):
+		return "Name the class with: --class CLASS", true
 	case deniedFor(err, errreason.NeedsSubject):
 		return "Name the person whom the data is about with: --data-subject SUBJECT", true
 	case deniedFor(err, errreason.NeedsOverride):

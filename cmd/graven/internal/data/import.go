@@ -153,7 +153,6 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	}
 	o.Warn = func(text string) { a.Talk("warning: %s", cli.OneLine(text)) }
 	o.Planned = func(action filetree.Action) error { return printAction(a, action) }
-	o.Replacing = vault.warnerOfClearVersions()
 	notePrefix(a, o.Prefix)
 	var p *cli.ProgressBar // starts after the scan, so that its rate is that of the files
 	o.Progress = func(files int, done, total int64) { p.Show(files, done, total) }

@@ -10,14 +10,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/service/filing"
-	"graven/record/retention"
 )
 
 // outlook predicts what the vault does with the values of one command.
@@ -68,9 +67,9 @@ func (o outlook) describe(p protection) string {
 	return fmt.Sprintf("%s; class %s, retention period %s", form, p.class, period)
 }
 
-// miss returns the warning for a key that gets less than the binding b gives, or "". b may be the zero value.
+// miss returns the refusal of a key that gets less than the binding b gives, or "". b may be the zero value.
 func (o outlook) miss(key []byte, b graven.Bound) string {
-	if !b.Encrypted || b.Scope.Value == "" {
+	if !b.Encrypted || b.Scope.Value == "" || o.asked.Class != "" {
 		return ""
 	}
 	p := o.of(key)
@@ -82,7 +81,7 @@ func (o outlook) miss(key []byte, b graven.Bound) string {
 }
 
 // fileMiss is miss for a file of an import, which may have been meant for one of the other prefixes.
-func (o outlook) fileMiss(prefix, path string, others []string) (bound, warning string) {
+func (o outlook) fileMiss(prefix, path string, others []string) (bound, refusal string) {
 	key := []byte(prefix + path)
 	b := o.rules.NearMiss(key)
 	hasOwnBinding := o.rules.Binding(key).Scope.Value != ""
@@ -92,13 +91,13 @@ func (o outlook) fileMiss(prefix, path string, others []string) (bound, warning 
 	for _, other := range others {
 		meant := []byte(other + path)
 		b = cmp.Or(o.rules.NearMiss(meant), o.rules.Binding(meant))
-		if warning = o.miss(key, b); warning == "" {
+		if refusal = o.miss(key, b); refusal == "" {
 			continue
 		}
 		if strings.HasPrefix(string(meant), b.Scope.Value) {
-			return b.Scope.Value, warning + "; did you mean --prefix " + cli.Quote(other) + "?"
+			return b.Scope.Value, refusal + "; did you mean --prefix " + cli.Quote(other) + "?"
 		}
-		return b.Scope.Value, warning + "; check --prefix"
+		return b.Scope.Value, refusal + "; check --prefix"
 	}
 	return "", ""
 }
@@ -121,7 +120,7 @@ func likelyPrefixes(dir, prefix string) (list []string) {
 	return list
 }
 
-// announce says how the files of an import will be protected, and lets a person stop it after a near miss.
+// announce says how the files of an import will be protected, and refuses a near miss before any file is stored.
 func (t *treeVault) announce(tree *filetree.Tree, dir string, options filetree.ImportOptions) error {
 	o := outlookOf(t.v, t.rules, t.filing)
 	var others []string
@@ -131,66 +130,32 @@ func (t *treeVault) announce(tree *filetree.Tree, dir string, options filetree.I
 	counts, misses := map[protection]int{}, map[string]string{}
 	tree.EachFile(func(path string) {
 		counts[o.of([]byte(options.Prefix+path))]++
-		if bound, warning := o.fileMiss(options.Prefix, path, others); warning != "" {
-			misses[bound] = cmp.Or(misses[bound], warning)
+		if bound, refusal := o.fileMiss(options.Prefix, path, others); refusal != "" {
+			misses[bound] = cmp.Or(misses[bound], refusal)
 		}
 	})
 	byText := func(x, y protection) int { return strings.Compare(o.describe(x), o.describe(y)) }
 	for _, p := range slices.SortedFunc(maps.Keys(counts), byText) {
 		t.a.Talk("protection of %s: %s", cli.CountOf(counts[p], "file"), cli.OneLine(o.describe(p)))
 	}
-	t.a.Warn(slices.Sorted(maps.Values(misses))...)
-	if len(misses) == 0 || options.DryRun {
-		return nil
-	}
-	return confirmMiss(t.ctx, t.a)
+	return refuseMisses(slices.Sorted(maps.Values(misses))...)
 }
 
-// warnerOfClearVersions returns [filetree.ImportOptions.Replacing]. It names the first key that gets an encrypted version
-// after one in clear text.
-func (t *treeVault) warnerOfClearVersions() func(key string) {
-	predict := sync.OnceValue(func() outlook { return outlookOf(t.v, t.rules, t.filing) })
-	inClear := func(v retention.Version) bool { return v.DataKey == "" && v.Erased == nil }
-	said := false
-	return func(key string) {
-		if said || !t.rules.HasClasses() || !t.rules.Class(predict().of([]byte(key)).class).Encrypt {
-			return
-		}
-		switch versions, err := t.v.Retention().Show(t.ctx, []byte(key)); {
-		case err != nil:
-			t.a.Talk("note: earlier versions keep their protection, so any in clear text stay readable")
-		case slices.ContainsFunc(versions, inClear):
-			t.a.Warn(fmt.Sprintf("only the new versions are encrypted; earlier ones in clear text, such as of %q, stay readable, also after a shred; see graven retention coverage", key))
-		default:
-			return
-		}
-		said = true
+// refuseMissInLane refuses a key that narrowly misses a binding of home. The lane's own vault has no bindings.
+func refuseMissInLane(ctx context.Context, v target.Ledger, key []byte, f target.Filing) error {
+	if len(key) == 0 || !target.InLane(v) {
+		return nil
 	}
+	rules, err := target.Rules(ctx, v)
+	if miss := outlookOf(v, rules, f).miss(key, rules.NearMiss(key)); miss != "" {
+		return refuseMisses(miss)
+	}
+	return err
 }
 
-// confirmKey lets a person stop a write that narrowly misses a binding. A script gets the warning of the receipt,
-// except in a lane, whose own vault has no bindings.
-func confirmKey(ctx context.Context, a *cli.App, v target.Ledger, key []byte, f target.Filing) error {
-	receiptSuffices := !a.CanAsk() && !target.InLane(v)
-	if len(key) == 0 || receiptSuffices {
+func refuseMisses(misses ...string) error {
+	if len(misses) == 0 {
 		return nil
 	}
-	rules, _ := target.Rules(ctx, v) // a caller that may not read them also gets that warning
-	warning := outlookOf(v, rules, f).miss(key, rules.NearMiss(key))
-	if warning == "" {
-		return nil
-	}
-	a.Warn(warning)
-	return confirmMiss(ctx, a)
-}
-
-func confirmMiss(ctx context.Context, a *cli.App) error {
-	if !a.CanAsk() {
-		return nil
-	}
-	yes, err := a.Confirm(ctx, "This cannot be undone. Store it anyway?")
-	if yes || err != nil {
-		return err
-	}
-	return cli.Usage("nothing was stored")
+	return errreason.NeedsClass.Errorf("%w: nothing was stored: %s", graven.ErrDenied, strings.Join(misses, "; "))
 }

@@ -63,7 +63,7 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 		if err := askFiling(v, id, key, f); err != nil {
 			return err
 		}
-		if err := confirmKey(ctx, a, v, key, f); err != nil {
+		if err := refuseMissInLane(ctx, v, key, f); err != nil {
 			return err
 		}
 		if err := in.open(ctx, a); err != nil {

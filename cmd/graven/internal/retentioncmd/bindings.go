@@ -14,9 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/appendonly"
-	"graven/internal/format/keyprefix"
 	"graven/internal/format/retain"
-	"graven/internal/format/spelling"
 	"graven/internal/service/filing"
 	"graven/internal/service/ruleadvice"
 	"graven/record"
@@ -133,7 +131,6 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 	a.Talk("From now on, %s.\nClass %s: %s.", cli.OneLine(b.String()), b.Class, describeClass(class))
 	if onlyKeys {
 		a.Warn(ruleadvice.Prefix(v.View().List, b.Scope.Value)...)
-		warnOfUnboundSpelling(a, o, b)
 	}
 	switch c := coverageOf(ctx, v, b.Scope); {
 	case c.noTable:
@@ -212,16 +209,4 @@ func unbindCommand(a *cli.App) *cobra.Command {
 		})
 	}
 	return cmd
-}
-
-// warnOfUnboundSpelling gives the prefix that a second binding needs, unless that exists. The class may destroy, so the
-// vault does not widen a binding by itself.
-func warnOfUnboundSpelling(a *cli.App, o *retention.Overview, b retention.Binding) {
-	other := spelling.Usual(b.Scope.Value)
-	isBound := slices.ContainsFunc(o.Bindings, func(e retention.Binding) bool {
-		return e.Scope == retention.Scope{Kind: retention.OfPrefix, Value: other}
-	})
-	if other != "" && !isBound {
-		a.Warn(keyprefix.SpellingWarnings(b.Scope.Value)[0] + ", with --prefix " + target.ExactPrefix(other))
-	}
 }

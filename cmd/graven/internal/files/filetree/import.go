@@ -49,8 +49,6 @@ type ImportOptions struct {
 
 	// SigningKey is called for a file that holds a signing key, before the file is stored.
 	SigningKey func(path string)
-	// Replacing is called for a key that has a value, before its file is stored. It may be nil.
-	Replacing func(key string)
 
 	// Warn gets what is probably a mistake: files that are stored again although they may be unchanged, and mass deletions.
 	Warn func(text string)
@@ -222,9 +220,6 @@ func (im *importer) file(n *node, path string) error {
 	if err != nil {
 		im.fail(n, path, readFailure(err))
 		return nil
-	}
-	if old != nil && im.o.Replacing != nil {
-		im.o.Replacing(key)
 	}
 	change := Change{Key: []byte(key), Value: unread{}, Type: im.typeOf(n, path)}
 	if !im.o.DryRun {
