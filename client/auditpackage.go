@@ -34,6 +34,8 @@ type PackageRequest struct {
 	// DataSubject selects the values of one person. It is sent in a header. Only the server can tell its pseudonym, so that
 	// step is not verified.
 	DataSubject string
+	// Partial asks for those values even if the person has other data, which was stored without the subject.
+	Partial bool
 }
 
 func (r *PackageRequest) query() string {
@@ -52,6 +54,7 @@ func (r *PackageRequest) query() string {
 		q.Set("events", string(r.Events.AppendJSON(nil)))
 	}
 	set(r.OwnDates, "own-dates", "true")
+	set(r.Partial, "partial", "true")
 	set(r.WithLog, "log", "true")
 	set(r.Unsigned, "unsigned", "true")
 	set(r.At > 0, "seq", strconv.FormatUint(r.At, 10))

@@ -19,6 +19,7 @@ import (
 	"graven/internal/service/eventlog"
 	"graven/reads"
 	"graven/record/events"
+	"graven/record/retention"
 	"graven/server/conditional"
 	"graven/server/internal/routes"
 )
@@ -130,8 +131,8 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	if err != nil {
 		return err
 	}
-	var zipped bool
-	if err := flagsOf(r.URL.Query(), map[string]*bool{"zip": &zipped}); err != nil {
+	var zipped, partial bool
+	if err := flagsOf(r.URL.Query(), map[string]*bool{"zip": &zipped, "partial": &partial}); err != nil {
 		return err
 	}
 	folder := r.URL.Query().Get("folder")
@@ -149,6 +150,12 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 		}
 		if selection.Pseudonym, err = export.PseudonymOf(v, subject[0]); err != nil {
 			return err
+		}
+		if !partial {
+			plan, err := s.opts.Shred(r.Context(), v, retention.ShredRequest{DataSubject: subject[0], DryRun: true, Partial: true})
+			if err = export.RefuseUnattributed(subject[0], plan, err); err != nil {
+				return err
+			}
 		}
 		asked.RawQuery += "&pseudonym=" + selection.Pseudonym
 	}

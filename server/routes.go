@@ -148,6 +148,7 @@ func (s *Server) dataRoutes() []routes.Route {
 				"query own-dates: true, to keep also the files whose own date is within those times; it requires version 4 of the format",
 				"query zip: true, for a zip archive, which allows version 2 of the format",
 				"query folder: put all files into a top folder of this name, which has up to 100 ASCII letters, digits, dots, hyphens and underscores",
+				"query partial: true, to export a person who also has data that was stored without a data subject",
 				"header " + routes.SubjectHeader + ": keep only the values of this person", "query pseudonym: the same, by the subject's pseudonym",
 				"header Prefer: " + routes.PreferPackage2 + ", to allow version 2 of the format, which has companions and S3 deletes; add " + routes.PreferPackage3 + " for all that a matter keeps, and " + routes.PreferPackage4 + " for file names with all their letters and CSV files with negative numbers",
 			},

@@ -73,8 +73,10 @@ func (d *definer) alter(st *syntax.Alter) (err error) {
 			return err
 		}
 	}
-	d.warnOfNearMiss(old.Name, t)
 	if a.boundEncrypted, err = d.applyBinding(old, t); err != nil {
+		return err
+	}
+	if err := d.refuseNearMiss(old.Name, t); err != nil {
 		return err
 	}
 	if err := errors.Join(d.needed(t, old.Name), a.unboundCheck(t, d.verify(t))); err != nil {

@@ -58,7 +58,7 @@ func (f *fitting) bind(ctx context.Context, b retention.Binding) (seq uint64, wa
 			if err = cmp.Or(err, keepsIngest(t, class), f.plan(ctx, t, bound)); err != nil {
 				return 0, nil, err
 			}
-			rebinds = rebinds || present.Class != ""
+			rebinds = rebinds || present.Scope.Kind != ""
 		}
 	}
 	if rebinds {
@@ -86,7 +86,7 @@ func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retent
 	}
 	for _, t := range f.catalog.Tables.Values() {
 		b, err := tables.BindingOf(f.view, t)
-		if b.Encrypted = true; b.Class == c.Name && !t.Encrypted() {
+		if b.Encrypted = true; b.Class == c.Name && b.Scope.Kind != "" && !t.Encrypted() {
 			err = f.plan(ctx, t, b)
 		}
 		if b.Class == c.Name || t.Class == c.Name {
@@ -239,7 +239,7 @@ func (f *fitting) check(ctx context.Context, was, t *tables.Table, b graven.Boun
 		return hinted(sqlstate.NotInState, "it is append-only, so its rows cannot be written again", "Bind the class to a new table, and write later rows there.")
 	case was.Encrypted() && !b.Encrypted:
 		return hinted(sqlstate.NotInState, "its rows are encrypted, and that class is not", "Bind an encrypted class to the table.")
-	case was.Encrypted() && was.Class != b.Class && b.Scope.Kind != retention.OfTable && now.Class == "":
+	case was.Encrypted() && was.Class != b.Class && b.Scope.Kind != retention.OfTable && now.Scope.Kind == "":
 		return hinted(sqlstate.NotInState, fmt.Sprintf("it has its own class %q", was.Class), "Bind one of the two classes to the table first.")
 	case now.Scope.Kind == retention.OfTable && now.Scope != b.Scope && t.Misfit(now) != nil:
 		return hinted(sqlstate.NotInState, "it keeps the binding of an earlier name: "+now.Binding.String(), "Change or remove that binding.")

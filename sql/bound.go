@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"graven/record/retention"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
+	"graven/sql/syntax"
 )
 
 // A bound table has the class and the subject column of its binding in its definition. Bindings are always read at the
@@ -28,12 +30,48 @@ func (w givenView) TableBinding(name string, numbers ...int64) (graven.Bound, er
 	return graven.Bound{}, nil
 }
 
+// chooseClass gives a new table the class of its statement, its binding, the table that it copies, or else the vault.
+func (d *definer) chooseClass(columns []syntax.ColumnDef, t *tables.Table) error {
+	if _, err := d.applyBinding(&tables.Table{}, t); err != nil {
+		return err
+	}
+	d.passOnClass(columns, t)
+	b, err := d.session.db.binding(t)
+	if lacksDefaultClass(t, b) {
+		t.Class = b.Class
+	}
+	return cmp.Or(err, d.refuseNearMiss("", t))
+}
+
+// lacksDefaultClass reports whether a table would be in clear text, although nothing exempts it from an encrypted default class.
+func lacksDefaultClass(t *tables.Table, b graven.Bound) bool {
+	return b.Encrypted && b.Scope.Kind == "" && !t.Encrypted() && !t.DeclaresClearText() && !slices.Contains(positionTables, t.Name)
+}
+
+// refuseNearMiss refuses a table in clear text whose new name would have an encrypted binding without its quotes.
+func (d *definer) refuseNearMiss(oldName string, t *tables.Table) error {
+	folded := strings.ToLower(t.Name)
+	if t.Name == oldName || t.Name == folded || t.Encrypted() || t.DeclaresClearText() {
+		return nil
+	}
+	meant, err := d.session.db.binding(&tables.Table{Name: folded})
+	own, unread := d.session.db.binding(t)
+	if err = cmp.Or(err, unread); err != nil || !meant.Encrypted || meant.Scope.Value == "" || own.Scope.Value != "" {
+		return err
+	}
+	return deniedCopy("Leave out the quotes, or name a class with WITH (class = …).",
+		"table %q would be in clear text, because it narrowly misses the encrypted binding of table %q", t.Name, folded)
+}
+
 // applyBinding gives a new or changed definition what its binding demands, and reports whether that is encryption.
 // The caller must write the rows of was again if their encryption changes.
 func (d *definer) applyBinding(was, t *tables.Table) (encrypts bool, err error) {
 	b, err := d.session.db.binding(t)
 	if err != nil {
 		return false, err
+	}
+	if b.Scope.Kind == "" {
+		b = graven.Bound{} // the default class is only for new tables
 	}
 	if t.Bind(was, b); was.Name != "" && was.Name != t.Name {
 		var kept graven.Bound
@@ -49,6 +87,10 @@ func (db *DB) checkBinding(t *tables.Table) error {
 	b, err := db.binding(t)
 	if err != nil {
 		return err
+	}
+	if lacksDefaultClass(t, b) {
+		return deniedCopy(fmt.Sprintf("Encrypt it with ALTER TABLE … SET (class = '%s'). If clear text is intended, name a class without encryption in the same way.", b.Class),
+			"the default class %q is encrypted, but table %q is not", b.Class, t.Name)
 	}
 	return t.Misfit(b)
 }

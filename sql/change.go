@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -291,6 +292,13 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 		n, err = p.feed(c, w)
 		return n, nil, err
 	}
+	var origins []*tables.Table
+	if c.verb != "DELETE" {
+		origins, err = encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table.Identity())
+	}
+	if err = cmp.Or(err, refuseClearCopy(origins, c.table)); err != nil {
+		return 0, nil, err
+	}
 	var done [][]any
 	switch c.verb {
 	case "INSERT":
@@ -302,8 +310,8 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 		done, err = c.delete(w, p, args)
 		n = len(done)
 	}
-	if err == nil && n > 0 && c.verb != "DELETE" {
-		err = p.markCopies(w, c.table)
+	if err == nil && n > 0 {
+		err = markCopies(w.reader, origins, c.table)
 	}
 	if err == nil && c.returning != nil && len(done) > 0 {
 		c.given = done

@@ -1,7 +1,7 @@
 package sql
 
-// Values that a statement copies out of an encrypted table are not erased with their rows. The statement warns and marks
-// its table, and the report of an erasure names the marked tables.
+// Values that a statement copies out of an encrypted table are not erased with their rows, unless they keep their data
+// subject. The statement marks its table, and an erasure names the marked tables.
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"graven/internal/format/subjects"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
-	"graven/sql/sqlstate"
+	"graven/sql/syntax"
 )
 
 // exposes reports whether values lose their encryption or their data subject when they are copied.
@@ -23,49 +23,34 @@ func exposes(from, into *tables.Table) bool {
 	return !into.Encrypted() || from.Subject != 0 && into.Subject == 0
 }
 
-func (b *planner) noteSelected(t *tables.Table) {
-	if b.selects != nil {
-		*b.selects = append(*b.selects, t)
-	}
-}
-
-// markCopies follows a statement that has written rows of a table.
-func (p *Prepared) markCopies(w *writer, into *tables.Table) error {
-	origins, err := p.encryptedOrigins(w, into)
-	if err != nil {
-		return err
-	}
+// markCopies follows a statement that has written values from some encrypted tables.
+func markCopies(r *tables.Reader, origins []*tables.Table, into *tables.Table) error {
 	for _, from := range origins {
-		switch {
-		case !exposes(from, into):
+		if !exposes(from, into) {
 			continue
-		case into.Temporary():
-		case into.Encrypted():
-			p.session.warn(sqlstate.Warning, fmt.Sprintf("table %q has no data subject column, so values that it gets from table %q are not erased with their subject", into.Name, from.Name))
-		default:
-			p.session.warn(sqlstate.Warning, fmt.Sprintf("table %q is not encrypted, so values that it gets from the encrypted table %q stay in clear text and cannot be erased", into.Name, from.Name))
 		}
-		if err := w.reader.MarkCopies(into, from); err != nil {
+		if err := r.MarkCopies(into, from); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// encryptedOrigins returns the other encrypted tables that the statement reads, directly or through copies, by name.
-func (p *Prepared) encryptedOrigins(w *writer, into *tables.Table) (origins []*tables.Table, err error) {
-	for _, read := range p.selects {
-		if read.Identity() == into.Identity() {
+// encryptedOrigins returns the encrypted tables whose private columns a statement reads, directly or through copies, by
+// name. It leaves out the table with the identity own.
+func encryptedOrigins(r *tables.Reader, c *tables.Catalog, st syntax.Statement, selects []readTable, own int64) (origins []*tables.Table, err error) {
+	for _, read := range selects {
+		if read.Identity() == own {
 			continue
 		}
-		if read.Encrypted() {
-			origins = append(origins, read)
+		if read.Encrypted() && readsPrivate(st, read, selects) {
+			origins = append(origins, read.Table)
 		}
-		for _, t := range w.catalog.Tables.All() {
-			if !t.Encrypted() || !exposes(t, read) {
+		for _, t := range c.Tables.All() {
+			if !t.Encrypted() || !exposes(t, read.Table) {
 				continue
 			}
-			if copied, err := w.reader.HasCopies(read, t); err != nil {
+			if copied, err := r.HasCopies(read.Table, t); err != nil {
 				return nil, err
 			} else if copied {
 				origins = append(origins, t)
@@ -148,7 +133,7 @@ func (s *copySearch) rowHasSubject(stage lineage.Stage, key []byte, column *tabl
 		if err != nil && !errors.Is(err, graven.ErrErased) {
 			return false, err
 		}
-		if value != nil && subjects.Same(tables.StoredText(column.Typ, value), s.subject) {
+		if value != nil && subjects.Same(tables.SubjectText(column.Typ, value), s.subject) {
 			return true, nil
 		}
 	}

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -47,7 +48,8 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 		return "CREATE TABLE AS", s.unless(true, exists(st.Name.Name))
 	}
 	b := s.planner(c, p.parsed.Text)
-	b.args = []any{}
+	var selects []readTable
+	b.args, b.selects = []any{}, &selects
 	columns, err := s.describe(b, syntax.Parsed{Statement: st.Query})
 	if err != nil {
 		return "", err
@@ -58,6 +60,7 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 	if len(st.Columns) > len(columns) {
 		return "", b.Wrong(st.Name.At, sqlstate.Syntax, "too many column names were specified")
 	}
+	made := &tables.Table{Name: name.Name}
 	name.Schema, name.Name = c.Split(name.Name)
 	create := &syntax.CreateTable{Name: name, Options: st.Options, OnCommit: st.OnCommit}
 	for i, a := range columns {
@@ -65,6 +68,16 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 			a.Name = st.Columns[i]
 		}
 		create.Columns = append(create.Columns, syntax.ColumnDef{Name: a.Name, Type: a.Typ})
+	}
+	if name.Schema != tables.Temp {
+		origins, err := encryptedOrigins(r, c, st.Query, selects, 0)
+		bound, unbound := s.db.binding(made)
+		if err = cmp.Or(err, unbound); err == nil {
+			create.Options, err = optionsOfCopy(create, origins, columns, bound)
+		}
+		if err != nil {
+			return "", err
+		}
 	}
 	steps := []syntax.Statement{create}
 	if !st.Empty {

@@ -261,15 +261,13 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 	if err := d.setOptions(t, st.Options); err != nil {
 		return err
 	}
-	d.warnOfNearMiss("", t)
-	if _, err := d.applyBinding(&tables.Table{}, t); err != nil {
+	if err := d.chooseClass(st.Columns, t); err != nil {
 		return err
 	}
 	if err := d.save(tables.TablePrefix, t.Name, t); err != nil {
 		return err
 	}
 	d.session.tellClearText(nil, t)
-	d.tellUnencryptedCopy(st.Columns, t)
 	return nil
 }
 

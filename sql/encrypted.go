@@ -33,8 +33,7 @@ func (d *definer) setEncryption(t *tables.Table, o syntax.Option) error {
 		return sqlstate.New(sqlstate.InvalidParameter, "a temporary table cannot have the option %q, because it is not in the ledger", o.Name)
 	}
 	if o.Name == classOption {
-		t.Class = o.Value
-		return d.checkClass(o.Value)
+		return d.setClass(t, o.Value)
 	}
 	columns, err := optionColumns(t, o)
 	switch {
@@ -83,13 +82,16 @@ func optionColumns(t *tables.Table, o syntax.Option) ([]int, error) {
 	return t.NumbersOf(names)
 }
 
-// checkClass refuses a class that cannot take the rows of a table.
-func (d *definer) checkClass(name string) error {
+// setClass gives a table an encrypted class, or declares with another one that its rows are meant to be in clear text.
+func (d *definer) setClass(t *tables.Table, name string) error {
 	if err := retention.CheckClassName(name); err != nil {
 		return sqlstate.New(sqlstate.InvalidParameter, "invalid value for option %q: %v", classOption, err)
 	}
 	facts := d.session.db.view().In(record.SpaceSystem)
 	entry, err := facts.Get([]byte(retain.ClassPrefix + name))
+	if errors.Is(err, graven.ErrNotFound) && name == defaultClass(facts) {
+		return d.declareClearText(t, &retention.Class{Name: name})
+	}
 	if errors.Is(err, graven.ErrNotFound) {
 		e := sqlstate.New(sqlstate.UndefinedObject, "retention class %q does not exist", name)
 		e.Hint = "Create it with: graven retention set " + name + " --encrypt"
@@ -111,12 +113,40 @@ func (d *definer) checkClass(name string) error {
 	case note.Class.Closed:
 		return sqlstate.New(sqlstate.NotInState, "retention class %q is closed, and takes no more values", name)
 	case !note.Class.Encrypt:
-		e := sqlstate.New(sqlstate.FeatureNotSupported, "retention class %q is not encrypted, and a table can only have an encrypted class", name)
-		e.Detail = "Without encryption a class covers whole transactions, which also hold definitions and the rows of other tables."
-		e.Hint = "Name a class that was set with --encrypt."
+		return d.declareClearText(t, note.Class)
+	}
+	t.Class, t.Options = name, tables.ResetOptions(t.Options, []syntax.Option{{Name: classOption}})
+	return nil
+}
+
+// declareClearText refuses a class with a period that the rows would not get.
+func (d *definer) declareClearText(t *tables.Table, c *retention.Class) error {
+	b, err := d.session.db.binding(t)
+	switch keeps := !c.Keep.IsZero() || c.FromEvent; {
+	case err != nil:
+		return err
+	case t.Encrypted():
+		return resetEncryption(t, syntax.Option{Name: classOption})
+	case b.Scope.Kind != "" && b.Class != c.Name:
+		return hinted(sqlstate.BadTableDefinition, fmt.Sprintf("%v, but table %q would have the class %q", b.Binding, t.Name, c.Name), "Name no class.")
+	case keeps && b.Class != c.Name && c.Name != defaultClass(d.session.db.view()):
+		e := sqlstate.New(sqlstate.FeatureNotSupported, "retention class %q is not encrypted, so this option cannot give its period to the rows", c.Name)
+		e.Hint = fmt.Sprintf("Run: graven retention bind %s --table TABLE", c.Name)
 		return e
 	}
+	t.Options = append(tables.ResetOptions(t.Options, []syntax.Option{{Name: classOption}}), classOption+"="+c.Name)
 	return nil
+}
+
+// defaultClass returns that of a vault, or "" if its first record cannot be read.
+func defaultClass(w tables.View) string {
+	line, _ := w.Record(0)
+	if first, err := record.Parse(line); err == nil {
+		if genesis, is := first.Body.(*record.Genesis); is {
+			return genesis.Class
+		}
+	}
+	return ""
 }
 
 // checkEncryption refuses a definition that would put a private column into keys, or leave rows without their subject.
@@ -190,18 +220,5 @@ func (s *Session) tellClearText(was, t *tables.Table) {
 		s.warn(sqlstate.Success, "earlier versions of the rows keep the class and the data subject that they were written with")
 	default:
 		s.warn(sqlstate.Success, "earlier versions of the rows stay in the ledger in clear text, and cannot be erased")
-	}
-}
-
-// tellUnencryptedCopy warns if LIKE has copied the columns of an encrypted table into one that is not. As in PostgreSQL,
-// LIKE does not copy a table's options.
-func (d *definer) tellUnencryptedCopy(columns []syntax.ColumnDef, t *tables.Table) {
-	for _, c := range columns {
-		if c.Like == nil || t.Encrypted() {
-			continue
-		}
-		if from := d.catalog.Tables.Get(c.Like.Table.Name); from != nil && from.Encrypted() {
-			d.session.warn(sqlstate.Success, fmt.Sprintf("table %q is not encrypted, because LIKE does not copy the class of %q; add WITH (class = …)", t.Name, from.Name))
-		}
 	}
 }

@@ -16,7 +16,7 @@ type planner struct {
 	slots    []*bind.Node             // older positions that are read
 	defined  map[string]bool          // keys of the definitions that say what the names mean; nil: nobody asks
 	decrypts map[string]bool          // names of the encrypted tables that are read; nil: nobody asks
-	selects  *[]*tables.Table         // all tables that are read; nil: nobody asks
+	selects  *[]readTable             // all tables that are read; nil: nobody asks
 	around   moment                   // what tables are read at that say nothing themselves
 	reads    map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
 	locked   *lockedRows              // what the statement's locking clauses require; nil: they are ignored

@@ -45,7 +45,7 @@ type Prepared struct {
 	tidied   int             // what the session had tidied then
 	defined  map[string]bool // keys of definitions that it hangs on
 	decrypts map[string]bool // names of the encrypted tables that it reads
-	selects  []*tables.Table // all tables that it reads
+	selects  []readTable     // all tables that it reads
 	params   []types.Type
 	columns  []Column
 	plan     *plan

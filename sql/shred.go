@@ -44,6 +44,11 @@ func (r tableRetention) Shred(ctx context.Context, request retention.ShredReques
 func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRequest, deletes int) (*retention.Report, error) {
 	kept := map[encryption.KeyID][]string{} // warnings, by the first key of a transaction, which may be planned again
 	report, err := v.Retention().ShredWith(ctx, request, func(w *graven.View, tx *graven.Tx, keys []encryption.KeyID) (err error) {
+		if len(kept) == 0 && request.DataSubject != "" && !request.Partial {
+			if err := refuseRemainingRows(ctx, v, w, request, keys); err != nil {
+				return err
+			}
+		}
 		e := &eraser{vault: v, by: request.Change, deletes: deletes}
 		kept[keys[0]], err = e.run(ctx, w, tx, keys)
 		return err
@@ -56,7 +61,7 @@ func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRe
 		}
 	}
 	if request.DataSubject != "" {
-		err = addRemainingRows(ctx, v.View(), request.DataSubject, report, err)
+		err = addRemainingRows(ctx, v, request, report, err)
 	}
 	return report, err
 }

@@ -6,41 +6,97 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
 	"graven"
+	"graven/internal/format/errreason"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/record/retention"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
+	"graven/sql/types"
 )
+
+// refuseRemainingRows refuses to shred some keys of a subject if rows of it would stay readable.
+func refuseRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, request retention.ShredRequest, keys []encryption.KeyID) error {
+	plan := &retention.Report{}
+	for _, id := range keys {
+		plan.Shredded = append(plan.Shredded, retention.KeyReport{DataKey: id.String()})
+	}
+	findRemainingRows(ctx, v, w, request.DataSubject, plan)
+	return retentionadmin.Incomplete(request, plan)
+}
+
+func findRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) {
+	warnings, err := earlierRows(ctx, v, w, subject, report)
+	if err != nil {
+		report.Readable++
+		warnings = append(warnings, fmt.Sprintf("earlier versions of rows may stay readable, because the search for them failed: %v", err))
+	}
+	report.Warnings = append(report.Warnings, warnings...)
+}
 
 // addRemainingRows adds [earlierRows] to the result of a subject's erasure. Without a data key of the subject there is no
 // report, so the error names them.
-func addRemainingRows(ctx context.Context, w *graven.View, subject string, report *retention.Report, result error) error {
+func addRemainingRows(ctx context.Context, v *graven.Vault, request retention.ShredRequest, report *retention.Report, result error) error {
 	const most = 10
 	if report == nil && !errors.Is(result, graven.ErrNotFound) {
 		return result
 	}
 	into := cmp.Or(report, &retention.Report{})
-	warnings, err := earlierRows(ctx, w, subject, into)
-	if err != nil {
-		warnings = append(warnings, fmt.Sprintf("earlier versions of rows may stay readable, because the search for them failed: %v", err))
-	}
-	into.Warnings = append(into.Warnings, warnings...)
-	if report != nil || len(into.Warnings) == 0 {
+	findRemainingRows(ctx, v, v.View(), request.DataSubject, into)
+	switch refusal := retentionadmin.Incomplete(request, into); {
+	case report != nil && request.DryRun && refusal != nil:
+		report.Waiting, report.Shredded = append(report.Waiting, report.Shredded...), []retention.KeyReport{}
+		return result
+	case report != nil && len(report.Shredded) == 0:
+		return cmp.Or(result, refusal)
+	case report != nil || len(into.Warnings) == 0:
 		return result
 	}
 	if last := len(into.Warnings) - 1; last > most {
 		into.Warnings = slices.Replace(into.Warnings, most, last, "and more")
 	}
-	return fmt.Errorf("%w; %s", result, strings.Join(into.Warnings, "; "))
+	if result = fmt.Errorf("%w; %s", result, strings.Join(into.Warnings, "; ")); into.Readable > 0 {
+		return errreason.With(result, errreason.StaysReadable)
+	}
+	return result
+}
+
+var decimalText = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+
+// otherScales names the other spellings of a number that have readable values. Rows were once stored under the scale
+// that their subject had.
+func otherScales(ctx context.Context, v *graven.Vault, all map[int64]tableVersion, subject string) (found []string, err error) {
+	const usualScale = 6
+	scale := -1
+	for _, t := range all {
+		if typ := t.ByNumber(t.Subject).Typ; typ.Kind == types.Numeric && decimalText.MatchString(subject) {
+			scale = max(scale, usualScale, int(max(typ.Mod-1, 0)&0xffff))
+		}
+	}
+	whole, fraction, _ := strings.Cut(tables.WithoutScale(subject), ".")
+	for ; len(fraction) <= scale; fraction += "0" {
+		other := strings.TrimSuffix(whole+"."+fraction, ".")
+		if other == subject {
+			continue
+		}
+		if has, err := v.Retention().HasSubject(ctx, other); err != nil {
+			return found, err
+		} else if has {
+			found = append(found, fmt.Sprintf("the data subject %q is the same number, and its values stay readable unless you shred it too", other))
+		}
+	}
+	return found, nil
 }
 
 // earlierRows warns of tables in the classes of an erasure that had rows before they were encrypted as they are now.
 // It also adds the subject's [readableRows] to the report.
-func earlierRows(ctx context.Context, w *graven.View, subject string, report *retention.Report) (warnings []string, err error) {
+func earlierRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) (warnings []string, err error) {
 	classes := map[string]bool{}
 	covered := slices.Concat(report.Shredded, report.Earlier, report.Blocked, report.Waiting)
 	for _, k := range covered {
@@ -53,6 +109,10 @@ func earlierRows(ctx context.Context, w *graven.View, subject string, report *re
 	maps.DeleteFunc(newest, func(_ int64, t tableVersion) bool { return t.Subject == 0 })
 	if err != nil || len(newest) == 0 {
 		return nil, err
+	}
+	warnings, err = otherScales(ctx, v, newest, subject)
+	if report.Readable += len(warnings); err != nil {
+		return warnings, err
 	}
 	readable, err := newReadableRows(ctx, w, subject, covered)
 	if err != nil {

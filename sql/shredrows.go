@@ -30,6 +30,7 @@ type readableRows struct {
 	names   map[string]string          // for the beginning of a warning of the vault, a better one
 	found   []string
 	more    int
+	own     int      // how many versions are in clear text or have no subject
 	copies  []string // warnings about other tables
 	clear   bool     // some of those versions or copies may be in clear text
 }
@@ -117,13 +118,16 @@ func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, fr
 		if err != nil {
 			return err
 		}
-		if !sameRow && (subject == nil || !subjects.Same(tables.StoredText(column.Typ, subject), r.subject)) {
+		if !sameRow && (subject == nil || !subjects.Same(tables.SubjectText(column.Typ, subject), r.subject)) {
 			continue
 		}
 		r.clear = r.clear || !s.Table.Encrypted()
 		row := "a row"
 		if primary, _ := v.KeyText(); primary != "" { // it has been read
 			row = "the row " + primary
+		}
+		if s.Table.Subject == 0 && !r.erased[tables.IndexOf(key)][key] {
+			r.own++
 		}
 		switch name := fmt.Sprintf("record %d wrote %s of table %q", v.Seq, row, t.Name); {
 		case r.erased[tables.IndexOf(key)][key]:
@@ -155,6 +159,7 @@ func (r *readableRows) addTo(report *retention.Report) {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("%d more versions of the subject's rows stay readable", r.more))
 	}
 	report.Warnings = append(report.Warnings, r.copies...)
+	report.Readable += r.own + len(r.copies)
 	if r.clear && !slices.Contains(report.Warnings, retain.ClearCopies) {
 		report.Warnings = append(report.Warnings, retain.ClearCopies)
 	}

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -48,22 +47,6 @@ func (s *Session) tellWarnings(r *tables.Reader) {
 				break
 			}
 		}
-	}
-}
-
-// warnOfNearMiss says if a table's new name would have an encrypted binding without its quotes. A binding that cannot be
-// read gets no warning.
-func (d *definer) warnOfNearMiss(oldName string, t *tables.Table) {
-	folded := strings.ToLower(t.Name)
-	if t.Name == oldName || t.Name == folded {
-		return
-	}
-	meant, _ := d.session.db.binding(&tables.Table{Name: folded})
-	if !meant.Encrypted || meant.Scope.Value == "" {
-		return
-	}
-	if own, _ := d.session.db.binding(t); own.Scope.Value == "" {
-		d.session.warn(sqlstate.Warning, fmt.Sprintf("table %q narrowly misses the encrypted binding of table %q, which does not protect its rows", t.Name, folded))
 	}
 }
 

@@ -168,7 +168,8 @@ func (r *Rule) Binds(now time.Time) bool { return r.Until.IsZero() || now.Before
 
 // ShredRequest selects the data keys to destroy. Set either DataSubject or Expired.
 type ShredRequest struct {
-	// DataSubject selects all keys of one subject. If one of them must be kept, none is destroyed, unless Partial is set.
+	// DataSubject selects all keys of one subject. If one of them must be kept, or other data of the subject would stay
+	// readable, none is destroyed, unless Partial is set.
 	DataSubject string `json:"dataSubject,omitempty"`
 	// Expired selects the keys whose values have all outlived the period of their class. Held keys are only reported.
 	Expired bool   `json:"expired,omitempty"`
@@ -194,6 +195,10 @@ type Report struct {
 	// Pending names the places where a destroyed key may still exist, each with what to do.
 	Pending  []string `json:"pending"`
 	Warnings []string `json:"warnings,omitempty"`
+	// Readable counts the findings among Warnings that are data of the subject which no shred reaches.
+	Readable int `json:"readable,omitempty"`
+	// Elsewhere says that another vault has the subject, or could not be searched. Only a server and the command set it.
+	Elsewhere bool `json:"elsewhere,omitempty"`
 	// Places counts the values under Shredded, sorted by kind and name. It leaves out those that were disposed of before.
 	Places []PlaceCount `json:"places,omitempty"`
 }

@@ -6290,7 +6290,7 @@ type ShredRequest struct {
 	DataSubject   string                 `protobuf:"bytes,2,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"`
 	Expired       bool                   `protobuf:"varint,3,opt,name=expired,proto3" json:"expired,omitempty"`
 	Class         string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`                  // only keys of this class
-	Partial       bool                   `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`             // destroy the subject's free keys even if others must be kept
+	Partial       bool                   `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`             // destroy the subject's free keys even if others must be kept, or other data stays readable
 	DryRun        bool                   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // write nothing, and report what would happen
 	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6389,7 +6389,9 @@ type ShredReport struct {
 	Earlier       []*DataKeyReport       `protobuf:"bytes,8,rep,name=earlier,proto3" json:"earlier,omitempty"` // an earlier request destroyed them
 	Pending       []string               `protobuf:"bytes,9,rep,name=pending,proto3" json:"pending,omitempty"` // where a destroyed key may still exist, and what to do
 	Warnings      []string               `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Places        []*PlaceCount          `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"` // of the values under the shredded keys
+	Places        []*PlaceCount          `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`        // of the values under the shredded keys
+	Readable      uint64                 `protobuf:"varint,12,opt,name=readable,proto3" json:"readable,omitempty"`   // how many findings among the warnings are data of the subject that no shred reaches
+	Elsewhere     bool                   `protobuf:"varint,13,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"` // another vault has the subject, or could not be searched
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6499,6 +6501,20 @@ func (x *ShredReport) GetPlaces() []*PlaceCount {
 		return x.Places
 	}
 	return nil
+}
+
+func (x *ShredReport) GetReadable() uint64 {
+	if x != nil {
+		return x.Readable
+	}
+	return 0
+}
+
+func (x *ShredReport) GetElsewhere() bool {
+	if x != nil {
+		return x.Elsewhere
+	}
+	return false
 }
 
 // PlaceCount counts the values of one table, stream or prefix that a plan destroys.
@@ -8434,7 +8450,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05class\x18\x04 \x01(\tR\x05class\x12\x18\n" +
 	"\apartial\x18\x05 \x01(\bR\apartial\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"\xbf\x03\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\"\xf9\x03\n" +
 	"\vShredReport\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1c\n" +
 	"\tpseudonym\x18\x02 \x01(\tR\tpseudonym\x12\x14\n" +
@@ -8447,7 +8463,9 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\apending\x18\t \x03(\tR\apending\x12\x1a\n" +
 	"\bwarnings\x18\n" +
 	" \x03(\tR\bwarnings\x12-\n" +
-	"\x06places\x18\v \x03(\v2\x15.graven.v1.PlaceCountR\x06places\"\x9c\x01\n" +
+	"\x06places\x18\v \x03(\v2\x15.graven.v1.PlaceCountR\x06places\x12\x1a\n" +
+	"\breadable\x18\f \x01(\x04R\breadable\x12\x1c\n" +
+	"\telsewhere\x18\r \x01(\bR\telsewhere\"\x9c\x01\n" +
 	"\n" +
 	"PlaceCount\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +

@@ -135,25 +135,6 @@ func ExposedKeyRefusal(note string) (why string, is bool) {
 	return "", false
 }
 
-// IsReadableWarning recognizes a shred's warning about values that it does not reach.
-func IsReadableWarning(warning string) bool {
-	return Says(warning, " readable", "cannot be shredded")
-}
-
-var readableVersions = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:record \d+ wrote|(\d+) more versions) `) })
-
-// ReadableVersions returns how many versions such a warning is about. It is 0 if the warning does not count them.
-func ReadableVersions(warning string) int {
-	m := readableVersions().FindStringSubmatch(warning)
-	if m == nil || !IsReadableWarning(warning) {
-		return 0
-	}
-	if n, err := strconv.Atoi(m[1]); err == nil {
-		return n
-	}
-	return 1
-}
-
 // IsUnbackedKeyringWarning recognizes a status's warning that data keys have no backup.
 func IsUnbackedKeyringWarning(warning string) bool {
 	return Says(warning, "files of the keyring have no backup")

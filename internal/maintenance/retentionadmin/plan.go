@@ -21,6 +21,8 @@ type plan struct {
 	former []string         // the subject's other pseudonyms, and
 	lostAt uint64           // the write-off before which its pseudonym is unknown, or 0
 	tally  *places.Tally
+	// remains is what the shred of a subject does not reach.
+	remains remains
 	// places counts the values under each data key, by its id.
 	places map[string]places.Counts
 	// written has the subject's keys and rows, each with the records of the versions that the report covers.
@@ -65,10 +67,14 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 		p.report.Warnings = append(p.report.Warnings, fmt.Sprintf("a shred also covers the subject's former pseudonyms %s, but an audit package "+
 			"for the subject lacks the values that are readable under them", p.former))
 	}
-	if len(p.report.Shredded)+len(p.report.Blocked)+len(p.report.Earlier) == 0 {
-		return nil, p.unknownSubject(ctx, r.DataSubject)
+	p.remains = p.search(ctx, r.DataSubject)
+	if p.report.Readable = p.remains.own; p.lostAt != 0 {
+		p.report.Readable++
 	}
-	if len(p.report.Blocked) > 0 && !r.Partial {
+	if len(p.report.Shredded)+len(p.report.Blocked)+len(p.report.Earlier) == 0 {
+		return nil, p.unknownSubject(r.DataSubject)
+	}
+	if len(p.report.Blocked) > 0 && !r.Partial || Incomplete(r, p.report) != nil {
 		p.report.Waiting, p.report.Shredded, p.free = p.report.Shredded, []retention.KeyReport{}, nil
 	}
 	return p, nil

@@ -42,17 +42,19 @@ type remains struct {
 	found []string // warnings about what the vault has, or may have
 	more  int      // versions beyond maxReadable
 	clear bool     // some version was written in clear text, even if it has been disposed of since
+	own   int      // how much of that is the subject's own data, and not a reason or another subject's version
 	notes []string // warnings about what is elsewhere, or of an unknown subject
 }
 
 // readable names the other versions of the subject's keys and rows, and the reasons for their changes, unless they are
-// erased. An error must not prevent an erasure, so it becomes a warning too.
+// erased. An error counts as a finding, so that a partial erasure is still possible.
 func (p *plan) readable(ctx context.Context, r *remains) {
 	err := p.findReadable(ctx, r)
 	if r.more > 0 {
 		r.found = append(r.found, fmt.Sprintf("%d more versions of the subject's keys and rows stay readable", r.more))
 	}
 	if err != nil {
+		r.own++
 		r.found = append(r.found, fmt.Sprintf("other versions of the subject's keys and rows may stay readable, because the search for them failed: %v", err))
 	}
 	if r.clear {
@@ -70,14 +72,19 @@ func (p *plan) findReadable(ctx context.Context, r *remains) error {
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return err
 			}
-			if covered := p.written[spacedKey{u.Op.Space, string(u.Op.Key)}]; covered == nil && !u.Op.IsReason() || covered[seq] {
+			covered := p.written[spacedKey{u.Op.Space, string(u.Op.Key)}]
+			if covered == nil && !u.Op.IsReason() || covered[seq] {
 				continue
 			}
 			if u.Op.IsReason() && p.explained[seq] {
 				continue
 			}
 			r.clear = r.clear || u.Op.Enc == ""
-			switch why, err := p.whyReadable(u); {
+			why, ofAnother, err := p.whyReadable(u)
+			if why != "" && !u.Op.IsReason() && (!ofAnother || len(covered) == 0) {
+				r.own++
+			}
+			switch {
 			case err != nil:
 				return err
 			case why == "":
@@ -109,22 +116,22 @@ func (p *plan) records(ctx context.Context) ([]uint64, error) {
 }
 
 // whyReadable returns the end of the warning about a value, or "" if the value is erased.
-func (p *plan) whyReadable(u retain.Use) (string, error) {
+func (p *plan) whyReadable(u retain.Use) (why string, ofAnother bool, err error) {
 	value, err := p.reader.Protection(u)
 	if err != nil || value.Shredded {
-		return "", err
+		return "", false, err
 	}
 	switch where, err := p.view.Locate(u); {
 	case err != nil || where.State == retention.Erased:
-		return "", err
+		return "", false, err
 	case u.Op.Enc == "":
-		return "without encryption, so that version cannot be shredded", nil
+		return "without encryption, so that version cannot be shredded", false, nil
 	case value.Pseudonym == "":
-		return "without a data subject, so that version stays readable", nil
+		return "without a data subject, so that version stays readable", false, nil
 	case value.Pseudonym != p.report.Pseudonym:
-		return "for another data subject, so that version stays readable", nil
+		return "for another data subject, so that version stays readable", true, nil
 	}
-	return fmt.Sprintf("in class %q, which this request leaves out, so that version stays readable", value.Class), nil
+	return fmt.Sprintf("in class %q, which this request leaves out, so that version stays readable", value.Class), true, nil
 }
 
 func valueName(op *record.Op) string {

@@ -1,6 +1,7 @@
 package retentionadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -60,13 +62,13 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.saveMemo()
 		}
 		if err == nil && !r.DryRun && !r.Expired && !r.Partial {
-			err = refusal(r.DataSubject, p.report.Blocked)
+			err = cmp.Or(refusal(r.DataSubject, p.report.Blocked), Incomplete(r, p.report))
 		}
 		if !r.DryRun {
 			p.report.Waiting = append(p.report.Waiting, p.report.Shredded[done:]...)
 			p.report.Shredded = p.report.Shredded[:done]
 		}
-		p.report.Warnings = slices.Concat(p.report.Warnings, p.remaining(ctx, r.DataSubject), a.Warnings())
+		p.report.Warnings = slices.Concat(p.report.Warnings, p.remains.found, p.remains.notes, a.Warnings())
 		if !r.Expired && p.view.Epoch() > 0 {
 			p.report.Warnings = append(p.report.Warnings, "keyring backups from before the vault's adoption may be unknown to this report; update or destroy those too")
 		}
@@ -89,6 +91,14 @@ func refusal(subject string, blocked []retention.KeyReport) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %w; nothing was shredded", base.ErrDenied, retain.Retained(fmt.Sprintf("the values of data subject %q", subject), rules))
+}
+
+// Incomplete returns the refusal of a request for all of a subject's data, if its report says that some would stay readable.
+func Incomplete(r retention.ShredRequest, report *retention.Report) error {
+	if report.Readable == 0 || r.Partial || r.Class != "" {
+		return nil
+	}
+	return errreason.StaysReadable.Errorf("%w: data subject %q has data that no shred reaches, which the report names; nothing was shredded", base.ErrDenied, r.DataSubject)
 }
 
 // carryOut commits the shreds of a plan, and returns how many keys they have destroyed.

@@ -15,6 +15,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/errreason"
 	"graven/internal/format/subjects"
 	"graven/record"
 	"graven/record/retention"
@@ -25,45 +26,34 @@ func (a *Admin) HasSubject(ctx context.Context, subject string) (bool, error) {
 	if !a.vault.View().Policy().Retains() {
 		return false, nil
 	}
-	p, err := a.plan(ctx, retention.ShredRequest{DataSubject: subject})
+	p, err := a.plan(ctx, retention.ShredRequest{DataSubject: subject, Partial: true})
 	switch {
 	case errors.Is(err, base.ErrNotFound):
-		return errors.Is(err, errReadable), nil
-	case err != nil || len(p.report.Shredded)+len(p.report.Blocked) > 0:
-		return err == nil, err
+		return errors.Is(err, errreason.StaysReadable), nil
+	case err != nil:
+		return false, err
 	}
-	return len(p.search(ctx, subject).found) > 0, nil
+	return len(p.report.Shredded)+len(p.report.Blocked)+p.report.Readable > 0, nil
 }
 
-var errReadable = errors.New("but the vault has other data of it")
-
 // unknownSubject returns the error for a subject without a data key.
-func (p *plan) unknownSubject(ctx context.Context, subject string) error {
+func (p *plan) unknownSubject(subject string) error {
 	const most = 10
 	err := fmt.Errorf("data subject %q: %w: no encrypted value was written for it", subject, base.ErrNotFound)
 	if p.lostAt != 0 {
 		err = fmt.Errorf("%w since record %d; %s", err, p.lostAt, p.report.Warnings[0])
 	}
-	r := p.search(ctx, subject)
+	r := p.remains
 	if len(r.found) > most {
 		r.found = append(r.found[:most], "and more")
 	}
 	if len(r.found) > 0 {
-		err = fmt.Errorf("%w, %w: %s", err, errReadable, strings.Join(r.found, "; "))
+		err = errreason.StaysReadable.Errorf("%w, but the vault has other data of it: %s", err, strings.Join(r.found, "; "))
 	}
 	if len(r.notes) > 0 {
 		err = fmt.Errorf("%w; %s", err, strings.Join(r.notes, "; "))
 	}
 	return err
-}
-
-// remaining returns the warnings about all that an erasure leaves of a subject.
-func (p *plan) remaining(ctx context.Context, subject string) []string {
-	if subject == "" {
-		return nil
-	}
-	r := p.search(ctx, subject)
-	return slices.Concat(r.found, r.notes)
 }
 
 // search is [plan.readable], with the keys that have the subject in a bound segment, and with its unfinished uploads.
@@ -85,6 +75,7 @@ func (p *plan) search(ctx context.Context, subject string) (r remains) {
 	if err := p.earlierEvents(ctx, &r); err != nil {
 		first = append(first, fmt.Sprintf("events of the subject may stay readable, because the search for them failed: %v", err))
 	}
+	r.own = len(first) + len(r.found)
 	p.readable(ctx, &r)
 	r.found = append(first, r.found...)
 	return r

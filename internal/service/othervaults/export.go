@@ -9,11 +9,6 @@ import (
 	"graven/internal/format/errreason"
 )
 
-// ExportAdvice is the warning of an export about another vault that has the subject.
-func ExportAdvice(vault string) string {
-	return holder{name: vault}.warning("; export them too, with --vault %s or --all-vaults", vault)
-}
-
 // ForExport rewords an error of [Search.Annotate]. The result matches the same errors.
 func ForExport(err error) error {
 	return reworded{err, strings.ReplaceAll(err.Error(), errreason.HasSubject+"; shred there too", errreason.HasSubject+"; export them")}

@@ -52,7 +52,7 @@ func (s Search) Annotate(ctx context.Context, own, subject string, report *reten
 	}
 	warnings := append(shredAdvice(holders, blocked), doubts...)
 	if report != nil {
-		report.Warnings = append(report.Warnings, warnings...)
+		report.Warnings, report.Elsewhere = append(report.Warnings, warnings...), len(warnings) > 0
 	} else if len(warnings) > 0 {
 		err = fmt.Errorf("%w; %s", err, strings.Join(warnings, "; "))
 	}

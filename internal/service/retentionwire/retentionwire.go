@@ -178,7 +178,7 @@ func Report(r *retention.Report) *ledgerpb.ShredReport {
 	return &ledgerpb.ShredReport{
 		DryRun: r.DryRun, Pseudonym: r.Pseudonym, Clock: r.Clock, Now: timestamp(r.Now), Pending: r.Pending, Warnings: r.Warnings,
 		Shredded: Each(r.Shredded, keyReport), Blocked: Each(r.Blocked, keyReport), Waiting: Each(r.Waiting, keyReport), Earlier: Each(r.Earlier, keyReport),
-		Places: Each(r.Places, placeCount),
+		Places: Each(r.Places, placeCount), Readable: uint64(r.Readable), Elsewhere: r.Elsewhere,
 	}
 }
 
@@ -191,6 +191,7 @@ func FromReport(m *ledgerpb.ShredReport) *retention.Report {
 		DryRun: m.DryRun, Pseudonym: m.Pseudonym, Clock: m.Clock, Now: fromTimestamp(m.Now), Pending: append([]string{}, m.Pending...), Warnings: m.Warnings,
 		Shredded: Each(m.Shredded, fromKeyReport), Blocked: Each(m.Blocked, fromKeyReport),
 		Waiting: optional(m.Waiting, fromKeyReport), Earlier: optional(m.Earlier, fromKeyReport), Places: optional(m.Places, fromPlaceCount),
+		Readable: int(m.Readable), Elsewhere: m.Elsewhere,
 	}
 }
 

@@ -17,7 +17,7 @@ type Bindings interface {
 // Numbers returns all that the table has had, the oldest first.
 func (t *Table) Numbers() []int64 { return append(slices.Clone(t.Earlier), t.Number) }
 
-// BindingOf returns the binding of a table. It is the zero value if there is none, or the view does not know.
+// BindingOf returns the binding of a table. It has no scope if there is none, or the view does not know.
 func BindingOf(w View, t *Table) (graven.Bound, error) {
 	known, is := w.(Bindings)
 	if !is || t.Temporary() {
@@ -45,7 +45,7 @@ func (t *Table) Bind(was *Table, b graven.Bound) {
 func (t *Table) Misfit(b graven.Bound) error {
 	var has, hint string
 	switch subject := t.ByNumber(t.Subject); {
-	case b.Class == "":
+	case b.Scope.Kind == "":
 		return nil
 	case b.Encrypted && !t.Encrypted():
 		has, hint = "is not encrypted", fmt.Sprintf("Run ALTER TABLE … SET (class = '%s') first.", b.Class)

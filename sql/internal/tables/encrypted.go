@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/record/retention"
 	"graven/sql/sqlstate"
+	"graven/sql/types"
 )
 
 // The rows of a table with a class are encrypted by the vault. Its keys, its index entries and its definition are not.
@@ -18,6 +19,28 @@ import (
 
 // Encrypted reports whether the vault encrypts the table's rows.
 func (t *Table) Encrypted() bool { return t.Class != "" }
+
+// DeclaresClearText reports whether a statement has named a class without encryption for the table.
+func (t *Table) DeclaresClearText() bool {
+	return !t.Encrypted() && slices.ContainsFunc(t.Options, func(option string) bool { return strings.HasPrefix(option, "class=") })
+}
+
+// SubjectText returns the data subject that a value names. Equal numbers name the same one, whatever their scale.
+func SubjectText(t types.Type, v any) string {
+	text := StoredText(t, v)
+	if t.Kind == types.Numeric && !t.Array {
+		return WithoutScale(text)
+	}
+	return text
+}
+
+// WithoutScale returns a decimal number without the zeros at the end of its fraction.
+func WithoutScale(number string) string {
+	if !strings.Contains(number, ".") {
+		return number
+	}
+	return strings.TrimSuffix(strings.TrimRight(number, "0"), ".")
+}
 
 // InClearText reports whether the values of a column may be in the keys of an encrypted table.
 func (t *Table) InClearText(column int) bool {
@@ -63,7 +86,7 @@ func (t *Table) secretOf(row []any) (*secret, error) {
 	}
 	i := t.Place(t.Subject)
 	if row[i] != nil {
-		s.subject = StoredText(t.Columns[i].Typ, row[i])
+		s.subject = SubjectText(t.Columns[i].Typ, row[i])
 	}
 	if err := (retention.Scope{Kind: retention.OfDataSubject, Value: s.subject}).Check(); err != nil {
 		e := sqlstate.New(sqlstate.CheckViolation, "column %q of relation %q must name a data subject: %v", t.Columns[i].Name, t.Name, err)
@@ -110,7 +133,9 @@ func (r *Reader) secretAgain(key, text []byte) (*secret, error) {
 	}
 	s := &secret{class: t.Class}
 	if t.Subject != 0 {
-		s.subject = members[t.Place(t.Subject)].Text
+		if s.subject = members[t.Place(t.Subject)].Text; t.ByNumber(t.Subject).Typ.Kind == types.Numeric {
+			s.subject = WithoutScale(s.subject)
+		}
 	}
 	return s, nil
 }

@@ -18,7 +18,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/timestamps"
-	"graven/internal/format/errreason"
 	"graven/internal/service/othervaults"
 	"graven/record/retention"
 	"graven/record/stamping"
@@ -29,6 +28,7 @@ import (
 type packageFlags struct {
 	enabled, withLog, unsigned bool
 	allVaults, ownDates        bool
+	partial                    bool
 	dates                      retention.Dates
 	hold, subject              string
 	tables                     []string
@@ -40,6 +40,7 @@ func (p *packageFlags) register(cmd *cobra.Command) {
 	f.StringVar(&p.hold, "hold", "", "with --audit-package: only what the legal holds of this matter cover")
 	f.StringVar(&p.subject, "data-subject", "", "only the values of this person, with all their versions")
 	f.BoolVar(&p.allVaults, "all-vaults", false, "with --data-subject or --hold: export from every vault that has the subject or the matter, each to a folder of its name")
+	f.BoolVar(&p.partial, "partial", false, "with --data-subject: export even if some of the person's data was stored without that subject")
 	cli.DatesFlags(cmd)
 	f.BoolVar(&p.ownDates, "own-dates", false, "with --audit-package or --data-subject: also select files whose own date is within --since and --until")
 	f.StringArrayVar(&p.tables, "table", nil, "with --audit-package: select this SQL table; repeatable")
@@ -56,6 +57,9 @@ func (p *packageFlags) check(cmd *cobra.Command) error {
 	}
 	if p.allVaults && (p.subject == "" && p.hold == "" || len(p.tables) > 0 || cmd.Flags().Changed("at")) {
 		return cli.Usage("--all-vaults requires --data-subject or --hold, and cannot be used with --table or --at")
+	}
+	if p.partial && p.subject == "" {
+		return cli.Usage("--partial requires --data-subject")
 	}
 	mode := "audit-package"
 	if cmd.Flags().Changed("data-subject") {
@@ -83,6 +87,7 @@ func (p *packageFlags) check(cmd *cobra.Command) error {
 type packageRequest struct {
 	selection   pack.Selection
 	at, subject string
+	partial     bool
 	options     export.Options
 }
 
@@ -103,7 +108,7 @@ func (r *packageRequest) resolve(a *cli.App, w target.View) (err error) {
 }
 
 func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *packageFlags) (err error) {
-	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog, Dates: p.dates, OwnDates: p.ownDates}, at: at, subject: p.subject}
+	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog, Dates: p.dates, OwnDates: p.ownDates}, at: at, subject: p.subject, partial: p.partial}
 	if r.selection.Prefix, err = cli.ParsePrefix(prefix); err != nil {
 		return err
 	}
@@ -111,18 +116,14 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 		return cli.Usage("%w", err)
 	}
 	r.options = export.Options{Unsigned: p.unsigned || !p.enabled}
-	report, err := createPackage(ctx, a, dir, r, p.enabled)
-	if p.subject != "" && errors.Is(err, graven.ErrNotFound) {
-		// The erasure's error also names what the vault has of the person from before a binding.
-		if _, searched := planErasure(ctx, a, p.subject); errors.Is(searched, graven.ErrNotFound) {
-			return cli.WithHint(othervaults.ForExport(searched), "Data from before a binding has no subject. Export it by its prefix or table.")
+	if p.subject != "" {
+		if err := refuseIncomplete(ctx, a, p); err != nil {
+			return err
 		}
 	}
+	report, err := createPackage(ctx, a, dir, r, p.enabled)
 	if err != nil {
 		return err
-	}
-	if p.subject != "" {
-		warnOfUnattributed(ctx, a, p.subject)
 	}
 	if p.hold != "" && !p.allVaults && target.HoldsPerson(ctx, a, p.hold) {
 		target.WarnOfOtherHolds(ctx, a, p.hold)
@@ -243,39 +244,25 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 	return report, err
 }
 
-// planErasure searches for all data of a subject, and changes nothing.
-func planErasure(ctx context.Context, a *cli.App, subject string) (r *retention.Report, err error) {
-	err = target.WithOtherVaults(ctx, a, true, func(v target.Ledger, others *othervaults.Search) (err error) {
-		r, err = v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
-		if others != nil {
-			err = others.Annotate(ctx, v.Name(), subject, r, err)
-		}
+// refuseIncomplete refuses the export of a subject that has data to which no data key leads, here or in another vault.
+func refuseIncomplete(ctx context.Context, a *cli.App, p *packageFlags) error {
+	plan, err := target.PlanErasure(ctx, a, p.subject)
+	switch {
+	case errors.Is(err, graven.ErrNotFound):
+		return cli.WithHint(othervaults.ForExport(err), "Data from before a binding has no subject. Export it by its prefix or table.")
+	case errors.Is(err, graven.ErrDenied) && a.Conf.Server != "": // the server searches this vault by itself
+		plan, err = &retention.Report{Elsewhere: true}, nil
+	case !p.partial:
+		err = export.RefuseUnattributed(p.subject, plan, err)
+	}
+	if err != nil || p.allVaults {
 		return err
-	})
-	return r, err
-}
-
-// warnOfUnattributed names what an erasure of a subject would leave readable. No data key leads to those values, so an
-// access request does not find them either.
-func warnOfUnattributed(ctx context.Context, a *cli.App, subject string) {
-	r, err := planErasure(ctx, a, subject)
-	if err != nil {
-		a.Talk("warning: data from before a binding was not searched for; graven shred --dry-run names it: %s", cli.OneLine(err.Error()))
-		return
 	}
-	for _, text := range r.Warnings {
-		if vault, has := errreason.VaultWithSubject(text); has {
-			a.Warn(othervaults.ExportAdvice(vault))
-		} else if errreason.IsReadableWarning(text) {
-			a.Talk("warning: review this for the request too: %s", cli.OneLine(text))
-		}
-	}
+	return target.RefuseElsewhere(a, p.subject, plan)
 }
 
 func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) error {
-	if r.Selection.Pseudonym != "" {
-		a.Talk("note: only values that were written for this data subject are found; clear text has no subject")
-	} else if r.Entries == 0 {
+	if r.Entries == 0 {
 		a.Talk("note: the selection is empty, and the package proves that")
 	} else if prefix := r.Selection.Prefix; len(prefix) > 0 && r.Keys == 0 && r.Omitted == 0 {
 		a.Talk("note: the package has no key with the prefix %s; check it for a typing error", cli.FormatKey(prefix))

@@ -25,7 +25,7 @@ func downloadPackage(ctx context.Context, a *cli.App, r *packageRequest, folder 
 		defer arrives()
 		bar := a.NewFilesProgress("verified")
 		defer bar.End()
-		request := client.PackageRequest{Selection: r.selection, At: r.options.At.At, Unsigned: r.options.Unsigned, DataSubject: r.subject}
+		request := client.PackageRequest{Selection: r.selection, At: r.options.At.At, Unsigned: r.options.Unsigned, DataSubject: r.subject, Partial: r.partial}
 		request.Verified, request.VerifiedShare = bar.Files, bar.Share
 		result, err := v.(*target.Remote).Client.AuditPackage(ctx, request, func(archive io.Reader) (fs.FS, error) {
 			arrives()

@@ -5,7 +5,6 @@ package retentioncmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -16,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/service/retentionwire"
 	"graven/record/retention"
 )
@@ -88,13 +88,16 @@ func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredReques
 	err := target.InEachVault(ctx, a, func(in *cli.App) error {
 		return read(ctx, in, func(m retention.Manager) error {
 			report, err := m.Shred(ctx, r)
-			if err != nil || len(report.Blocked) == 0 {
+			switch {
+			case err != nil:
 				return err
+			case len(report.Blocked) == 0:
+				return retentionadmin.Incomplete(r, report)
 			}
 			return fmt.Errorf("%w: %w", graven.ErrDenied, retain.Retained(countValues(report.Blocked)+" of the subject", report.Blocked[0].Rules))
 		})
 	})
-	if err != nil && !errors.Is(err, graven.ErrNotFound) && ctx.Err() == nil {
+	if err != nil && !target.KnowsNoSubject(err) && ctx.Err() == nil {
 		return fmt.Errorf("nothing was shredded in any vault, because %w", err)
 	}
 	return err

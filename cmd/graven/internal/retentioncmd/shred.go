@@ -31,16 +31,16 @@ func shredCommand(a *cli.App) *cobra.Command {
 			"ledger backups. This cannot be undone. Every proof still verifies.\n\n" +
 			"To destroy a value that was stored without encryption, see \"graven help dispose\"." +
 			cli.Details +
-			"Shredding is deletion. If a period or a legal hold covers any value of the subject, nothing is\n" +
-			"shredded and the exit code is 4. With --partial, the keys that are free are shredded anyway. With\n" +
+			"Shredding is deletion. If a period or a legal hold covers any value of the subject, or some of its data\n" +
+			"would stay readable, nothing is shredded and the exit code is 4. --partial erases the rest. With\n" +
 			"--expired, held keys are listed and left alone. --dry-run changes nothing, and exits with 0 even if\n" +
 			"keys are blocked.\n\n" +
 			"If the vault has a time-stamp authority, a period ends only when a stamp shows it. So the command\n" +
 			"takes a stamp first. --dry-run only assumes one.\n\n" +
 			"The report says what is gone, what is blocked and why, and where copies of the keys may remain. Run\n" +
-			"the command again for a subject to see what is still pending. It also names the other vaults of the\n" +
-			"store that have the subject. --all-vaults shreds in each, and without --partial in none if one of them\n" +
-			"must keep a value.\n\n" +
+			"the command again for a subject to see what is still pending. If other vaults of the store have the\n" +
+			"subject too, choose one with --vault, or all with --all-vaults. Without --partial, that shreds in none\n" +
+			"if one of them would refuse.\n\n" +
 			"Shredding does not erase keys, actors, times, sizes, media types, indexed columns, or values that\n" +
 			"were written without encryption.",
 		Example: "  graven shred --data-subject c-4711 --dry-run\n  graven shred --data-subject c-4711 --reason 'request 2031-114'\n" +
@@ -63,6 +63,11 @@ func shredCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("--partial applies only to --data-subject; --expired always shreds what is free")
 			}
 			all := coversAllVaults(cmd)
+			if !all && r.DataSubject != "" && !r.DryRun {
+				if err := refuseOtherVaults(cmd.Context(), a, r.DataSubject); err != nil {
+					return err
+				}
+			}
 			if all && r.DataSubject != "" && !r.Partial && !r.DryRun {
 				if err := refuseKeptAnywhere(cmd.Context(), a, r); err != nil {
 					return err
@@ -83,7 +88,7 @@ func shredCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&r.DataSubject, "data-subject", "", "shred the values of this data subject")
 	f.BoolVar(&r.Expired, "expired", false, "shred the values whose period has ended")
 	f.StringVar(&r.Class, "class", "", "shred only values of this class")
-	f.BoolVar(&r.Partial, "partial", false, "shred the subject's free values even if others must be kept")
+	f.BoolVar(&r.Partial, "partial", false, "shred the subject's values even if some must be kept, or cannot be erased")
 	f.BoolVar(&r.DryRun, "dry-run", false, "report what would be shredded and what blocks it, and change nothing")
 	allVaultsFlag(cmd)
 	reasonFlag(cmd, &r.Reason)
@@ -114,6 +119,15 @@ func shredVault(ctx context.Context, a *cli.App, r retention.ShredRequest, isOne
 		}
 		return errors.Join(err, printReport(a, vault, report, r))
 	})
+}
+
+// refuseOtherVaults makes the caller choose, if another vault has the subject. An equal id there can be another person.
+func refuseOtherVaults(ctx context.Context, a *cli.App, subject string) error {
+	if a.Conf.VaultFlag {
+		return nil
+	}
+	plan, _ := target.PlanErasure(ctx, a, subject) // the shred meets the same error
+	return target.RefuseElsewhere(a, subject, plan)
 }
 
 // shred carries out a request. A refusal comes with its report.
@@ -162,11 +176,7 @@ func printReport(a *cli.App, vault string, r *retention.Report, request retentio
 		if len(r.Shredded)+len(r.Earlier) > 0 {
 			field(w, "remains", "%s", strings.Join(notErased, ", "))
 		}
-		result := reportResult(r, request)
-		if a.ForPerson() {
-			result += stillReadable(r.Warnings)
-		}
-		field(w, "result", "%s", result)
+		field(w, "result", "%s", reportResult(r, request))
 	})
 }
 
@@ -209,10 +219,13 @@ func reportResult(r *retention.Report, request retention.ShredRequest) string {
 	if len(r.Blocked) > 0 {
 		parts = append(parts, countValues(r.Blocked)+" blocked")
 	}
-	if len(r.Waiting) > 0 && len(r.Blocked) > 0 && !request.Partial && !request.Expired {
+	if len(r.Waiting) > 0 && len(r.Blocked)+r.Readable > 0 && !request.Partial && !request.Expired {
 		parts = append(parts, countValues(r.Waiting)+" that --partial would erase")
 	} else if len(r.Waiting) > 0 {
 		parts = append(parts, countValues(r.Waiting)+" left because of an error")
+	}
+	if r.Readable > 0 {
+		parts = append(parts, "other data stays readable (see the warnings)")
 	}
 	if len(r.Pending) > 0 {
 		parts = append(parts, cli.CountOf(len(r.Pending), "step")+" pending")

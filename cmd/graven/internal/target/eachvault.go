@@ -38,7 +38,7 @@ func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) e
 			done++
 		case ctx.Err() != nil:
 			return fmt.Errorf("vault %q, and those after it: %w", name, err)
-		case errors.Is(err, graven.ErrNotFound):
+		case KnowsNoSubject(err):
 			a.Talk("left out: %s", cli.OneLine(err.Error()))
 		default:
 			failures = append(failures, fmt.Errorf("vault %q: %w", name, err))

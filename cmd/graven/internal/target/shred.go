@@ -2,10 +2,14 @@ package target
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/errreason"
 	"graven/internal/service/othervaults"
+	"graven/record/retention"
 )
 
 // WithOtherVaults is [WithLedger] for a shred. others is nil with a server, which searches its vaults by itself.
@@ -16,4 +20,31 @@ func WithOtherVaults(ctx context.Context, a *cli.App, readOnly bool, fn func(v L
 	return withVaultAndStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
 		return fn(Stored{v, a}, &othervaults.Search{Vaults: s.Vaults, Open: s.Vault})
 	})
+}
+
+// PlanErasure searches all vaults for the data of a subject, and changes nothing.
+func PlanErasure(ctx context.Context, a *cli.App, subject string) (r *retention.Report, err error) {
+	err = WithOtherVaults(ctx, a, true, func(v Ledger, others *othervaults.Search) (err error) {
+		r, err = v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
+		if others != nil {
+			err = others.Annotate(ctx, v.Name(), subject, r, err)
+		}
+		return err
+	})
+	return r, err
+}
+
+// RefuseElsewhere refuses to act on a subject in a vault that nobody has named, if a plan shows that others may have it.
+func RefuseElsewhere(a *cli.App, subject string, plan *retention.Report) error {
+	if plan == nil || !plan.Elsewhere || a.Conf.VaultFlag {
+		return nil
+	}
+	return cli.WithHint(fmt.Errorf("%w: other vaults than %q may have the data subject %q too", graven.ErrDenied, a.Conf.Vault, subject),
+		"If it is the same person everywhere, add --all-vaults. For this vault alone, add --vault "+cli.Quote(a.Conf.Vault)+".\n"+
+			"See those vaults with: graven shred --data-subject "+cli.Quote(subject)+" --dry-run")
+}
+
+// KnowsNoSubject reports whether an error says that a vault has nothing of a subject or a matter.
+func KnowsNoSubject(err error) bool {
+	return errors.Is(err, graven.ErrNotFound) && !errors.Is(err, errreason.StaysReadable)
 }

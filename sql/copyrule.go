@@ -1,0 +1,125 @@
+package sql
+
+// A statement that reads private columns of an encrypted table may write only to a table that is encrypted, temporary,
+// or declared to be in clear text. A new table gets the class of the one that it is made from.
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"graven"
+	"graven/internal/format/errreason"
+	"graven/sql/internal/bind"
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// readTable is a table that a statement reads.
+type readTable struct {
+	*tables.Table
+	inView bool
+}
+
+func (b *planner) noteSelected(t *tables.Table) {
+	if b.selects != nil {
+		*b.selects = append(*b.selects, readTable{t, b.Depth > 0})
+	}
+}
+
+// readsPrivate reports whether a statement may read a column of an encrypted table that is not in clear text. It goes by
+// names, and errs towards true.
+func readsPrivate(st syntax.Statement, from readTable, all []readTable) bool {
+	isPrivate := func(name string) bool {
+		if c := from.Column(name); c != nil {
+			return !from.InClearText(c.Number)
+		}
+		return !slices.ContainsFunc(all, func(t readTable) bool { return t.Column(name) != nil }) // it may name a whole row
+	}
+	reads := from.inView
+	eachNode(reflect.ValueOf(st), func(node any) {
+		switch x := node.(type) {
+		case syntax.Item:
+			reads = reads || x.Star
+		case syntax.Column:
+			reads = reads || isPrivate(x.Name.Name) || x.Schema == "" && x.Name.Name == from.Name
+		case syntax.TableRef:
+			reads = reads || len(x.Columns) > 0 || slices.ContainsFunc(all, func(t readTable) bool { return t.Column(x.Alias) != nil })
+		case syntax.Join:
+			reads = reads || x.Natural || len(x.Columns) > 0 || slices.ContainsFunc(x.Using, isPrivate)
+		}
+	})
+	return reads
+}
+
+func deniedCopy(hint, format string, args ...any) error {
+	e := sqlstate.New(sqlstate.NotInState, format, args...)
+	e.Hint, e.Cause = hint, errreason.With(graven.ErrDenied, errreason.NeedsClass)
+	return e
+}
+
+// refuseClearCopy must be called before a statement writes a row, because a large transaction writes before it commits.
+func refuseClearCopy(origins []*tables.Table, into *tables.Table) error {
+	if len(origins) == 0 || into.Encrypted() || into.Temporary() || into.DeclaresClearText() {
+		return nil
+	}
+	return deniedCopy(fmt.Sprintf("Encrypt it with ALTER TABLE … SET (class = '%s'). If clear text is intended, name a class without encryption in the same way.", origins[0].Class),
+		"table %q is not encrypted, so values from the encrypted table %q would be stored in clear text and could never be erased", into.Name, origins[0].Name)
+}
+
+// passOnClass gives a table the class, the data subject and the public columns of one that LIKE has copied, unless the
+// statement or a binding has chosen a class.
+func (d *definer) passOnClass(columns []syntax.ColumnDef, t *tables.Table) {
+	if t.Temporary() || t.DeclaresClearText() {
+		return
+	}
+	for _, c := range columns {
+		if c.Like == nil {
+			continue
+		}
+		from := d.catalog.Tables.Get(c.Like.Table.Name)
+		if from == nil || !from.Encrypted() {
+			continue
+		}
+		if !t.Encrypted() {
+			t.Class = from.Class
+		}
+		if subject := from.ByNumber(from.Subject); subject != nil && t.Subject == 0 {
+			t.Subject = t.Column(subject.Name).Number
+		}
+		if t.Public == nil {
+			t.Public, _ = t.NumbersOf(from.ColumnNames(from.Public)) // LIKE has copied all columns
+		}
+	}
+}
+
+// optionsOfCopy returns the options for the table of a CREATE TABLE AS, which selects columns from encrypted tables.
+func optionsOfCopy(create *syntax.CreateTable, origins []*tables.Table, columns []*bind.Attribute, bound graven.Bound) ([]syntax.Option, error) {
+	options := slices.Clone(create.Options)
+	has := func(name string) bool {
+		return slices.ContainsFunc(options, func(o syntax.Option) bool { return o.Name == name })
+	}
+	if len(origins) == 0 || has(classOption) {
+		return options, nil
+	}
+	from := origins[0]
+	if bound.Scope.Kind == "" || !bound.Encrypted {
+		options = append(options, syntax.Option{Name: classOption, Value: from.Class})
+	}
+	i := slices.IndexFunc(columns, func(a *bind.Attribute) bool {
+		return from.Subject != 0 && a.Table == tableOID(from) && a.Place == from.Place(from.Subject)+1
+	})
+	switch {
+	case slices.ContainsFunc(origins, func(t *tables.Table) bool { return t.Class != from.Class }):
+		return nil, deniedCopy("Name one with WITH (class = …).", "the query reads encrypted tables of several classes")
+	case has(subjectOption), bound.SubjectColumn != "", !slices.ContainsFunc(origins, func(t *tables.Table) bool { return t.Subject != 0 }):
+	case i < 0:
+		return nil, deniedCopy(fmt.Sprintf("Select the data subject column too, or name the options: WITH (class = '%s', data_subject = …).", from.Class),
+			"the copy of table %q would have no data subject, so no erasure of a person would reach it", from.Name)
+	default:
+		options = append(options, syntax.Option{Name: subjectOption, Value: builtin.QuoteName(create.Columns[i].Name)})
+	}
+	return options, nil
+}
