@@ -3,7 +3,7 @@ package graven
 import (
 	"context"
 
-	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/engine/vault"
 	"graven/record/retention"
 )
 
@@ -29,5 +29,5 @@ func (r *Retention) DecryptAll(ctx context.Context) (*retention.Inventory, error
 // HoldsUnconfirmed reports whether the vault was adopted or is known to be rolled back, and
 // [Retention.ConfirmHolds] has not been called since.
 func (w *View) HoldsUnconfirmed() (bool, error) {
-	return publicResult(retentionadmin.HoldsUnconfirmed(w.engine()))
+	return publicResult(vault.HoldsUnconfirmed(w.engine()))
 }

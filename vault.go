@@ -104,7 +104,7 @@ func (v *Vault) Warnings() []string {
 	w := v.engine().View()
 	warnings := slices.Concat(v.Retention().engine().Warnings(), backup.CapacityWarnings(v.engine().Ledger()), w.Policy().CapacityWarnings(), w.Authority().CapacityWarnings())
 	if v.engine().RefusesDefaultLocks() {
-		warnings = append(warnings, `the default retention locks no new value, because the policy refuses unsigned records; see "graven manual s3"`)
+		warnings = append(warnings, `puts are refused, because the policy refuses the unsigned locks of the default retention; run "graven policy set --others allow"`)
 	}
 	if v.Removed() {
 		warnings = append(warnings, "this copy has the record of the vault's removal; it can be read and proven, but accepts no write, even if it is adopted")

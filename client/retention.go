@@ -149,17 +149,21 @@ func (r *Retention) Holds(ctx context.Context, at uint64) ([]retention.Hold, err
 func (r *Retention) SetClass(ctx context.Context, c retention.Class, by retention.Change) (uint64, error) {
 	q := &ledgerpb.SetClassRequest{Vault: r.c.vault, Class: retentionwire.Class(c), Reason: by.Reason, Override: by.Override}
 	c.Officers = slices.Compact(slices.Sorted(slices.Values(c.Officers)))
-	class := putsNote(named(retain.ClassPrefix+c.Name), retain.Note{Class: &c, Reason: by.Reason})
+	freeing := c // the vault decides that
+	freeing.FreeExpired = true
+	asked, completed := retain.Note{Class: &c, Reason: by.Reason}, retain.Note{Class: &freeing, Reason: by.Reason}
+	class := func(op record.Op) bool {
+		return putsNote(named(retain.ClassPrefix+c.Name), asked)(op) || putsNote(named(retain.ClassPrefix+c.Name), completed)(op)
+	}
 	ctx = signedwire.ExpectOnly(ctx, class, overrides(by), func(op record.Op) bool {
-		needsRecords := c.FromOwnDate || c.FreeExpired
-		return c.Encrypt && puts(retain.PseudonymKey)(op) || !c.PruneAfter.IsZero() && puts(retain.PruningKey)(op) || needsRecords && puts(retain.RecordsKey)(op)
+		return c.Encrypt && puts(retain.PseudonymKey)(op) || !c.PruneAfter.IsZero() && puts(retain.PruningKey)(op) || puts(retain.RecordsKey)(op)
 	})
 	return change(ctx, r, r.changes.SetClass, q, class)
 }
 
 // Extend keeps the values of a scope at least until a time.
 func (r *Retention) Extend(ctx context.Context, s retention.Scope, until time.Time, by retention.Change) (uint64, error) {
-	q := &ledgerpb.ExtendRetentionRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Until: timestamppb.New(until), Reason: by.Reason}
+	q := &ledgerpb.ExtendRetentionRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Until: timestamppb.New(until), Reason: by.Reason, Future: by.Future}
 	fact := putsNote(scoped(retain.UntilPrefix, s), retain.Note{Until: until, Reason: by.Reason})
 	return change(expectScoped(ctx, s, fact), r, r.changes.ExtendRetention, q, fact)
 }
@@ -168,7 +172,8 @@ func (r *Retention) Extend(ctx context.Context, s retention.Scope, until time.Ti
 func (r *Retention) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
 	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason}
 	fact := putsNote(scoped(retain.EventPrefix, s), retain.Note{Reason: by.Reason})
-	return change(expectScoped(ctx, s, fact), r, r.changes.RecordEvent, q, fact)
+	reopening := putsNote(scoped(retain.ReopenPrefix, s), retain.Note{Reason: by.Reason}) // precedes a scope's next event
+	return change(expectScoped(ctx, s, fact, reopening), r, r.changes.RecordEvent, q, fact)
 }
 
 var _ retention.Reopener = (*Retention)(nil)
@@ -196,7 +201,7 @@ func (r *Retention) PlaceHoldWithWarnings(ctx context.Context, matter string, s 
 		}
 		return a, err
 	}
-	q := &ledgerpb.PlaceHoldRequest{Vault: r.c.vault, Matter: matter, Scope: retentionwire.Scope(s), Reason: by.Reason}
+	q := &ledgerpb.PlaceHoldRequest{Vault: r.c.vault, Matter: matter, Scope: retentionwire.Scope(s), Reason: by.Reason, Future: by.Future}
 	fact := putsNote(scoped(retain.HoldPrefix+matter+"/", s), retain.Note{Reason: by.Reason})
 	seq, err = change(expectScoped(ctx, s, fact), r, send, q, fact)
 	return seq, warnings, err

@@ -179,6 +179,7 @@ func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Reque
 		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
 			return 0, err
 		}
+		by.Future = r.Msg.Future
 		return manager.Extend(ctx, retentionwire.FromScope(r.Msg.Scope), r.Msg.Until.AsTime(), by)
 	})
 }
@@ -212,6 +213,7 @@ func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[led
 		if err := checkTable(manager, scope); err != nil {
 			return 0, err
 		}
+		by.Future = r.Msg.Future
 		return manager.PlaceHold(ctx, r.Msg.Matter, scope, by)
 	})
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/format/duration"
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/spelling"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/ruleadvice"
 	"graven/record"
@@ -60,13 +60,9 @@ func catalogOf(v *graven.Vault) ruleadvice.Catalog {
 	}
 }
 
-func prefixWarnings(v *graven.Vault, prefix string) []string {
-	return append(keyprefix.RuleWarnings(prefix), ruleadvice.Prefix(v.View().List, prefix)...)
-}
-
 func grantWarnings(v *graven.Vault, g Grant) (warnings []string) {
 	if g.Prefix != "" { // a request cannot tell an empty prefix from none
-		warnings = prefixWarnings(v, g.Prefix)
+		warnings = append(keyprefix.RuleWarnings(g.Prefix), ruleadvice.Prefix(v.View().List, g.Prefix)...)
 	}
 	for _, t := range canonicalTables(g.Tables) {
 		warnings = append(warnings, catalogOf(v).GrantedTable(t.Table)...)
@@ -75,11 +71,8 @@ func grantWarnings(v *graven.Vault, g Grant) (warnings []string) {
 }
 
 func scopeWarnings(v *graven.Vault, s retention.Scope) []string {
-	switch s, _ = s.Dates(); s.Kind {
-	case retention.OfTable:
+	if s, _ = s.Dates(); s.Kind == retention.OfTable {
 		return catalogOf(v).Table(s.Value)
-	case retention.OfPrefix:
-		return prefixWarnings(v, s.Value)
 	}
 	return nil
 }
@@ -87,8 +80,6 @@ func scopeWarnings(v *graven.Vault, s retention.Scope) []string {
 // changeWarnings returns those for a request of the retention service.
 func changeWarnings(v *graven.Vault, m changeRequest) []string {
 	switch m := m.(type) {
-	case *ledgerpb.SetClassRequest:
-		return slices.Concat(duration.PeriodWarnings(m.GetClass().GetKeep()), duration.PeriodWarnings(m.GetClass().GetPruneAfter()))
 	case *ledgerpb.ReleaseHoldRequest: // it names a rule that exists
 	case interface{ GetScope() *ledgerpb.Scope }:
 		return scopeWarnings(v, retentionwire.FromScope(m.GetScope()))
@@ -100,8 +91,8 @@ func changeWarnings(v *graven.Vault, m changeRequest) []string {
 func policyWarnings(v *graven.Vault, before record.Policy) (warnings []string) {
 	now, _ := v.Policy()
 	for _, prefix := range now.Once {
-		if !slices.Contains(before.Once, prefix) {
-			warnings = append(warnings, keyprefix.OnceWarnings(prefix)...)
+		if !slices.Contains(before.Once, prefix) && !slices.Contains(now.Once, spelling.Usual(prefix)) {
+			warnings = append(warnings, keyprefix.SpellingWarnings(prefix)...)
 		}
 	}
 	return warnings

@@ -42,10 +42,9 @@ var valueKinds = []valueKind{
 		"put 2, append 1, apply 1, import 1, find 1, load 2, events add 2+, verify 1, demo 1, man 1, cluster new 1, cluster renew 1+, " +
 		"signer accept 1, witnesses set 1, authority show 1, authority sign 1, authority apply 1+"},
 	{rulePrefix, false, "grant --prefix"},
-	{oncePrefix, false, "policy set --once"},
-	{scopePrefix, false, "retention bind --prefix, retention extend --prefix, hold place --prefix"},
+	{judgedByVault, false, "policy set --once, retention bind --prefix, retention extend --prefix, retention event --prefix, hold place --prefix"},
 	{keyPrefix, false, "--prefix, prove --list, prove --count, list 1, diff 1"},
-	{period, false, "--keep, --prune-after, retention extend --until"},
+	{period, false, "--keep, --prune-after, retention extend --until, hold place --since, hold place --until"},
 	{lengthOfTime, false, "--expires, --every, --max-skew, --shred-every, --dispose-every, --renew-every, " +
 		"--at, --since, --until, --uploaded-before, diff --from, diff --to"},
 }
@@ -68,24 +67,17 @@ func destination(others location.Kind) valueParser {
 
 func rulePrefix(text string) ([]string, error) { return keyprefix.RuleWarnings(text), nil }
 
-func oncePrefix(text string) ([]string, error) { return keyprefix.OnceWarnings(text), nil }
-
-// scopePrefix is rulePrefix for a command that decodes base64, and refuses an empty prefix.
-func scopePrefix(text string) ([]string, error) {
-	if text == "" || strings.HasPrefix(text, keyprefix.Encoded) {
-		return nil, nil
-	}
-	return rulePrefix(text)
-}
+// judgedByVault is for the prefix of a rule, which is a mistake or not depending on the vault's keys.
+func judgedByVault(string) ([]string, error) { return nil, nil }
 
 // keyPrefix leaves a refusal to the command. Base64 has no wildcards, so it is the way to mean one literally.
 func keyPrefix(text string) ([]string, error) { return keyprefix.Warnings(text), nil }
 
-// lengthOfTime leaves a refusal to the command, which may also take a date or a record number.
-func lengthOfTime(text string) ([]string, error) { return duration.Warnings(text), nil }
+// lengthOfTime leaves other refusals to the command, which may also take a date or a record number.
+func lengthOfTime(text string) ([]string, error) { return nil, duration.Check(text) }
 
 // period is lengthOfTime for one that says how long data is kept.
-func period(text string) ([]string, error) { return duration.PeriodWarnings(text), nil }
+func period(text string) ([]string, error) { return nil, duration.CheckPeriod(text) }
 
 // parserOf returns the parser of a value that has these names in valueKinds, or nil.
 func parserOf(names ...string) valueParser { return kindOf(names...).parse }

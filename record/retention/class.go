@@ -41,7 +41,8 @@ type Class struct {
 	// FromOwnDate starts the period of a version at the date that its writer claims, if that is before the write. The claim
 	// is the end of its media type, as in "text/plain; graven-date=20160301T120000Z". Only a new class can set it.
 	FromOwnDate bool `json:"fromOwnDate,omitempty"`
-	// FreeExpired lets a disposal free expired values in clear text although the class is not closed.
+	// FreeExpired lets a disposal free expired values in clear text although the class is not closed. A vault sets it
+	// with the first period of a class that can have clear text, and never clears it. Set it for a class that lacks it.
 	FreeExpired bool `json:"freeExpired,omitempty"`
 }
 

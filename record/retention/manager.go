@@ -21,8 +21,8 @@ type Manager interface {
 	Show(ctx context.Context, key []byte) ([]Version, error)
 	// Extend keeps the values of a scope at least until a time. That time can never be moved closer.
 	Extend(ctx context.Context, s Scope, until time.Time, by Change) (uint64, error)
-	// Event starts the periods that wait for an event, for the values of a scope. A scope has one event, and
-	// another after each reopening; see [Reopener].
+	// Event starts the periods that wait for an event, for the values that a scope has now. Later values wait for
+	// the next event. A scope takes another event only if it has such values, or was reopened; see [Reopener].
 	Event(ctx context.Context, s Scope, by Change) (uint64, error)
 
 	// PlaceHold keeps the values of a scope until the matter is released. It requires a reason.
@@ -49,9 +49,11 @@ type Reopener interface {
 type Change struct {
 	Actor  string `json:"-"` // a server uses the caller's name instead
 	Reason string `json:"reason,omitempty"`
-	// Override lets [Manager.SetClass] weaken a class in governance mode, a [Binder] weaken a binding, and a
-	// [Disposer] destroy a version within a period in governance mode. It requires a reason.
+	// Override lets [Manager.SetClass] weaken a class in governance mode or make stored values due at once, a [Binder]
+	// weaken a binding, and a [Disposer] destroy a version within a period in governance mode. It requires a reason.
 	Override bool `json:"override,omitempty"`
+	// Future lets [Manager.PlaceHold] and [Manager.Extend] take a scope that selects nothing yet.
+	Future bool `json:"-"`
 	// Sign signs the change for Actor in an embedded vault, as [graven.Tx.Sign] does. It may be nil.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error) `json:"-"`
 	// ID is an idempotency id, and may be empty. A signed change without one gets a random id. Shreds and disposals

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -38,9 +39,27 @@ var units = []struct {
 
 var periodPart = regexp.MustCompile(`^(\d{1,11}) *([a-z]+) *`)
 
-// ParsePeriod reads a period such as "6y", "1y6mo", "90 days" or "30s". The units are y, mo, w, d, h, m (minutes) and
-// s, or their English words. "unlimited" and "forever" have no end, and "none" and "0" are the zero period.
+// ErrMinutesOrMonths matches the error for a period such as "18m" or "1y6m". Other programs read that m as months.
+var ErrMinutesOrMonths = errors.New("m could mean months or minutes")
+
+var (
+	bareMinutes = regexp.MustCompile(`(?i)([\d.]+) *m(?:[^a-z]|$)`)
+	partOfADay  = regexp.MustCompile(`\d *[hs]`)
+	calendar    = regexp.MustCompile(`\d *(y|mo)`)
+)
+
+// ParsePeriod reads a period that a person has typed, such as "6y", "1y6mo", "90 days" or "30s". The units are y, mo, w, d, h
+// and s, or their English words, and minutes. That can be m in a period with hours or seconds, and without years or months.
+// "unlimited" and "forever" have no end, and "none" and "0" are the zero period.
 func ParsePeriod(text string) (Period, error) {
+	if part := bareMinutes.FindStringSubmatch(text); part != nil && (!partOfADay.MatchString(text) || calendar.MatchString(text)) {
+		return Period{}, fmt.Errorf("the period %.40q is not valid, because %w; write %.20smo or %.20[3]sminutes", text, ErrMinutesOrMonths, part[1])
+	}
+	return parseStored(text)
+}
+
+// parseStored also reads every m as minutes, as [Period.String] writes them.
+func parseStored(text string) (Period, error) {
 	rest := strings.TrimSpace(text)
 	switch strings.ToLower(rest) {
 	case "unlimited", "forever":
@@ -55,7 +74,7 @@ func ParsePeriod(text string) (Period, error) {
 			next++
 		}
 		if part == nil || next == len(units) {
-			return Period{}, fmt.Errorf("the period %.40q is not valid; write whole numbers with the units y, mo, w, d, h, m (minutes) and s, "+
+			return Period{}, fmt.Errorf("the period %.40q is not valid; write whole numbers with the units y, mo, w, d, h, minutes and s, "+
 				"such as 6y or 1y6mo, or write unlimited or none", text)
 		}
 		n, _ := strconv.ParseInt(part[1], 10, 64) // at most 11 digits
@@ -83,7 +102,7 @@ func (p Period) check() error {
 // IsZero reports whether values need not be kept.
 func (p Period) IsZero() bool { return p == Period{} }
 
-// String returns the period's one canonical spelling, such as "1y6mo". [ParsePeriod] reads it.
+// String returns the period's one canonical spelling, such as "1y6mo". [Period.UnmarshalText] reads it.
 func (p Period) String() string {
 	return p.spell("", func(n int64, unit int) string { return strconv.FormatInt(n, 10) + units[unit].symbol })
 }
@@ -124,7 +143,7 @@ func (p Period) MarshalText() ([]byte, error) { return []byte(p.String()), p.che
 
 // UnmarshalText implements [encoding.TextUnmarshaler].
 func (p *Period) UnmarshalText(text []byte) (err error) {
-	*p, err = ParsePeriod(string(text))
+	*p, err = parseStored(string(text))
 	return err
 }
 

@@ -5351,7 +5351,7 @@ type SetClassRequest struct {
 	Vault  string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
 	Class  *RetentionClass        `protobuf:"bytes,2,opt,name=class,proto3" json:"class,omitempty"`
 	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Weaken a class in governance mode. It requires a reason, and also the role governance.
+	// Weaken a class in governance mode, or make stored values due at once. It requires a reason, and also the role governance.
 	Override      bool `protobuf:"varint,4,opt,name=override,proto3" json:"override,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5836,6 +5836,7 @@ type ExtendRetentionRequest struct {
 	Scope         *Scope                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
 	Until         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Future        bool                   `protobuf:"varint,5,opt,name=future,proto3" json:"future,omitempty"` // accept a scope that selects nothing yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5896,6 +5897,13 @@ func (x *ExtendRetentionRequest) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ExtendRetentionRequest) GetFuture() bool {
+	if x != nil {
+		return x.Future
+	}
+	return false
 }
 
 type RecordEventRequest struct {
@@ -5971,7 +5979,8 @@ type PlaceHoldRequest struct {
 	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
 	Matter        string                 `protobuf:"bytes,2,opt,name=matter,proto3" json:"matter,omitempty"`
 	Scope         *Scope                 `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
-	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // required
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`  // required
+	Future        bool                   `protobuf:"varint,5,opt,name=future,proto3" json:"future,omitempty"` // accept a scope that selects nothing yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6032,6 +6041,13 @@ func (x *PlaceHoldRequest) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *PlaceHoldRequest) GetFuture() bool {
+	if x != nil {
+		return x.Future
+	}
+	return false
 }
 
 type ReleaseHoldRequest struct {
@@ -8410,22 +8426,24 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x04lost\x18\x04 \x01(\tR\x04lost\x12\x1e\n" +
 	"\n" +
 	"unrecorded\x18\x05 \x01(\bR\n" +
-	"unrecorded\"\xa0\x01\n" +
+	"unrecorded\"\xb8\x01\n" +
 	"\x16ExtendRetentionRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
 	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x120\n" +
 	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x82\x01\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06future\x18\x05 \x01(\bR\x06future\"\x82\x01\n" +
 	"\x12RecordEventRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
 	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06reopen\x18\x04 \x01(\bR\x06reopen\"\x80\x01\n" +
+	"\x06reopen\x18\x04 \x01(\bR\x06reopen\"\x98\x01\n" +
 	"\x10PlaceHoldRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
 	"\x06matter\x18\x02 \x01(\tR\x06matter\x12&\n" +
 	"\x05scope\x18\x03 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x82\x01\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06future\x18\x05 \x01(\bR\x06future\"\x82\x01\n" +
 	"\x12ReleaseHoldRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
 	"\x06matter\x18\x02 \x01(\tR\x06matter\x12&\n" +

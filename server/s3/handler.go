@@ -26,7 +26,7 @@ type Options struct {
 	OtherUploads func(ctx context.Context, vault record.VaultID, prefix string) (list []Upload, warnings []string)
 	// Domains are host names under which a request may name its bucket, as in BUCKET.DOMAIN.
 	Domains []string
-	// Disposes says that disposals run on a schedule. Otherwise a new lifecycle rule gets a warning.
+	// Disposes says that disposals run on a schedule. Otherwise a lifecycle rule that expires objects is refused.
 	Disposes bool
 	// NoRedirects ignores the redirect that a form asks for, because a gateway would refuse it.
 	NoRedirects bool

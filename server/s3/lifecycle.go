@@ -184,10 +184,12 @@ func (q *request) putLifecycle() error {
 		}
 		rules = append(rules, r)
 	}
-	_, err := q.commit(Manage, nil, func(b *object.Bucket, tx *graven.Tx) error { return setLifecycle(b, tx, rules) })
-	if err == nil && len(pruneRules(rules)) > 0 && !q.opts.Disposes {
-		q.warn([]string{"this server has no --dispose-every, so the rules take effect only when graven dispose runs"})
-	}
+	_, err := q.commit(Manage, nil, func(b *object.Bucket, tx *graven.Tx) error {
+		if len(pruneRules(rules)) > 0 && !q.opts.Disposes {
+			return invalidRequest("this server runs no disposals, so it would never apply these rules; start it with --dispose-every 1d")
+		}
+		return setLifecycle(b, tx, rules)
+	})
 	return err
 }
 

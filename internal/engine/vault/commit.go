@@ -71,9 +71,9 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	}
 	defer v.borrow(tx.headroomClaim())()
 	if tx = tx.explained(); tx != nil && (tx.DataSubject != "" || tx.encrypts || v.View().Policy().Retains()) {
-		return v.withLockWarning(v.replica.guarded(ctx, tx, v.commitEncrypted))
+		return v.replica.guarded(ctx, tx, v.commitEncrypted)
 	}
-	return v.withLockWarning(v.replica.guarded(ctx, tx, v.commit))
+	return v.replica.guarded(ctx, tx, v.commit)
 }
 
 // CommitAsync is Commit, but returns a function that waits for the outcome. It needs no goroutine,
@@ -98,7 +98,7 @@ func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt,
 	if err != nil {
 		return func() (*Receipt, error) { return nil, err }
 	}
-	return func() (*Receipt, error) { return v.withLockWarning(v.committer.await(ctx, r)) }
+	return func() (*Receipt, error) { return v.committer.await(ctx, r) }
 }
 
 // prepare does the part of a commit that needs no order.

@@ -2,10 +2,9 @@ package vault
 
 // A vault's default retention locks every new version of a user's key. Clients verify, and actors sign, the digest of
 // their own ops. So the locks are a separate record after the transaction, and become durable in the same group.
-// If the vault may not write that record, the transaction is committed without it, and its receipt has a warning.
+// If the vault may not write that record, it refuses the transaction.
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -45,8 +44,6 @@ func parseDefault(log retain.Log, setting retain.Fact) (*retain.Default, error) 
 type dueLocks struct {
 	keys []string
 	rule *retain.Default
-
-	refused bool // the vault may not write them, so keys is empty
 }
 
 // defaultLocks returns the locks that a request's versions need.
@@ -84,21 +81,18 @@ func (c *committer) defaultLocks(g *group, r *Request, chain []rules.Link) (due 
 	if len(due.keys) == 0 {
 		return due, nil
 	}
-	err = c.allowLocks(g, r)
-	if errors.Is(err, base.ErrDenied) || errors.Is(err, base.ErrInvalid) || errors.Is(err, base.ErrReadOnly) {
-		return dueLocks{refused: true}, nil // by the policy, the authority or the other nodes
+	if err := c.allowLocks(g, r); err != nil {
+		return due, fmt.Errorf("the bucket's default retention cannot lock this write: %w", err)
 	}
-	return due, err
+	return due, nil
 }
 
 // allowLocks makes sure that the policy accepts the vault's own record of locks.
 func (c *committer) allowLocks(g *group, r *Request) error {
 	tip := &c.ledger.Tip
 	if err := tip.Policy.Allows(c.ledger.Genesis.Vault, "", "", record.ID{}, nil, r.Ops); err != nil {
-		return err
-	}
-	if tip.Authority.Threshold > 1 && !slices.Contains(tip.Policy.Features, retain.LocksFeature) {
-		return base.ErrDenied // spares each put a signature and a comparison of clocks
+		return fmt.Errorf(`%w: the policy refuses the vault's own record of the lock, which has no signature; `+
+			`run "graven policy set --others allow", under which listed actors must still sign`, base.ErrDenied)
 	}
 	if tip.Policy.Retains() {
 		return c.extendPolicy(g, retain.LocksFeature, "--retention")
@@ -131,57 +125,6 @@ func (c *committer) writeLocks(g *group, due dueLocks) error {
 		}
 	}
 	return nil
-}
-
-// withLockWarning adds a warning to the outcome of a commit if a version did not get the default lock. It reads that
-// from the log, so a retry and a write through a follower get the warning too.
-func (v *Vault) withLockWarning(r *Receipt, err error) (*Receipt, error) {
-	if err != nil || r.hasLocks {
-		return r, err
-	}
-	const notLocked = "the write is NOT locked by the bucket's default retention"
-	var text string
-	switch lacks, err := v.lacksDefaultLock(r); {
-	case err != nil:
-		text = fmt.Sprintf("cannot tell whether a default retention has locked the write: %v", err)
-	case !lacks:
-		return r, nil
-	case r.Replayed: // the policy may have changed since
-		text = notLocked
-	case r.view.Policy().Refuse:
-		text = notLocked + ", because the policy refuses the unsigned record of the lock"
-	default:
-		text = notLocked + ", because the vault could not switch on " + retain.LocksFeature + " by itself"
-	}
-	r.Warnings = slices.Insert(r.Warnings, 0, text+`; see "Default retention" in "graven manual s3"`)
-	return r, nil
-}
-
-// lacksDefaultLock reports whether a transaction's group left a version without the lock that was due.
-func (v *Vault) lacksDefaultLock(r *Receipt) (bool, error) {
-	before, after := v.ledger.FactsBefore(r.Seq), v.ledger.FactsBefore(r.Size)
-	setting, err := before.Fact(retain.DefaultKey)
-	if err != nil || !setting.Live {
-		return false, err
-	}
-	rule, err := parseDefault(before, setting)
-	if err != nil || rule.Mode == "" {
-		return false, err
-	}
-	ops, err := r.view.Ops(r.Seq)
-	if err != nil {
-		return false, err
-	}
-	for i := range ops {
-		if !putsUserKey(&ops[i]) {
-			continue
-		}
-		lock, err := after.Fact(retain.LockKey(retention.VersionScope(ops[i].Key, ops[i].N)))
-		if err != nil || !lock.Live {
-			return err == nil, err
-		}
-	}
-	return false, nil
 }
 
 // RefusesDefaultLocks reports whether the vault has a default retention whose locks its policy does not allow.

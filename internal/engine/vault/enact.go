@@ -55,6 +55,9 @@ func (v *Vault) ProposePolicy(doc record.Policy, after uint64) (*proof.Proposal,
 		return nil, err
 	}
 	r, err := v.EncodePolicy(doc, after)
+	if err == nil {
+		err = v.checkNewOnce(&doc)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -261,7 +261,7 @@ func (c *committer) reply(g *group, view *ledger.View) {
 		}
 		receipt := &Receipt{
 			Seq: w.seq, Size: view.Head().Size, Root: view.Head().Root, Time: w.time,
-			Commit: view.CommitText(), Checkpoint: view.Note(), Replayed: w.replayed, view: view, hasLocks: w.hasLocks,
+			Commit: view.CommitText(), Checkpoint: view.Note(), Replayed: w.replayed, view: view,
 		}
 		var err error
 		if w.replayed && w.seq < g.before.Next {

@@ -44,6 +44,9 @@ func (v *Vault) SetPolicy(ctx context.Context, doc record.Policy, after uint64) 
 		return nil, err
 	}
 	r, err := v.EncodePolicy(doc, after)
+	if err == nil {
+		err = v.checkNewOnce(&doc)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -22,8 +22,7 @@ type Receipt struct {
 	Replayed   bool        // the answer to a retry: the first receipt again
 	Warnings   []string    // which values have less protection than their writer may expect
 
-	view     *ledger.View
-	hasLocks bool // the committer has just written all default locks that were due, if any
+	view *ledger.View
 }
 
 // Proof is the C2SP tlog-proof of the transaction's record against the

@@ -22,6 +22,9 @@ func (c *committer) beginsGroup() bool { return c.ledger.Tip.Next == c.vault.Vie
 // beforeRetention does what must precede the conditions of a request in a vault with retention: it watches the clock,
 // which may write records.
 func (c *committer) beforeRetention(g *group, r *Request) (err error) {
+	if err := c.refuseUnconfirmed(r); err != nil {
+		return err
+	}
 	tip := &c.ledger.Tip
 	if r.own || !tip.Policy.Retains() && !r.retention {
 		return nil

@@ -68,7 +68,6 @@ type waiter struct {
 	seq      uint64
 	time     time.Time
 	replayed bool
-	hasLocks bool  // as in Receipt
 	err      error // a refusal, to be told when what it was judged against is durable
 }
 
@@ -242,7 +241,7 @@ func (com *committer) sequence(g *group, r *Request) error {
 		g.broken = err // no version becomes durable without its lock
 		return err
 	}
-	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: at, hasLocks: !locks.refused})
+	g.waiting = append(g.waiting, waiter{r: r, seq: seq, time: at})
 	g.ops += len(r.Ops)
 	g.bytes += r.bytes
 	return nil

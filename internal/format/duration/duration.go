@@ -6,10 +6,9 @@
 package duration
 
 import (
+	"errors"
 	"fmt"
-	"regexp"
 	"strings"
-	"sync"
 	"time"
 
 	"graven/record/retention"
@@ -31,13 +30,19 @@ func parse(text string) (span, error) {
 	if exact, err := time.ParseDuration(text); err == nil {
 		return span{exact: exact}, nil
 	}
-	period, err := retention.ParsePeriod(text)
-	return span{period: period}, err
+	var s span
+	if err := s.period.UnmarshalText([]byte(text)); err != nil || s.period.Months == 0 {
+		return s, err
+	}
+	return s, CheckPeriod(text) // minutes after years are probably months
 }
 
 // parseFinite refuses the words that only a retention period can be, and a length that overflows.
 func parseFinite(text string) (span, error) {
 	s, err := parse(text)
+	if errors.Is(err, retention.ErrMinutesOrMonths) {
+		return span{}, err
+	}
 	isWord := !strings.ContainsAny(text, "0123456789")
 	if err != nil || isWord || s.periodSeconds() > maxDays*day {
 		return span{}, fmt.Errorf("duration %.40q: expected one such as 500ms, 2h, 90d or 1y6mo", text)
@@ -73,6 +78,9 @@ func Before(text string, end time.Time) (time.Time, error) {
 
 // Period reads a retention period: whole seconds, "none" or "unlimited".
 func Period(text string) (retention.Period, error) {
+	if err := CheckPeriod(text); err != nil {
+		return retention.Period{}, err
+	}
 	s, err := parse(text)
 	if s.exact < 0 || s.exact%time.Second != 0 {
 		return retention.Period{}, fmt.Errorf("the period %.40q is not valid; it must be whole seconds, and not negative", text)
@@ -81,36 +89,26 @@ func Period(text string) (retention.Period, error) {
 	return s.period, err
 }
 
-var minutesAfterYears = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(\d+) *(?:y|years?) *(\d+) *m(?:[^a-z]|$)`) })
-
-// Warnings says if a text is valid, but probably not what was meant.
-func Warnings(text string) []string {
-	s, err := parse(text)
-	if err != nil || s.period.Months == 0 {
-		return nil
+// CheckPeriod returns only [retention.ErrMinutesOrMonths], for a text that may also be a date.
+func CheckPeriod(text string) error {
+	if _, err := retention.ParsePeriod(text); errors.Is(err, retention.ErrMinutesOrMonths) {
+		return err
 	}
-	part := minutesAfterYears().FindStringSubmatch(text)
-	if part == nil {
-		return nil
-	}
-	return []string{fmt.Sprintf("%.40q means %s, because m stands for minutes; for months, write %sy%smo", text, s.period.Words(), part[1], part[2])}
+	return nil
 }
 
-var (
-	minutes    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)(\d+) *m(?:[^a-z]|$)`) })
-	partOfADay = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)\d *[hs]`) })
-)
+// Check is [CheckPeriod] for an interval or a time limit, in which m stands for minutes unless it follows years or months.
+func Check(text string) error {
+	if _, err := parse(text); errors.Is(err, retention.ErrMinutesOrMonths) {
+		return err
+	}
+	return nil
+}
 
-// PeriodWarnings is [Warnings] for a time after which data is destroyed. Other programs read 18m as months, and such a
-// period seldom has minutes without hours or seconds.
-func PeriodWarnings(text string) []string {
-	if warnings := Warnings(text); warnings != nil {
-		return warnings
+// PeriodText returns a period in a form that [Period] reads.
+func PeriodText(p retention.Period) string {
+	if CheckPeriod(p.String()) != nil {
+		return p.Words()
 	}
-	period, err := Period(text)
-	part := minutes().FindStringSubmatch(text)
-	if err != nil || part == nil || period.IsZero() || partOfADay().MatchString(text) {
-		return nil
-	}
-	return []string{fmt.Sprintf("%.40q means %s, because m stands for minutes; for months, write %smo", text, period.Words(), part[1])}
+	return p.String()
 }

@@ -29,9 +29,10 @@ const (
 	Binding           Reason = "binding"      // the write does not fit the binding of its key
 	ClassRule         Reason = "class-rule"   // the rules of a retention class forbid it
 	ExternalMasterKey Reason = "external-master-key"
-	FilesProtected    Reason = "files-protected" // the vault's files may not be deleted
-	KeyNotLost        Reason = "key-not-lost"    // a data key that still exists cannot be written off
-	KeyTooLong        Reason = "key-too-long"    // of one SQL row
+	FilesProtected    Reason = "files-protected"   // the vault's files may not be deleted
+	HoldsUnconfirmed  Reason = "holds-unconfirmed" // a restore may have lost legal holds
+	KeyNotLost        Reason = "key-not-lost"      // a data key that still exists cannot be written off
+	KeyTooLong        Reason = "key-too-long"      // of one SQL row
 	KeyringIncomplete Reason = "keyring-incomplete"
 	LeftOut           Reason = "left-out" // an export would lack data of its subject
 	Mirror            Reason = "mirror"   // the change must be made at the mirror's source
@@ -71,7 +72,7 @@ const (
 )
 
 var all = []Reason{
-	AfterCommit, AppendOnly, ApprovalsOn, Binding, ClassRule, ExternalMasterKey, FilesProtected, KeyNotLost, KeyTooLong, KeyringIncomplete,
+	AfterCommit, AppendOnly, ApprovalsOn, Binding, ClassRule, ExternalMasterKey, FilesProtected, HoldsUnconfirmed, KeyNotLost, KeyTooLong, KeyringIncomplete,
 	LeftOut, Mirror, NameRetired, NeedsApproval, NeedsClass, NeedsFeature, NeedsGrant, NeedsOverride, NeedsSignatures, NeedsSubject, NoSigningKey,
 	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, StaysReadable, UnknownClass, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
 	AwaitsWriteOff, DeltaMismatch, ExposedFile, HomeOnly, KeyringLocked, LostInSalvage, NotAProof, UnknownLogKey, WrongMethod,

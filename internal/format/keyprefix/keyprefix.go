@@ -41,8 +41,8 @@ func Warnings(prefix string) []string {
 	return nil
 }
 
-// RuleWarnings is [Warnings] for the prefix of a grant or a write-once rule. These store the text as it is given, and
-// decoding it would change which keys an existing script opens or protects.
+// RuleWarnings is [Warnings] for the prefix of a grant. That stores the text as it is given, and decoding it would change
+// which keys an existing script opens.
 func RuleWarnings(text string) []string {
 	switch prefix, err := Parse(text); {
 	case text == "":
@@ -62,9 +62,6 @@ func SpellingWarnings(prefix string) []string {
 	return []string{fmt.Sprintf("this covers only the Unicode spelling %+.80q, and not %+.80q, which looks the same; "+
 		"macOS and other systems differ in that, so add the same rule for it", prefix, other)}
 }
-
-// OnceWarnings is [RuleWarnings] for a write-once rule.
-func OnceWarnings(text string) []string { return append(RuleWarnings(text), SpellingWarnings(text)...) }
 
 // Loose returns a key without the differences that a person overlooks: case, the kind and number of slashes, and
 // folders named by dots. It serves only for warnings.

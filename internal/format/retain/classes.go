@@ -109,3 +109,12 @@ func (s Classes) with(c *retention.Class, seq uint64) Classes {
 	next.byName[c.Name] = classFact{c, seq}
 	return next
 }
+
+// WithFreeing returns the rules that a writer stores for c. A class frees its expired clear text from its first period on, and
+// never stops that. earlier may be nil. The default class can have clear text although it encrypts from the start.
+func WithFreeing(c retention.Class, earlier *retention.Class, isDefault bool) retention.Class {
+	firstPeriod := c.Expires() && (earlier == nil || !earlier.Expires())
+	hasClearText := !c.Encrypt || isDefault || earlier != nil && !earlier.Encrypt
+	c.FreeExpired = c.FreeExpired || earlier != nil && earlier.FreeExpired || firstPeriod && hasClearText
+	return c
+}

@@ -81,8 +81,7 @@ func (p *Proposal) hastens(log Log, s Classes) (bool, error) {
 		earlier := cmp.Or(s.Get(p.note.Class.Name), &retention.Class{})
 		return expiresSooner(p.note.Class, earlier) || closesExpiring(p.note.Class, earlier) || p.note.Class.Weakens(earlier) != "", nil
 	case p.under(EventPrefix):
-		takes, err := TakesEvent(log, p.Scope)
-		return s.awaitsEvents() && takes, err
+		return s.awaitsEvents(), nil
 	case p.key == LifecycleKey:
 		return s.hastenedBy(log, p.note.Prune)
 	case p.under(Prefix + DefaultTarget):

@@ -1,10 +1,9 @@
 package retain
 
 // An event starts the periods that wait for it. A reopening makes what was written since that event wait for the next one
-// (docs/format.md §56.3).
+// (docs/format.md §56.3). A writer keeps more than a verifier demands: it lets every value wait for an event that follows it.
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -24,15 +23,21 @@ func (r *Reader) startingEvent(u *Use) (event, reopened uint64, err error) {
 		return 0, 0, err
 	}
 	earlier, _ := slices.BinarySearch(events, u.Seq)
-	if earlier == 0 || !r.reopens {
+	if earlier == 0 {
 		return events[0], 0, nil
 	}
-	reopenings, err := r.recordsCovering(ReopenPrefix, u)
 	closed := events[earlier-1]
-	if reopened = firstAfter(reopenings, closed); err != nil || reopened == 0 {
-		return closed, 0, err
+	if r.reopens {
+		reopenings, err := r.recordsCovering(ReopenPrefix, u)
+		if err != nil {
+			return 0, 0, err
+		}
+		reopened = firstAfter(reopenings, closed)
 	}
-	return firstAfter(events, reopened), reopened, nil
+	if r.recorded && reopened == 0 {
+		return closed, 0, nil
+	}
+	return firstAfter(events, max(reopened, closed)), reopened, nil
 }
 
 // firstAfter returns the first of some sorted records that follows another, or 0.
@@ -112,8 +117,7 @@ func MayBeClosed(log Log, s retention.Scope) (bool, error) {
 	return false, nil
 }
 
-// StartedWarning says if the period of a new value runs already, or has ended, although the writer may expect it to wait.
-// Otherwise it returns "". u has the time of the write, and no record yet.
+// StartedWarning says if a new value has expired by its own date. Otherwise it returns "". u has the time of the write.
 func (r *Reader) StartedWarning(u Use) (string, error) {
 	c := r.classes.Get(u.Class)
 	if c == nil || c.Keep.Unlimited {
@@ -123,18 +127,5 @@ func (r *Reader) StartedWarning(u Use) (string, error) {
 		return fmt.Sprintf("class %q counts %s from a record's own date, so key %.80q of %s has expired already, and the next disposal may destroy it; "+
 			"if that date is wrong, place a hold or extend it", c.Name, c.Keep.Words(), u.Op.Key, own.Format(time.DateOnly)), nil
 	}
-	if !c.FromEvent {
-		return "", nil
-	}
-	u.Seq = upcoming
-	event, _, err := r.startingEvent(&u)
-	if err != nil || event == 0 {
-		return "", err
-	}
-	end := ""
-	if !c.Keep.IsZero() {
-		end = "expires in " + c.Keep.Words()
-	}
-	return fmt.Sprintf("record %d has the event that starts the period of class %q, so what is written now waits for no other and %s; "+
-		`to make it wait for the next one, run "graven retention event --reopen" with the selection of that event`, event, c.Name, cmp.Or(end, "expires at once")), nil
+	return "", nil
 }

@@ -67,6 +67,9 @@ func (d *run) carryOut(dispose func() error) (err error) {
 		d.foreseeFullDisk()
 		return err
 	}
+	if err := d.vault.CheckHoldsConfirmed(); err != nil { // before a block is sealed, or a lifecycle rule deletes an object
+		return err
+	}
 	pending, unpublished := d.vault.Dispose(func() { err = dispose() })
 	if unpublished == nil {
 		d.finish(pending)

@@ -22,7 +22,6 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/delta"
-	"graven/internal/maintenance/retentionadmin"
 	"graven/record/retention"
 )
 
@@ -76,13 +75,10 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 	if report.Warnings, err = releaseInArchive(ctx, v.View(), r); err != nil {
 		return nil, err
 	}
-	if v.Mirror() == "" {
-		report.Warnings = append(report.Warnings, retentionadmin.HoldWarnings(v.View())...)
-	}
 	if markers.Removed == 0 {
 		tx, err := removalOf(s, v, markers.Closed, r)
 		if err == nil {
-			err = checkHoldsKnown(v)
+			err = v.CheckHoldsConfirmed()
 		}
 		if err == nil && (r.DryRun || v.Mirror() != "") && v.View().Policy().Retains() {
 			err = v.JudgeFacts(tx)
@@ -163,15 +159,6 @@ func commit(ctx context.Context, s *store.Store, v *vault.Vault, tx *vault.Tx) e
 	}
 	if cancelErr := s.CancelRemoval(name); cancelErr != nil {
 		return errors.Join(err, cancelErr)
-	}
-	return err
-}
-
-// checkHoldsKnown refuses to remove a restored vault that may have lost holds.
-func checkHoldsKnown(v *vault.Vault) error {
-	unconfirmed, err := retentionadmin.HoldsUnconfirmed(v.View())
-	if err == nil && unconfirmed && v.View().Policy().Retains() {
-		return fmt.Errorf(`vault %q: %w: it was restored and may have lost legal holds; place them again, and run "graven hold confirm"`, v.Ledger().Name, base.ErrDenied)
 	}
 	return err
 }

@@ -132,12 +132,20 @@ func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Ch
 	if err := a.vault.Writable(); err != nil {
 		return 0, err
 	}
+	facts, err := a.vault.View().Retention()
+	if err != nil {
+		return 0, err
+	}
+	c = retain.WithFreeing(c, facts.Get(c.Name), c.Name == a.vault.Ledger().Genesis.Class)
 	f := a.newFacts(by)
 	n := retain.Note{Class: &c, Reason: by.Reason}
 	f.note(retain.ClassPrefix+c.Name, n, nil)
 	markFeatures(&f.Tx, n)
 	if f.override(by); f.err != nil {
 		return 0, f.err
+	}
+	if err := a.refuseDue(ctx, c, facts.Get(c.Name), by); err != nil {
+		return 0, err
 	}
 	known, err := a.vault.View().Facts().Fact(retain.PseudonymKey)
 	if err != nil {
@@ -192,10 +200,13 @@ func (a *Admin) Extend(ctx context.Context, s retention.Scope, until time.Time, 
 	if err != nil {
 		return 0, err
 	}
-	s = all[0]
 	if !until.After(a.vault.Clock().Now) {
 		return 0, fmt.Errorf("%w: the time %s is not in the future", base.ErrInvalid, until.Format(time.RFC3339))
 	}
+	if err := a.checkKept(ctx, s, by); err != nil {
+		return 0, err
+	}
+	s = all[0]
 	f := a.newFacts(by)
 	f.note(retain.UntilPrefix+retain.ScopeText(s), retain.Note{Until: until, Reason: by.Reason}, nil)
 	f.noteFormer(a.vault.View(), retain.UntilPrefix, all[1:], retain.Note{Until: until, Reason: by.Reason})

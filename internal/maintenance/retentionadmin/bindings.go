@@ -50,6 +50,9 @@ func (a *Admin) CheckBinding(b retention.Binding, by retention.Change) error {
 	if b.Scope.Kind == retention.OfPrefix && strings.HasPrefix(b.Scope.Value, retain.LanePrefix) {
 		return invalid(fmt.Errorf("the keys under %q belong to lanes, and cannot be bound", retain.LanePrefix))
 	}
+	if err := a.checkBoundPrefix(b); err != nil {
+		return err
+	}
 	f := a.bindingFacts(a.vault.View(), b, by)
 	if f.err != nil {
 		return f.err

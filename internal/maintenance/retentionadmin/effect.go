@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"graven/internal/engine/base"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/record/retention"
@@ -34,6 +36,23 @@ func (a *Admin) Effect(ctx context.Context, action retention.Action) (*retention
 		return nil, err
 	}
 	return &retention.Effect{Seq: s.view.Seq(), Now: s.now, Due: c.due, Later: c.later, Unkept: c.unkept, Deleted: c.deleted}, nil
+}
+
+// refuseDue refuses new rules of a class that make stored values due at once, unless the change has an override. earlier may be nil.
+func (a *Admin) refuseDue(ctx context.Context, c retention.Class, earlier *retention.Class, by retention.Change) error {
+	if by.Override || earlier != nil && c.Weakens(earlier) != "" { // the rule refuses that with its own reason
+		return nil
+	}
+	effect, err := a.Effect(ctx, retain.OverrideAction(retain.ClassPrefix+c.Name, &retain.Note{Class: &c}))
+	if err != nil || len(effect.Due) == 0 {
+		return err
+	}
+	var values uint64
+	for _, p := range effect.Due {
+		values += p.Values
+	}
+	return errreason.NeedsOverride.Errorf("%w: these rules of class %q make stored values (%d) due for destruction at once, "+
+		"so this change requires an override with a reason", base.ErrDenied, c.Name, values)
 }
 
 // effectCount is a [retention.Effect] under construction.

@@ -31,6 +31,9 @@ func (a *Admin) PlaceHold(ctx context.Context, matter string, s retention.Scope,
 	} else if earlier.Live {
 		return 0, fmt.Errorf("%w: the legal hold %q already covers %v, since record %d", base.ErrConflict, matter, s, earlier.Seq)
 	}
+	if err := a.checkKept(ctx, s, by); err != nil {
+		return 0, err
+	}
 	f := a.newFacts(by)
 	f.note(key, retain.Note{Reason: by.Reason}, nil)
 	f.noteFormer(a.vault.View(), retain.HoldPrefix+matter+"/", all[1:], retain.Note{Reason: by.Reason})

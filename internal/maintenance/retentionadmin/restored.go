@@ -22,17 +22,7 @@ func (a *Admin) ConfirmHolds(ctx context.Context, by retention.Change) (uint64, 
 	return a.commit(ctx, f)
 }
 
-// HoldsUnconfirmed reports whether the vault was adopted or is known to be rolled back, and nobody has confirmed its holds since.
-func HoldsUnconfirmed(w *ledger.View) (bool, error) {
-	lost := w.Ledger().DataKeys.Rollback()
-	if w.Epoch() == 0 && lost.To == 0 {
-		return false, nil
-	}
-	f, err := w.Facts().Fact(retain.ConfirmedKey(w.Epoch()))
-	return !f.Live || f.Seq < lost.From, err
-}
-
-const unconfirmedWarning = `the vault was restored and may have lost legal holds, so scheduled expiry and disposal are off; ` +
+const unconfirmedWarning = `the vault was restored and may have lost legal holds, so it destroys nothing; ` +
 	`check "graven hold list", place the lost holds again, and run "graven hold confirm"`
 
 // restoreWarnings returns what remains to be done after a restore.
@@ -57,9 +47,9 @@ func (a *Admin) restoreWarnings(w *ledger.View, facts *ledger.Retention) (warnin
 	return append(warnings, HoldWarnings(w)...)
 }
 
-// HoldWarnings returns the warning that every destroying command gives between a restore and the confirmation of its holds.
+// HoldWarnings returns the warning that reports have between a restore and the confirmation of its holds.
 func HoldWarnings(w *ledger.View) []string {
-	unconfirmed, err := HoldsUnconfirmed(w)
+	unconfirmed, err := vault.HoldsUnconfirmed(w)
 	_, unadopted, markErr := vaultdir.ReadRestored(w.Ledger().Dir)
 	switch err = cmp.Or(err, markErr); {
 	case err != nil:

@@ -47,11 +47,11 @@ func fromTimestamp(t *timestamppb.Timestamp) time.Time {
 // Class returns the message of a class.
 func Class(c retention.Class) *ledgerpb.RetentionClass {
 	m := &ledgerpb.RetentionClass{
-		Name: c.Name, Keep: c.Keep.String(), FromEvent: c.FromEvent, Mode: string(c.Mode), Encrypt: c.Encrypt, Closed: c.Closed, Officers: c.Officers,
+		Name: c.Name, Keep: duration.PeriodText(c.Keep), FromEvent: c.FromEvent, Mode: string(c.Mode), Encrypt: c.Encrypt, Closed: c.Closed, Officers: c.Officers,
 		FromOwnDate: c.FromOwnDate, FreeExpired: c.FreeExpired,
 	}
 	if !c.PruneAfter.IsZero() {
-		m.PruneAfter = c.PruneAfter.String()
+		m.PruneAfter = duration.PeriodText(c.PruneAfter)
 	}
 	return m
 }

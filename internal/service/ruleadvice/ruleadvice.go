@@ -5,12 +5,11 @@ package ruleadvice
 import (
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
-	"unicode"
 
 	"graven"
 	"graven/internal/format/appendonly"
+	"graven/internal/format/keyprefix"
 )
 
 // Catalog lists the current keys with a prefix in the key space of SQL.
@@ -53,46 +52,23 @@ func (list Catalog) GrantedTable(name string) []string {
 	return nil
 }
 
-// maxProbes bounds the look-ups for one prefix.
-const maxProbes = 500
+// Keys adapts the listing of a view.
+func Keys(list func(graven.Query) iter.Seq2[graven.Entry, error]) keyprefix.Keys {
+	return func(prefix, from string) (string, error) {
+		for e, err := range list(graven.Query{Prefix: []byte(prefix), From: []byte(from), Limit: 1, Deleted: true}) {
+			return string(e.Key), err
+		}
+		return "", nil
+	}
+}
 
-// Prefix warns if no key has a prefix, but some have it in another case.
+// Prefix warns if no key has the prefix of a grant, but some have it in another case.
 func Prefix(list func(graven.Query) iter.Seq2[graven.Entry, error], prefix string) []string {
-	probes := 0
-	used := func(start string) bool {
-		probes++
-		if probes > maxProbes {
-			return false
-		}
-		for _, err := range list(graven.Query{Prefix: []byte(start), Limit: 1, Deleted: true}) {
-			return err == nil
-		}
-		return false
-	}
-	if used(prefix) {
-		return nil
-	}
-	other := spelling(used, "", []rune(prefix))
+	other, _ := keyprefix.OtherCase(prefix, Keys(list))
 	if other == "" {
 		return nil
 	}
 	return []string{fmt.Sprintf("no key begins with %.80q, but some begin with %.80q; a prefix is case-sensitive, so this does not cover them", prefix, other)}
-}
-
-// spelling extends start by the characters of rest, in any case, to a prefix that is used. It returns "" if there is none.
-func spelling(used func(string) bool, start string, rest []rune) string {
-	if len(rest) == 0 {
-		return start
-	}
-	for _, r := range slices.Compact([]rune{unicode.ToLower(rest[0]), unicode.ToUpper(rest[0])}) {
-		if !used(start + string(r)) {
-			continue
-		}
-		if found := spelling(used, start+string(r), rest[1:]); found != "" {
-			return found
-		}
-	}
-	return ""
 }
 
 // Replaced is the warning for a second grant to a credential. The arguments describe the first.

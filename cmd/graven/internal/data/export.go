@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,7 +26,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 		Use:   "export DIR [--prefix P] [--at AT] [--no-metadata] | export DIR --tlog | export DIR --audit-package [--prefix P] [--table NAME] [--hold MATTER] [--at AT]",
 		Short: "Write values to files, an audit package, or the log for a web server to publish",
 		Long: "Write the value of every key that begins with P to a file in DIR. The file's path is the key without\n" +
-			"P. Existing files of the same name are replaced, and other files are left alone.\n\n" +
+			"P. Existing files of the same name are replaced, and other files are left alone. P also selects its\n" +
+			"other Unicode spellings, unless it is written in base64.\n\n" +
 			"With --audit-package, write a folder that a regulator or an auditor can verify without the store.\n" +
 			"With --data-subject, answer an access request. With --tlog, write the log for a web server to\n" +
 			"publish." +
@@ -53,7 +55,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"--data-subject writes every version of that subject's keys, appended values and rows with their\n" +
 			"trail, and lists the versions of those keys that are not the subject's. Proofs can name other keys,\n" +
 			"so they are added only with --audit-package. --all-vaults writes a folder DIR/VAULT for each vault\n" +
-			"that has the subject.",
+			"that has the subject. A matter with holds in other vaults requires --all-vaults or --vault.",
 		Example: "  graven export /tmp/then --prefix documents/ --at 2026-11-21\n  graven export /var/www/log --tlog\n  graven export handover --audit-package --prefix trades/",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) (err error) {
@@ -95,13 +97,17 @@ func exportCommand(a *cli.App) *cobra.Command {
 			}
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(v target.Ledger, w target.View) error {
 				from, err := sourceDuring(treeSource{w, v}, audit.dates)
+				if err != nil {
+					return err
+				}
+				prefixes, err := spellingsOf(from.View, prefix, start)
 				if err == nil {
-					err = from.followS3(start)
+					err = refuseEqualPaths(from.treeSource, prefixes)
 				}
 				if err != nil {
 					return err
 				}
-				return exportTree(cmd.Context(), a, from, argv[0], filetree.ExportOptions{Prefix: string(start), NoMetadata: noMetadata})
+				return exportTree(cmd.Context(), a, from, argv[0], prefixes, filetree.ExportOptions{NoMetadata: noMetadata})
 			})
 		},
 	}
@@ -144,8 +150,8 @@ func (s treeSource) hasPrefix(prefix string) bool {
 	return false
 }
 
-// exportTree writes the keys to dir and prints the summary.
-func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o filetree.ExportOptions) error {
+// exportTree writes the keys with some prefixes to dir and prints the summary.
+func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, prefixes []string, o filetree.ExportOptions) error {
 	if err := cli.Outside("DIR", dir); err != nil {
 		return err
 	}
@@ -158,18 +164,25 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o
 		}
 		a.Talk("%s %s: %s", outcome, name, cli.OneLine(why))
 	}
-	r, err := filetree.Export(ctx, from, dir, o)
-	p.End()
-	if err != nil {
-		return err
+	var r filetree.ExportResult
+	for _, o.Prefix = range slices.Backward(prefixes) { // the notes below are about the first
+		err := from.followS3([]byte(o.Prefix))
+		if err == nil {
+			o.Earlier = r
+			r, err = filetree.Export(ctx, from, dir, o)
+		}
+		if err != nil {
+			p.End()
+			return err
+		}
 	}
+	p.End()
 	if o.Prefix != "" && r == (filetree.ExportResult{}) && !from.hasPrefix(o.Prefix) {
 		a.Talk("note: no key begins with %s at seq %d; see the keys with: graven list --at %[2]d", cli.FormatKey([]byte(o.Prefix)), from.Seq())
 	}
 	if folder := o.Prefix + "/"; r.Skipped > 0 && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/") && from.hasPrefix(folder) {
 		a.Talk("note: the prefix does not end with /; to export that folder, use --prefix %s", cli.Quote(cli.FormatKey([]byte(folder))))
 	}
-	warnOfSpellings(a, from.View, o.Prefix)
 	noteOmissions(ctx, a, from, []byte(o.Prefix))
 	seq, links := from.Seq(), ""
 	out := map[string]any{"files": r.Files, "bytes": r.Bytes, "skipped": r.Skipped, "damaged": r.Damaged, "seq": seq}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -115,6 +116,12 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	if err := r.selection.Check(); err != nil {
 		return cli.Usage("%w", err)
 	}
+	if err := refusePartOfMatter(ctx, a, p); err != nil {
+		return err
+	}
+	if r.selection.Prefix, err = storedSpelling(ctx, a, prefix, r.selection.Prefix); err != nil {
+		return err
+	}
 	r.options = export.Options{Unsigned: p.unsigned || !p.enabled}
 	if p.subject != "" {
 		if err := refuseIncomplete(ctx, a, p); err != nil {
@@ -125,11 +132,23 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	if err != nil {
 		return err
 	}
-	if p.hold != "" && !p.allVaults && target.HoldsPerson(ctx, a, p.hold) {
-		target.WarnOfOtherHolds(ctx, a, p.hold)
-	}
 	warnOfKeptOmissions(ctx, a, report)
 	return printPackage(a, dir, report, !r.options.Unsigned, p.enabled)
+}
+
+// refusePartOfMatter refuses the package of one vault for a matter that may have holds in others, unless the user has chosen it.
+func refusePartOfMatter(ctx context.Context, a *cli.App, p *packageFlags) error {
+	if p.hold == "" || p.allVaults || a.Conf.VaultFlag {
+		return nil
+	}
+	switch elsewhere, err := target.OtherHolds(ctx, a, p.hold); {
+	case len(elsewhere) > 0:
+		return cli.Usage("the matter %q has holds in the vaults %q; to export all of it, add --all-vaults, or for this vault only, --vault %s",
+			p.hold, slices.Sorted(maps.Keys(elsewhere)), a.Conf.Vault)
+	case err != nil:
+		return cli.WithHint(fmt.Errorf("the matter %q may have holds in other vaults: %w", p.hold, err), "To export this vault only, add --vault "+a.Conf.Vault+".")
+	}
+	return nil
 }
 
 // ProveSearch writes the audit package of a search at a record.

@@ -1,18 +1,93 @@
 package data
 
-// An export selects by bytes, so it says which keys it leaves out although they look the same.
+// An export covers the keys that look like its prefix but have another Unicode spelling, as a hold does. A prefix in base64
+// selects only its own bytes.
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
+	"graven"
 	"graven/audit/pack"
 	"graven/audit/pack/export"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/keyprefix"
 	"graven/internal/format/spelling"
+	"graven/internal/service/ruleadvice"
 	"graven/record/retention"
 )
+
+// spellingsOf returns the spellings of a prefix that some key has, or else the prefix itself. typed is the flag's value.
+func spellingsOf(w target.View, typed string, prefix []byte) ([]string, error) {
+	own := string(prefix)
+	if strings.HasPrefix(typed, keyprefix.Encoded) {
+		return []string{own}, nil
+	}
+	others, err := target.OtherSpellings(w, own)
+	if errors.Is(err, graven.ErrDenied) { // the grant covers only this spelling
+		return []string{own}, nil
+	}
+	used := true
+	if err == nil && len(others) > 0 {
+		used, err = ruleadvice.Keys(w.List).Begins(own)
+	}
+	if used {
+		others = slices.Insert(others, 0, own)
+	}
+	return others, err
+}
+
+// refuseEqualPaths refuses an export in which keys of several spellings would become the same file.
+func refuseEqualPaths(from treeSource, prefixes []string) error {
+	if len(prefixes) == 1 {
+		return nil
+	}
+	paths := map[string]bool{}
+	for _, prefix := range prefixes {
+		for e, err := range from.List(graven.Query{Prefix: []byte(prefix)}) {
+			if err != nil {
+				return err
+			}
+			path := string(e.Key[len(prefix):])
+			if paths[path] && e.Type != treemeta.MediaType {
+				return severalSpellings(fmt.Sprintf("the file %q would get two values", path), prefixes)
+			}
+			paths[path] = true
+		}
+	}
+	return nil
+}
+
+func severalSpellings(problem string, prefixes []string) error {
+	var flags []string
+	for _, prefix := range prefixes {
+		flags = append(flags, "--prefix "+target.ExactPrefix(prefix))
+	}
+	return cli.Usage("keys have several Unicode spellings of this prefix, and %s; export each to a folder of its own, with %s", problem, strings.Join(flags, " and with "))
+}
+
+// storedSpelling returns the prefix of a package as the vault's keys spell it.
+func storedSpelling(ctx context.Context, a *cli.App, typed string, prefix []byte) (stored []byte, err error) {
+	if spelling.Usual(string(prefix)) == "" {
+		return prefix, nil
+	}
+	err = target.WithLedger(ctx, a, true, func(v target.Ledger) error {
+		all, err := spellingsOf(v.View(), typed, prefix)
+		if err != nil {
+			return err
+		}
+		if stored = []byte(all[0]); len(all) > 1 {
+			return severalSpellings("a package proves only one", all)
+		}
+		return nil
+	})
+	return stored, err
+}
 
 // warnOfSpellings leaves out the spellings that the export selects too.
 func warnOfSpellings(a *cli.App, w target.View, prefix string, selected ...string) {
@@ -25,20 +100,14 @@ func warnOfSpellings(a *cli.App, w target.View, prefix string, selected ...strin
 	}
 }
 
-// warnOfKeptOmissions names what a package leaves out, although its prefix was probably meant to cover it. A server before
-// release 0.5.0 also leaves out what a hold keeps in another spelling, or by a file's own date.
+// warnOfKeptOmissions names what a package leaves out, although its matter holds it. A server before
+// release 0.5.0 leaves out what a hold keeps in another spelling, or by a file's own date.
 func warnOfKeptOmissions(ctx context.Context, a *cli.App, r *pack.Report) {
-	prefix, matter := string(r.Selection.Prefix), r.Selection.Hold
-	if a.Conf.Server == "" || slices.Contains(r.Notes, export.RespelledNote) || slices.Contains(r.Notes, export.OwnDatesNote) {
-		matter = ""
-	}
-	if matter == "" && spelling.Usual(prefix) == "" {
+	matter := r.Selection.Hold
+	if matter == "" || a.Conf.Server == "" || slices.Contains(r.Notes, export.RespelledNote) || slices.Contains(r.Notes, export.OwnDatesNote) {
 		return
 	}
 	err := target.WithLedger(ctx, a, true, func(v target.Ledger) error {
-		if warnOfSpellings(a, v.View(), prefix); matter == "" {
-			return nil
-		}
 		holds, err := v.Retention().Holds(ctx, r.Position)
 		var names []string
 		hasDates := false

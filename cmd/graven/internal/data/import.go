@@ -38,16 +38,19 @@ func importCommand(a *cli.App) *cobra.Command {
 			"\"graven export\" restores. Without it, links and empty folders are listed as skipped. Other file\n" +
 			"types and the store's own directory always are.\n\n" +
 			"A file's modification time is its own date, by which holds, packages and classes can select or count.\n" +
-			"--mail-dates takes a mail's from its Date header instead, in .eml files and in a Maildir.\n\n" +
+			"--mail-dates takes a mail's from its header instead, in .eml files and in a Maildir: the later of Date\n" +
+			"and the topmost Received.\n\n" +
 			"--delete deletes the keys under P whose files are gone. P must end with /. Keys of paths that are\n" +
-			"excluded, skipped or unreadable are kept. Without --delete, no file's key is deleted. A DIR without\n" +
-			"files, such as a drive that is not mounted, is refused unless you add --allow-empty.\n\n" +
+			"excluded, skipped or unreadable are kept. Without --delete, no file's key is deleted. A folder that\n" +
+			"has lost all its files, as a drive that is not mounted has, is refused unless you add --allow-empty.\n\n" +
 			"--exclude takes a pattern as in .gitignore: '*.tmp' and '.git' match at any depth, 'build/' matches\n" +
 			"only folders, and a pattern with another / in it, such as 'a/**/b', is relative to DIR.\n\n" +
 			"--class and --data-subject apply to all files. A file with the same bytes is written again if its\n" +
-			"key has another class or subject than these flags or its binding give, or if its value was erased.\n\n" +
-			"A file that cannot be read, changes while it is read, or is refused by the vault is listed, and the\n" +
-			"others are still imported. The exit code is then 7, or 4 if a policy or grant refused a file.\n\n" +
+			"key has another class or subject than these flags or its binding give. A file whose value was erased\n" +
+			"is skipped until it changes.\n\n" +
+			"A file that cannot be read, changes while it is read, holds a private key of Graven, or is refused by\n" +
+			"the vault is listed, and the others are still imported. The exit code is then 7, or 4 if a policy or\n" +
+			"grant refused a file.\n\n" +
 			"Files are committed in transactions of up to 256 files or 8 MiB, and each receipt is printed once\n" +
 			"its transaction is durable. If an import is interrupted, run it again to resume.",
 		Example: "  graven import ~/documents --prefix documents/\n" +
@@ -90,7 +93,7 @@ func importCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().BoolVar(&o.Metadata, "metadata", false, "also record modes, modification times, symbolic links and empty folders")
 	cmd.Flags().BoolVar(&o.MailDates, "mail-dates", false, "with --metadata, record the date in a mail's header as its modification time")
 	cmd.Flags().BoolVar(&o.Delete, "delete", false, "delete the keys under the prefix whose files are gone")
-	cmd.Flags().BoolVar(&o.AllowEmpty, "allow-empty", false, "with --delete, accept a folder without files and delete the keys of all files")
+	cmd.Flags().BoolVar(&o.AllowEmpty, "allow-empty", false, "with --delete, accept folders without files and delete their keys")
 	cmd.Flags().StringArrayVar(&exclude, "exclude", nil, "leave out the paths that match this `pattern`; may be repeated")
 	cmd.Flags().StringVar(&o.Type, "type", "", "media type of all files, instead of the one for their extension")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "list what would be stored and deleted, and write nothing")
@@ -138,6 +141,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 		verb = "would import"
 	}
 	o.Now, o.Memory = a.Now, importMemory(a, dir, o.Prefix)
+	o.Destination = fmt.Sprintf("%q %q %q", v.VKeys(), f.Class, f.DataSubject)
 	o.Store, _ = os.Stat(a.Conf.Store) // with --server there may be none
 	advice := "Leave out a refused file with --exclude, or store it under another key with: graven put KEY FILE"
 	o.Skipped = func(path, why string) {
@@ -147,9 +151,6 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 		if errors.Is(err, errreason.NeedsSubject) {
 			advice = "Import the files of each person separately, with --data-subject SUBJECT."
 		}
-	}
-	o.SigningKey = func(path string) {
-		a.Talk("warning: %s is a signing key. Once it is imported, every reader of the vault can get it, even after a delete. Leave it out with --exclude.", cli.OneLine(path))
 	}
 	o.Warn = func(text string) { a.Talk("warning: %s", cli.OneLine(text)) }
 	o.Planned = func(action filetree.Action) error { return printAction(a, action) }
@@ -161,11 +162,8 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 		return err
 	}
 	defer tree.Close()
-	for _, text := range tree.Unmatched() {
-		a.Talk("note: --exclude %q matches nothing; a pattern with a / in it is relative to %s", text, cli.OneLine(dir))
-		if strings.ContainsAny(text, ", ") {
-			a.Talk("note: --exclude takes one pattern; repeat the flag for more")
-		}
+	if err := tree.CheckExcludes(); err != nil {
+		return cli.Usage("%w", err)
 	}
 	if noRules != nil {
 		a.Talk("protection: the vault's classes and bindings apply, but this command could not read them")
@@ -178,9 +176,9 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	p = a.NewProgress(verb)
 	r, err := tree.Import(ctx, vault)
 	p.End()
-	if errors.Is(err, filetree.ErrEmpty) {
+	if errors.As(err, new(*filetree.EmptyError)) {
 		return cli.WithHint(
-			cli.Usage("--delete: %s: %w, so the keys of all files would be deleted", dir, err),
+			cli.Usage("--delete: %w, so the keys of all its files would be deleted", err),
 			"Nothing was changed. Check the path, and that its drive is mounted. If the files are really gone, add --allow-empty.",
 		)
 	}

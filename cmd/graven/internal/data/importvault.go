@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"graven"
@@ -81,32 +82,57 @@ func (t treeVault) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 
 func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
 	err := treeSource{t.v.View(), t.v}.WriteValue(w, e)
-	if errors.Is(err, graven.ErrErased) && e.Type != treemeta.MediaType {
-		t.warnGone(e.Key, errors.Is(err, graven.ErrWrittenOff))
+	if errors.Is(err, graven.ErrWrittenOff) && e.Type != treemeta.MediaType {
+		t.warnLost(e.Key)
 	}
 	if unproven(err) {
-		t.a.Warn("the server calls " + cli.FormatKey(e.Key) + " erased, without a proof, so an import may store it again")
-		return errors.Join(err, graven.ErrErased) // a false claim can only cause a write of what the folder has
+		t.a.Warn("the server calls " + cli.FormatKey(e.Key) + " erased, without a proof")
+		return errors.Join(err, graven.ErrErased)
 	}
 	return err
 }
 
-func (t treeVault) warnGone(key []byte, lost bool) {
-	gone := " was erased"
-	if lost {
-		gone = " is lost"
-	}
-	t.a.Warn("the value of " + cli.FormatKey(key) + gone + ", but its file is still there, so an import stores it again")
+func (t treeVault) warnLost(key []byte) {
+	t.a.Warn("the value of " + cli.FormatKey(key) + " is lost, but its file is still there, so an import stores it again")
 }
 
-// Keeps accepts a server's claims, because a false one can only cause an error, or a write of what the folder has.
+// ErasedSince takes the time of a version's erasure for that of its write if the caller may not read records.
+func (t treeVault) ErasedSince(key []byte, since time.Time) (erased []graven.Entry) {
+	const most = 16 // the file was not touched after any of these versions, so other writers made all but one
+	w, seen := t.v.View(), 0
+	for e, err := range w.History(key) {
+		if seen++; err != nil || seen > most {
+			break
+		}
+		var written time.Time
+		if line, err := target.OneRecord(w, e.Seq); err == nil {
+			if r, err := record.Parse(line); err == nil {
+				written = r.Time
+			}
+		}
+		if !written.IsZero() && written.Before(since) {
+			break
+		}
+		if !e.Live {
+			continue
+		}
+		if where, err := w.Locate(e); err == nil && where.State == retention.Erased && where.By != nil && !where.By.Time.Before(since) {
+			erased = append(erased, e)
+		}
+	}
+	return erased
+}
+
+// Keeps accepts a server's claims, because the server could as well drop the write that they prevent.
 func (t treeVault) Keeps(e graven.Entry) (bool, error) {
 	w := t.v.View()
 	switch where, err := w.Locate(e); {
 	case err != nil:
 		return false, err
 	case where.By != nil:
-		t.warnGone(e.Key, where.State == retention.WrittenOff)
+		if where.State == retention.WrittenOff {
+			t.warnLost(e.Key)
+		}
 		return false, nil
 	case where.Gone(): // a new version would refer to the same block
 		return false, &target.AnsweredError{Text: "its stored value " + fateOf(where), Kind: graven.ErrDamaged}

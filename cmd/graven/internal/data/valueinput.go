@@ -66,23 +66,25 @@ func (in *valueInput) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// warnIfUnread follows the reading of the value.
-func (in *valueInput) warnIfUnread(a *cli.App) {
-	if !in.hasData && in.keyNamesFile() {
-		a.Warn(fmt.Sprintf("standard input is empty, so the value has 0 bytes; the file %s was not read. To store it, run: graven put %[1]s %[1]s",
-			cli.Quote(in.argv[0])))
+// refuseUnread follows the reading of the value. It refuses an empty one for a key that names a file, which was probably meant.
+func (in *valueInput) refuseUnread() error {
+	if in.hasData || !in.keyNamesFile() {
+		return nil
 	}
+	return cli.WithHint(cli.Usage("standard input is empty, and the key %s is also a file, which would not be read", cli.Quote(in.argv[0])),
+		fmt.Sprintf("To store the file, run: graven put %[1]s %[1]s\nFor an empty value, give - as FILE.", cli.Quote(in.argv[0])))
 }
 
-// warnIfTwoFiles notices a pattern such as *.txt that a shell has expanded to two names. The first becomes the key.
-func (in *valueInput) warnIfTwoFiles(a *cli.App) {
+// refuseTwoFiles notices a pattern such as *.txt that a shell has expanded to two names. The first would become the key.
+func (in *valueInput) refuseTwoFiles() error {
 	if in.at != 1 {
-		return
+		return nil
 	}
 	key, errKey := os.Stat(in.argv[0])
 	file, errFile := os.Stat(in.argv[1])
-	if errKey == nil && errFile == nil && key.Mode().IsRegular() && file.Mode().IsRegular() && !os.SameFile(key, file) {
-		a.Warn(fmt.Sprintf("the key %s is also a file, but it gets the bytes of %s, and that file is not stored; to store several files, use graven import DIR",
-			cli.Quote(in.argv[0]), cli.Quote(in.argv[1])))
+	if errKey != nil || errFile != nil || !key.Mode().IsRegular() || !file.Mode().IsRegular() || os.SameFile(key, file) {
+		return nil
 	}
+	return cli.WithHint(cli.Usage("the key %s is also a file, but it would get the bytes of %s", cli.Quote(in.argv[0]), cli.Quote(in.argv[1])),
+		fmt.Sprintf("To store several files, use graven import DIR. If you mean this key, give the value on standard input: - <%s", cli.Quote(in.argv[1])))
 }

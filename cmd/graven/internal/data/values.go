@@ -57,7 +57,9 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 		if err := in.open(ctx, a); err != nil {
 			return err
 		}
-		in.warnIfTwoFiles(a)
+		if err := in.refuseTwoFiles(); err != nil {
+			return err
+		}
 	}
 	return target.WithKeyValues(ctx, a, false, func(v target.Ledger) error {
 		if err := askFiling(v, id, key, f); err != nil {
@@ -74,7 +76,10 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 		if err != nil {
 			return err
 		}
-		in.warnIfUnread(a)
+		if err := in.refuseUnread(); err != nil {
+			c.Discard()
+			return err
+		}
 		tx, err := v.Begin(id, f)
 		if err != nil {
 			c.Discard()

@@ -96,9 +96,9 @@ func approveCommand(a *cli.App) *cobra.Command {
 		Args: cli.Args(cobra.RangeArgs(2, 3)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			action := retention.Action{Kind: retention.ActionKind(argv[0]), Target: argv[1], To: strings.Join(argv[2:], "")}
-			period, err := duration.Period(expires)
+			end, err := duration.After(expires, a.Now)
 			switch {
-			case err != nil || period.Unlimited || period.IsZero():
+			case err != nil || !end.After(a.Now):
 				return cli.Usage("--expires %q: expected a period such as 2h or 7d", expires)
 			case withdraw && (dryRun || reason != "" || cmd.Flags().Changed("expires")):
 				return cli.Usage("--withdraw cannot be used with --dry-run, --reason or --expires")
@@ -113,7 +113,7 @@ func approveCommand(a *cli.App) *cobra.Command {
 			}
 			var until time.Time
 			if !withdraw {
-				until = period.End(a.Now)
+				until = end
 			}
 			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 				return approve(ctx, a, m, action, until, by)

@@ -14,9 +14,9 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/appendonly"
+	"graven/internal/format/keyprefix"
 	"graven/internal/format/retain"
 	"graven/internal/service/filing"
-	"graven/internal/service/ruleadvice"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/syntax"
@@ -31,17 +31,17 @@ type bindingFlags struct {
 
 func addBindingFlags(cmd *cobra.Command) *bindingFlags {
 	o, f := &bindingFlags{scopeFlags: scopeFlags{cmd, "--prefix, --table"}}, cmd.Flags()
-	f.String(string(retention.OfPrefix), "", "the keys with this prefix")
-	f.String(string(retention.OfTable), "", "the rows of this SQL table")
+	f.StringArray(string(retention.OfPrefix), nil, "the keys with this `prefix`; repeatable")
+	f.StringArray(string(retention.OfTable), nil, "the rows of this SQL `table`; repeatable")
 	f.Bool("all", false, "all keys, appended values and tables that have no other binding")
 	f.BoolVar(&o.override, "override", false, "allow a change that protects later values less")
 	reasonFlag(cmd, &o.reason)
 	return o
 }
 
-func (o *bindingFlags) scope() (retention.Scope, error) {
+func (o *bindingFlags) scopes() ([]retention.Scope, error) {
 	if o.override && strings.TrimSpace(o.reason) == "" {
-		return retention.Scope{}, cli.Usage("--override requires --reason TEXT")
+		return nil, cli.Usage("--override requires --reason TEXT")
 	}
 	return o.required()
 }
@@ -69,8 +69,9 @@ func bindCommand(a *cli.App) *cobra.Command {
 	f.IntVar(&b.SubjectSegment, "subject-segment", 0, "take the data subject from part `N` of the key")
 	f.StringVar(&b.SubjectColumn, "subject-column", "", "take the data subject from this column of the table")
 	dryRun := f.Bool("dry-run", false, dryRunOfRule)
-	cmd.RunE = func(cmd *cobra.Command, argv []string) (err error) {
-		if b.Scope, err = o.scope(); err != nil {
+	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
+		scopes, err := o.scopes()
+		if err != nil {
 			return err
 		}
 		if err := cli.RefuseEmpty(cmd, "subject-column"); err != nil {
@@ -80,16 +81,28 @@ func bindCommand(a *cli.App) *cobra.Command {
 			return cli.Usage("--subject-segment counts from 1")
 		}
 		b.Class, b.RequireSubject = argv[0], b.RequireSubject && b.SubjectSegment == 0 && b.SubjectColumn == "" // these imply it
-		if err := b.Check(); err != nil {
-			return cli.Usage("%w", err)
+		for _, b.Scope = range scopes {
+			if err := b.Check(); err != nil {
+				return cli.Usage("%w", err)
+			}
 		}
-		if *dryRun {
-			return previewBinding(cmd.Context(), a, b)
+		check := func(s retention.Scope, keys keyprefix.Keys) error {
+			if s.Kind != retention.OfPrefix {
+				return nil
+			}
+			return keyprefix.CheckRule(s.Value, keys, func(other string) bool {
+				return slices.Contains(scopes[:slices.Index(scopes, s)], retention.Scope{Kind: s.Kind, Value: other})
+			})
 		}
-		return withScope(cmd.Context(), a, &b.Scope, func(v target.Ledger) error {
-			return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
-				by.Override = o.override
-				return bind(ctx, a, v, b, by)
+		return eachScope(cmd.Context(), a, scopes, check, func(s retention.Scope) error {
+			if b.Scope = s; *dryRun {
+				return previewBinding(cmd.Context(), a, b)
+			}
+			return withScope(cmd.Context(), a, &b.Scope, func(v target.Ledger) error {
+				return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+					by.Override = o.override
+					return bind(ctx, a, v, b, by)
+				})
 			})
 		})
 	}
@@ -129,9 +142,6 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 		return 0, notFound(err, "Create the class first: graven retention set "+b.Class)
 	}
 	a.Talk("From now on, %s.\nClass %s: %s.", cli.OneLine(b.String()), b.Class, describeClass(class))
-	if onlyKeys {
-		a.Warn(ruleadvice.Prefix(v.View().List, b.Scope.Value)...)
-	}
 	switch c := coverageOf(ctx, v, b.Scope); {
 	case c.noTable:
 		a.Talk("warning: %s does not exist yet; it gets the class when it is created", cli.OneLine(b.Scope.String()))
@@ -193,19 +203,21 @@ func unbindCommand(a *cli.App) *cobra.Command {
 	}
 	o := addBindingFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		s, err := o.scope()
+		scopes, err := o.scopes()
 		if err != nil {
 			return err
 		}
-		return change(cmd.Context(), a, o.reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-			by.Override = o.override
-			effect := forecastOf(ctx, m, retain.OverrideAction(retain.BindKey(s), nil))
-			seq, err := m.(retention.Binder).Unbind(ctx, s, by)
-			defer effect.say(a, err)
-			if err == nil {
-				a.Talk("The binding of %s is removed. Stored values keep their class.", cli.OneLine(s.String()))
-			}
-			return seq, notFound(err, "See the bindings with: graven retention list")
+		return eachScope(cmd.Context(), a, scopes, nil, func(s retention.Scope) error {
+			return change(cmd.Context(), a, o.reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+				by.Override = o.override
+				effect := forecastOf(ctx, m, retain.OverrideAction(retain.BindKey(s), nil))
+				seq, err := m.(retention.Binder).Unbind(ctx, s, by)
+				defer effect.say(a, err)
+				if err == nil {
+					a.Talk("The binding of %s is removed. Stored values keep their class.", cli.OneLine(s.String()))
+				}
+				return seq, notFound(err, "See the bindings with: graven retention list")
+			})
 		})
 	}
 	return cmd

@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
+	"graven/internal/format/retain"
 	"graven/record/retention"
 )
 
@@ -56,8 +57,9 @@ func setCommand(a *cli.App) *cobra.Command {
 		Short: "Create a class, or change its rules",
 		Long: "Create a retention class, or change its rules. Rules that you do not name stay as they are. The period\n" +
 			"and the mode also apply to the values that the class already has. Encryption applies to new values.\n" +
-			"The command says what existing data the change makes due, for which it reads the records of the class.\n\n" +
-			"PERIOD has whole numbers with the units y, mo, w, d, h, m (minutes) and s, such as 6y or 1y6mo. It\n" +
+			"The command says what existing data the change makes due, for which it reads the records of the class.\n" +
+			"A change that makes stored values due at once requires --override with a --reason.\n\n" +
+			"PERIOD has whole numbers with the units y, mo, w, d, h, minutes and s, such as 6y or 1y6mo. It\n" +
 			"can also be \"unlimited\", or \"none\", which is the default.\n\n" +
 			"In compliance mode, nobody can shorten the period or leave the mode. In governance mode, which is the\n" +
 			"default, --override with a --reason can. If the class has officers, only they can override it.\n\n" +
@@ -65,8 +67,9 @@ func setCommand(a *cli.App) *cobra.Command {
 			"ago. Current versions stay, and so does whatever a period, a lock or a hold keeps.\n\n" +
 			"--from-own-date counts the period of a file from the date that graven import --metadata records for it,\n" +
 			"which is the importer's claim. Only a new class can choose it.\n\n" +
-			"Expired values in clear text go only after --close, or with --free-expired.\n\n" +
-			"--encrypt and --close cannot be undone.",
+			"graven dispose frees what has expired. For a class that keeps its expired clear text, which\n" +
+			"graven retention list shows, --free-expired switches that on.\n\n" +
+			"--encrypt, --close and --free-expired cannot be undone.",
 		Example: "  graven retention set trades --keep 6y --mode compliance --encrypt\n" +
 			"  graven retention set main --prune-after 30d\n" +
 			"  graven retention set accounts --keep 5y --from-event --officer carol\n" +
@@ -86,10 +89,10 @@ func setCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("--officer and --no-officers cannot be used together")
 			}
 			if o.dryRun {
-				return previewRule(cmd.Context(), a, func(_ target.Ledger, rules *retention.Overview) (retention.Action, error) {
+				return previewRule(cmd.Context(), a, func(v target.Ledger, rules *retention.Overview) (retention.Action, error) {
 					c := classNamed(rules, argv[0])
 					err := o.apply(cmd.Flags(), &c)
-					return classAction(c), err
+					return classAction(asStored(v, rules, c)), err
 				})
 			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
@@ -107,11 +110,11 @@ func setCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&o.encrypt, "encrypt", false, "encrypt new values, so that they can be shredded")
 	f.BoolVar(&o.fromEvent, "from-event", false, "start the period with graven retention event instead of with the write")
 	f.BoolVar(&o.fromOwnDate, "from-own-date", false, "for a new class: start the period at a record's own date instead of with the write")
-	f.BoolVar(&o.freeExpired, "free-expired", false, "let graven dispose destroy expired clear text although the class is not closed")
+	f.BoolVar(&o.freeExpired, "free-expired", false, "for a class that keeps its expired clear text: let graven dispose destroy that")
 	f.BoolVar(&o.close, "close", false, "accept no more values in this class, permanently")
 	f.StringArrayVar(&o.officers, "officer", nil, "an actor who may override governance mode; repeat it to name all of them")
 	f.BoolVar(&o.noOfficers, "no-officers", false, "let any actor override governance mode again")
-	f.BoolVar(&o.override, "override", false, "allow a change that weakens a class in governance mode")
+	f.BoolVar(&o.override, "override", false, "allow a change that weakens a class in governance mode, or makes stored values due")
 	f.BoolVar(&o.dryRun, "dry-run", false, dryRunOfRule)
 	reasonFlag(cmd, &o.reason)
 	return cmd
@@ -145,7 +148,10 @@ func (o *classFlags) apply(flags *pflag.FlagSet, c *retention.Class) (err error)
 		c.FromOwnDate = o.fromOwnDate
 	}
 	if flags.Changed("free-expired") {
-		c.FreeExpired = o.freeExpired
+		if !o.freeExpired {
+			return cli.Usage("a class cannot stop freeing what expires; to keep values longer, raise --keep, or place a hold")
+		}
+		c.FreeExpired = true
 	}
 	if flags.Changed("close") {
 		c.Closed = o.close
@@ -157,6 +163,15 @@ func (o *classFlags) apply(flags *pflag.FlagSet, c *retention.Class) (err error)
 		return cli.Usage("%w", err)
 	}
 	return nil
+}
+
+// asStored returns the rules that the vault makes of c.
+func asStored(v target.Ledger, o *retention.Overview, c retention.Class) retention.Class {
+	var earlier *retention.Class
+	if i := slices.IndexFunc(o.Classes, func(e retention.Class) bool { return e.Name == c.Name }); i >= 0 {
+		earlier = &o.Classes[i]
+	}
+	return retain.WithFreeing(c, earlier, c.Name == defaultClass(v))
 }
 
 func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by retention.Change, amend func(*retention.Class) error) (uint64, error) {
@@ -174,7 +189,7 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 	if err := amend(&c); err != nil {
 		return 0, err
 	}
-	if i >= 0 && reflect.DeepEqual(c, before) {
+	if c = asStored(v, o, c); i >= 0 && reflect.DeepEqual(c, before) {
 		a.Talk("Class %s already has these rules, so nothing was written: %s.", name, describeClass(c))
 		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
 	}
@@ -203,9 +218,6 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 	if c.FromOwnDate && !before.FromOwnDate {
 		a.Talk("A file has its own date only if graven import --metadata stores it, with --mail-dates for mail. Other values count from their write.\n" +
 			"A file that is older than the period has expired when it arrives, so place your holds first.")
-	}
-	if c.Expires() && !c.Encrypt && !c.Closed && !c.FreeExpired && !before.Expires() {
-		a.Talk("note: the class is not encrypted, so graven dispose destroys its expired values only after --close, or with --free-expired")
 	}
 	if c.Encrypt && !before.Encrypt {
 		a.Talk("Encrypted values can be read only with the data keys in the vault's keyring, so back those up after you write.\n%s", target.SaveKeysAdvice(ctx, a))
@@ -241,8 +253,8 @@ func describeClass(c retention.Class) string {
 	if c.Closed {
 		parts = append(parts, "closed")
 	}
-	if c.FreeExpired {
-		parts = append(parts, "expired clear text is freed")
+	if c.Expires() && !c.Encrypt && !c.Closed && !c.FreeExpired {
+		parts = append(parts, "expired clear text is kept")
 	}
 	if !c.PruneAfter.IsZero() {
 		parts = append(parts, "old versions pruned after "+c.PruneAfter.Words())

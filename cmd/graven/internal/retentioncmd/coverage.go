@@ -16,7 +16,7 @@ import (
 	"graven/record/retention"
 )
 
-// coverage is what a scope selects at present. It shows a typing error, which would otherwise protect nothing.
+// coverage is what a scope selects at present.
 type coverage struct {
 	known bool // false for a class, and if the caller may not look
 	empty bool
@@ -27,8 +27,6 @@ type coverage struct {
 	gone int
 	// noTable is set for the name of a table that does not exist.
 	noTable bool
-	// otherCase is a key or prefix with values that differs from an empty selection only in letter case.
-	otherCase string
 }
 
 func coverageOf(ctx context.Context, v target.Ledger, s retention.Scope) coverage {
@@ -180,13 +178,8 @@ func (c coverage) sayDeleted(a *cli.App) {
 func (c coverage) say(a *cli.App, s retention.Scope) {
 	switch {
 	case !c.known:
-	case c.empty && c.deleted != "":
-		a.Talk("warning: %s selects no current value", cli.OneLine(s.String()))
-	case c.otherCase != "":
-		a.Talk("warning: %s selects no current value; letter case matters, so you may have meant --%s %s",
-			cli.OneLine(s.String()), s.Kind, cli.Quote(cli.FormatKey([]byte(c.otherCase))))
 	case c.empty:
-		a.Talk("warning: %s selects no current value; check its spelling", cli.OneLine(s.String()))
+		a.Talk("At present %s selects no current value.", cli.OneLine(s.String()))
 	default:
 		a.Talk("At present that is %s.", c.text)
 	}
@@ -204,40 +197,24 @@ func sayEarlierVersions(a *cli.App, s retention.Scope) {
 }
 
 // changeScope is [change] for a command that selects values, and then says what they are.
-func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, others respelled, fn changeFunc) error {
-	return withScope(ctx, a, s, func(v target.Ledger) error { return changeScopeIn(ctx, a, v, reason, s, others, fn) })
-}
-
-// changeScopeIn is changeScope for an open vault and a resolved scope.
-func changeScopeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, s *retention.Scope, others respelled, fn changeFunc) error {
-	var sayLast func()
-	err := changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-		seq, err := fn(namingOtherVaults(ctx, a, s), m, by)
-		if err == nil {
+func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, others respelled, fn func(context.Context, target.Ledger, retention.Change) (uint64, error)) error {
+	return withScope(ctx, a, s, func(v target.Ledger) error {
+		return changeIn(ctx, a, v, reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+			seq, err := fn(namingOtherVaults(ctx, a, s), v, by)
+			if err != nil {
+				return seq, notFound(err, scopeHint)
+			}
 			s, dates := s.Dates()
 			c, found := coverageOf(ctx, v, s), others.say(ctx, a, v, s)
-			if c.empty && found {
-				c.known = false // the spelling is no typing error
-			}
-			switch {
-			case c.known && c.empty && a.ForPerson(): // the receipt would hide the warning
-				sayLast = func() {
-					c.otherCase = inOtherCase(v.View(), s)
-					c.say(a, s)
-				}
-			case dates.IsZero() || c.empty: // its count ignores the dates
+			if dates.IsZero() && !(c.empty && found) { // its count ignores dates and other spellings
 				c.say(a, s)
 			}
 			if !dates.IsZero() {
 				sayRecords(a, v.View(), dates)
 			}
-		}
-		return seq, notFound(err, scopeHint)
+			return seq, nil
+		})
 	})
-	if sayLast != nil {
-		sayLast()
-	}
-	return err
 }
 
 // previewEvent prints what the event of a scope selects and makes due, and changes nothing.

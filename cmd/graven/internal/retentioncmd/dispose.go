@@ -28,8 +28,8 @@ func disposeCommand(a *cli.App) *cobra.Command {
 			"A period of a class also ends for current values, and the report counts those that go. To free only\n" +
 			"old versions, give the class no period, and use graven retention set CLASS --prune-after PERIOD.\n\n" +
 			"A block stays while one of its values is under retention or a legal hold, or is\n" +
-			"still in use. Unencrypted values that have expired go only if their class is closed, or has\n" +
-			"--free-expired. The report says which blocks stay, and why; the exit code is 0 all the same.\n\n" +
+			"still in use. The report says which blocks stay, and why; the exit code is 0 all the same. A restored\n" +
+			"vault destroys nothing until you run graven hold confirm.\n\n" +
 			"--version destroys version N of KEY and nothing else. N is the second column of graven history KEY.\n" +
 			"It requires a --reason, and an approval if shreds do. A hold, an extension, a lock, a write-once rule\n" +
 			"or a period in compliance mode refuses it, with exit code 4. A period in governance mode yields to\n" +

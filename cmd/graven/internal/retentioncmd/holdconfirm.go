@@ -13,9 +13,9 @@ func holdConfirmCommand(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "confirm [--reason TEXT]",
-		Short: "Confirm the legal holds after a restore, so that scheduled expiry resumes",
-		Long: "A restored vault lacks the holds, extensions and longer periods that were set after its backup. So a\n" +
-			"server does not shred or dispose on a schedule until you confirm them.\n\n" +
+		Short: "Confirm the legal holds after a restore, so that values can be destroyed again",
+		Long: "A restored vault lacks the holds, extensions and longer periods that were set after its backup. So it\n" +
+			"refuses every shred, disposal, deletion of an S3 version and removal until you confirm them.\n\n" +
 			"Compare \"graven hold list\" and \"graven retention list\" with your own records, and add what is missing.\n" +
 			"Then run this command for each restored vault. It writes a record with your name and reason, which\n" +
 			"counts until the vault is adopted again.",
@@ -25,7 +25,7 @@ func holdConfirmCommand(a *cli.App) *cobra.Command {
 			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 				seq, err := m.(retention.Recoverer).ConfirmHolds(ctx, by)
 				if err == nil && !a.JSON() {
-					a.Talk("The holds of vault %s are confirmed. Scheduled expiry and disposal may run.", a.Conf.Vault)
+					a.Talk("The holds of vault %s are confirmed. Shreds and disposals may run.", a.Conf.Vault)
 				}
 				return seq, err
 			})

@@ -54,10 +54,12 @@ func checkHold(matter, reason string) error {
 func placeCommand(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "place MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] [--all-vaults] --reason TEXT",
+		Use:   "place MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] [--future] [--all-vaults] --reason TEXT",
 		Short: "Place a legal hold",
 		Long: "Keep the selected values, present and future, until MATTER is released. MATTER is your name for the\n" +
-			"case. Run the command again to add another selection to the same matter.\n\n" +
+			"case. Repeat a flag, or run the command again, to add selections to the same matter. A selection that\n" +
+			"has no values is refused, unless --future says that it is for later ones.\n\n" +
+			"A hold on a data subject covers every vault that has the subject, unless you type --vault.\n\n" +
 			"--since and --until narrow the selection to what was written in that range, and alone they select from\n" +
 			"the whole vault. They do not end the hold. A file that was imported with --metadata is also kept if its\n" +
 			"modification time is in the range. A held table stays held when it is renamed or dropped.\n\n" +
@@ -71,10 +73,11 @@ func placeCommand(a *cli.App) *cobra.Command {
 	}
 	scope := addScopeFlags(cmd)
 	cli.DatesFlags(cmd)
+	futureFlag(cmd)
 	reasonFlag(cmd, &reason)
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
-		s, err := scope.dated(a)
-		if err == nil && s == nil {
+		scopes, err := scope.dated(a)
+		if err == nil && len(scopes) == 0 {
 			err = scope.missing()
 		}
 		if err == nil {
@@ -83,20 +86,16 @@ func placeCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return inChosenVaults(cmd, a, func(a *cli.App) error {
-			err := withScope(cmd.Context(), a, s, func(v target.Ledger) error { return placeHold(cmd.Context(), a, v, argv[0], reason, s) })
-			if coversAllVaults(cmd) && errors.Is(err, graven.ErrConflict) { // so the command can be repeated for a new vault
-				a.Talk("%s", cli.OneLine(err.Error()))
-				return nil
-			}
-			return err
+		return keepEach(cmd, a, scopes, func(a *cli.App, s retention.Scope, future bool) error {
+			return placeHold(cmd.Context(), a, argv[0], reason, &s, future)
 		})
 	}
 	return cmd
 }
 
-func placeHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reason string, s *retention.Scope) error {
-	return changeScopeIn(ctx, a, v, reason, s, keepsRespelled, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+func placeHold(ctx context.Context, a *cli.App, matter, reason string, s *retention.Scope, future bool) error {
+	return changeScope(ctx, a, reason, s, keepsRespelled, func(ctx context.Context, v target.Ledger, by retention.Change) (uint64, error) {
+		by.Future = future
 		seq, warnings, err := target.PlaceHold(ctx, v, matter, *s, by)
 		if err != nil {
 			return seq, err

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
-	"graven/internal/format/errreason"
-	"graven/internal/service/errkind"
+	"graven/internal/format/retain"
 	"graven/record/retention"
 )
 
@@ -116,10 +116,11 @@ func keptText(v retention.Version, clock string) string {
 func extendCommand(a *cli.App) *cobra.Command {
 	var until, reason string
 	cmd := &cobra.Command{
-		Use:   "extend (" + scopeSynopsis + ") --until DATE [--all-vaults] [--reason TEXT]",
+		Use:   "extend (" + scopeSynopsis + ") --until DATE [--future] [--all-vaults] [--reason TEXT]",
 		Short: "Keep some values at least until a date",
 		Long: "Keep the selected values at least until DATE, whatever their class says. That includes values that are\n" +
-			"written later. DATE is a date (its end in UTC), a time, or a period from now such as 2y.\n\n" +
+			"written later. DATE is a date (its end in UTC), a time, or a period from now such as 2y.\n" +
+			"Selections, --future and data subjects work as for \"graven hold place\".\n\n" +
 			"Nobody can move that date closer again. To keep values for a time that is not known yet, use\n" +
 			"\"graven hold place\".",
 		Example: "  graven retention extend --key t/1 --until 2040-12-31\n  graven retention extend --prefix t/ --until 10y --reason 'tax audit'",
@@ -127,9 +128,10 @@ func extendCommand(a *cli.App) *cobra.Command {
 	}
 	scope := addScopeFlags(cmd)
 	cmd.Flags().StringVar(&until, "until", "", "a date (its end in UTC), a time, or a period from now")
+	futureFlag(cmd)
 	reasonFlag(cmd, &reason)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		s, err := scope.required()
+		scopes, err := scope.required()
 		if err != nil {
 			return err
 		}
@@ -137,13 +139,17 @@ func extendCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return inChosenVaults(cmd, a, func(a *cli.App) error { return extend(cmd.Context(), a, s, end, reason) })
+		return keepEach(cmd, a, scopes, func(a *cli.App, s retention.Scope, future bool) error {
+			return extend(cmd.Context(), a, s, end, reason, future)
+		})
 	}
 	return cmd
 }
 
-func extend(ctx context.Context, a *cli.App, s retention.Scope, end time.Time, reason string) error {
-	return changeScope(ctx, a, reason, &s, keepsRespelled, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+func extend(ctx context.Context, a *cli.App, s retention.Scope, end time.Time, reason string, future bool) error {
+	return changeScope(ctx, a, reason, &s, keepsRespelled, func(ctx context.Context, v target.Ledger, by retention.Change) (uint64, error) {
+		m := v.Retention()
+		by.Future = future
 		seq, err := m.Extend(ctx, s, end, by)
 		if err == nil {
 			a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), clockNote(clockOf(ctx, m)))
@@ -171,52 +177,55 @@ func eventCommand(a *cli.App) *cobra.Command {
 		Short: "Start the periods that wait for an event",
 		Long: "Record the event, such as the closing of an account, that starts the period of the selected values. It\n" +
 			"concerns only classes that were set with --from-event. An event cannot be withdrawn. Values that are\n" +
-			"written to the selection later start their period at once, and their write warns of that.\n\n" +
-			"If the account opens again, repeat the selection with --reopen. Whatever was written since the last event,\n" +
-			"or is written later, then waits for the next event. The periods of earlier values keep running.\n\n" +
-			"The prefix accounts/1 also selects accounts/17, so check a selection with --dry-run first.",
+			"written to the selection later wait for its next event. The periods of earlier values keep running.\n\n" +
+			"--reopen records that the account has opened again. It is optional, because a later value does the same.\n\n" +
+			"A prefix such as accounts/1 is refused if it also selects accounts/17. --dry-run shows the selection.",
 		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'\n" +
-			"  graven retention event --data-subject c-4711 --reopen --reason 'new contract'",
+			"  graven retention event --prefix accounts/1/ --prefix accounts/17/ --dry-run",
 		Args: cli.Args(cobra.NoArgs),
 	}
 	scope := addScopeFlags(cmd)
 	reasonFlag(cmd, &reason)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what is selected and what becomes due, and write nothing")
-	cmd.Flags().BoolVar(&reopen, "reopen", false, "make what was written since the last event, and later values, wait for the next event")
+	cmd.Flags().BoolVar(&reopen, "reopen", false, "record that the selection is open again, and waits for its next event")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		s, err := scope.required()
+		scopes, err := scope.required()
 		if err != nil {
 			return err
 		}
 		if reopen && dryRun {
 			return cli.Usage("--reopen only keeps values longer, so it has no --dry-run")
 		}
-		return inChosenVaults(cmd, a, func(a *cli.App) error {
-			if coversAllVaults(cmd) {
-				if err := refuseIdleEvent(cmd.Context(), a, s); err != nil {
-					return err
+		check := retain.CheckEvent
+		if reopen {
+			check = nil
+		}
+		return eachScope(cmd.Context(), a, scopes, check, func(s retention.Scope) error {
+			return inChosenVaults(cmd, a, func(a *cli.App) error {
+				if coversAllVaults(cmd) {
+					if err := refuseIdleEvent(cmd.Context(), a, s); err != nil {
+						return err
+					}
 				}
-			}
-			if reopen {
-				return recordReopening(cmd.Context(), a, s, reason)
-			}
-			if dryRun {
-				return previewEvent(cmd.Context(), a, s)
-			}
-			return recordEvent(cmd.Context(), a, s, reason)
+				if reopen {
+					return recordReopening(cmd.Context(), a, s, reason)
+				}
+				if dryRun {
+					return previewEvent(cmd.Context(), a, s)
+				}
+				return recordEvent(cmd.Context(), a, s, reason)
+			})
 		})
 	}
 	return cmd
 }
 
 func recordEvent(ctx context.Context, a *cli.App, s retention.Scope, reason string) error {
-	return changeScope(ctx, a, reason, &s, missesRespelled, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+	return changeScope(ctx, a, reason, &s, missesRespelled, func(ctx context.Context, v target.Ledger, by retention.Change) (uint64, error) {
+		m := v.Retention()
 		effect := forecastEvent(ctx, m, s)
 		seq, err := m.Event(ctx, s, by)
 		defer effect.say(a, err)
-		if errkind.Has(err, errreason.PeriodFixed) {
-			err = fmt.Errorf("%w; if the account has opened again since, first repeat this command with --reopen", err)
-		}
 		if err == nil {
 			a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,7 +23,8 @@ func releaseCommand(a *cli.App) *cobra.Command {
 		Use:   "release MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] [--all-vaults] (--reason TEXT | --dry-run)",
 		Short: "Release a legal hold",
 		Long: "Release every hold of MATTER. With a selection, release only the hold that was placed with the same\n" +
-			"selection and dates. Periods and the holds of other matters still apply.\n\n" +
+			"selection and dates. Periods and the holds of other matters still apply. A hold on a data subject is\n" +
+			"released in every vault, as it was placed, unless you type --vault.\n\n" +
 			"The command says what data the release makes due for destruction. Add --dry-run to see that first.",
 		Example: "  graven hold release case-17 --dry-run\n  graven hold release case-17 --reason settled\n" +
 			"  graven hold release case-17 --prefix t/ --reason 'out of scope'",
@@ -34,7 +37,7 @@ func releaseCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the holds and what their release makes due, and write nothing")
 	reasonFlag(cmd, &reason)
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
-		s, err := scope.dated(a)
+		scopes, err := scope.dated(a)
 		if err == nil && dryRun {
 			err = checkMatter(argv[0])
 		} else if err == nil {
@@ -43,21 +46,48 @@ func releaseCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		release := func(a *cli.App) error {
-			if dryRun {
-				return previewRelease(cmd.Context(), a, argv[0], s)
+		ctx := cmd.Context()
+		release := func(s *retention.Scope) func(*cli.App) error {
+			return func(a *cli.App) error {
+				if dryRun {
+					return previewRelease(ctx, a, argv[0], s)
+				}
+				return withScope(ctx, a, s, func(v target.Ledger) error { return releaseHold(ctx, a, v, argv[0], reason, s) })
 			}
-			return withScope(cmd.Context(), a, s, func(v target.Ledger) error { return releaseHold(cmd.Context(), a, v, argv[0], reason, s) })
 		}
-		if s == nil && coversAllVaults(cmd) {
-			return target.InEachVault(cmd.Context(), a, release)
+		if len(scopes) > 0 {
+			return eachScope(ctx, a, scopes, nil, func(s retention.Scope) error { return inVaultsOfPerson(cmd, a, release(&s)) })
 		}
-		if s == nil && target.HoldsPerson(cmd.Context(), a, argv[0]) {
-			target.WarnOfOtherHolds(cmd.Context(), a, argv[0])
+		everywhere := coversAllVaults(cmd)
+		if !everywhere && !a.Conf.VaultFlag {
+			if everywhere, err = holdsPersonElsewhere(ctx, a, argv[0]); err != nil {
+				return err
+			}
 		}
-		return inChosenVaults(cmd, a, release)
+		if everywhere {
+			return target.InEachVault(ctx, a, release(nil))
+		}
+		return release(nil)(a)
 	}
 	return cmd
+}
+
+// holdsPersonElsewhere reports whether a matter holds data subjects in other vaults, as one command places them. If it holds
+// more there, the user must choose.
+func holdsPersonElsewhere(ctx context.Context, a *cli.App, matter string) (bool, error) {
+	elsewhere, _ := target.OtherHolds(ctx, a, matter) // what cannot be found stays held
+	var person, more bool
+	for _, holds := range elsewhere {
+		for _, h := range holds {
+			s, _ := h.Scope.Dates()
+			person, more = person || s.Kind == retention.OfPseudonym, more || s.Kind != retention.OfPseudonym
+		}
+	}
+	if person && more {
+		return false, cli.Usage("the matter %q also has holds in the vaults %q; to release all of it, add --all-vaults, or for this vault only, --vault %s",
+			matter, slices.Sorted(maps.Keys(elsewhere)), a.Conf.Vault)
+	}
+	return person, nil
 }
 
 const releaseHint = "See the holds that are in force with: graven hold list. To release all of a matter, give no selection."

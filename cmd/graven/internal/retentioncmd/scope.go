@@ -2,8 +2,10 @@ package retentioncmd
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
@@ -24,84 +26,85 @@ type scopeFlags struct {
 
 func addScopeFlags(cmd *cobra.Command) scopeFlags {
 	f := cmd.Flags()
-	f.String(string(retention.OfKey), "", "select all versions of this key")
-	f.String(string(retention.OfPrefix), "", "select all versions of the keys with this prefix")
-	f.String(string(retention.OfTable), "", "select all versions of the rows of this SQL table")
-	f.String(string(retention.OfClass), "", "select all values of this class")
-	f.String(string(retention.OfDataSubject), "", "select the encrypted values of this data subject")
+	f.StringArray(string(retention.OfKey), nil, "select all versions of this `key`; repeatable")
+	f.StringArray(string(retention.OfPrefix), nil, "select all versions of the keys with this `prefix`; repeatable")
+	f.StringArray(string(retention.OfTable), nil, "select all versions of the rows of this SQL `table`; repeatable")
+	f.StringArray(string(retention.OfClass), nil, "select all values of this `class`; repeatable")
+	f.StringArray(string(retention.OfDataSubject), nil, "select the encrypted values of this data `subject`; repeatable")
 	f.Bool("all", false, "select every value of the vault")
 	allVaultsFlag(cmd)
 	return scopeFlags{cmd, "--key, --prefix, --table, --class, --data-subject"}
 }
 
-// optional returns the scope that the flags name, or nil if they name none.
-func (s scopeFlags) optional() (*retention.Scope, error) {
-	var found []retention.Scope
+// optional returns the scopes that the flags name, which are all of one kind. Flags of several kinds could be meant to narrow
+// each other, so they are refused.
+func (s scopeFlags) optional() (found []retention.Scope, err error) {
 	flags := s.cmd.Flags()
-	if all, _ := flags.GetBool("all"); all {
+	all, _ := flags.GetBool("all")
+	if all {
 		found = append(found, retention.Scope{Kind: retention.OfPrefix})
 	}
 	for _, kind := range []retention.ScopeKind{retention.OfKey, retention.OfPrefix, retention.OfTable, retention.OfClass, retention.OfDataSubject} {
 		f := flags.Lookup(string(kind))
-		if f == nil || !f.Changed {
+		if f == nil {
 			continue
 		}
-		value := f.Value.String()
-		if value == "" {
-			return nil, cli.Usage("--%s is empty; is a shell variable not set? To select the entire vault, use --all", kind)
-		}
-		if kind == retention.OfKey || kind == retention.OfPrefix {
-			key, err := cli.ParseKey(value)
-			if err != nil {
-				return nil, err
+		for _, value := range f.Value.(pflag.SliceValue).GetSlice() {
+			if value == "" {
+				return nil, cli.Usage("--%s is empty; is a shell variable not set? To select the entire vault, use --all", kind)
 			}
-			value = string(key)
+			if kind == retention.OfKey || kind == retention.OfPrefix {
+				key, err := cli.ParseKey(value)
+				if err != nil {
+					return nil, err
+				}
+				value = string(key)
+			}
+			scope := retention.Scope{Kind: kind, Value: value}
+			if err := scope.Check(); err != nil {
+				return nil, cli.Usage("%w", err)
+			}
+			if all || len(found) > 0 && found[0].Kind != kind {
+				return nil, cli.Usage("expected only one of %s and --all; run the command once for each", s.names)
+			}
+			if !slices.Contains(found, scope) {
+				found = append(found, scope)
+			}
 		}
-		found = append(found, retention.Scope{Kind: kind, Value: value})
 	}
-	switch len(found) {
-	case 0:
-		return nil, nil
-	case 1:
-		if err := found[0].Check(); err != nil {
-			return nil, cli.Usage("%w", err)
-		}
-		return &found[0], nil
-	}
-	return nil, cli.Usage("expected only one of %s and --all; run the command once for each", s.names)
+	return found, nil
 }
 
 // dated is optional for a command that also has [cli.DatesFlags]. Dates alone narrow the whole vault.
-func (s scopeFlags) dated(a *cli.App) (*retention.Scope, error) {
-	scope, err := s.optional()
+func (s scopeFlags) dated(a *cli.App) ([]retention.Scope, error) {
+	scopes, err := s.optional()
 	if err != nil || !s.cmd.Flags().Changed("since") && !s.cmd.Flags().Changed("until") {
-		return scope, err
+		return scopes, err
 	}
 	dates, err := a.Dates(s.cmd)
 	if err != nil {
 		return nil, err
 	}
-	if scope == nil {
-		scope = &retention.Scope{Kind: retention.OfPrefix}
+	if len(scopes) == 0 {
+		scopes = []retention.Scope{{Kind: retention.OfPrefix}}
 	}
-	*scope = scope.During(dates)
-	if err := scope.Check(); err != nil {
-		return nil, cli.Usage("%w", err)
+	for i := range scopes {
+		scopes[i] = scopes[i].During(dates)
+		if err := scopes[i].Check(); err != nil {
+			return nil, cli.Usage("%w", err)
+		}
 	}
-	return scope, nil
+	return scopes, nil
 }
 
 func (s scopeFlags) missing() error { return cli.Usage("select the values with %s or --all", s.names) }
 
-func (s scopeFlags) required() (retention.Scope, error) {
-	scope, err := s.optional()
-	if err != nil {
-		return retention.Scope{}, err
+func (s scopeFlags) required() ([]retention.Scope, error) {
+	scopes, err := s.optional()
+	if err == nil && len(scopes) == 0 {
+		err = s.missing()
 	}
-	if scope == nil {
-		return retention.Scope{}, s.missing()
-	}
-	return *scope, nil
+	return scopes, err
 }
 
 // resolve replaces the name of a table, which is written as in SQL, with the one in the ledger. s may be nil.

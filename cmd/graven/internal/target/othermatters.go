@@ -4,22 +4,14 @@ package target
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/reads"
 	"graven/record/retention"
 )
-
-// HoldsPerson reports whether a matter has a hold on a data subject in the chosen vault. It reports false after an error,
-// which the command meets again.
-func HoldsPerson(ctx context.Context, a *cli.App, matter string) bool {
-	holds, _ := holdsOf(ctx, a, matter)
-	return slices.ContainsFunc(holds, func(h retention.Hold) bool {
-		s, _ := h.Scope.Dates()
-		return s.Kind == retention.OfPseudonym
-	})
-}
 
 func holdsOf(ctx context.Context, a *cli.App, matter string) (holds []retention.Hold, err error) {
 	err = WithLedgerAt(ctx, a, "", func(v Ledger, _ View) (err error) {
@@ -29,24 +21,32 @@ func holdsOf(ctx context.Context, a *cli.App, matter string) (holds []retention.
 	return slices.DeleteFunc(holds, func(h retention.Hold) bool { return h.Matter != matter }), err
 }
 
-// WarnOfOtherHolds names the other vaults in which a matter has holds, as far as the caller may see them.
-func WarnOfOtherHolds(ctx context.Context, a *cli.App, matter string) {
-	list, _ := Vaults(ctx, a) // a caller that may not list them gets none
-	var having, unknown []string
-	for _, name := range list.Names {
-		if _, isReadLedger := reads.Of(name); isReadLedger || name == a.Conf.Vault {
-			continue
-		}
-		if holds, err := holdsOf(ctx, a.InAnyVault(name), matter); err != nil {
-			unknown = append(unknown, name)
+// otherVaults returns the names of all vaults but the chosen one and read ledgers. The error says why there may be more.
+func otherVaults(ctx context.Context, a *cli.App) ([]string, error) {
+	list, err := Vaults(ctx, a)
+	names := slices.DeleteFunc(list.Names, func(name string) bool {
+		_, isReadLedger := reads.Of(name)
+		return isReadLedger || name == a.Conf.Vault
+	})
+	return names, errors.Join(append(list.Elsewhere, err, list.Gap)...)
+}
+
+// HasOtherVaults reports whether the store has another vault than the chosen one, or may have.
+func HasOtherVaults(ctx context.Context, a *cli.App) bool {
+	names, err := otherVaults(ctx, a)
+	return len(names) > 0 || err != nil
+}
+
+// OtherHolds returns the holds that a matter has outside the chosen vault, by vault. The error says why there may be more.
+func OtherHolds(ctx context.Context, a *cli.App, matter string) (map[string][]retention.Hold, error) {
+	names, err := otherVaults(ctx, a)
+	found := map[string][]retention.Hold{}
+	for _, name := range names {
+		if holds, unread := holdsOf(ctx, a.InAnyVault(name), matter); unread != nil {
+			err = errors.Join(err, fmt.Errorf("vault %q: %w", name, unread))
 		} else if len(holds) > 0 {
-			having = append(having, name)
+			found[name] = holds
 		}
 	}
-	if len(having) > 0 {
-		a.Talk("warning: the matter %q also has holds in the vaults %q; to cover those too, add --all-vaults", matter, having)
-	}
-	if len(unknown) > 0 {
-		a.Talk("note: the vaults %q could not be searched for holds of the matter %q", unknown, matter)
-	}
+	return found, err
 }

@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/retain"
+	"graven/internal/format/spelling"
 	"graven/proof"
 	"graven/record"
 )
@@ -229,7 +230,7 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 			a.Talk("note: the rule for time stamps cannot be removed")
 		}
 		if doc.Refuse && !now.Policy.Refuse {
-			a.Talk(`note: a bucket's default retention cannot lock values under this policy; if the vault has one, see "graven manual s3"`)
+			a.Talk(`note: a bucket's default retention cannot lock values under this policy, so a vault that has one refuses puts; see "graven manual s3"`)
 		}
 		if c.propose != "" {
 			p, err := v.ProposePolicy(ctx, doc, number)
@@ -317,6 +318,9 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 	}
 	for _, prefix := range c.once {
 		doc.AddOnce(prefix)
+		if other := spelling.Usual(prefix); other != "" { // the policy compares bytes
+			doc.AddOnce(other)
+		}
 	}
 	if i, there := slices.BinarySearch(doc.Features, graven.FeatureAppendOnly); c.appendOnly && !there {
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureAppendOnly)

@@ -15,27 +15,70 @@ import (
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/retention"
 )
 
 // lookup returns the newest version of a key, or nil. Without a listing, any error counts as an absent
-// key, since a caller may have the right to write but not to read.
-func (im *importer) lookup(key string) *version {
+// key. denied is set for a caller that has the right to write but not to read.
+func (im *importer) lookup(key string) (_ *version, denied bool) {
 	if im.known != nil {
-		return im.known.get(key)
+		return im.known.get(key), false
 	}
 	e, err := im.vault.Get([]byte(key))
 	switch {
-	case errors.Is(err, graven.ErrNotFound):
-		return nil
-	case errors.Is(err, graven.ErrDenied):
-		im.warnOfRepeat("comparing them with the vault requires the role read, and with a prefix also prove", key, nil)
-		return nil
+	case errors.Is(err, graven.ErrNotFound), errors.Is(err, graven.ErrDenied):
+		return nil, errors.Is(err, graven.ErrDenied)
 	case err != nil:
 		im.warnOfRepeat("their keys cannot be looked up", key, err)
+		return nil, false
+	}
+	return new(versionOf(e)), false
+}
+
+var errBlind = errors.New("without the role read, and with a prefix also prove, every import would store all files again, because it cannot save their digests; " +
+	"set XDG_STATE_HOME to a folder that it can write")
+
+// beginBlind prepares for comparing files with the memory alone. key is the first that cannot be looked up.
+func (im *importer) beginBlind(key string) error {
+	if im.blind = true; im.o.Memory == "" {
+		return errBlind
+	}
+	if len(im.memory.earlier) > 0 {
 		return nil
 	}
-	v := versionOf(e)
-	return &v
+	im.warnOfRepeat("no earlier import has saved their digests here, and comparing them with the vault requires the role read, and with a prefix also prove", key, nil)
+	if im.o.DryRun {
+		return nil
+	}
+	if err := im.memory.write(); err != nil { // before anything is stored
+		return fmt.Errorf("%w: %w", errBlind, err)
+	}
+	return nil
+}
+
+// wasSent reports whether an earlier import has stored the file's contents under its key.
+func (im *importer) wasSent(key string, in *os.File, size int64) (bool, error) {
+	if len(im.memory.earlier) == 0 {
+		return false, nil
+	}
+	id, err := im.hash(in, size)
+	e := im.sentEquality(key, id)
+	if err != nil || !im.memory.earlier[e] {
+		return false, err
+	}
+	im.memory.kept[e] = true
+	return true, nil
+}
+
+// hash returns the id of a file's contents, and leaves the file at its start.
+func (im *importer) hash(in *os.File, size int64) (record.ID, error) {
+	h := sha256.New()
+	buffer := make([]byte, min(size+1, 256<<10))
+	if _, err := io.CopyBuffer(&meteredWriter{ctx: im.ctx, w: h, add: im.meter.add}, steady.NewReader(in), buffer); err != nil {
+		return record.ID{}, err
+	}
+	_, err := in.Seek(0, io.SeekStart)
+	return record.ID(h.Sum(nil)), err
 }
 
 // unchanged reports whether old still has the file's contents. A media type counts only if it was asked for,
@@ -48,18 +91,17 @@ func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, erro
 	if old.size != uint64(size) && !mayBeEncrypted {
 		return false, nil
 	}
-	h := sha256.New()
-	buffer := make([]byte, min(size+1, 256<<10))
-	if _, err := io.CopyBuffer(&meteredWriter{ctx: im.ctx, w: h, add: im.meter.add}, steady.NewReader(in), buffer); err != nil {
+	id, err := im.hash(in, size)
+	if err != nil {
 		return false, err
 	}
-	if _, err := in.Seek(0, io.SeekStart); err != nil {
-		return false, err
-	}
-	if id := record.ID(h.Sum(nil)); mayBeEncrypted && !im.decryptsTo(old, id) || !mayBeEncrypted && id != old.value {
+	if mayBeEncrypted && !im.decryptsTo(old, id) || !mayBeEncrypted && id != old.value {
 		return false, nil
 	}
 	if im.o.Filed != nil && !im.o.Filed(old.key, old.seq) {
+		if im.vault.StateOf(old.entry()) == retention.Erased {
+			return false, nil
+		}
 		im.warnOfRepeat("their stored versions have another class or data subject", old.key, nil)
 		return false, nil
 	}

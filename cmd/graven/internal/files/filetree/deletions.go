@@ -1,7 +1,6 @@
 package filetree
 
-// A drive that is not mounted, or a folder that was moved, looks like many deleted files. An import cannot tell, so it
-// reports them.
+// A folder that was moved looks like many deleted files. An import cannot tell, so it reports them. Their history stays.
 
 import (
 	"fmt"
@@ -36,13 +35,12 @@ func (d *deletionTally) note(t *Tree, path string) {
 	}
 }
 
-// warnings names the folders that have lost all their files: one that is still there, as an empty mount point is, or one
-// that had many.
-func (d *deletionTally) warnings(t *Tree) (warnings []string) {
+// warnings names the folders that had many files, and have lost them all.
+func (d *deletionTally) warnings() (warnings []string) {
 	const advice = "if that is a mistake, such as a drive that is not mounted, import again once the files are back"
 	var folders []string
 	for _, folder := range slices.Sorted(maps.Keys(d.emptied)) {
-		if count := d.emptied[folder]; count >= manyDeletions || t.find(folder) != nil {
+		if count := d.emptied[folder]; count >= manyDeletions {
 			folders = append(folders, fmt.Sprintf("%q (%d)", folder, count))
 		}
 	}

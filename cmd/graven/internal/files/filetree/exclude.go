@@ -59,6 +59,21 @@ func ParsePattern(text string) (Pattern, error) {
 	return p, nil
 }
 
+// looksLikeList reports whether the pattern has a separator that is not escaped.
+func (p Pattern) looksLikeList() bool {
+	return strings.ContainsAny(escapes.ReplaceAllString(p.text, ""), ",;| ")
+}
+
+// isRelative reports whether the pattern is tied to the top only by a slash inside it, which its author may not know.
+func (p Pattern) isRelative() bool {
+	return p.anchored && !strings.HasPrefix(p.text, "/") && !strings.HasPrefix(p.text, "./")
+}
+
+func (p Pattern) atAnyDepth() Pattern {
+	p.glob = "**/" + p.glob
+	return p
+}
+
 // escapeBraces makes braces literal, as they are for git, rsync and tar.
 func escapeBraces(glob string) string {
 	var out []byte

@@ -24,6 +24,7 @@ type ExportOptions struct {
 	Prefix string // selects the keys, and is removed from their names
 	// NoMetadata treats the keys that hold metadata as ordinary files, and restores nothing.
 	NoMetadata bool
+	Earlier    ExportResult // of other prefixes that went into the same folder; the result includes it
 
 	// Protected names what a folder is if nothing in it may be changed, such as "store"; otherwise "".
 	Protected func(dir string) string
@@ -69,7 +70,7 @@ type exporter struct {
 
 // Export writes the keys that begin with the prefix as files in dir, which is created if necessary.
 func Export(ctx context.Context, source Source, dir string, o ExportOptions) (ExportResult, error) {
-	ex := &exporter{ctx: ctx, source: source, o: o, parts: map[string][]graven.Entry{}, meter: meter{show: o.Progress}}
+	ex := &exporter{ctx: ctx, source: source, o: o, parts: map[string][]graven.Entry{}, meter: meter{show: o.Progress}, result: o.Earlier}
 	err := ex.survey()
 	if err == nil {
 		err = ex.enterTop(dir)

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -32,8 +32,11 @@ type ImportOptions struct {
 	Now       time.Time // a later date of a file is not plausible
 	// Memory is a file in which the import notes what it has found equal, so that the next one need not download it. It may be empty.
 	Memory string
+	// Destination names the log, and the class and data subject of this import. A note in Memory that a file was sent counts
+	// only for the same one.
+	Destination string
 
-	AllowEmpty bool // with Delete: accept a tree without files
+	AllowEmpty bool // with Delete: accept a tree, or a folder in it, without files
 
 	Store fs.FileInfo // the store's own folder, which is skipped; may be nil
 
@@ -46,9 +49,6 @@ type ImportOptions struct {
 	RulesOf func(key []byte) retention.Class
 	// NoMetadata says why the vault cannot have metadata under a key, or returns "".
 	NoMetadata func(key []byte) string
-
-	// SigningKey is called for a file that holds a signing key, before the file is stored.
-	SigningKey func(path string)
 
 	// Warn gets what is probably a mistake: files that are stored again although they may be unchanged, and mass deletions.
 	Warn func(text string)
@@ -71,7 +71,7 @@ type ImportResult struct {
 	Deleted           int // keys of files, and recorded links and folders
 	Recorded          int // metadata entries written
 	Excluded          int // paths that matched a pattern; a folder counts once
-	Skipped           int // paths of a type that is not imported, or that vanished
+	Skipped           int // paths of a type that is not imported, that vanished, or whose value was erased
 	Failed            int // paths that should have been stored or deleted and were not
 	Denied            int // those of Failed that the vault policy or a grant forbids
 	Damaged           int // those of Failed whose stored value is missing
@@ -102,6 +102,8 @@ type importer struct {
 
 	dates         dateTally
 	memory        *memory
+	blind         bool                 // the caller may not look up some key, so only the memory knows what was sent
+	wasUsed       func() bool          // whether the prefix had a key, or a deleted one, before this import
 	lacksMetadata bool                 // that of a folder could not be stored, which the next import must report again
 	encrypted     map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
 }
@@ -117,25 +119,30 @@ func (t *Tree) Import(ctx context.Context, v Vault) (ImportResult, error) {
 		replacedIn: map[string]bool{}, repeats: map[string]bool{},
 		memory: loadMemory(t.o.Memory), encrypted: map[string]record.ID{},
 	}
+	im.wasUsed = sync.OnceValue(im.prefixIsUsed)
 	err := im.run()
 	im.warnOfDates()
-	if !t.o.DryRun && t.o.Memory != "" {
-		im.remember(err == nil)
-	}
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		err = cmp.Or(im.batch.flush(ctx), err)
+	}
+	if !t.o.DryRun && t.o.Memory != "" {
+		err = cmp.Or(err, im.remember(err == nil))
 	}
 	im.batch.discard()
 	return t.result, err
 }
 
-func (im *importer) remember(complete bool) {
+func (im *importer) remember(complete bool) error {
 	if complete {
 		im.rememberWrites()
 	}
-	if err := im.memory.save(complete); err != nil {
+	err := im.memory.save(complete)
+	if err != nil && im.blind {
+		return fmt.Errorf("%w: %w", errBlind, err)
+	} else if err != nil {
 		im.warn(fmt.Sprintf("the next import must download encrypted values and metadata to compare them, because this one could not save its digests: %v", err))
 	}
+	return nil
 }
 
 func (im *importer) run() (err error) {
@@ -166,7 +173,7 @@ func (im *importer) run() (err error) {
 	if err == nil {
 		err = im.batch.flush(im.ctx)
 	}
-	im.warn(im.deletions.warnings(im.Tree)...)
+	im.warn(im.deletions.warnings()...)
 	if err == nil && im.known != nil && !im.knowsMetadata() {
 		err = im.recordMetadata()
 	}
@@ -186,14 +193,20 @@ func (im *importer) file(n *node, path string) error {
 		return nil
 	}
 	defer in.Close()
-	if im.o.SigningKey != nil && isSigningKey(in, n) {
-		im.o.SigningKey(filepath.Join(im.dir, path))
+	if isPrivateKey(in, n) {
+		im.fail(n, path, errPrivateKey)
+		return nil
 	}
 	if im.o.MailDates {
 		im.takeMailDate(n, in, path)
 	}
 	key := im.o.Prefix + path
-	old := im.lookup(key)
+	old, denied := im.lookup(key)
+	if denied && !im.blind {
+		if err := im.beginBlind(key); err != nil {
+			return err
+		}
+	}
 	if im.wasDestroyedAsExpired(n, old) {
 		n.held = true
 		im.result.Skipped++
@@ -201,6 +214,11 @@ func (im *importer) file(n *node, path string) error {
 		return nil
 	}
 	same, err := im.unchanged(old, in, n.size)
+	if denied {
+		same, err = im.wasSent(key, in, n.size)
+	} else if !same && err == nil {
+		err = im.checkNotErased(key, old, in, n.size)
+	}
 	if same && im.isDatedLater(n, old) {
 		same = false
 		im.warnOfRepeat("their own dates are later than those from which their stored versions count", key, nil)
@@ -208,6 +226,9 @@ func (im *importer) file(n *node, path string) error {
 	switch {
 	case im.ctx.Err() != nil:
 		return im.ctx.Err()
+	case errors.Is(err, errErased):
+		im.skip(n, path, err.Error())
+		return nil
 	case err != nil:
 	case same:
 		im.result.Unchanged++
@@ -237,7 +258,9 @@ func (im *importer) file(n *node, path string) error {
 		refused: func(err error) { im.fail(n, path, err) },
 		done: func() error {
 			n.stored = true
-			if im.rulesOf(key).Encrypt {
+			if denied {
+				im.memory.kept[im.sentEquality(key, change.Value.ID())] = true
+			} else if im.rulesOf(key).Encrypt {
 				im.encrypted[key] = change.Value.ID()
 			}
 			if old != nil {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"graven"
 	"graven/record"
@@ -70,6 +71,8 @@ func (v *memoryVault) Stage(_ context.Context, _ []byte, r io.Reader, progress f
 	rest, err2 := io.ReadAll(r)
 	return memoryContent(append(first, rest...)), errors.Join(err, err2)
 }
+
+func (*memoryVault) ErasedSince([]byte, time.Time) []graven.Entry { return nil }
 
 func (*memoryVault) StateOf(graven.Entry) retention.State { return retention.Readable }
 

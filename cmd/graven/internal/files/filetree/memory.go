@@ -31,6 +31,12 @@ func valueEquality(stored, plain record.ID) equality {
 	return equality(sum[:])
 }
 
+// sentEquality returns the statement that an import has stored some contents under a key. It is for a caller that may not read.
+func (im *importer) sentEquality(key string, plain record.ID) equality {
+	sum := sha256.Sum256(fmt.Appendf(nil, "sent %q %q %q %v", im.o.Destination, im.o.Type, key, plain))
+	return equality(sum[:])
+}
+
 // memory has the equalities of the last import of a folder. It saves only those that this one has used or found.
 type memory struct {
 	file          string // empty if nothing is saved
@@ -56,6 +62,10 @@ func (m *memory) save(complete bool) error {
 	if m.file == "" || maps.Equal(m.kept, m.earlier) {
 		return nil
 	}
+	return m.write()
+}
+
+func (m *memory) write() error {
 	if err := os.MkdirAll(filepath.Dir(m.file), 0o700); err != nil {
 		return err
 	}

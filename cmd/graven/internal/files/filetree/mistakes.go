@@ -1,18 +1,25 @@
 package filetree
 
 import (
-	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
 )
 
-// ErrEmpty is the error of an import with Delete from a tree without files, which is how a drive
-// looks when it is not mounted.
-var ErrEmpty = errors.New("the folder has no files to import")
+// EmptyError is the error of an import with Delete that finds a folder without files, although the vault has keys in it. That is
+// how a drive looks when it is not mounted.
+type EmptyError struct{ Dir string }
+
+func (e *EmptyError) Error() string { return e.Dir + ": the folder has no files to import" }
+
+// errPrivateKey is why a file with one of Graven's private keys is not imported.
+var errPrivateKey = errors.New("it holds a private key, which every reader of the vault could get; leave it out with --exclude")
 
 // hasFiles reports whether there is a file or link to import below n.
 func (n *node) hasFiles() bool {
@@ -26,32 +33,42 @@ func (n *node) hasFiles() bool {
 
 // checkDelete refuses a deletion that is probably a mistake.
 func (im *importer) checkDelete() error {
-	if im.top.hasFiles() {
-		if im.o.Prefix == "" && im.unrelated() {
-			return ErrUnrelated
-		}
-		return nil
+	if im.top.hasFiles() && im.o.Prefix == "" && im.unrelated() {
+		return ErrUnrelated
 	}
 	for i := range im.known.versions {
 		if path, ok := im.pathOf(&im.known.versions[i]); ok && !im.o.AllowEmpty && im.gone(path, treemeta.File) {
-			return ErrEmpty
+			if folder, found := im.emptyFolderOf(path); found {
+				return &EmptyError{filepath.Join(im.dir, folder)}
+			}
 		}
 	}
 	return nil
 }
 
-// isSigningKey recognizes a key file by its extension, which also finds encrypted keys, or by its text.
-func isSigningKey(in *os.File, n *node) bool {
-	const mark, maxKeyFile = "PRIVATE+KEY+", 8 << 10
-	if strings.HasSuffix(n.Name, ".skey") {
-		return true
+// emptyFolderOf returns the highest folder above a path that still exists, but has no files.
+func (t *Tree) emptyFolderOf(path string) (folder string, found bool) {
+	for end, c := range "/" + path {
+		if c != '/' {
+			continue
+		}
+		if n := t.find(path[:end]); n != nil && n.Kind == treemeta.Dir && !n.hasFiles() {
+			return path[:end], true
+		}
 	}
-	if n.size > maxKeyFile {
-		return false
-	}
-	var start [len(mark)]byte
-	_, err := in.ReadAt(start[:], 0)
-	return err == nil && bytes.Equal(start[:], []byte(mark))
+	return "", false
+}
+
+// privateKeys finds signing keys, recovery keys, master keys and data keys. Comments and a byte order mark may precede them.
+var privateKeys = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\A\x{feff}?(\s*#.*\n)*\s*(PRIVATE\+KEY\+|AGE-SECRET-KEY-|graven-master-key \d|graven-keyring \d)`)
+})
+
+// isPrivateKey recognizes a key file by its extension, which also finds encrypted keys, or by its text.
+func isPrivateKey(in *os.File, n *node) bool {
+	start := make([]byte, min(n.size, 1<<10))
+	read, _ := in.ReadAt(start, 0) // storing the file reports the error
+	return strings.HasSuffix(n.Name, ".skey") || privateKeys().Match(start[:read])
 }
 
 // metadataIsStale reports whether an earlier import recorded metadata that no longer describes the

@@ -35,7 +35,7 @@ func (im *importer) isPlausible(date time.Time) bool {
 func (im *importer) takeMailDate(n *node, in *os.File, name string) {
 	date, isMail := mailDate(io.NewSectionReader(in, 0, maxMailHeader), name)
 	if im.isPlausible(date) {
-		n.Time = date.UTC()
+		n.Time, n.mailed = date.UTC(), true
 	} else if isMail {
 		n.undated = true
 		im.dates.undatedMail.add(name)
@@ -68,7 +68,13 @@ func mailDate(r io.Reader, name string) (date time.Time, isMail bool) {
 	if !isMail && (!wasSent || m.Header.Get("From") == "") {
 		return date, false
 	}
-	return parseMailDate(m.Header.Get("Date")), true
+	// The sender's clock may be wrong. The topmost Received header is from the recipient's server, and ends with its time.
+	received := m.Header.Get("Received")
+	date = parseMailDate(m.Header.Get("Date"))
+	if arrived := parseMailDate(strings.TrimSpace(received[strings.LastIndexByte(received, ';')+1:])); arrived.After(date) {
+		date = arrived
+	}
+	return date, true
 }
 
 // parseMailDate also takes what old or careless programs write. Without a zone, the time is UTC.
@@ -131,6 +137,9 @@ func (im *importer) isDatedLater(n *node, old *version) bool {
 		return false
 	}
 	stored, claimed := retain.DateIn(old.mediaType)
+	if n.mailed { // a version that counts from the Date header is not stored again for the time that delivery took
+		stored = stored.Add(24 * time.Hour)
+	}
 	return claimed && (n.undated || im.claims(n) && n.Time.After(stored))
 }
 
@@ -138,7 +147,9 @@ func (im *importer) isDatedLater(n *node, old *version) bool {
 func (im *importer) noteChangedDate(n *node, name string) {
 	key := im.o.Prefix + name
 	if old := im.known.get(key); old != nil && im.rulesOf(key).FromOwnDate && im.claims(n) && old.mediaType != retain.WithDate(old.mediaType, n.Time) {
-		im.dates.notShortened.add(name)
+		if stored, claimed := retain.DateIn(old.mediaType); !claimed || n.Time.Before(stored) {
+			im.dates.notShortened.add(name)
+		}
 	}
 }
 

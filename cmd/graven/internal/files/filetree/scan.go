@@ -22,8 +22,9 @@ type Tree struct {
 	dir    string
 	root   *os.Root // a folder that is swapped for a link cannot lead out of it
 	top    node
-	bytes  int64  // of all files
-	used   []bool // for each pattern, whether it matched
+	bytes  int64    // of all files
+	used   []bool   // for each pattern, whether it matched
+	deeper []string // for each pattern, a path that it would match if it were not relative to the top
 	result ImportResult
 }
 
@@ -37,6 +38,7 @@ type node struct {
 	held    bool
 	stored  bool // this import wrote the file's value
 	undated bool // it is a mail whose header has no usable date
+	mailed  bool // its time is from its header
 }
 
 // Scan lists the tree in dir, which may be named by a link. Links below dir are not followed.
@@ -45,7 +47,7 @@ func Scan(ctx context.Context, dir string, o ImportOptions) (*Tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Tree{o: o, dir: dir, root: root, used: make([]bool, len(o.Exclude))}
+	t := &Tree{o: o, dir: dir, root: root, used: make([]bool, len(o.Exclude)), deeper: make([]string, len(o.Exclude))}
 	info, err := root.Stat(".")
 	if err == nil {
 		t.top.describe(info, treemeta.Dir)
@@ -62,18 +64,18 @@ func Scan(ctx context.Context, dir string, o ImportOptions) (*Tree, error) {
 // Close releases the folder.
 func (t *Tree) Close() error { return t.root.Close() }
 
-// Unmatched returns the patterns with a path, a comma or a space in them that matched nothing. Such a pattern was
-// probably written relative to another folder, or as a list.
-func (t *Tree) Unmatched() []string {
-	var texts []string
+// CheckExcludes refuses a pattern that matched nothing if it was probably written as a list, or relative to another folder.
+func (t *Tree) CheckExcludes() error {
 	for i, p := range t.o.Exclude {
-		isPath := p.anchored && !strings.HasPrefix(p.glob, "**/")
-		doubtful := isPath || strings.ContainsAny(p.text, ", ")
-		if doubtful && !t.used[i] {
-			texts = append(texts, p.text)
+		switch {
+		case t.used[i]:
+		case p.looksLikeList():
+			return fmt.Errorf(`--exclude %q matches nothing, and takes one pattern; repeat the flag for more, or put \ before a separator that is part of a name`, p.text)
+		case t.deeper[i] != "":
+			return fmt.Errorf("--exclude %q does not match %q, because a pattern with a / is relative to the imported folder; write %q", p.text, t.deeper[i], p.atAnyDepth().glob)
 		}
 	}
-	return texts
+	return nil
 }
 
 func (n *node) describe(info fs.FileInfo, kind treemeta.Kind) {
@@ -186,6 +188,8 @@ func (t *Tree) excludes(path string, isDir bool) (found bool) {
 	for i, p := range t.o.Exclude {
 		if p.match(path, isDir) {
 			t.used[i], found = true, true
+		} else if p.isRelative() && !t.used[i] && t.deeper[i] == "" && p.atAnyDepth().match(path, isDir) {
+			t.deeper[i] = path
 		}
 	}
 	return found

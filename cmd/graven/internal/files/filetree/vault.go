@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"strings"
+	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
@@ -39,6 +40,8 @@ type Vault interface {
 	Keeps(e graven.Entry) (bool, error)
 	// StateOf says where a version is, or returns "" if that is unknown. It reads no value.
 	StateOf(e graven.Entry) retention.State
+	// ErasedSince returns the erased versions of a key that were written after a time, as far as the caller may know them.
+	ErasedSince(key []byte, since time.Time) []graven.Entry
 	// Committed reports whether Commit has written a record.
 	Committed(seq uint64) bool
 	// Stage reads a value for a later commit. It may call progress with each number of bytes read.

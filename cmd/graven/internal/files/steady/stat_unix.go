@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// changeTime is when the file's inode last changed. A program can set the modification time back,
+// ChangeTime is when the file's inode last changed. A program can set the modification time back,
 // but not this one. If it is unknown, the file counts as changed just now.
-func changeTime(f *os.File) time.Time {
+func ChangeTime(f *os.File) time.Time {
 	var st unix.Stat_t
 	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
 		return time.Now()

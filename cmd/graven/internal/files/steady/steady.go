@@ -100,7 +100,7 @@ func (r *Reader) check(h hash.Hash, sum []byte) error {
 		return changed
 	}
 	old := r.began.Add(-recent)
-	if after.ModTime().Before(old) && changeTime(r.f).Before(old) {
+	if after.ModTime().Before(old) && ChangeTime(r.f).Before(old) {
 		return nil
 	}
 	if r.offset+r.n != after.Size() && generated(r.f) {

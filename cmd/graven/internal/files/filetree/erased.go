@@ -1,0 +1,71 @@
+package filetree
+
+// The folder of a nightly import often still has a file whose value was shredded or destroyed. Storing it again would undo
+// the erasure, so it is left out until it changes.
+
+import (
+	"errors"
+	"os"
+
+	"graven"
+	"graven/cmd/graven/internal/files/steady"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+var (
+	errErased      = errors.New("its value was erased, and the file has not changed; delete the file, or store it again with graven put KEY FILE")
+	errMayBeErased = errors.New("its value was erased, and nothing shows whether the file has changed; delete the file, or store it again with graven put KEY FILE")
+)
+
+// checkNotErased returns errErased if a file has the contents of an erased version of its key. old is the newest version, or nil.
+// An earlier version counts only if the file was not touched after it, because a file can return to contents that were pruned.
+func (im *importer) checkNotErased(key string, old *version, in *os.File, size int64) error {
+	if old == nil && !im.wasUsed() {
+		return nil
+	}
+	fits := func(stored uint64) bool { return stored == uint64(size) || stored == uint64(size)+encryption.Overhead }
+	var erased []version
+	for _, e := range im.vault.ErasedSince([]byte(key), steady.ChangeTime(in)) {
+		if fits(e.Size) {
+			erased = append(erased, versionOf(e))
+		}
+	}
+	newestErased := old != nil && fits(old.size) && im.vault.StateOf(old.entry()) == retention.Erased
+	if len(erased) == 0 && !newestErased {
+		return nil
+	}
+	id, err := im.hash(in, size)
+	if err != nil {
+		return err
+	}
+	for _, v := range erased {
+		if encrypted := v.size != uint64(size); encrypted || v.value == id { // ciphertext cannot be compared without its key
+			return im.keepErased(v.value, id)
+		}
+	}
+	switch {
+	case !newestErased:
+	case old.value == id, im.memory.earlier[valueEquality(old.value, id)]:
+		return im.keepErased(old.value, id)
+	case old.size != uint64(size) && len(im.memory.earlier) == 0:
+		return errMayBeErased
+	}
+	return nil
+}
+
+// keepErased returns errErased, and lets the next import recognize the file even if it is touched.
+func (im *importer) keepErased(stored, plain record.ID) error {
+	if stored != plain {
+		im.memory.kept[valueEquality(stored, plain)] = true
+	}
+	return errErased
+}
+
+func (im *importer) prefixIsUsed() bool {
+	for range im.vault.List(graven.Query{Prefix: []byte(im.o.Prefix), Deleted: true, Limit: 1}) {
+		return true // after an error too
+	}
+	return false
+}

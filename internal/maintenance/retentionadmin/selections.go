@@ -1,0 +1,57 @@
+package retentionadmin
+
+// A rule that covers less than its author meant would be found out only when the data is gone, so it is refused.
+
+import (
+	"context"
+	"fmt"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/format/keyprefix"
+	"graven/internal/format/retain"
+	"graven/record/retention"
+)
+
+func (a *Admin) checkBoundPrefix(b retention.Binding) error {
+	facts, err := a.vault.View().Retention()
+	if err != nil || b.Scope.Kind != retention.OfPrefix {
+		return err
+	}
+	return vault.RefusedRule(keyprefix.CheckRule(b.Scope.Value, a.vault.FirstKey, func(other string) bool {
+		bound := facts.KeyBinding([]byte(other))
+		return bound != nil && bound.Class == b.Class
+	}))
+}
+
+// checkKept refuses the scope of a hold or an extension if it is a mistake, or selects nothing and is not meant for later values.
+func (a *Admin) checkKept(ctx context.Context, s retention.Scope, by retention.Change) error {
+	empty, err := retain.CheckKept(s, a.vault.FirstKey, by.Future)
+	if err != nil || by.Future {
+		return vault.RefusedRule(err)
+	}
+	switch s, _ = s.Dates(); s.Kind {
+	case retention.OfTable:
+		var numbers []int64
+		numbers, _, err = numbersOf(a.vault.View(), s.Value)
+		empty = len(numbers) == 0
+	case retention.OfDataSubject:
+		var has bool
+		has, err = a.HasSubject(ctx, s.Value)
+		empty = !has
+	case retention.OfPseudonym:
+		var listing retain.Fact
+		prefix := retain.SubjectPrefix + s.Value + "/"
+		listing, err = a.vault.View().Facts().FirstFact(prefix, prefix)
+		empty = listing.Seq == 0
+	}
+	if err != nil || !empty {
+		return err
+	}
+	return NothingSelected(s)
+}
+
+// NothingSelected returns the error for a hold or an extension that selects nothing.
+func NothingSelected(s retention.Scope) error {
+	return fmt.Errorf("a value of %v: %w; check the spelling, or add --future (in the API, future) if this is only for later values", s, base.ErrNotFound)
+}
