@@ -19,7 +19,7 @@ func openGravenVerifying(ctx context.Context, dir string) (*gravenVerifying, err
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.Options{URL: s.url, Vault: "main", VKey: s.vault.VKeys()[0], Token: s.token})
+	c, err := client.New(client.Options{URL: s.url, Vault: "main", VKey: s.vault.VKeys()[0], Token: s.token, State: client.NoState})
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}

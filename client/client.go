@@ -30,7 +30,7 @@
 //
 // # Example
 //
-//	c, err := client.New(client.Options{URL: url, Vault: "main", VKey: key, Token: token, State: "main.checkpoint"})
+//	c, err := client.New(client.Options{URL: url, Vault: "main", VKey: key, Token: token})
 //	receipt, err := c.Commit(ctx, (&client.Tx{}).Put([]byte("a"), client.Bytes([]byte("1")), client.PutOptions{}))
 //	found, err := c.Get(ctx, []byte("a"), record.Moment{})
 package client
@@ -54,9 +54,9 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/verdict"
 	"graven/internal/service/retentionwire"
+	"graven/internal/util/cleartext"
 	"graven/internal/util/proxy"
 	"graven/proof"
-	"graven/proof/saved"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -81,10 +81,11 @@ type Options struct {
 	// now, the server must show that it followed this one. It may be the whole content of a file that
 	// graven key wrote, in any form that package saved reads.
 	VKey string
-	// Token is shown to the server.
+	// Token is shown to the server. It requires https://, unless the host is localhost or a loopback address.
 	Token string
-	// State is the file that keeps the newest checkpoint. Empty: it is forgotten with the
-	// Client, and the next one can be shown an older history.
+	// State is the file that keeps the newest checkpoint. It is synced before an answer is returned. If State is empty, the
+	// file is the one that the graven command has for this log, under $XDG_STATE_HOME/graven or ~/.local/state/graven. That
+	// one is not synced, so it survives the program but perhaps not a loss of power. See also [NoState].
 	State string
 	// HTTP sends the requests; nil: http.DefaultClient. Its transport is the place for the
 	// authorities that sign the server's certificate, and for one of the client's own. It is
@@ -128,15 +129,12 @@ func New(o Options) (*Client, error) {
 	c.shared = newSharing(l, c.memory.advance)
 	noting := connect.WithInterceptors(connect.UnaryInterceptorFunc(retentionwire.CollectNotes))
 	c.api = ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, noting, patient(l.patience), c.shared.option())
-	vkey, err := saved.ReadVKey(strings.NewReader(o.VKey), proof.TypeEd25519)
-	if err != nil {
-		vkey = o.VKey // NewVerifier says what is wrong with it
-	}
-	verifier, err := proof.NewVerifier(vkey)
+	verifier, err := proof.NewVerifier(o.logKey())
 	if err != nil {
 		return nil, fmt.Errorf("client: the log's verifier key: %w", err)
 	}
-	if err = c.memory.open(o.State, verifier); errors.Is(err, proof.ErrOrigin) {
+	c.memory.unsynced = o.State == ""
+	if err = c.memory.open(l.state, verifier); errors.Is(err, proof.ErrOrigin) {
 		err = c.crossOrigin(verifier, err)
 	}
 	if err != nil {
@@ -186,7 +184,7 @@ func (u *unpacker) Read(p []byte) (int, error) {
 
 // Raw returns the services of a server as they are; of the options it needs neither vault nor
 // key. Nothing that they answer is proven. They are for what no proof is of: which vaults there
-// are, how one is, its snapshots, its grants. With Vault and State, the server refuses a write that
+// are, how one is, its snapshots, its grants. With Vault, and VKey or State, the server refuses a write that
 // contradicts the saved checkpoint, as it does for [Call] and [DialSQL].
 func Raw(o Options) (ledgerpbconnect.LedgerServiceClient, ledgerpbconnect.AdminServiceClient, error) {
 	l, err := o.dial()
@@ -236,6 +234,9 @@ func (o *Options) dial() (line, error) {
 	if strings.ContainsAny(o.URL, "?#") { // a path appended to it would not be part of the path
 		return line{}, fmt.Errorf("client: URL %q: expected a URL without a query or a fragment", o.URL)
 	}
+	if err := cleartext.Check(o.URL); err != nil && (o.Token != "" || u.User != nil) {
+		return line{}, fmt.Errorf("client: %w", err)
+	}
 	way := http.DefaultClient
 	if o.HTTP != nil {
 		way = o.HTTP
@@ -244,11 +245,12 @@ func (o *Options) dial() (line, error) {
 	straight := *way
 	straight.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	l := line{http: &straight, url: strings.TrimSuffix(o.URL, "/"), token: o.Token, patience: o.Patience, limit: &bodyLimit{}, reached: new(atomic.Bool)}
-	l.vault, l.state = o.Vault, o.State
+	l.vault = o.Vault
 	if l.patience <= 0 {
 		l.patience = defaultPatience
 	}
-	return l, nil
+	l.state, err = o.stateFile()
+	return l, err
 }
 
 // Do implements [connect.HTTPClient], for the typed API.

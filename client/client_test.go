@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ func create(t *testing.T, dir string) {
 
 func dial(t *testing.T, url, vkey, state string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Options{URL: url, Vault: "main", VKey: vkey, Token: token, State: state, Patience: time.Second})
+	c, err := client.New(client.Options{URL: url, Vault: "main", VKey: vkey, Token: token, State: cmp.Or(state, client.NoState), Patience: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ func TestTheEndOfAVaultMustBeProven(t *testing.T) {
 		}
 	}))
 	defer site.Close()
-	c, err := client.New(client.Options{URL: site.URL, Vault: "main", VKey: f.Vault.VKeys()[0], Token: secret})
+	c, err := client.New(client.Options{URL: site.URL, Vault: "main", State: client.NoState, VKey: f.Vault.VKeys()[0], Token: secret})
 	f.Must(err)
 	f.Must(c.Update(ctx))
 	_, err = f.Vault.ClosePermanently(ctx, next.VKeys()[0])
@@ -79,7 +79,7 @@ func TestARemovedMirrorIsNoLie(t *testing.T) {
 	defer site.Close()
 	var clients []*client.Client
 	for _, trusts := range []bool{false, true} {
-		c, err := client.New(client.Options{URL: site.URL, Vault: "sensor", VKey: edge.Vault.VKeys()[0], Token: secret, TrustErasures: trusts})
+		c, err := client.New(client.Options{URL: site.URL, Vault: "sensor", State: client.NoState, VKey: edge.Vault.VKeys()[0], Token: secret, TrustErasures: trusts})
 		centre.Must(err)
 		centre.Must(c.Update(ctx))
 		clients = append(clients, c)

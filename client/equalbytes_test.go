@@ -26,7 +26,7 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 	s.Must(err)
 	_, err = s.Vault.Retention().SetClass(ctx, retention.Class{Name: "inbox", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
 	s.Must(err)
-	limited, err := client.New(client.Options{URL: s.url, Vault: "main", VKey: s.Vault.VKeys()[0], Token: narrow})
+	limited, err := client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: s.Vault.VKeys()[0], Token: narrow})
 	s.Must(err)
 	prune := func(key string) uint64 {
 		found, err := s.c.Lookup(ctx, []byte(key), record.Moment{})

@@ -39,7 +39,7 @@ func TestFollowHasPatienceForEachOutage(t *testing.T) {
 	for lasts, streams := range map[time.Duration]int{10 * time.Second: 3, time.Minute: 10} {
 		synctest.Test(t, func(t *testing.T) {
 			node := &cutOffNode{after: lasts}
-			c, err := client.New(client.Options{URL: address, Vault: "main", VKey: vkey, HTTP: &http.Client{Transport: node}})
+			c, err := client.New(client.Options{URL: address, Vault: "main", State: client.NoState, VKey: vkey, HTTP: &http.Client{Transport: node}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -128,7 +128,7 @@ func TestUnprovenRefusals(t *testing.T) {
 	}
 	s.answer(claimErased(`"seq":2`, errDenied))
 	for _, trust := range []bool{false, true} {
-		c, err := client.New(client.Options{URL: s.url, Vault: "main", VKey: s.Vault.VKeys()[0], Token: token, TrustErasures: trust})
+		c, err := client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: s.Vault.VKeys()[0], Token: token, TrustErasures: trust})
 		s.Must(err)
 		if _, err = s.download(c, "k"); !errors.Is(err, client.ErrUnproven) || errors.Is(err, retention.ErrErased) != trust {
 			t.Errorf("TrustErasures is %v: %v", trust, err)

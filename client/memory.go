@@ -34,6 +34,7 @@ type memory struct {
 	mu   sync.Mutex // held while the file is read and written
 	file string     // empty: none
 
+	unsynced   bool        // a new checkpoint does not wait for the disk
 	unwritable atomic.Bool // the last attempt to write next to file failed
 
 	following sync.Mutex                     // held while the key of the log changes
@@ -153,7 +154,11 @@ func (m *memory) keep(k, with known) (done bool, err error) {
 		return true, nil
 	}
 	if m.file != "" {
-		if err := replace(m.file, k.note); err != nil {
+		save := replace
+		if m.unsynced {
+			save = replaceUnsynced
+		}
+		if err := save(m.file, k.note); err != nil {
 			m.unwritable.Store(true)
 			return false, fmt.Errorf("client: saving the newest checkpoint: %w", err)
 		}

@@ -131,7 +131,7 @@ func TestFollowOutlastsProxyTimeout(t *testing.T) {
 		}
 	}))
 	defer front.Close()
-	c, err := client.New(client.Options{URL: front.URL, Vault: "main", VKey: vkey, Token: token, Patience: time.Minute})
+	c, err := client.New(client.Options{URL: front.URL, Vault: "main", State: client.NoState, VKey: vkey, Token: token, Patience: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func TestProxyErrorsNameTheCause(t *testing.T) {
 			w.WriteHeader(status)
 			fmt.Fprint(w, "<html>no</html>")
 		}))
-		c, err := client.New(client.Options{URL: front.URL, Vault: "main", VKey: vkey, Patience: time.Millisecond})
+		c, err := client.New(client.Options{URL: front.URL, Vault: "main", State: client.NoState, VKey: vkey, Patience: time.Millisecond})
 		if err != nil {
 			t.Fatal(err)
 		}

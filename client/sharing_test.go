@@ -82,6 +82,9 @@ func serveStreams(t testing.TB, o server.Options, front inFront) *streamServer {
 func (s *streamServer) dial(t testing.TB, o client.Options) *client.Client {
 	t.Helper()
 	o.Vault, o.VKey = "main", s.vault.VKeys()[0]
+	if o.State == "" {
+		o.State = client.NoState
+	}
 	if o.URL == "" {
 		o.URL = s.url
 	}

@@ -20,6 +20,7 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
+	"graven/internal/util/cleartext"
 	"graven/internal/util/proxy"
 )
 
@@ -119,6 +120,9 @@ func (r *Remote) ask(ctx context.Context, q request) (http.Header, error) {
 		return nil, fmt.Errorf("%w: the address %q, expected a URL such as https://ledger.example:7410", graven.ErrInvalid, r.URL)
 	}
 	if r.Token != "" {
+		if err := cleartext.Check(r.URL); err != nil {
+			return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		}
 		out.Header.Set("Authorization", "Bearer "+r.Token)
 	}
 	if q.bytes != "" {

@@ -1,7 +1,7 @@
 // Package sqldriver asks a vault of a server in SQL, through database/sql, and believes the server nothing.
 //
 //	connector, err := sqldriver.New(sqldriver.Options{
-//		Options:  client.Options{URL: "https://ledger.example:7410", Vault: "main", VKey: key, Token: token, State: "main.checkpoint"},
+//		Options:  client.Options{URL: "https://ledger.example:7410", Vault: "main", VKey: key, Token: token},
 //		Database: "postgres://alice:TOKEN@ledger.example:5432/main",
 //	})
 //	db := sql.OpenDB(connector)

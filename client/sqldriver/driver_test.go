@@ -134,7 +134,7 @@ func newScene(t testing.TB) *scene {
 // open opens the database with a client of its own.
 func (s *scene) open() *databasesql.DB {
 	s.t.Helper()
-	q := url.Values{"vkey": {s.vkey}, "token": {token}, "database": {s.sql}}
+	q := url.Values{"vkey": {s.vkey}, "token": {token}, "state": {client.NoState}, "database": {s.sql}}
 	db, err := databasesql.Open("graven", s.url+"/main?"+q.Encode())
 	if err != nil {
 		s.t.Fatal(err)

@@ -45,7 +45,7 @@ func (s *scene) serve(l sql.Ledger, now func() time.Time) string {
 
 // openWith opens the database with another server for changes.
 func (s *scene) openWith(database string) *databasesql.DB {
-	q := url.Values{"vkey": {s.vkey}, "token": {token}, "database": {database}}
+	q := url.Values{"vkey": {s.vkey}, "token": {token}, "state": {client.NoState}, "database": {database}}
 	db, err := databasesql.Open("graven", s.url+"/main?"+q.Encode())
 	if err != nil {
 		s.t.Fatal(err)

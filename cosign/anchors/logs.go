@@ -14,6 +14,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/util/cleartext"
 	"graven/merkle"
 	"graven/proof"
 	"graven/proof/anchor"
@@ -40,6 +41,9 @@ func (a *Anchorer) open(l anchoring.Log, key proof.VKey) (_ otherLog, err error)
 	other.api = ledgerpbconnect.NewLedgerServiceClient(a.options.Client, address, connect.WithReadMaxBytes(2*anchor.MaxReceipt))
 	if a.options.Token != nil {
 		other.token, err = a.options.Token()
+	}
+	if other.token != "" {
+		err = cleartext.Check(address)
 	}
 	return other, err
 }

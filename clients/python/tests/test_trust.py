@@ -70,7 +70,7 @@ class TrustTest(ServerTest):
     def test_the_default_file_is_that_of_the_command(self):
         store = Store(self).serve()
         store.run("status")
-        (file,) = store.folder.glob(".local/state/graven/*/main/checkpoint")
+        (file,) = store.folder.glob(".local/state/graven/logs/*/checkpoint")
         with mock.patch.dict(os.environ, {"XDG_STATE_HOME": str(store.folder / ".local/state")}):
             ledger = store.client(state=None)
             self.assertEqual((ledger.state_file, ledger.checkpoint.size), (file, 2 + len(STARTUP)))
@@ -82,6 +82,27 @@ class TrustTest(ServerTest):
             successor.serve().client(state=None).put("a", "another log at the same URL")
             self.assertEqual(store.client(state=None).checkpoint, ledger.checkpoint)
             self.assertEqual(successor.client(state=None).checkpoint.size, 4 + len(STARTUP))
+
+    def test_the_default_file_follows_the_log_to_another_address(self):
+        store, home = Store(self).serve(), self.temporary()
+        by_url = home / "graven" / "http:%2F%2Flocalhost:1" / "main" / "checkpoint"
+        by_url.parent.mkdir(parents=True)
+        store.client(state=by_url).put("a", "1")
+        with mock.patch.dict(os.environ, {"XDG_STATE_HOME": str(home)}):
+            self.assertIsNone(Store(self).serve().client(state=None).checkpoint)
+            self.assertEqual(store.client(state=None).checkpoint.note, by_url.read_bytes())
+            newest = store.client(state=None).put("a", "2").checkpoint
+            self.assertEqual(graven.Client("http://localhost:2", log_key=store.key).checkpoint, newest)
+
+    def test_a_token_requires_tls_or_this_machine(self):
+        key = Store(self).key  # a new client sends nothing
+        for host in ("localhost", "127.0.0.2", "[::1]"):
+            graven.Client(f"http://{host}", log_key=key, token=TOKEN, state=False)
+        graven.Client("https://ledger.invalid", log_key=key, token=TOKEN, state=False)
+        graven.Client("http://ledger.invalid", log_key=key, state=False)
+        for url in ("http://localhost.invalid", ["http://localhost", "http://ledger.invalid"]):
+            with self.assertRaisesRegex(ValueError, "without TLS"):
+                graven.Client(url, log_key=key, token=lambda: TOKEN, state=False)
 
     def test_processes_share_a_file(self):
         store, state = Store(self).serve(), self.temporary() / "checkpoint"

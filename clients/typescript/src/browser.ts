@@ -11,7 +11,8 @@ export { IndexedDBStore };
 
 const platform: Platform = {
   sha256: () => new SHA256(), // WebCrypto cannot hash in parts, and is missing over plain HTTP
-  store: (name, url, vault) => new IndexedDBStore(name ?? `${url} ${vault}`),
+  store: (name, logKey, url, vault) =>
+    Object.assign(new IndexedDBStore(name ?? logKey), { earlier: async () => (name ? [] : [new IndexedDBStore(`${url} ${vault}`)]) }),
   async spool(chunks) {
     const parts = [];
     for await (const chunk of chunks) parts.push(new Blob([chunk as BlobPart])); // a browser can move a Blob to its disk

@@ -12,6 +12,7 @@ import { follow } from "./follow.js";
 import { history } from "./history.js";
 import { type Moment, checkBound, checkInteger, checkKey, checkMoment, checkOptions, checkText, checkTime } from "./input.js";
 import { USER_SPACE, list } from "./list.js";
+import { readLogKey } from "./logkey.js";
 import type { WitnessPolicy } from "./policy.js";
 import { type Entry, type Found, get, lookup } from "./read.js";
 import { type LogEntry, type Platform, Session } from "./session.js";
@@ -104,7 +105,7 @@ export class BaseClient {
     const { logKey, state, trustErasures } = checkOptions(options, "logKey", "token", "vault", "state", "patience", "timeout", "headers", "fetch", "purpose", "case", "trustErasures");
     const transport = new Transport(url, options);
     if (state === "") throw new TypeError("state is empty; give a name, or null to keep the checkpoint in memory only");
-    const store = typeof state === "object" ? (state ?? new MemoryStore()) : platform.store(state, transport.urls[0], transport.vault);
+    const store = typeof state === "object" ? (state ?? new MemoryStore()) : platform.store(state, readLogKey(logKey), transport.urls[0], transport.vault);
     this.#session = new Session(transport, new Trust(transport, reporting(store), logKey), platform, trustErasures === true);
     this.#appender = new Appender(this.#session);
   }

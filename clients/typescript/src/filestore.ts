@@ -1,4 +1,4 @@
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { mkdir, open, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
@@ -84,15 +84,17 @@ export class FileStore implements Store {
   }
 }
 
-/** Escapes as Go's url.PathEscape does. */
-const pathEscape = (text: string) =>
-  encodeURIComponent(text)
-    .replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`)
-    .replace(/%(24|26|2B|3A|3D|40)/g, (escaped) => (process.platform === "win32" ? escaped : decodeURIComponent(escaped)));
-
-/** The file in which the graven command keeps the checkpoint of a server's vault. */
-export function defaultPath(url: string, vault: string): string {
+/** The file in which the graven command keeps the checkpoint of the log with a key, at any address. */
+export function defaultStore(logKey: string): Store {
   const configured = process.env.XDG_STATE_HOME ?? "";
-  const base = isAbsolute(configured) ? configured : join(homedir(), ".local", "state");
-  return join(base, "graven", pathEscape(url), vault, "checkpoint");
+  const home = join(isAbsolute(configured) ? configured : join(homedir(), ".local", "state"), "graven");
+  const origin = logKey.split("+")[0].replace(/[^A-Za-z0-9-]+/g, "_").slice(0, 100);
+  const hash = createHash("sha256").update(logKey).digest("hex").slice(0, 16);
+  const below = async (folder: string) => (await readdir(folder).catch(() => [])).map((name) => join(folder, name));
+  return Object.assign(new FileStore(join(home, "logs", `${origin}-${hash}`, "checkpoint")), {
+    async earlier() {
+      const folders = (await Promise.all((await below(home)).map(below))).flat();
+      return folders.map((folder) => new FileStore(join(folder, "checkpoint")));
+    },
+  });
 }

@@ -27,6 +27,15 @@ export function openHandover(bytes: Uint8Array, knownKeys: string[]): Handover {
   return { file, number: result.number, checkpoint: result.checkpoint, logKey: result.logKey, keys, predecessors: result.predecessors ?? [] };
 }
 
+export function readLogKey(given: Bytes): string {
+  if (!given) throw new TypeError("logKey is required: run graven key on the server's machine to print it");
+  try {
+    return readVKey(given, [LOG]);
+  } catch (cause) {
+    throw new TypeError(`logKey is not the verifier key of a log: ${messageOf(cause)}`, { cause });
+  }
+}
+
 export class LogKey {
   /** The only key whose signature counts on an answer. */
   current: string;
@@ -35,13 +44,26 @@ export class LogKey {
   readonly #store: Store;
 
   constructor(given: Bytes, store: Store) {
-    if (!given) throw new TypeError("logKey is required: run graven key on the server's machine to print it");
-    try {
-      this.current = readVKey(given, [LOG]);
-    } catch (cause) {
-      throw new TypeError(`logKey is not the verifier key of a log: ${messageOf(cause)}`, { cause });
-    }
+    this.current = readLogKey(given);
     this.#store = store;
+  }
+
+  /** Starts an empty store with the newest checkpoint of this log that was saved under a URL, or under another of its keys. */
+  async inherit(): Promise<void> {
+    if (await this.#store.read("")) return;
+    let newest: { size: number; note: Uint8Array; handover: Uint8Array | null } | undefined;
+    for (const other of (await this.#store.earlier?.()) ?? []) {
+      try {
+        const [note, file] = [await other.read(""), await other.read(HANDOVER)];
+        const handover = this.#openSaved(file, this.current);
+        const size = note ? openSavedCheckpoint(note, handover?.keys ?? [this.current]).size : 0;
+        if (note && size > (newest?.size ?? 0)) newest = { size, note, handover: handover && file };
+      } catch {
+        // It is of another log.
+      }
+    }
+    if (newest?.handover) await this.#store.swap(HANDOVER, null, newest.handover); // first, because the checkpoint may need it
+    if (newest) await this.#store.swap("", null, newest.note);
   }
 
   /** Moves on to the key that an earlier client, or another one with the same store, was led to. */

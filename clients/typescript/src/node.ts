@@ -1,7 +1,7 @@
 // The entry point for Node.
 import { createHash } from "node:crypto";
 import { BaseClient, type ClientOptions } from "./client.js";
-import { FileStore, defaultPath } from "./filestore.js";
+import { FileStore, defaultStore } from "./filestore.js";
 import type { Platform } from "./session.js";
 import { spool } from "./spool.js";
 import type { URLs } from "./transport.js";
@@ -11,7 +11,7 @@ export { FileStore };
 
 const platform: Platform = {
   sha256: () => createHash("sha256"),
-  store: (path, url, vault) => new FileStore(path ?? defaultPath(url, vault)),
+  store: (path, logKey) => (path === undefined ? defaultStore(logKey) : new FileStore(path)),
   spool,
 };
 

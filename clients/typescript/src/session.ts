@@ -23,8 +23,8 @@ export interface Platform {
   sha256(): Hash;
   /** Saves a stream, so that its length is known and parts can be read again. */
   spool(chunks: AsyncIterable<Uint8Array>): Promise<Content>;
-  /** Returns the store of that name, or the default one of a vault. */
-  store(name: string | undefined, url: string, vault: string): Store;
+  /** Returns the store of that name, or the default one of a log. */
+  store(name: string | undefined, logKey: string, url: string, vault: string): Store;
 }
 
 /** A verified proof with the answer that carried it. */

@@ -17,6 +17,8 @@ export interface Store {
   swap(suffix: string, expected: Uint8Array | null, next: Uint8Array): Promise<boolean>;
   /** Rejects if `swap` would fail. The client calls it before each write. */
   probe?(): Promise<void>;
+  /** Lists other places that may have a checkpoint of this log. An empty store starts with the newest that verifies. */
+  earlier?(): Promise<Store[]>;
 }
 
 /** Forgets everything when the program ends, so the next run can be shown an older history. */
@@ -45,5 +47,6 @@ export function reporting(store: Store): Store {
     read: (suffix) => store.read(suffix).catch(fail("read", suffix)),
     swap: (suffix, expected, next) => store.swap(suffix, expected, next).catch(fail("save", suffix)),
     probe: async () => store.probe?.().catch(fail("save", "")),
+    earlier: async () => (await store.earlier?.().catch(fail("read", ""))) ?? [],
   };
 }

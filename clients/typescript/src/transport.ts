@@ -59,6 +59,12 @@ function checkURL(url: string | URL): string {
   return text.replace(/\/$/, "");
 }
 
+/** Trusts no name but localhost, because any other may resolve to another machine. The parser has normalized addresses. */
+function isExposed(url: string): boolean {
+  const { protocol, hostname } = new URL(url);
+  return protocol === "http:" && !/^(localhost|\[::1\]|127(\.\d+){3})$/.test(hostname);
+}
+
 function checkToken(token: unknown): string {
   const secret = checkText(token, "token").trim(); // a token from a file may have a byte order mark and a line ending
   if (/[^!-~]/.test(secret)) throw new TypeError("the token must be printable ASCII without spaces");
@@ -96,6 +102,8 @@ export class Transport {
       if (text) this.#headers.set(`Graven-${name}`, rawOf(utf8(text)));
     }
     this.#token = typeof token === "function" ? token : checkToken(token);
+    const exposed = (this.#token || this.#headers.has("Authorization")) && this.urls.find(isExposed);
+    if (exposed) throw new TypeError(`the URL is ${show(exposed)}, but a token is not sent to another machine without TLS; use https://, or a tunnel on localhost`);
   }
 
   async token(signal: Signal): Promise<string> {

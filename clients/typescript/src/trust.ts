@@ -187,6 +187,7 @@ export class Trust {
   }
 
   async #load(signal: Signal): Promise<Uint8Array | null> {
+    if (this.#seen === undefined) await this.key.inherit();
     const [known, bytes] = [this.newest, await this.#store.read("")];
     if (this.#seen === undefined) await this.key.followSaved();
     else if (sameBytes(bytes, this.#seen)) return bytes;

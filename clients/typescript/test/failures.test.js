@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -15,7 +15,8 @@ const server = served.skip ? null : await serve(await newStore());
 test("the checkpoint is the graven command's by default", served, async () => {
   const ledger = server.client({ state: undefined });
   const { checkpoint } = await ledger.put("a", "1");
-  const folder = join(process.env.XDG_STATE_HOME, "graven", server.url.replaceAll("/", "%2F"), "main");
+  const logs = join(process.env.XDG_STATE_HOME, "graven", "logs");
+  const folder = join(logs, readdirSync(logs).find((name) => name.startsWith(checkpoint.origin.replace(/[^A-Za-z0-9-]+/g, "_"))));
   assert.equal(readFileSync(join(folder, "checkpoint"), "utf8"), checkpoint.note);
   await server.command("delete", "a");
   assert.ok((await server.client({ state: undefined }).checkpoint()).size > checkpoint.size);
@@ -23,6 +24,26 @@ test("the checkpoint is the graven command's by default", served, async () => {
   writeFileSync(join(folder, "checkpoint"), "");
   await assert.rejects(server.client({ state: undefined }).put("unsent", "1"), StateError);
   assert.deepEqual(await all(server.client().list({ prefix: "unsent" })), []);
+});
+
+test("the default store starts with a checkpoint that was saved under a URL", served, async () => {
+  const other = await serve(await newStore());
+  const state = join(process.env.XDG_STATE_HOME, "graven", "http:%2F%2Flocalhost:1", "main", "checkpoint");
+  const ledger = other.client({ state });
+  const { checkpoint } = await ledger.put("a", "1");
+  const offline = new graven.Client("http://localhost:2", { logKey: ledger.logKey, patience: 0, fetch: () => Promise.reject(new Error("unsent")) });
+  await assert.rejects(offline.get("a"), /unsent/);
+  const logs = join(process.env.XDG_STATE_HOME, "graven", "logs");
+  assert.ok(readdirSync(logs).some((name) => existsSync(join(logs, name, "checkpoint")) && readFileSync(join(logs, name, "checkpoint"), "utf8") === checkpoint.note));
+});
+
+test("a token requires TLS or this machine", served, () => {
+  const options = { logKey: server.client().logKey, token: "t", state: null }; // a new client sends nothing
+  for (const url of ["http://localhost", "http://127.0.0.2", "http://[::1]", "https://ledger.invalid"]) new graven.Client(url, options);
+  new graven.Client("http://ledger.invalid", { ...options, token: "" });
+  for (const url of ["http://localhost.invalid", "http://127.0.0.1.invalid", ["http://localhost", "http://ledger.invalid"]]) {
+    assert.throws(() => new graven.Client(url, options), /without TLS/);
+  }
 });
 
 test("processes that share a file lose no update", { timeout: 120_000 }, async () => {

@@ -96,7 +96,7 @@ func (s *session) compareQuery(p place, query string) {
 
 // compareShow requires that "retention show" knows where each version of a key is, and whether it is kept.
 func (s *session) compareShow() {
-	c, err := client.New(client.Options{URL: s.api.url, HTTP: s.api.client, Vault: "main", VKey: s.vkey, Token: Token})
+	c, err := client.New(client.Options{URL: s.api.url, HTTP: s.api.client, Vault: "main", VKey: s.vkey, Token: Token, State: client.NoState})
 	s.must(err)
 	defer c.Close()
 	s.outlastShortPeriods()

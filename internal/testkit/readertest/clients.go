@@ -44,7 +44,7 @@ func (b *Bench) goClient(t *testing.T, s Sample) (answers []Answer) {
 	if s.API == "" {
 		return answers
 	}
-	c, err := client.New(client.Options{URL: s.API, Vault: s.Vault, VKey: s.VKey, Token: Token})
+	c, err := client.New(client.Options{URL: s.API, Vault: s.Vault, VKey: s.VKey, Token: Token, State: client.NoState})
 	must(t, err)
 	defer c.Close()
 	_, err = c.Record(t.Context(), s.Record)

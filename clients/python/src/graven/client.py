@@ -50,7 +50,6 @@ from .verify import (
     subjects,
 )
 from .verify.checkpoint import parse_checkpoint
-from .verify.keys import Key
 from .verify.subjects import check_integer, key_bytes
 from .verify.verifier import proof_of_itself
 
@@ -115,7 +114,7 @@ class Client:
         headers = {"Graven-Purpose": purpose or "", "Graven-Case": case or ""}
         transport = Transport(endpoints, vault, token or "", headers, patience)
         if state is None:
-            state = default_file(endpoints[0].url, vault, Key.parse(key).name)
+            state = default_file(key)
         file = None if state is False else Path(state).absolute()
         policy = witnesses if witnesses is None or isinstance(witnesses, Policy) else read_policy(witnesses)
         self._session = Session(transport, State(file, Verifier(key), transport.handover), policy, trust_erasures)

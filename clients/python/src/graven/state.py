@@ -18,7 +18,6 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
-from urllib.parse import quote
 
 from . import files
 from .errors import ForkError, GravenError, ProofError, StateError
@@ -29,24 +28,45 @@ from .verify.saved import MAX_SMALL_FILE
 from .verify.verifier import proof_of_itself
 
 
-def default_file(url: str, vault: str, origin: str) -> Path:
-    """Return the file in which the graven command keeps the checkpoint of this vault, and create its folder."""
+def default_file(key: str) -> Path:
+    """Return the file in which the graven command keeps the checkpoint of the log with this key, at any address.
+
+    A new file starts with the newest checkpoint of that log that was saved under a URL, or under another of its keys.
+    """
     try:
         base = Path(os.environ.get("XDG_STATE_HOME", ""))
         if not base.is_absolute():
             base = Path.home() / ".local" / "state"
-        # These are the characters that Go's url.PathEscape leaves. Windows allows no colon in a name.
-        folder = base / "graven" / quote(url, safe="$&+=@" if os.name == "nt" else "$&+=@:") / vault
-        files.make_folder(folder)
-        shared = folder / "checkpoint"
-        note = files.read(shared, MAX_SMALL_FILE) or b""
+        origin = re.sub("[^A-Za-z0-9-]+", "_", key.partition("+")[0])[:100]
+        file = base / "graven" / "logs" / f"{origin}-{sha256(key.encode())[:8].hex()}" / "checkpoint"
+        if not file.exists():
+            files.make_folder(file.parent)
+            with files.locked(Path(f"{file}.lock")):
+                if not file.exists():
+                    _inherit(file, Verifier(key), base / "graven")
     except (OSError, RuntimeError) as error:
         advice = "set XDG_STATE_HOME, or pass the name of a writable file as state="
         raise StateError(f"cannot use the default folder for the newest checkpoint: {error}; {advice}") from error
-    # The caller has named the log by its key. An earlier log at the same URL keeps its file.
-    own = folder / f"checkpoint-{sha256(origin.encode())[:8].hex()}"
-    taken = "\n\n\u2014 ".encode() in note and not note.startswith(origin.encode() + b"\n")
-    return own if taken or own.exists() else shared
+    return file
+
+
+def _inherit(file: Path, given: Verifier, home: Path) -> None:
+    found = []
+    for other in home.glob("*/*/checkpoint*"):
+        if "." in other.name:  # a lock, a handover or evidence
+            continue
+        verifier, used = given, b""
+        with suppress(OSError, ProofError):
+            if handover := files.read(Path(f"{other}.handover"), MAX_FILE):
+                verifier, used = read_proof(handover, given.follow), handover
+        with suppress(OSError, ProofError):  # it is of another log
+            note = files.read(other, MAX_SMALL_FILE) or b""
+            found.append((read_checkpoint(note, verifier.open_kept).size, note, used))
+    if found:
+        _, note, handover = max(found)
+        if handover:  # first, because the checkpoint may verify only through it
+            files.replace(Path(f"{file}.handover"), handover)
+        files.replace(file, note)
 
 
 class _UnknownKey(StateError):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import http.client
+import ipaddress
 import json
 import os
 import re
@@ -109,6 +110,13 @@ def _close_all(connections: list[http.client.HTTPConnection]) -> None:
         connections.pop().close()
 
 
+def _is_local(host: str) -> bool:
+    """Trust no name but localhost, because any other may resolve to another machine."""
+    with suppress(ValueError):
+        return ipaddress.ip_address(host).is_loopback
+    return host == "localhost"
+
+
 class Endpoint:
     """The connections to one URL. It is safe for threads. A forked process opens its own."""
 
@@ -123,6 +131,7 @@ class Endpoint:
         if tls and parts.scheme == "http":
             raise ValueError(f"url={url!r}: TLS settings require a URL that begins with https://")
         self.url = url.rstrip("/")
+        self.exposed = parts.scheme == "http" and not _is_local(parts.hostname)
         self._tls = tls or (ssl.create_default_context() if parts.scheme == "https" else None)
         self._address = parts.hostname, parts.port or (443 if self._tls else 80)
         self._prefix = quote(parts.path.rstrip("/"), safe="/%")
@@ -208,6 +217,11 @@ class Transport:
             raise ValueError(f"vault={vault!r}: expected 1 to 63 of a-z, 0-9, '.', '_' and '-'")
         if re.search(r"[\x00-\x1f\x7f]", "".join(headers.values())):
             raise ValueError("purpose and case must not contain control characters")
+        if token and (exposed := next((e.url for e in endpoints if e.exposed), None)):
+            raise ValueError(
+                f"url={exposed!r}: a token is not sent to another machine without TLS; "
+                "use https://, or a tunnel on localhost"
+            )
         self.vault, self._token, self._patience = vault, token, patience
         self._endpoints, self._current = endpoints, 0
         self._headers = {name: text.encode().decode("latin-1") for name, text in headers.items() if text}  # as UTF-8

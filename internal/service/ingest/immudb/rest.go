@@ -13,6 +13,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"graven/internal/util/cleartext"
 )
 
 var (
@@ -39,6 +41,9 @@ type Source struct {
 
 // Dial logs in. A nil config means the system's certificate authorities.
 func Dial(ctx context.Context, a Address, config *tls.Config) (*Source, error) {
+	if err := cleartext.Check(a.url("http")); err != nil && a.Password != "" {
+		return nil, err
+	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = config
 	s := &Source{address: a, collections: map[uint32]string{}, client: &http.Client{
