@@ -135,18 +135,21 @@ func (q *request) deleteBucket() error {
 type existing struct {
 	Caller
 	handler *Handler
-	checked *graven.Vault
+	checked map[string]*graven.Vault // by bucket
 }
 
 func (c *existing) Open(bucket string, a Action, prefix []byte) (*graven.Vault, string, error) {
 	v, actor, err := c.Caller.Open(bucket, a, prefix)
-	if err != nil || v == c.checked {
+	if err != nil || v == c.checked[bucket] {
 		return v, actor, err
 	}
 	if deleted, err := object.Open(v).Deleted(); deleted || err != nil {
 		return nil, "", cmp.Or(err, errDeleted)
 	}
-	c.checked = v
+	if c.checked == nil {
+		c.checked = map[string]*graven.Vault{}
+	}
+	c.checked[bucket] = v
 	_ = c.handler.uploads.Load(v) // so that abandoned ones expire; a request for an upload reports the error
 	return v, actor, nil
 }

@@ -94,7 +94,7 @@ func (q *request) completeUpload() error {
 
 // answerCompletion sends its answer at once, without waiting for the end of the request's handler.
 func (q *request) answerCompletion(result *multipart.Result) error {
-	q.w.Header().Set("X-Amz-Version-Id", versionID(result.Seq))
+	q.w.Header().Set("X-Amz-Version-Id", q.versionID(result.Seq))
 	location := url.URL{Path: q.r.URL.Path}
 	err := q.answer("CompleteMultipartUploadResult", struct {
 		Location, Bucket string

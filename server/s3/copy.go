@@ -56,7 +56,7 @@ func (q *request) copyFrom(from version, to *graven.Vault, p object.Put, s span,
 	if err := q.show(from, s.size); err != nil {
 		return err
 	}
-	q.w.Header().Set("X-Amz-Copy-Source-Version-Id", versionID(from.Entry.Seq))
+	q.w.Header().Set("X-Amz-Copy-Source-Version-Id", versionID(from.vault, from.Entry.Seq))
 	return use(newDigester(ticking{io.NewSectionReader(value, s.offset, s.size), q.keepAlive()}, a))
 }
 

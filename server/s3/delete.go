@@ -29,12 +29,12 @@ type target struct {
 }
 
 // plan adds the target to a deletion.
-func (t *target) plan(d *object.Deletion) error {
+func (t *target) plan(v *graven.Vault, d *object.Deletion) error {
 	if t.VersionID == nil {
 		t.marker = true
 		return d.Mark([]byte(t.Key), precondition(t.conditions))
 	}
-	seq, err := parseVersion(*t.VersionID)
+	seq, err := parseVersion(v, *t.VersionID)
 	if err != nil {
 		return err
 	}
@@ -81,18 +81,18 @@ func (q *request) deleteAll(targets []*target) (seq uint64, err error) {
 		tx.DataSubject = subject // of the reason
 		d := b.Deletion(tx)
 		for _, t := range admitted {
-			t.err = t.plan(d)
+			t.err = t.plan(b.Vault(), d)
 		}
 		return d.Finish()
 	})
 }
 
 // version returns the id of the version that was deleted, or of the delete marker that record seq added.
-func (t *target) version(seq uint64) string {
+func (t *target) version(q *request, seq uint64) string {
 	if t.VersionID != nil {
 		return *t.VersionID
 	}
-	return versionID(seq)
+	return q.versionID(seq)
 }
 
 func (q *request) deleteObject() error {
@@ -113,7 +113,7 @@ func (q *request) deleteObject() error {
 	if t.marker {
 		q.w.Header().Set("X-Amz-Delete-Marker", "true")
 	}
-	q.w.Header().Set("X-Amz-Version-Id", t.version(seq))
+	q.w.Header().Set("X-Amz-Version-Id", t.version(q, seq))
 	q.w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -179,7 +179,7 @@ func (q *request) deleteObjects() error {
 			continue
 		}
 		if t.marker {
-			outcome.DeleteMarker, outcome.MarkerID = true, t.version(seq)
+			outcome.DeleteMarker, outcome.MarkerID = true, t.version(q, seq)
 		}
 		if !batch.Quiet {
 			result.Deleted = append(result.Deleted, outcome)

@@ -26,7 +26,7 @@ func find(b *object.Bucket, key []byte, query url.Values) (e graven.Entry, err e
 		}
 		return e, err
 	}
-	seq, err := parseVersion(query.Get("versionId"))
+	seq, err := parseVersion(b.Vault(), query.Get("versionId"))
 	if err != nil {
 		return e, err
 	}
@@ -55,7 +55,7 @@ func (q *request) read(bucket string, key []byte, query url.Values) (v version, 
 	e, err := find(b, key, query)
 	if e.Seq != 0 && !e.Live && q.r.Method != http.MethodPut {
 		q.w.Header().Set("X-Amz-Delete-Marker", "true")
-		q.w.Header().Set("X-Amz-Version-Id", versionID(e.Seq))
+		q.w.Header().Set("X-Amz-Version-Id", versionID(v.vault, e.Seq))
 	}
 	if err != nil {
 		return v, err
@@ -205,7 +205,7 @@ func (q *request) setValidators(info *object.Info) {
 	h := q.w.Header()
 	setETag(h, info.ETag)
 	h.Set("Last-Modified", info.Modified.UTC().Format(http.TimeFormat))
-	h.Set("X-Amz-Version-Id", versionID(info.Entry.Seq))
+	h.Set("X-Amz-Version-Id", q.versionID(info.Entry.Seq))
 }
 
 // describe sends the status and the headers of an object.
@@ -241,7 +241,7 @@ func (q *request) describe(v version, s span) {
 	}
 	setEncryption(h, v.Encrypted)
 	setProtection(h, v.protection)
-	h.Set("Graven-Seq", versionID(v.Entry.Seq))
+	h.Set("Graven-Seq", strconv.FormatUint(v.Entry.Seq, 10))
 	h.Set("Graven-Value-Id", v.Entry.Value.String())
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Accept-Ranges", "bytes")

@@ -132,17 +132,6 @@ func precondition(c conditional.Conditions) object.Precondition {
 	}
 }
 
-func versionID(seq uint64) string { return strconv.FormatUint(seq, 10) }
-
-// parseVersion reads a version id. Versioning was always on, so "null" is valid and names no version; it gives 0.
-func parseVersion(id string) (uint64, error) {
-	seq, err := strconv.ParseUint(id, 10, 63)
-	if id != "null" && (err != nil || versionID(seq) != id) {
-		return 0, invalidArgument("Invalid version id specified: %.40q", id)
-	}
-	return seq, nil
-}
-
 // number reads a parameter that is not negative. If it is absent or greater than limit, the result is limit.
 func (q *request) number(name string, limit int) (int, error) {
 	return parseNumber(name, q.query.Get(name), limit)

@@ -85,7 +85,7 @@ type itemXML struct {
 func (l *listing) item(item object.Item, info *object.Info, owner *ownerXML) itemXML {
 	x := itemXML{XMLName: xml.Name{Local: "Contents"}, Key: l.encode(item.Name), LastModified: modifiedText(info.Modified), Owner: owner}
 	if l.Versions {
-		x.XMLName.Local, x.VersionID, x.IsLatest = "Version", versionID(item.Entry.Seq), new(item.Latest)
+		x.XMLName.Local, x.VersionID, x.IsLatest = "Version", versionID(l.vault, item.Entry.Seq), new(item.Latest)
 	}
 	if !item.Entry.Live {
 		x.XMLName.Local = "DeleteMarker"
@@ -243,7 +243,7 @@ func (q *request) listVersions() error {
 		if l.After == "" {
 			return invalidArgument("a version-id-marker requires a key-marker")
 		}
-		if l.AfterVersion, err = parseVersion(marker); err != nil {
+		if l.AfterVersion, err = parseVersion(l.vault, marker); err != nil {
 			return err
 		}
 	}
@@ -253,7 +253,7 @@ func (q *request) listVersions() error {
 	}
 	var next string
 	if last.Entry.Seq != 0 {
-		next = versionID(last.Entry.Seq)
+		next = versionID(l.vault, last.Entry.Seq)
 	}
 	return q.answer("ListVersionsResult", struct {
 		objectsXML

@@ -118,7 +118,7 @@ func (q *request) protect(a Action, change func(*object.Protection, *graven.Tx) 
 		return change(p, tx)
 	})
 	if err == nil {
-		q.w.Header().Set("X-Amz-Version-Id", versionID(e.Seq))
+		q.w.Header().Set("X-Amz-Version-Id", q.versionID(e.Seq))
 	}
 	return err
 }

@@ -90,7 +90,7 @@ func (q *request) store(p *object.Put) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	q.w.Header().Set("X-Amz-Version-Id", versionID(seq))
+	q.w.Header().Set("X-Amz-Version-Id", q.versionID(seq))
 	if v, _, err := q.caller.Open(q.bucket, Write, p.Key); err == nil {
 		q.announceExpiration(v, p.Key, seq)
 	}

@@ -67,7 +67,7 @@ func (q *request) getTagging() error {
 	for _, name := range slices.Sorted(maps.Keys(v.Tags)) {
 		result.TagSet.Tag = append(result.TagSet.Tag, tagXML{name, v.Tags[name]})
 	}
-	q.w.Header().Set("X-Amz-Version-Id", versionID(v.Entry.Seq))
+	q.w.Header().Set("X-Amz-Version-Id", versionID(v.vault, v.Entry.Seq))
 	return q.answer("Tagging", result)
 }
 
@@ -114,7 +114,7 @@ func (q *request) setTags(tags map[string]string) error {
 		return err
 	})
 	if err == nil {
-		q.w.Header().Set("X-Amz-Version-Id", versionID(v.Entry.Seq))
+		q.w.Header().Set("X-Amz-Version-Id", versionID(v.vault, v.Entry.Seq))
 	}
 	return err
 }

@@ -42,6 +42,9 @@ func (b *Bucket) At(seq uint64) (*Bucket, error) {
 	return &Bucket{vault: b.vault, view: view}, err
 }
 
+// Vault returns the bucket's vault.
+func (b *Bucket) Vault() *graven.Vault { return b.vault }
+
 // Seq returns the bucket's position.
 func (b *Bucket) Seq() uint64 { return b.view.Seq() }
 
