@@ -8,13 +8,13 @@ import (
 
 	"graven"
 	"graven/internal/fsx/osfs"
-	"graven/internal/fsx/owner"
+	"graven/internal/fsx/private"
 )
 
-// Backup backs a vault up into a directory, which is created if it is missing
+// Backup backs a vault up into a directory, which is created private if it is missing
 // and must be empty or hold backups of this vault; see [graven.Store.Backup].
 func Backup(ctx context.Context, s *graven.Store, vault, dir string, o graven.BackupOptions) (r *graven.BackupReport, err error) {
-	if err := owner.MkdirAll(dir, 0o755); err != nil {
+	if err := private.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	err = within(dir, func(d *osfs.Disk) error {
@@ -47,7 +47,7 @@ func Repair(ctx context.Context, s *graven.Store, vault, dir string, o graven.Re
 // OpenForRestore opens the store in dir to restore a vault into. A directory that
 // is missing or empty becomes a store.
 func OpenForRestore(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
-	if err := owner.MkdirAll(dir, 0o755); err != nil {
+	if err := private.Folder(dir); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	h, err := host(dir)

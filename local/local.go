@@ -29,13 +29,14 @@ import (
 	"graven"
 	"graven/internal/fsx/machine"
 	"graven/internal/fsx/osfs"
-	"graven/internal/fsx/owner"
+	"graven/internal/fsx/private"
 )
 
 // Create makes a store in dir, which is created if it is missing and must be
-// empty, and opens it. Close it after use.
+// empty, and opens it. Close it after use. Only its owner can read the store, unless
+// dir was prepared for a group.
 func Create(ctx context.Context, dir string, c graven.CreateOptions, o graven.Options) (*graven.Store, error) {
-	if err := owner.MkdirAll(dir, 0o755); err != nil {
+	if err := private.Folder(dir); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	h, err := host(dir)
@@ -83,7 +84,7 @@ func open(ctx context.Context, dir string, names Names, archive func(string, []b
 // OpenForSync opens the store in dir to sync mirrors into it, or makes one without
 // vaults; dir is created if it is missing, and must hold a store or nothing.
 func OpenForSync(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
-	if err := owner.MkdirAll(dir, 0o755); err != nil {
+	if err := private.Folder(dir); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	h, err := host(dir)
@@ -97,7 +98,7 @@ func OpenForSync(ctx context.Context, dir string, o graven.Options) (*graven.Sto
 // Host lends package graven/cluster what it needs of this machine, for a store in dir, which is
 // created if it is missing. Close it if nothing was opened with it.
 func Host(dir string) (graven.Host, error) {
-	if err := owner.MkdirAll(dir, 0o755); err != nil {
+	if err := private.Folder(dir); err != nil {
 		return graven.Host{}, fmt.Errorf("%s: %w", dir, err)
 	}
 	return host(dir)

@@ -168,6 +168,17 @@ func Known(w *graven.View) bool {
 	return !errors.Is(err, graven.ErrNotFound)
 }
 
+// Belongs reports whether a read ledger has the records that its vault knows of it. They include the ledger's key, so
+// whoever trusts the vault can trust the ledger.
+func Belongs(ledger, vault *graven.View) bool {
+	anchor, err := anchorOf(vault)
+	if err != nil {
+		return false
+	}
+	head, err := ledger.HeadAt(anchor.Size)
+	return err == nil && head.Root == anchor.Root
+}
+
 func readAnchor(w *graven.View, e graven.Entry) (proof.Checkpoint, error) {
 	value, err := w.Value(e)
 	if err != nil {

@@ -4,10 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
 	"graven"
+)
+
+// Values of [Options.MaxGrantAge].
+const (
+	DefaultGrantAge               = time.Minute
+	NoGrantAge      time.Duration = math.MaxInt64 // a node that is cut off trusts its grants for ever
 )
 
 // grantAge enforces [Options.MaxGrantAge]. It confirms each replica in the background, so that no read waits for a
@@ -24,7 +31,7 @@ type grantAge struct {
 
 // startGrantAge returns nil for a single server, whose grants are never old.
 func startGrantAge(store Store, cluster Cluster, bound time.Duration) *grantAge {
-	if cluster == nil || bound == 0 {
+	if cluster == nil || bound == NoGrantAge {
 		return nil
 	}
 	ctx, stop := context.WithCancel(context.Background())

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -210,7 +211,16 @@ func (strictJSON) Unmarshal(b []byte, m any) error {
 	if err := tooMany(message, b, jsonOps); err != nil {
 		return err
 	}
+	if _, is := m.(*ledgerpb.CreateGrantRequest); is && hasEmptyPrefix(b) {
+		return errors.New("grant.prefix is empty, which would allow every key; give a prefix, or leave the field out")
+	}
 	return jsonFormat.decodeOrPostpone(b, message)
+}
+
+// hasEmptyPrefix finds what an unset variable leaves in a request for a grant. The decoded message cannot show it.
+func hasEmptyPrefix(request []byte) bool {
+	var sent struct{ Grant struct{ Prefix *string } }
+	return json.Unmarshal(request, &sent) == nil && sent.Grant.Prefix != nil && *sent.Grant.Prefix == ""
 }
 
 // jsonOps counts the ops of a CommitRequest: no other objects stand right within it.

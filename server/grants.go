@@ -229,6 +229,9 @@ func (g Grant) PutAs(ctx context.Context, v *graven.Vault, by retention.Change) 
 	if err := g.check(); err != nil {
 		return 0, err
 	}
+	if err := g.checkTablesMatter(); err != nil {
+		return 0, err
+	}
 	if size := len(g.text()); size > maxGrant {
 		return 0, invalid("grant of %d bytes: expected at most %d; name a schema's tables as SCHEMA.*, or use several grants", size, maxGrant)
 	}
@@ -239,6 +242,18 @@ func (g Grant) PutAs(ctx context.Context, v *graven.Vault, by retention.Change) 
 		return 0, err
 	}
 	return r.Seq, nil
+}
+
+// checkTablesMatter refuses a table that looks like a limit, while the roles allow the same on every table.
+func (g Grant) checkTablesMatter() error {
+	everywhere := g.RoleActions()
+	for _, t := range g.Tables {
+		if !slices.ContainsFunc(t.Actions, func(action string) bool { return !slices.Contains(everywhere, action) }) {
+			return invalid("table %q: the roles already allow %s on every table, so naming this one limits nothing; leave out the roles, or the table",
+				t.Table, strings.Join(t.Actions, ", "))
+		}
+	}
+	return nil
 }
 
 // Revoke takes back what a credential was granted in a vault.

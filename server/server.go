@@ -81,8 +81,8 @@ type Options struct {
 	// Cluster is this server's node, if several machines hold the vaults; nil: this one does.
 	Cluster Cluster
 	// MaxGrantAge bounds how old a node's grants may be for eventual and bounded reads, and for work in progress. A node
-	// that has been cut off for longer answers [graven.ErrBusy] to callers with a grant. It is at least a second, or 0
-	// for no bound. Without Cluster it has no effect.
+	// that has been cut off for longer answers [graven.ErrBusy] to callers with a grant. It is at least a second, or
+	// [NoGrantAge]. Zero means [DefaultGrantAge]. Without Cluster it has no effect.
 	MaxGrantAge time.Duration
 	// Machine says how the disk and the signer of a standalone server are. It must not wait for them. Nil: they
 	// are not watched.
@@ -209,8 +209,8 @@ func New(store Store, o Options) (*Server, error) {
 	if every := o.Schedules; min(every.Shred, every.Dispose, every.Renew) < 0 || every != (Schedules{}) && o.Timestamps == nil {
 		return nil, invalid("Options.Schedules %+v: expected no negative interval, and Options.Timestamps to run them", every)
 	}
-	if o.MaxGrantAge != 0 && o.MaxGrantAge < grantsWithin {
-		return nil, invalid("Options.MaxGrantAge %v: expected at least %v, or 0 for no bound", o.MaxGrantAge, grantsWithin)
+	if o.MaxGrantAge = cmp.Or(o.MaxGrantAge, DefaultGrantAge); o.MaxGrantAge != NoGrantAge && o.MaxGrantAge < grantsWithin {
+		return nil, invalid("Options.MaxGrantAge %v: expected at least %v, or NoGrantAge", o.MaxGrantAge, grantsWithin)
 	}
 	if o.Memory <= 0 {
 		o.Memory = 1 << 30

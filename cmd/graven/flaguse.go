@@ -3,8 +3,9 @@ package main
 // This file knows which global flags each command uses, so that none is ignored in silence,
 // and so that the help and the man pages list only those.
 //
-// A flag that has no effect gets a note on standard error. It is not an error, because scripts put
-// the same flags before every command. unusedsettings.go covers variables and the settings file.
+// A flag that has no effect gets a note on standard error. It is an error only if a protection would
+// be lost, because scripts put the same flags before every command.
+// unusedsettings.go covers variables and the settings file.
 
 import (
 	"slices"
@@ -133,12 +134,9 @@ func usesFlag(cmd *cobra.Command, name string, remote bool) bool {
 	return listsFlag(use.always+" "+mode, name) || name == "config" && use.always != "" && !cli.IsStoreless(cmd)
 }
 
-// noteUnusedFlags names the global flags on the command line that cmd will not use.
-func noteUnusedFlags(a *cli.App, cmd *cobra.Command) {
-	use, known := flagUseOf(cmd)
-	if !known { // help, or the shell asking for completions
-		return
-	}
+// checkUnusedFlags names the global flags on the command line that cmd will not use. It refuses a protection for new keys.
+func checkUnusedFlags(a *cli.App, cmd *cobra.Command) (err error) {
+	use, _ := flagUseOf(cmd)
 	remote := a.Conf.Server != ""
 	cmd.Flags().Visit(func(typed *pflag.Flag) {
 		f := cli.Resolve(typed)
@@ -150,6 +148,8 @@ func noteUnusedFlags(a *cli.App, cmd *cobra.Command) {
 				a.Talk("note: --actor has no effect with --server, unless --sign is given too")
 			}
 		case listsFlag(use.local, f.Name) && !remote, listsFlag(use.remote, f.Name) && remote:
+		case listsFlag(keyFlags, f.Name) && makesKeys(cmd):
+			err = cli.Usage("--%s would not protect the keys that this command makes; give it to the process that stores them, and leave it out here", typed.Name)
 		case listsFlag(use.local, f.Name):
 			a.Talk("note: --%s has no effect with --server", typed.Name)
 		case listsFlag(use.remote, f.Name):
@@ -158,4 +158,5 @@ func noteUnusedFlags(a *cli.App, cmd *cobra.Command) {
 			a.Talk("note: --%s has no effect on %s", typed.Name, cmd.CommandPath())
 		}
 	})
+	return err
 }

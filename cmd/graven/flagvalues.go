@@ -1,9 +1,12 @@
 package main
 
-// This file finds values that the parser would drop in silence: an empty flag, and all but the last of a
+// This file refuses values that the parser would drop in silence: an empty flag, and all but the last of a
 // repeated flag.
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -11,13 +14,11 @@ import (
 )
 
 const (
-	// guardFlags ask for a check. Dropping one would report success for a check that never ran.
-	guardFlags = "anchor-key anchor-policy if-seq id vkey cosigner signer policy subject value old handover min-size newest class data-subject value-key"
-	// emptyFlags give the empty string a meaning: no restriction, or none instead of a setting.
-	emptyFlags = "as prefix list count type actor sign server token-file server-ca client-cert client-key log-key " +
-		"read-for read-case passphrase-file passphrase-command signer-socket master-key-file master-key-command tsa-credentials anchor-token-file config"
-	// resetFlags of graven events set return to their default when empty. --subject-field keeps its note, because erasure depends on it.
-	resetFlags = "time-field time-layout zone year list-field"
+	// emptyFlags give the empty string a meaning that drops no protection.
+	emptyFlags = "--actor, --type, --read-for, --read-case, prove --list, prove --count, policy set --once, log --prefix, reads --prefix, " +
+		"events set --time-field, events set --time-layout, events set --zone, events set --year, events set --list-field"
+	// lastCounts are the flags that a wrapper may set and its caller override. They choose no data and no protection.
+	lastCounts = "store server token-file output actor lock-wait memory consistency listen sql-listen s3-listen debug-listen drain"
 )
 
 // checkCommandLine refuses or names every part of the command line that cmd will not use.
@@ -31,39 +32,29 @@ func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 	last := map[*pflag.Flag]string{}
 	err := flags.ParseAll(words, func(typed *pflag.Flag, value string) error {
 		f := cli.Resolve(typed)
-		if cli.IsList(f) {
-			return nil
-		}
 		earlier, repeated := last[f]
 		last[f] = value
 		switch {
-		case !repeated || earlier == value || earlier == "":
-		case cmd.Name() == "bind" && f.Name == "prefix", listsFlag("bind place extend", cmd.Name()) && f.Name == "table":
-			return cli.Usage("--%s takes one value, and %q would stay unprotected; run the command once for each", f.Name, cli.Shortened(earlier))
-		case listsFlag(guardFlags, f.Name):
-			return cli.Usage("--%s was given twice, as %q and %q; it takes one value", typed.Name, cli.Shortened(earlier), cli.Shortened(value))
-		default:
-			a.Talk("note: --%s was given more than once; %q replaces %q", typed.Name, cli.Shortened(value), cli.Shortened(earlier))
-			if listsFlag("place extend", cmd.Name()) && listsFlag("prefix key", f.Name) {
-				a.Talk("warning: %q stays unprotected; run the command once for each --%s", cli.Shortened(earlier), f.Name)
-			}
+		case value == "" && !mayBeEmpty(cmd, f):
+			return cli.Usage("--%s is empty; is a shell variable not set? Give it a value, or leave it out", typed.Name)
+		case !repeated, earlier == value, cli.IsList(f), listsFlag(lastCounts, f.Name):
+			return nil
+		case strings.HasSuffix(f.Name, "-command"): // its arguments may be secret
+			return cli.Usage("--%s was given twice; it takes one value", typed.Name)
 		}
-		return nil
+		return cli.Usage("--%s was given twice, as %q and %q; it takes one value", typed.Name, cli.Shortened(earlier), cli.Shortened(value))
 	})
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		switch value, given := last[cli.Resolve(f)]; {
-		case err != nil, !given, value != "", listsFlag(emptyFlags, f.Name):
-		case listsFlag(resetFlags, f.Name) && cmd.CommandPath() == "graven events set":
-		case f.Name == "vault" && cli.CoversAllVaults(cmd):
-		case listsFlag(guardFlags, f.Name):
-			err = cli.Usage("--%s is empty; is a shell variable not set?", f.Name)
-		default:
-			a.Talk("note: --%s is empty; is a shell variable not set?", f.Name)
-		}
-	})
-	if err == nil {
-		noteUnusedFlags(a, cmd)
-		warnOfUnusedSettings(a, cmd)
+	if err != nil {
+		return err
 	}
-	return err
+	if err := checkUnusedFlags(a, cmd); err != nil {
+		return err
+	}
+	return checkUnusedSettings(a, cmd)
+}
+
+func mayBeEmpty(cmd *cobra.Command, f *pflag.Flag) bool {
+	allowed := strings.Split(emptyFlags, ", ")
+	return slices.Contains(allowed, "--"+f.Name) || slices.Contains(allowed, commandName(cmd)+" --"+f.Name) ||
+		f.Name == "vault" && cli.CoversAllVaults(cmd)
 }

@@ -51,9 +51,11 @@ import (
 	"graven/cmd/graven/internal/timestampcmd"
 	"graven/cmd/graven/internal/trust"
 	"graven/internal/fsx/owner"
+	"graven/internal/util/platform"
 )
 
 func main() {
+	_ = platform.ForbidDumps() // most commands hold a key or a token; only a filter of system calls refuses this
 	// A broken pipe is an error of the write, so that the store is closed in
 	// order before the command ends without a word.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)

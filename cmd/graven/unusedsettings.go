@@ -21,6 +21,8 @@ const (
 	scriptVariables = "tenant url sql-address bin binary binaries all-tests big chromium clients deep deployment emulator faults-life ingest-seed " +
 		"key-devices logictest minio newest-postgres no-curl only outcomes package patterns pgbench-scale planted postgres readings " +
 		"release s3-clients screenshots seed seeds soak statements story talk tally trouble tsc versitygw"
+	// protections are the flags for which an ignored variable could lose or disclose data.
+	protections = "vkey log-key class data-subject encrypt prefix expires keep exclude sign signer policy if-seq server-ca tls-client-ca" + keyFlags
 	// ambientSettings are set for a whole machine or container, whichever command runs there.
 	ambientSettings = "store no-color max-grant-age server log-key" + cli.LoginFlags
 )
@@ -30,15 +32,33 @@ var foreignNames = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(test|bench)-|(^|-)(service-host$|service-port($|-)|port-\d+-(tcp|udp|sctp)($|-))`)
 })
 
-func warnOfUnusedSettings(a *cli.App, cmd *cobra.Command) {
+// checkUnusedSettings refuses a variable that asks for a protection which cmd would not apply, and warns of the others.
+func checkUnusedSettings(a *cli.App, cmd *cobra.Command) error {
 	for _, text := range a.Conf.Notes {
 		a.Talk("note: %s", cli.OneLine(text))
 	}
 	for _, s := range a.Conf.Given() {
-		if warning := unusedSetting(a.Conf.Env, cmd, s); warning != "" {
-			a.Talk("%s", cli.OneLine(warning))
+		warning := unusedSetting(a.Conf.Env, cmd, s)
+		if warning == "" {
+			continue
 		}
+		if dropsProtection(cmd, s) {
+			_, cause, _ := strings.Cut(warning, ": ")
+			return cli.Usage("%s", cli.OneLine(cause))
+		}
+		a.Talk("%s", cli.OneLine(warning))
 	}
+	return nil
+}
+
+// dropsProtection reports whether an unused setting names, or misspells, a protection that cmd has.
+func dropsProtection(cmd *cobra.Command, s cli.GivenSetting) bool {
+	name := cli.Similar(s.Name, strings.Fields(protections))
+	if name == "" || s.InFile {
+		return false
+	}
+	f := cmd.Flag(name)
+	return f != nil && !f.Changed && affects(cli.Resolve(f), cmd)
 }
 
 // unusedSetting returns the warning for a setting, or "".

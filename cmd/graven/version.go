@@ -139,7 +139,7 @@ func versionCommand(a *cli.App) *cobra.Command {
 			if a.Conf.Output != "text" && !a.JSON() {
 				return cli.Usage("output %q: expected text or json", a.Conf.Output)
 			}
-			noteUnusedFlags(a, cmd)
+			_ = checkUnusedFlags(a, cmd) // it refuses only commands that make keys
 			return nil
 		},
 		RunE: func(*cobra.Command, []string) error {

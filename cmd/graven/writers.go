@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -19,19 +20,26 @@ const writers = "put, append, delete, apply, capture, import, ingest, load, fetc
 	"grant, grant revoke, snapshot make, snapshot drop, key rotate, policy set, authority propose, authority apply, " +
 	"witnesses set, witnesses clear, vault create, vault close, vault remove"
 
-// chooseTargets lets each writer go through the store's server, if one runs.
+// chooseTargets lets each writer go through the store's server, if one runs, and each reader see what it has acknowledged.
 func chooseTargets(a *cli.App, cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		chooseTargets(a, sub)
 	}
-	if !slices.Contains(strings.Split(writers, ", "), commandName(cmd)) {
+	run, name := cmd.RunE, commandName(cmd)
+	// These two ask the server themselves, and must work while it hangs.
+	if run == nil || name == "status" || name == "serve" {
 		return
 	}
-	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
-		if !onlyLooks(cmd) {
-			defer target.Choose(cmd.Context(), a)()
+		if !slices.Contains(strings.Split(writers, ", "), name) || onlyLooks(cmd) {
+			if a.Conf.Server != "" || !usesFlag(cmd, "store", false) {
+				return run(cmd, argv)
+			}
+			// A backup of a failing server is still worth having, so the command runs before it fails.
+			stale := target.Publish(cmd.Context(), a.Conf.Store)
+			return cmp.Or(run(cmd, argv), stale)
 		}
+		defer target.Choose(cmd.Context(), a)()
 		if makesKeys(cmd) {
 			if err := target.CheckProtections(a); err != nil {
 				return err
@@ -59,7 +67,7 @@ func isSet(cmd *cobra.Command, flag string) bool {
 // makesKeys reports whether a writer may create signing keys or a keyring.
 func makesKeys(cmd *cobra.Command) bool {
 	name := commandName(cmd)
-	return name == "vault create" || name == "key rotate" || isSet(cmd, "new-keys") || isSet(cmd, "encrypt")
+	return slices.Contains([]string{"vault create", "key rotate", "keygen", "cluster new", "cluster add"}, name) || isSet(cmd, "new-keys") || isSet(cmd, "encrypt")
 }
 
 // onlyLooks reports whether the flags of a writer make it read the store's files and no more.

@@ -2,12 +2,17 @@ package base
 
 import "strings"
 
-// KeyFor returns the verifier key that a log with the given origin must have, or "". With otherOrigins, a key binds
-// only the log that it is named after.
-func KeyFor(origin, vkey string, otherOrigins bool) string {
-	vkey = strings.TrimSpace(vkey)
-	if otherOrigins && !strings.HasPrefix(vkey, origin+"+") {
+// KeyFor returns the verifier key that a log with the given origin must have, or "". vkeys may have the keys of several
+// logs, each on a line. If none is named after the origin, the first applies, unless otherOrigins is set.
+func KeyFor(origin, vkeys string, otherOrigins bool) string {
+	keys := strings.Split(strings.TrimSpace(vkeys), "\n")
+	for _, key := range keys {
+		if strings.HasPrefix(key, origin+"+") {
+			return key
+		}
+	}
+	if otherOrigins {
 		return ""
 	}
-	return vkey
+	return keys[0]
 }

@@ -29,9 +29,7 @@ func (s *Store) firstKeys(c base.CreateOptions, origin string) (proof.Keys, erro
 			}
 		}
 	}
-	if errors.Is(err, base.ErrNoSigner) { // a vault with its own keys needs no signer
-		s.opts.Logger.Warn("the signer does not answer, so the new vault gets signing keys in its own folder", "vault", c.Vault, "err", err)
-	} else if err != nil || keys.Log.VKey != "" {
+	if err != nil || keys.Log.VKey != "" {
 		return keys, err
 	}
 	return proof.GenerateKeys(origin, s.host.Rand)

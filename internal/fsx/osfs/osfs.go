@@ -74,6 +74,15 @@ func OpenThrough(folder string, names Names) (*Disk, error) {
 	return &Disk{root: root, names: names, syncs: newBatcher(), machine: machineID()}, nil
 }
 
+// limit returns the mode for a new name. In a private folder everything is private. In one that was opened to others,
+// the umask decides.
+func (d *Disk) limit(mode fs.FileMode) fs.FileMode {
+	if info, err := d.root.Stat("."); err == nil && info.Mode()&0o011 != 0 {
+		return mode
+	}
+	return mode & 0o700
+}
+
 // Close gives the folder back. Open files stay open.
 func (d *Disk) Close() error {
 	if d.syncs == nil {
@@ -96,7 +105,7 @@ func (d *Disk) Open(name string, mode fsx.Mode) (fsx.File, error) {
 		f, err = d.openExisting(name, os.O_RDWR)
 	case fsx.Create:
 		// With O_EXCL nothing that is there is opened, thus nothing to look at.
-		f, err = d.names.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+		f, err = d.names.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, d.limit(0o644))
 	case fsx.CreatePrivate:
 		f, err = private.Create(d.names, name)
 	default:
@@ -219,7 +228,7 @@ func (d *Disk) Mkdir(name string, ownerOnly bool) error {
 	if ownerOnly {
 		return named("mkdir", name, private.Mkdir(d.names, name))
 	}
-	return named("mkdir", name, d.names.Mkdir(name, 0o755))
+	return named("mkdir", name, d.names.Mkdir(name, d.limit(0o755)))
 }
 
 // ReadDir implements fsx.Disk.
@@ -333,7 +342,7 @@ func (d *Disk) lock(name string, flag int, how filelock.Kind) (*os.File, error) 
 	for range attempts {
 		f, err := d.openExisting(name, flag)
 		if errors.Is(err, fs.ErrNotExist) {
-			f, err = d.names.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+			f, err = d.names.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, d.limit(0o644))
 			if errors.Is(err, fs.ErrExist) {
 				continue // somebody else made it just now
 			}

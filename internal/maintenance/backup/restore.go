@@ -128,8 +128,8 @@ func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*Resto
 		return nil, fmt.Errorf("%w: this is a backup of vault %q, not of %q; a vault cannot be renamed, because its name is in its first record", base.ErrInvalid, m.name, o.Vault)
 	}
 	if _, changed := m.File(vaultdir.SuccessionFile); o.keyFor(m.head.Origin) != "" && !changed && m.Note != nil { // else it may be known by an older key: see isWhat
-		if _, err := vaultdir.OpenNote(m.Note, strings.TrimSpace(o.VKey)); err != nil {
-			return nil, fmt.Errorf("%w: this is a backup of vault %q of log %s, whose checkpoint is not signed by the key %s", base.ErrOtherKey, m.name, m.head.Origin, strings.TrimSpace(o.VKey))
+		if _, err := vaultdir.OpenNote(m.Note, o.keyFor(m.head.Origin)); err != nil {
+			return nil, fmt.Errorf("%w: this is a backup of vault %q of log %s, whose checkpoint is not signed by the key %s", base.ErrOtherKey, m.name, m.head.Origin, o.keyFor(m.head.Origin))
 		}
 	}
 	name := cmp.Or(o.StoredAs, m.name)

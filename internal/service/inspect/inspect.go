@@ -45,8 +45,8 @@ type Result struct {
 	Err    error
 }
 
-// SignerRefuses is the note on a vault that its signer does not accept. That is no damage, because an older copy is
-// refused too. But for the live vault it is the only sign of a rollback.
+// SignerRefuses is the note on a vault that its signer does not accept. It is the only sign of a rollback, so the
+// result also has an error that matches [graven.ErrLost].
 const SignerRefuses = "the files are intact, but the signer refuses this vault or its read ledger; " +
 	"unless it is a copy or new to the signer, it was rolled back and has lost acknowledged writes"
 
@@ -79,7 +79,9 @@ func Run(ctx context.Context, s Store, name string, o Options) []Result {
 		if goesOn(err) && !o.Rebuild {
 			err = errors.Join(err, c.step(ctx, StampsPrefix+"they were not checked", c.checkStamps))
 		}
-		r.Err = errors.Join(r.Err, err)
+		if r.Err = errors.Join(r.Err, err); slices.Contains(r.Report.Notes, SignerRefuses) {
+			r.Err = errors.Join(r.Err, fmt.Errorf("vault %q: %w: it is not the log that its signer has last signed", name, graven.ErrLost))
+		}
 	}
 	return results
 }

@@ -66,6 +66,12 @@ func (i *Identity) CheckHome(home Reader) error {
 	return err
 }
 
+// IsRegistered reports whether home has merged the lane with this id before.
+func IsRegistered(home Reader, id string) (bool, error) {
+	e, err := lookUp(home, []byte(lanesFolder+id))
+	return e.Live, err
+}
+
 // register checks whose lane it is, and records its key at home.
 func (m *merger) register(ctx context.Context) error {
 	id, err := Identify(m.lane)
@@ -88,12 +94,11 @@ func (m *merger) register(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	key := []byte(lanesFolder + id.ID())
-	if e, err := lookUp(w, key); e.Live || err != nil {
+	if known, err := IsRegistered(w, id.ID()); known || err != nil {
 		return err
 	}
 	b := &Batch{}
-	b.putOnce(key, jsonType, id)
+	b.putOnce([]byte(lanesFolder+id.ID()), jsonType, id)
 	if _, err = m.home.Commit(ctx, b); errors.Is(err, graven.ErrConflict) {
 		return nil // another merge has registered it
 	}

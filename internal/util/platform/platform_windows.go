@@ -69,3 +69,6 @@ func FreeBytes(path string) (free uint64, err error) {
 	}
 	return free, err
 }
+
+// ForbidDumps does nothing. A Go program turns the crash reports of Windows off by itself.
+func ForbidDumps() error { return nil }

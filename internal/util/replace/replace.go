@@ -74,6 +74,8 @@ type Options struct {
 	// Mode, if set, holds the permission bits for the file, regardless of the umask. If a file is
 	// replaced, they are limited as by [Narrow].
 	Mode *fs.FileMode
+	// Private makes a new file readable only by its owner, if Mode is not set.
+	Private bool
 	// LinkTarget takes the permissions to keep from the target of a symbolic link at the name. The
 	// link itself is always replaced, never followed.
 	LinkTarget bool
@@ -101,11 +103,13 @@ func File(dir Dir, name string, o Options, write func(io.Writer) error) (fs.File
 		first = old.Mode().Perm() & 0o600
 	case o.Mode != nil:
 		first = o.Mode.Perm() & 0o600
+	case o.Private:
+		first = 0o600
 	}
 	var f *os.File
 	temp, err := beside(name, func(temp string) (err error) {
 		// Windows ignores the mode. A new file that is not to be private gets its folder's access list there.
-		if runtime.GOOS == "windows" && (old != nil || o.Mode != nil && *o.Mode&0o077 == 0) {
+		if runtime.GOOS == "windows" && (old != nil || o.Mode == nil && o.Private || o.Mode != nil && *o.Mode&0o077 == 0) {
 			f, err = private.Create(dir, temp)
 		} else {
 			f, err = dir.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, first)

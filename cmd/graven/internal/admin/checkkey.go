@@ -14,7 +14,7 @@ import (
 type keyCoverage struct {
 	key       *target.TrustedKey // nil if none was given
 	covers    func(ctx context.Context, vault string) (bool, error)
-	covered   bool     // at least one vault
+	covered   []string
 	uncovered []string // intact vaults of other logs
 }
 
@@ -43,26 +43,24 @@ func (c *checkRun) compareWithKey(ctx context.Context, vault string) {
 		c.distrust(last)
 		c.fail(vault, err)
 	case covered:
-		c.covered = true
+		c.covered = append(c.covered, vault)
 	default:
 		c.uncovered = append(c.uncovered, vault)
 	}
 }
 
-// concludeKey names the vaults that the key does not cover. It returns an error if a flag covers none.
+// concludeKey returns an error if a trusted log is missing, and another has its place.
 func (c *checkRun) concludeKey() error {
 	if len(c.uncovered) == 0 {
 		return nil
 	}
-	if c.covered || len(c.errs) > 0 {
-		c.key.WarnUncovered(c.uncovered...)
+	err := c.key.Conclude(c.covered, c.uncovered)
+	if err == nil || len(c.errs) > 0 { // the key may be that of a vault that has failed
+		c.key.NoteUncovered(c.uncovered...)
 		return nil
 	}
-	err := c.key.NoneCovered(c.uncovered...)
-	if err != nil {
-		for i := range c.items {
-			c.distrust(i)
-		}
+	for i := range c.items {
+		c.distrust(i)
 	}
 	return err
 }

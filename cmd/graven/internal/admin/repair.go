@@ -108,8 +108,8 @@ func repairAdvice(a *cli.App, err error) error {
 // repairStore repairs the chosen vault, or else every vault that the source has a copy of.
 func repairStore(ctx context.Context, a *cli.App, s *graven.Store, from string, key *target.TrustedKey) error {
 	var o graven.RepairOptions
-	if key != nil && key.IsDemanded() {
-		o.VKey = key.Text
+	if key != nil && a.Conf.LogKeySetting == "" && len(key.Keys) == 1 { // the flag also selects the vault
+		o.VKey = key.Keys[0]
 	}
 	c, err := coverStore(ctx, a, s)
 	if err != nil {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
@@ -15,10 +16,11 @@ func repairUnderKey(ctx context.Context, a *cli.App, s *graven.Store, key *targe
 		return repairFrom(ctx, a, s, vault, from, o)
 	}
 	if vault == a.Conf.Vault && s.Identify(vault).ID == "" { // without its first record, nothing else names the log's key
-		o.VKey = key.Text
+		o.VKey = key.Keys[0]
 	}
 	r, err := repairFrom(ctx, a, s, vault, from, o)
-	if err == nil && !r.Failed() {
+	isListed := slices.ContainsFunc(s.Origins(ctx, vault), func(origin string) bool { return key.For(origin) != "" })
+	if err == nil && !r.Failed() && (vault == a.Conf.Vault || isListed) {
 		err = target.CompareStore(ctx, a.InVault(vault))
 	}
 	return r, err

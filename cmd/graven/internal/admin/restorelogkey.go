@@ -1,44 +1,44 @@
 package admin
 
-// This file applies the user's verifier key to the vaults of a backup.
+// This file applies the user's verifier keys to the vaults of a backup.
 
-import "graven"
+import (
+	"slices"
 
-// demandedKey returns the key on the command line, which the first vault must have, or "".
+	"graven"
+)
+
+// demandedKey returns the keys of which the first vault must have one, or "".
 func (r *restoreRun) demandedKey() string {
-	if r.key == nil || !r.key.IsDemanded() {
+	if r.key == nil {
 		return ""
 	}
-	return r.key.Text
+	return r.key.Text()
 }
 
-// applyKey makes the key bind every other vault that has its origin.
+// applyKey makes each key bind the other vault that has its origin.
 func (r *restoreRun) applyKey(o *graven.RestoreOptions) {
-	if r.key != nil && !r.key.IsDemanded() {
-		o.VKey, o.OtherOrigins = r.key.Text, true
+	if o.VKey == "" {
+		o.VKey, o.OtherOrigins = r.demandedKey(), true
 	}
 }
 
-// noteCoverage records whether the key has vouched for the vault that was restored last, with the options o.
-func (r *restoreRun) noteCoverage(v *graven.RestoreReport, o graven.RestoreOptions) {
+// noteCoverage records whether a key has vouched for the vault that was restored last.
+func (r *restoreRun) noteCoverage(v *graven.RestoreReport, _ graven.RestoreOptions) {
 	if r.key == nil {
 		return
 	}
-	covered := o.VKey != "" && (!o.OtherOrigins || v.Origin == r.key.Origin)
+	covered := r.key.Match(v.Vault, v.Origin)
 	r.items[len(r.items)-1]["key_verified"] = covered
 	if !covered {
 		r.uncovered = append(r.uncovered, v.Vault)
 	}
 }
 
-// concludeKey names the vaults that a key from the settings does not cover.
+// concludeKey returns an error if a trusted log is missing, and another has its place.
 func (r *restoreRun) concludeKey() error {
-	switch {
-	case len(r.uncovered) == 0 || r.key.IsDemanded():
+	if len(r.uncovered) == 0 || len(r.errs) > 0 || len(r.key.Keys) == 1 { // the first vault has used a single key
 		return nil
-	case len(r.uncovered) == len(r.restored) && len(r.errs) == 0:
-		return r.key.NoneCovered(r.uncovered...)
 	}
-	r.key.WarnUncovered(r.uncovered...)
-	return nil
+	return r.key.Conclude(slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return slices.Contains(r.uncovered, name) }), r.uncovered)
 }

@@ -33,8 +33,8 @@ func initCommand(a *cli.App) *cobra.Command {
 			"With --recovery-key, the store remembers that public key, and \"graven backup DIR\" saves all that a\n" +
 			"restore needs. You can also give the key later, to the first backup.\n\n" +
 			"The vault's keys are stored under meta/keys in its folder, and the signing keys stay there. With\n" +
-			"--passphrase-file, they are encrypted before they are first written to disk. If the signer of\n" +
-			"--signer-socket has unused keys that are named after --origin, the vault uses those instead.",
+			"--passphrase-file, they are encrypted before they are first written to disk. With --signer-socket\n" +
+			"and --origin, the vault uses the signer's unused keys of that name instead.",
 		Example: "  graven init >log.vkey\n\n" +
 			"  # With a recovery key for backups, in another directory, and with a public name:\n" +
 			"  " + recovery.Keygen + "\n" +
@@ -54,6 +54,11 @@ func initCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if !ifMissing || cli.Kept(a.Conf.Store) == "" {
+				if err := target.CheckSigner(cmd.Context(), a, origin); err != nil {
+					return err
+				}
+			}
 			s, err := local.Create(cmd.Context(), a.Conf.Store, graven.CreateOptions{Vault: a.Conf.Vault, Origin: origin}, o)
 			if ifMissing && errors.Is(err, graven.ErrStoreExists) {
 				a.Talk("%s already holds a store; nothing was changed.", a.Conf.Store)
@@ -70,8 +75,6 @@ func initCommand(a *cli.App) *cobra.Command {
 			if a.Conf.LogKey != "" && a.Conf.LogKeySetting == "" {
 				a.Talk("note: --vkey has no effect on a new vault, which has a new key")
 			}
-			noteKeyFiles(a, s, v.Name(), origin)
-			a.NoteOpenFolder()
 			if err := welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()}); err != nil || len(recoveryKeys) == 0 {
 				return err
 			}
@@ -100,13 +103,6 @@ func compareRecoveryKey(ctx context.Context, a *cli.App, given keybackup.Recipie
 		}
 		return nil
 	})
-}
-
-// noteKeyFiles warns someone who may have expected the signer's keys for a new vault.
-func noteKeyFiles(a *cli.App, s *graven.Store, vault, origin string) {
-	if origin != "" && a.Conf.SignerSocket != "" && a.Conf.Output == "text" && s.Identify(vault).Keys {
-		a.Talk("note: the signer is down or has no unused keys named %q, so the vault's signing keys are files in the store", origin)
-	}
 }
 
 // welcome says what was made, and what to keep.
@@ -150,7 +146,7 @@ func vaultCommand(a *cli.App) *cobra.Command {
 			if argv[0] == "" {
 				return cli.Usage("a vault needs a name")
 			}
-			if err := compareAnyVault(cmd.Context(), a); err != nil {
+			if err := target.CompareAll(cmd.Context(), a); err != nil {
 				return err
 			}
 			if target.Served(a) {
@@ -161,6 +157,9 @@ func vaultCommand(a *cli.App) *cobra.Command {
 				a.Unverified("the new vault's key")
 				return welcome(a, cmp.Or(a.Conf.Server, a.Conf.Store), v)
 			}
+			if err := target.CheckSigner(cmd.Context(), a, origin); err != nil {
+				return err
+			}
 			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {
 				if _, is := reads.Of(argv[0]); is {
 					return cli.Usage("vault %q: names that end with %s are reserved for read ledgers, which the server creates", argv[0], reads.Suffix)
@@ -169,7 +168,6 @@ func vaultCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				noteKeyFiles(a, s, v.Name(), origin)
 				return welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()})
 			})
 		},
@@ -182,14 +180,8 @@ func vaultCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// compareAnyVault compares the chosen vault with the user's key, for a command that is about the whole store.
-func compareAnyVault(ctx context.Context, a *cli.App) error {
-	a.Conf.RelaxKey()
-	return target.CompareStore(ctx, a)
-}
-
 func listVaults(ctx context.Context, a *cli.App) error {
-	if err := compareAnyVault(ctx, a); err != nil {
+	if err := target.CompareAll(ctx, a); err != nil {
 		return err
 	}
 	list, err := target.Vaults(ctx, a)

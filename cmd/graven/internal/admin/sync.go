@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +28,7 @@ type syncOptions struct {
 	key *target.TrustedKey // nil if none was given
 
 	vkey     string
+	first    bool   // the vault must have one of the keys
 	only     string // the vault; empty: all
 	as       string // its name at TO; empty: the same
 	patience time.Duration
@@ -226,13 +228,17 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 		defer func() { err = errors.Join(err, to.store.Close()) }()
 	}
 	var failed []error
-	for _, name := range names {
+	if i := slices.Index(names, a.Conf.Vault); i > 0 && o.key != nil {
+		names = slices.Concat(names[i:i+1], names[:i], names[i+1:])
+	}
+	for i, name := range names {
 		used := o
+		used.first = i == 0
 		r, err := syncVault(ctx, a, from, to, name, &used)
 		if err = adviseSync(cli.FullAt(to.String(), err)); err == nil {
 			err = saySynced(a, r, from, to, used)
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || used.first && o.key != nil && errors.Is(err, graven.ErrOtherKey) {
 			return err
 		}
 		if err != nil && len(names) > 1 {
@@ -307,10 +313,10 @@ func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, 
 		}
 		defer stored.close()
 		if o.key != nil && (to.server != "" || o.vkey == "") {
-			if covered, err := checkSourceKey(stored.vault, o.key); err != nil {
+			if covered, err := checkSourceKey(stored.vault, o.key, o.first); err != nil {
 				return r, fmt.Errorf("%v: %w", from, err)
 			} else if covered {
-				o.vkey = o.key.Text
+				o.vkey = o.key.For(stored.vault.Origin())
 			}
 		}
 		source = stored
@@ -359,7 +365,7 @@ func (e *syncEnd) where() string {
 func saySynced(a *cli.App, r transport.Report, from, to *syncEnd, o syncOptions) error {
 	compared := o.wasCompared(r, to)
 	if o.key != nil && !compared {
-		o.key.WarnUncovered(r.Vault)
+		o.key.NoteUncovered(r.Vault)
 	}
 	if r.Created && !compared && to.store != nil {
 		a.Talk("vault %q is new in the mirror; its verifier key was taken from the source on trust: %s", r.Vault, r.VKey)

@@ -1,7 +1,7 @@
 package admin
 
-// This file applies the user's verifier key to a sync. The command's own --vkey goes to the mirror as it is. Any other
-// key binds only the vault that has its origin, which the source may not reveal before it sends a delta.
+// This file applies the user's verifier keys to a sync. The first vault must have one of them. Each key also binds any other
+// vault that has its origin, which the source may not reveal before it sends a delta.
 
 import (
 	"context"
@@ -19,24 +19,22 @@ import (
 // readKey reads the key from the flag or the settings.
 func (o *syncOptions) readKey(ctx context.Context, a *cli.App, to *syncEnd) (err error) {
 	a.Conf.UseOwnKey(o.vkey)
-	if o.vkey == "" && (o.only == "" || to.folder != "") { // --log-key was accepted here when it had no effect
-		a.Conf.RelaxKey()
-	}
-	if o.key, err = target.GivenKey(ctx, a); o.key != nil && o.key.IsDemanded() {
-		o.vkey = o.key.Text
+	o.key, err = target.GivenKey(ctx, a)
+	if o.key != nil && (o.vkey != "" || o.only != "" && to.folder == "") {
+		o.vkey = o.key.Keys[0]
 	}
 	return err
 }
 
 // checkSourceKey compares a vault of a local source with the key. A server cannot do this for an edge, because it checks
 // the key in its list of edges instead.
-func checkSourceKey(v *graven.Vault, key *target.TrustedKey) (covered bool, err error) {
+func checkSourceKey(v *graven.Vault, key *target.TrustedKey, required bool) (covered bool, err error) {
 	covered, err = key.Covers(v)
 	if ended, is := errors.AsType[*proof.NewOriginError](err); is {
 		return false, fmt.Errorf("%w: %w", graven.ErrOtherKey, ended)
 	}
-	if errors.Is(err, graven.ErrOtherKey) || err == nil && !covered && key.IsDemanded() {
-		return false, fmt.Errorf("%w: the log has the verifier key %s, expected %s", graven.ErrOtherKey, v.VKeys()[0], key.Text)
+	if errors.Is(err, graven.ErrOtherKey) || err == nil && !covered && required {
+		return false, fmt.Errorf("%w: the log has the verifier key %s, expected %s", graven.ErrOtherKey, v.VKeys()[0], strings.Join(key.Keys, " or "))
 	}
 	return covered, err
 }
@@ -45,12 +43,13 @@ func checkSourceKey(v *graven.Vault, key *target.TrustedKey) (covered bool, err 
 func (o syncOptions) mirrorOptions(from *syncEnd) graven.SyncOptions {
 	options := graven.SyncOptions{Where: from.where()}
 	if o.key != nil {
-		options.VKey, options.OtherOrigins = o.key.Text, !o.key.IsDemanded()
+		options.VKey, options.OtherOrigins = o.key.Text(), !o.first
 	}
 	return options
 }
 
 // wasCompared reports whether a sync that has succeeded has compared the log with the key.
 func (o syncOptions) wasCompared(r transport.Report, to *syncEnd) bool {
-	return o.vkey != "" || o.key != nil && to.store != nil && strings.HasPrefix(r.VKey, o.key.Origin+"+")
+	origin, _, _ := strings.Cut(r.VKey, "+")
+	return o.vkey != "" || o.key != nil && to.store != nil && o.key.For(origin) != ""
 }

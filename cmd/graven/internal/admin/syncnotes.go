@@ -31,7 +31,9 @@ func checkSyncFlags(a *cli.App, cmd *cobra.Command, from, to *syncEnd, o syncOpt
 			a.Talk("note: --%s has no effect unless FROM or TO is a server", flag)
 		}
 	}
-	cli.NoteNeedsTLS(cmd, server)
+	if err := cli.CheckTLSFlags(cmd, server); err != nil {
+		return err
+	}
 	for _, flag := range []string{"consistency", "read-for", "read-case"} {
 		if given(flag) && from.server == "" {
 			a.Talk("note: --%s has no effect unless FROM is a server", flag)

@@ -23,6 +23,9 @@ type syncSource struct {
 }
 
 func (s *syncSource) open(ctx context.Context) (err error) {
+	if err := target.Publish(ctx, s.dir); err != nil {
+		return err
+	}
 	if s.store, err = local.OpenWithArchive(ctx, s.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, s.a, graven.Options{ReadOnly: true, LockWait: s.a.Conf.LockWait})); err != nil {
 		return adviseStore(err)
 	}

@@ -200,6 +200,9 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 		if name == "actor" && c.Target.Name() == "log" { // there it selects records
 			is = false
 		}
+		if strings.HasSuffix(name, "-command") { // its arguments may be secret
+			value = "COMMAND"
+		}
 		if is {
 			add(name, value)
 		}

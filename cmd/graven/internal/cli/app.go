@@ -8,7 +8,6 @@ import (
 	"os"
 	"regexp"
 	"strings"
-	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -31,7 +30,6 @@ type App struct {
 	bar      *ProgressBar         // what shows on the terminal now, if anything
 	Signer   *proof.MessageSigner // that was read for --sign; nil: none yet
 	Socket   *storesocket.Client  // of the store's own server, if the run has chosen to go through it
-	exposed  sync.Once            // says that a token is sent without TLS
 	warnings warnings
 	raises   raises
 	line     commandLine
@@ -85,13 +83,6 @@ func (a *App) redirect(to io.Writer) (undo func()) {
 		a.Out = before
 		undoParent()
 	}
-}
-
-// NoteExposedToken says once that the access token is sent to host without TLS. It is safe for concurrent use.
-func (a *App) NoteExposedToken(host string) {
-	a.root().exposed.Do(func() {
-		fmt.Fprintf(a.Err, "note: the access token is sent to http://%s unencrypted; use https://, and replace the token if it could have been intercepted\n", host)
-	})
 }
 
 // Talk says something to the person, not to the script. It completes the commands that it suggests; see [App.Suggest].

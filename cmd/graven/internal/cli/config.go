@@ -42,7 +42,7 @@ import (
 //	token-file = "token"      what is shown to it; GRAVEN_TOKEN can hold the token itself
 //	server-ca = "ca.pem"      who signs its certificate
 //	client-cert = "me.pem"    a certificate instead of a token, and client-key
-//	log-key = "…"             the log's verifier key; its flag is --vkey
+//	log-key = "…"             the log's verifier key, or a list of keys; its flag is --vkey
 //	consistency = "eventual"  how new the answers of a cluster's node must be
 type Config struct {
 	Server     string `koanf:"server"`
@@ -289,6 +289,13 @@ func (s settingSource) global(name string) any {
 	if slices.Contains(pathSettings, name) {
 		return s.resolve(fmt.Sprint(value))
 	}
+	if keys, isList := value.([]any); isList && name == "log-key" {
+		var lines strings.Builder
+		for _, key := range keys {
+			fmt.Fprintln(&lines, key)
+		}
+		return lines.String()
+	}
 	if words, isList := value.([]any); isList && strings.HasSuffix(name, "-command") {
 		if text, err := json.Marshal(words); err == nil {
 			return string(text)
@@ -354,18 +361,19 @@ func (c *Config) CheckServer(cmd *cobra.Command) error {
 		}
 	}
 	if s := c.sourceOf("server"); s.inStore && !cmd.Flags().Changed("server") {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the store's own file %s sends this command to %s; if you mean that, name the file in GRAVEN_CONFIG\n", OneLine(s.file), OneLine(c.Server))
+		return WithHint(Usage("the store's own file %s would send this command, and your token, to %s", OneLine(s.file), OneLine(withoutPassword(c.Server))),
+			"If you mean that, name the file: export GRAVEN_CONFIG="+Quote(OneLine(s.file))+"\nTo use the store's files instead, pass --store.")
 	}
-	NoteNeedsTLS(cmd, c.Server)
 	c.Store = "" // there is none
-	return nil
+	return CheckTLSFlags(cmd, c.Server)
 }
 
-// NoteNeedsTLS names the flags on the command line that have no effect because address is http://.
-func NoteNeedsTLS(cmd *cobra.Command, address string) {
+// CheckTLSFlags refuses the flags on the command line that would protect nothing, because address is http://.
+func CheckTLSFlags(cmd *cobra.Command, address string) error {
 	for _, name := range []string{"server-ca", "client-cert", "client-key"} {
 		if cmd.Flags().Changed(name) && strings.HasPrefix(address, "http://") {
-			fmt.Fprintf(cmd.ErrOrStderr(), "note: --%s has no effect on %s, which is not https://\n", name, OneLine(address))
+			return Usage("--%s requires an https:// address, but the server is %s", name, OneLine(withoutPassword(address)))
 		}
 	}
+	return nil
 }

@@ -19,6 +19,15 @@ import (
 // Nothing is written into a store or a backup. A replaced file keeps its
 // permissions, and a file with another spelling of the name is not replaced.
 func WriteFile(ctx context.Context, name string, from io.WriterTo) error {
+	return writeFile(ctx, name, from, false)
+}
+
+// WritePrivateFile is [WriteFile] for stored data or a secret. A new file is readable only by its owner.
+func WritePrivateFile(ctx context.Context, name string, from io.WriterTo) error {
+	return writeFile(ctx, name, from, true)
+}
+
+func writeFile(ctx context.Context, name string, from io.WriterTo, private bool) error {
 	dir, base := filepath.Split(name)
 	if info, err := os.Stat(name); err == nil && info.IsDir() || base == "" {
 		return Usage("%s is a directory; expected a file name", name)
@@ -40,7 +49,7 @@ func WriteFile(ctx context.Context, name string, from io.WriterTo) error {
 	if err != nil {
 		return err
 	}
-	_, err = replace.File(replace.Path(dir), base, replace.Options{LinkTarget: true}, func(w io.Writer) error {
+	_, err = replace.File(replace.Path(dir), base, replace.Options{LinkTarget: true, Private: private}, func(w io.Writer) error {
 		_, err := from.WriteTo(&CtxWriter{ctx, w})
 		return err
 	})

@@ -3,31 +3,23 @@ package cli
 // The mode of its top folder decides who can read a store or a copy of it.
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 
-	"graven/internal/fsx/owner"
-	"graven/internal/util/platform"
+	"graven/internal/fsx/private"
 )
 
-// groupEnters and anyoneEnters are the permission bits without which nothing below a folder can be read.
-const groupEnters, anyoneEnters fs.FileMode = 0o010, 0o001
-
-// admits reports whether a folder has one of some permission bits. On Windows they mean nothing.
-func admits(dir string, bits fs.FileMode) bool {
-	info, err := os.Stat(dir)
-	return err == nil && info.Mode()&bits != 0 && runtime.GOOS != "windows"
-}
-
-// isReachable is admits for a folder and all that contain it.
-func isReachable(dir string, bits fs.FileMode) bool {
+// isReachable reports whether every user can enter a folder and all that contain it. On Windows, modes mean nothing.
+func isReachable(dir string) bool {
 	dir, err := filepath.Abs(dir)
 	if err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
-	for ; err == nil && admits(dir, bits); dir = filepath.Dir(dir) {
+	for ; err == nil && runtime.GOOS != "windows"; dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err != nil || info.Mode()&0o001 == 0 {
+			break
+		}
 		if dir == filepath.Dir(dir) {
 			return true
 		}
@@ -35,7 +27,7 @@ func isReachable(dir string, bits fs.FileMode) bool {
 	return false
 }
 
-// contentsOf returns the folder of a store that has its data, and has the mode that the umask gave. A backup is its own.
+// contentsOf returns the folder of a store that has its data. A backup is its own.
 func contentsOf(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, "vaults")); err == nil {
 		return filepath.Join(dir, "vaults")
@@ -43,47 +35,34 @@ func contentsOf(dir string) string {
 	return dir
 }
 
-// NoteOpenFolder is for a new store, which may later move out of the folders that now hide it.
-func (a *App) NoteOpenFolder() {
-	if store := a.Conf.Store; admits(store, anyoneEnters) && admits(contentsOf(store), anyoneEnters) {
-		a.Talk("note: other users who can reach the store's folder can read it; to stop that, run: chmod o= %s", Quote(OneLine(store)))
-	}
-}
-
 // NoteOpenStore says if every user of this machine can read the chosen local store.
 func (a *App) NoteOpenStore() {
-	if a.Conf.Server == "" && isReachable(contentsOf(a.Conf.Store), anyoneEnters) {
+	if a.Conf.Server == "" && isReachable(contentsOf(a.Conf.Store)) {
 		a.Talk("note: other users of this machine can read the store; to stop that, run: chmod o= %s", Quote(OneLine(a.Conf.Store)))
 	}
 }
 
-// PrepareCopy creates the missing folder for a copy of a store or a backup, so that it is no more open than its source. It
-// warns of an existing one that is. It leaves errors to the code that fills the folder.
+// PrepareCopy prepares the folder for a copy of a store or a backup. An existing one is closed to other users if its
+// source is. It leaves errors to the code that fills the folder.
 func (a *App) PrepareCopy(source, target string) {
-	source = contentsOf(source)
-	from, err := os.Stat(source)
-	if err != nil || runtime.GOOS == "windows" || isReachable(source, anyoneEnters) {
+	if private.Folder(target) != nil || !isReachable(contentsOf(target)) || isReachable(contentsOf(source)) {
 		return
 	}
-	if _, err := os.Lstat(target); err == nil {
-		if isReachable(contentsOf(target), anyoneEnters) {
-			a.Talk("warning: other users of this machine can read %s, but not its source; to stop that, run: chmod o= %s", OneLine(target), Quote(OneLine(target)))
-		}
-		return
-	}
-	mode := fs.FileMode(0o700)
-	if isReachable(source, groupEnters|anyoneEnters) {
-		mode = 0o750
-	}
-	if owner.MkdirAll(filepath.Dir(filepath.Clean(target)), 0o755) != nil || owner.Mkdir(target, mode) != nil {
-		return
-	}
-	if made, err := os.Stat(target); err == nil && groupOf(made) != groupOf(from) {
-		_ = os.Chmod(target, 0o700) // it fails only where modes mean nothing
+	if info, err := os.Stat(target); err == nil && Kept(source) != "" && Kept(target) != "" {
+		_ = os.Chmod(target, info.Mode()&^0o007) // it fails only where modes mean nothing, or are another user's to set
 	}
 }
 
-func groupOf(info fs.FileInfo) int {
-	_, gid, _ := platform.Owner(info)
-	return gid
+// KeepOutputPrivate runs before a secret is written to standard output. A shell usually creates the file of a
+// redirection readable by all.
+func (a *App) KeepOutputPrivate() {
+	file, ok := a.Out.(*os.File)
+	if !ok || runtime.GOOS == "windows" {
+		return
+	}
+	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+		if open := private.Exposed(file.Name(), info); open != 0 && file.Chmod(info.Mode()&^open) != nil {
+			a.Talk("warning: the output has a secret, and its file cannot be closed to other users")
+		}
+	}
 }

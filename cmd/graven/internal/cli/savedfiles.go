@@ -82,6 +82,10 @@ func (a *App) ReadVKey(ctx context.Context, s string, types ...byte) (string, er
 	if err != nil {
 		return "", err
 	}
+	return a.pickFromFile(name, text, types)
+}
+
+func (a *App) pickFromFile(name string, text, types []byte) (string, error) {
 	if len(text) == 0 {
 		return "", WithHint(
 			Usage("%s is empty, so it contains no verifier key", name),

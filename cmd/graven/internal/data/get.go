@@ -163,8 +163,9 @@ func valueKey(ctx context.Context, a *cli.App, v target.Value, out string) error
 		return cli.Usage("--value-key: the value is not encrypted, so graven verify --value needs no key for it")
 	}
 	if out != "" {
-		return cli.WriteFile(ctx, out, cli.BytesTo(key.Text()+"\n"))
+		return cli.WritePrivateFile(ctx, out, cli.BytesTo(key.Text()+"\n"))
 	}
+	a.KeepOutputPrivate()
 	return a.Print(map[string]string{"value_key": key.Text()}, func(w io.Writer) { fmt.Fprintln(w, key.Text()) })
 }
 
@@ -187,7 +188,7 @@ func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole
 	}
 	switch {
 	case o.out != "":
-		if err := cli.WriteFile(ctx, o.out, val); err != nil {
+		if err := cli.WritePrivateFile(ctx, o.out, val); err != nil {
 			return fmt.Errorf("key %s: nothing was written: %w", item.Key, err)
 		}
 		if a.JSON() {

@@ -179,7 +179,6 @@ func withIdentity(ctx context.Context, a *cli.App, fn func(*graven.Store, *grave
 	if err := onDevice(a); err != nil {
 		return err
 	}
-	a.Conf.RelaxKey() // it may be the key of home
 	return target.WithVaultInStore(ctx, a, false, func(s *graven.Store, v *graven.Vault) error {
 		if !lanes.IsLane(v) {
 			return notALane(v, a.Conf.Store)

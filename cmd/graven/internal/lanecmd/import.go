@@ -33,7 +33,6 @@ func importCommand(a *cli.App) *cobra.Command {
 			if cli.Same(dir, a.Conf.Store) {
 				return cli.Usage("OLD and --store are the same directory; --store must name a new lane")
 			}
-			a.Conf.RelaxKey() // it may be the key of home
 			return target.WithLaneOrVault(ctx, a, false,
 				func(l *lanes.Lane) error { return importLane(ctx, a, l, dir) },
 				func(v *graven.Vault) error { return notALane(v, a.Conf.Store) },

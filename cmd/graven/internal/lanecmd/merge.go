@@ -27,21 +27,18 @@ func mergeCommand(a *cli.App) *cobra.Command {
 		Use:   "merge LANE [--vkey VKEY|@FILE] [--evidence DIR] [--reason TEXT]",
 		Short: "Merge the writes of a lane into this vault",
 		Long: "Merge the transactions of a lane that home does not have yet, in order. LANE is the lane's store, or a\n" +
-			"folder that \"graven lane send\" has written to. Every lane in it that was made for this home is merged.\n" +
+			"folder that \"graven lane send\" has written to. Every lane in it that home knows is merged.\n" +
 			"Home is --store, or --server while it is being served. It is safe to repeat the command.\n\n" +
 			"A transaction becomes a conflict if one of its keys has changed at home, or if home refuses it. None of\n" +
 			"its writes then apply, and the merge continues. The exit code is still 0; see \"graven lane conflicts\".\n\n" +
-			"The writes are made with your rights and as your --actor. A lane that home does not know is registered,\n" +
-			"and its verifier key is printed. To merge only a lane that you expect, give its key with --vkey.\n\n" +
+			"The writes are made with your rights and as your --actor. The first merge of a lane requires its\n" +
+			"verifier key in --vkey, which \"graven lane init\" has printed. Home then knows the lane.\n\n" +
 			"A lane with two histories is refused with exit code 1, and two files that prove it are written.",
 		Example: "  graven --store /srv/ledger lane merge laptop --vkey @laptop.vkey\n" +
 			"  graven --server https://ledger.example lane merge laptop\n  graven --store /srv/ledger lane merge files:/media/usb",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) (err error) {
 			ctx := cmd.Context()
-			if err := cli.RefuseEmpty(cmd, "vkey", "evidence"); err != nil {
-				return err
-			}
 			if m.vkey, err = readKey(ctx, a, "--vkey", m.vkey); err != nil {
 				return err
 			}
@@ -59,7 +56,7 @@ func mergeCommand(a *cli.App) *cobra.Command {
 			return withHome(ctx, a, func(h *home) error { return m.run(ctx, h) })
 		},
 	}
-	cmd.Flags().StringVar(&m.vkey, "vkey", "", "merge only the lane with this verifier key, or @FILE to read it from a file")
+	cmd.Flags().StringVar(&m.vkey, "vkey", "", "merge only the lane with this verifier key, or @FILE; required the first time")
 	cmd.Flags().StringVar(&m.evidence, "evidence", ".", "directory for the proof that a lane has two histories")
 	cli.WriteReasonFlag(cmd, &m.reason)
 	return cmd
@@ -153,7 +150,7 @@ func (m *merge) inFolder(ctx context.Context) (found []arrival, err error) {
 // mergeAll merges the lanes that are meant. A failure in one does not stop the others.
 func (m *merge) mergeAll(ctx context.Context, found []arrival, homeID string) error {
 	var first error
-	tried := 0
+	var tried []arrival
 	none := cli.WithHint(fmt.Errorf("%v: %w: it holds no lane", m.from, graven.ErrNotFound),
 		"Create a lane with: graven lane init --home HOME --store LANE\nWrite one to a carried folder with: graven lane send FOLDER --store LANE")
 	for _, lane := range found {
@@ -165,7 +162,14 @@ func (m *merge) mergeAll(ctx context.Context, found []arrival, homeID string) er
 			none = cli.WithHint(fmt.Errorf("%v: %w: the lane was made for another home", m.from, graven.ErrConflict), "Check --store, --server and --vault.")
 			m.a.Talk("note: skipped %s, which belongs to another home", lane.mirror)
 		default:
-			tried++
+			if err := m.admit(lane); err != nil {
+				if first != nil {
+					m.a.Talk("graven: %s", cli.OneLine(err.Error()))
+				}
+				first = cmp.Or(first, err)
+				continue
+			}
+			tried = append(tried, lane)
 			err := m.home.withInbox(ctx, lane.mirror, func(inbox *graven.Store, dir string) error {
 				return m.mergeLane(ctx, lane, inbox, dir)
 			})
@@ -178,18 +182,30 @@ func (m *merge) mergeAll(ctx context.Context, found []arrival, homeID string) er
 			first = cmp.Or(first, err)
 		}
 	}
-	if tried == 0 {
-		return none
+	if len(tried) == 0 {
+		return cmp.Or(first, none)
 	}
 	// This comes after all merges, so that each device gets the writes of the others.
-	for _, lane := range found {
-		if m.from.folder != "" && lane.mirror == lanes.MirrorName(lane.id, homeID) && (m.vkey == "" || lanes.IDOf(m.vkey) == lane.id) {
+	for _, lane := range tried {
+		if m.from.folder != "" {
 			if _, err := transport.Sync(ctx, m.home.source, returnTrip(m.from.folder, lane.id), tries); err != nil {
 				first = cmp.Or(first, fmt.Errorf("the merge is durable, but home's records were not written to the folder: %w", target.Answered(err)))
 			}
 		}
 	}
 	return adviseCopy(first)
+}
+
+// admit refuses a lane that nobody has named. Anyone who can read home, or write to a carried folder, can make one.
+func (m *merge) admit(lane arrival) error {
+	if m.vkey != "" {
+		return nil
+	}
+	if known, err := lanes.IsRegistered(target.LaneReader{View: m.home.ledger.View()}, lane.id); known || err != nil {
+		return err
+	}
+	return cli.WithHint(fmt.Errorf("lane %s: %w: home does not know it, so none of its writes were merged", lane.id, graven.ErrDenied),
+		"Get the key that \"graven lane init\" has printed from the device's owner, and run: graven lane merge "+cli.Quote(cli.OneLine(m.from.String()))+" --vkey @FILE")
 }
 
 // mergeLane brings home's mirror of a lane up to date, and merges from that mirror.

@@ -189,24 +189,25 @@ func openServed(ctx context.Context, a *cli.App, o *serveOptions, options *serve
 	if err != nil {
 		return nil, err
 	}
-	return store, openVaults(ctx, a, store)
+	return store, openVaults(ctx, a, store, o.tenants != "")
 }
 
 // openVaults opens all vaults of a store. It closes the store if that cannot be.
-func openVaults(ctx context.Context, a *cli.App, store *graven.Store) error {
+func openVaults(ctx context.Context, a *cli.App, store *graven.Store, isTenant bool) error {
 	names, err := store.Vaults(ctx)
 	if err != nil {
 		return errors.Join(err, store.Close())
 	}
-	isMirror := func(name string) bool { return store.Identify(name).Mirror } // it learns of a new key only if it is served
-	if err := target.CompareOpenStore(ctx, a, store, isMirror); err != nil {
+	if err := target.CompareOpenStore(ctx, a, store); err != nil {
 		return errors.Join(err, store.Close())
 	}
 	for _, name := range names {
-		if _, err := store.Vault(ctx, name); err != nil { // the others are served all the same
+		if v, err := store.Vault(ctx, name); err != nil { // the others are served all the same
 			a.Talk("vault %s is not served: %s", name, cli.OneLine(err.Error()))
 		} else if info := store.Identify(name); info.Restored && !info.Mirror {
 			logger(a).Warn("the vault was restored, and is read-only until you stop the server and run graven adopt", "vault", name)
+		} else if err := target.CheckMasterKey(a, v); err != nil && !info.Mirror && !isTenant {
+			return errors.Join(err, store.Close())
 		}
 	}
 	return nil

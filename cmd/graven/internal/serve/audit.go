@@ -152,7 +152,11 @@ func auditKeys(ctx context.Context, a *cli.App, o *auditOptions) (err error) {
 		o.Logs = o.Quorum.Logs()
 	}
 	if a.Conf.LogKey != "" {
-		o.vkeys = append(o.vkeys, a.Conf.LogKey)
+		keys, err := a.ReadLogKeys(ctx, a.Conf.LogKey)
+		if err != nil {
+			return err
+		}
+		o.vkeys = append(o.vkeys, keys...)
 	}
 	for _, given := range o.vkeys {
 		text, err := a.ReadVKey(ctx, given, proof.TypeEd25519)

@@ -149,6 +149,9 @@ func (c *vaultCheck) tryVault(ctx context.Context, v *graven.Vault, info graven.
 		c.report(checkSkipped, subject, "its keys, witnesses, time-stamp authorities and anchors")
 		return
 	}
+	if c.options.cluster == "" {
+		c.failed(subject, target.CheckMasterKey(c.app, v))
+	}
 	view := v.View()
 	_, err := view.ReportSigner()
 	c.judge(subject, "its signing key is available", err)

@@ -27,7 +27,7 @@ func clusterCommand(a *cli.App) *cobra.Command {
 			"the addresses of the other nodes. graven serve --cluster TICKET runs a node. graven cluster recover\n" +
 			"works on the store of a stopped node, and graven cluster renew on tickets. The other subcommands\n" +
 			"talk to the running node given in --server, and require that server's own token.",
-		Example: "  graven cluster new c --sign-changes --node a=10.0.0.1:7412 --node b=10.0.0.2:7412 --node c=10.0.0.3:7412\n" +
+		Example: "  graven cluster new c --node a=10.0.0.1:7412 --node b=10.0.0.2:7412 --node c=10.0.0.3:7412\n" +
 			"  graven --store /srv/ledger serve --cluster c/a --token-file token\n" +
 			"  graven --server http://localhost:7410 cluster status",
 		Args: cli.Args(cobra.NoArgs),
@@ -83,18 +83,17 @@ func clusterCommand(a *cli.App) *cobra.Command {
 func clusterNewCommand(a *cli.App) *cobra.Command {
 	var nodes []string
 	var shards int
-	var sign bool
 	cmd := &cobra.Command{
-		Use:   "new DIR [--sign-changes] --node NAME=HOST:PORT[,region=REGION][,api=URL] …",
+		Use:   "new DIR --node NAME=HOST:PORT[,region=REGION][,api=URL] …",
 		Short: "Create the tickets for a new cluster",
 		Long: "Create DIR with one ticket for each initial node. A ticket is a directory that contains the node's\n" +
 			"private key: copy it to the node's machine and keep it secret. HOST:PORT is the address at which the\n" +
 			"other nodes reach the node; clients do not use it. Anyone who has DIR/authority can create tickets\n" +
-			"for more nodes, so store it separately. With --sign-changes, no node can be added, removed or moved\n" +
-			"without it, so one stolen node cannot remove the others. See \"graven manual cluster-members\".\n\n" +
+			"for more nodes, so store it separately. No node can be added, removed or moved without it, so\n" +
+			"one stolen node cannot remove the others. See \"graven manual cluster-members\".\n\n" +
 			"Three nodes survive the loss of one node, and five survive the loss of two. A vault is stored only\n" +
 			"on the nodes of its region, so each region needs three nodes to survive a failure.",
-		Example: "  graven cluster new c --sign-changes --node a=10.0.0.1:7412 --node b=10.0.0.2:7412 --node c=10.0.0.3:7412",
+		Example: "  graven cluster new c --node a=10.0.0.1:7412 --node b=10.0.0.2:7412 --node c=10.0.0.3:7412",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, argv []string) error {
 			var founders []cluster.Member
@@ -114,17 +113,16 @@ func clusterNewCommand(a *cli.App) *cobra.Command {
 			if len(founders) == 0 || shards < 1 {
 				return cli.Usage("expected one --node for each initial node, and --shards of at least 1")
 			}
-			return foundCluster(a, argv[0], founders, shards, sign)
+			return foundCluster(a, argv[0], founders, shards)
 		},
 	}
 	cmd.Flags().StringArrayVar(&nodes, "node", nil, "an initial node, as NAME=HOST:PORT[,region=REGION][,api=URL]; repeat for each node")
 	cmd.Flags().IntVar(&shards, "shards", 8, "replication groups per region, each with its own leader; cannot be changed later")
-	cmd.Flags().BoolVar(&sign, "sign-changes", false, "require the authority's signature on all membership changes; cannot be undone")
 	return cmd
 }
 
 // foundCluster writes the tickets of founders.
-func foundCluster(a *cli.App, dir string, founders []cluster.Member, shards int, sign bool) error {
+func foundCluster(a *cli.App, dir string, founders []cluster.Member, shards int) error {
 	var id [16]byte
 	if _, err := rand.Read(id[:]); err != nil {
 		return err
@@ -137,11 +135,9 @@ func foundCluster(a *cli.App, dir string, founders []cluster.Member, shards int,
 		return err
 	}
 	name := ca.cluster
-	var signed *cluster.SignedMembership
-	if sign {
-		if signed, err = (cluster.Membership{Cluster: name, Serial: 1, Nodes: founders}).Sign(ca.signer); err != nil {
-			return err
-		}
+	signed, err := cluster.Membership{Cluster: name, Serial: 1, Nodes: founders}.Sign(ca.signer)
+	if err != nil {
+		return err
 	}
 	if err := writeFolder(filepath.Join(dir, authorityDir), &ticket{Cluster: name}, map[string][]byte{authorityCert: ca.cert, authorityKey: ca.key}); err != nil {
 		return err
@@ -153,9 +149,6 @@ func foundCluster(a *cli.App, dir string, founders []cluster.Member, shards int,
 	}
 	a.Talk("Copy each ticket directory to its machine, and run there: graven --store DIR serve --cluster TICKET")
 	a.Talk("The cluster starts once all nodes have connected. Store %s separately: anyone who has it can create tickets for new nodes.", filepath.Join(dir, authorityDir))
-	if !sign {
-		a.Talk("Membership changes are not signed, so any one node can remove the others. To prevent that, use --sign-changes, or later graven cluster sign-changes.")
-	}
 	return a.Print(map[string]any{"cluster": name, "nodes": founders}, func(w io.Writer) {
 		for _, m := range founders {
 			fmt.Fprintf(w, "%s\n", filepath.Join(dir, m.Name))

@@ -38,8 +38,7 @@ func clusterRecover(ctx context.Context, a *cli.App) error {
 	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
 		return err
 	}
-	a.Conf.RelaxKey()
-	if err := target.CompareStore(ctx, a); err != nil {
+	if err := target.CompareAll(ctx, a); err != nil {
 		return err
 	}
 	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait})

@@ -148,9 +148,9 @@ func serveCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.url, "public-url", "", "external URL of this server, used for proof links and the console (default: the listen address)")
 	f.StringVar(&o.cluster, "cluster", "", "run as a cluster node with this ticket directory, creating the store if missing; with --tenants, a directory of tickets named after tenants; see graven cluster")
 	f.StringVar(&o.clusterListen, "cluster-listen", "", "address and port to listen on for other nodes (default: the address in the ticket)")
-	f.DurationVar(&o.maxGrantAge, "max-grant-age", 0, "how long a cluster node that is cut off still trusts its grants, for eventual reads and running transfers (0: no limit)")
+	f.DurationVar(&o.maxGrantAge, "max-grant-age", server.DefaultGrantAge, "how long a cluster node that is cut off still trusts its grants, for eventual reads and running transfers (0: no limit)")
 	f.StringVar(&o.tenants, "tenants", "", "directory with one store per tenant, each served by its own process under /t/NAME; see graven manual tenants")
-	f.StringVar(&o.apart, "apart", "W0", "minimum isolation level for serving a tenant: W0 (own process), W1 (also sandboxed) or W2 (also immutable files)")
+	f.StringVar(&o.apart, "apart", "W1", "minimum isolation level for serving a tenant: W0 (own process), W1 (also sandboxed) or W2 (also immutable files)")
 	o.signIn.addFlags(f)
 	o.workers.addFlags(f)
 	o.archive.addFlags(f)
@@ -178,8 +178,6 @@ func (o *serveOptions) check() error {
 	switch {
 	case !slices.Contains([]string{"W0", "W1", "W2"}, o.apart):
 		return cli.Usage("--apart %q: expected W0, W1 or W2", o.apart)
-	case o.apart != "W0" && o.tenants == "":
-		return cli.Usage("--apart sets the isolation level of tenants, so it requires --tenants")
 	case (o.tls.Cert == "") != (o.tls.Key == ""):
 		return cli.Usage("--tls-cert and --tls-key must be used together")
 	case o.tlsMinimum != "1.2" && o.tlsMinimum != "1.3":
@@ -234,17 +232,14 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 		return err
 	}
 	if o.checkOnly {
-		if a.Conf.RelaxKey(); o.tenants == "" && o.cluster == "" {
-			if err := target.CompareStore(ctx, a); err != nil {
+		if o.tenants == "" && o.cluster == "" {
+			if err := target.CompareAll(ctx, a); err != nil {
 				return err
 			}
 		}
 		return checkServer(ctx, a, &o)
 	}
 	if o.tenants != "" {
-		if a.Conf.LogKey != "" && a.Conf.LogKeySetting == "" {
-			a.Talk("note: --vkey has no effect with --tenants")
-		}
 		return tenancy{}.Serve(ctx, a, &o)
 	}
 	options, secure, err := servedBy(ctx, a, &o)
@@ -337,6 +332,9 @@ func (o *serveOptions) scheme() string {
 
 // sayServed says where the server answers.
 func sayServed(a *cli.App, said map[string]string) error {
+	if said["token"] != "" {
+		a.KeepOutputPrivate()
+	}
 	return a.Print(said, func(w io.Writer) {
 		for _, name := range []string{"url", "token", "sql", "s3", "relp", "debug", "web"} {
 			if text, ok := said[name]; ok {
@@ -379,7 +377,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 func newHandler(ctx context.Context, store server.Store, options server.Options, o *serveOptions) (*server.Server, *databases, error) {
 	tables := &databases{open: map[string]*database{}, log: cmp.Or(options.Logger, slog.New(slog.DiscardHandler)), timeout: o.sqlTimeout, readCommitted: o.readCommitted}
 	options.SQL, options.SQLSession, options.Shred, options.TrustedProxies = tables.answer, tables.sessions(), sql.Shred, o.proxies
-	options.Retention, options.MaxGrantAge = sql.Retention, o.maxGrantAge
+	options.Retention, options.MaxGrantAge = sql.Retention, cmp.Or(o.maxGrantAge, server.NoGrantAge)
 	if n, replicated := options.Cluster.(*node); replicated {
 		tables.cluster = n.Node
 	}

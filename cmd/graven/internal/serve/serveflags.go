@@ -29,7 +29,6 @@ func (o *serveOptions) idleFlags(f *pflag.FlagSet, conf *cli.Config) []string {
 	return notesWhere(map[string]bool{
 		"--s3-domain has no effect without --s3-listen":                                       f.Changed("s3-domain") && o.s3Listen == "",
 		"--max-grant-age has no effect without --cluster":                                     limitsGrants && o.cluster == "",
-		"--apart has no effect without --tenants":                                             f.Changed("apart") && !tenants,
 		"--worker-timeout has no effect without --tenants":                                    f.Changed("worker-timeout") && !tenants,
 		"--lock-wait has no effect with --tenants, where each worker waits 10s for its store": f.Changed("lock-wait") && tenants,
 		"--batch-bytes has no effect above 512 MiB, which is used instead":                    o.store.BatchBytes > maxBatchBytes,
@@ -63,6 +62,10 @@ func (o *serveOptions) checkFlags(f *pflag.FlagSet) error {
 		return cli.Usage("--cluster-listen sets the address for other nodes, so it requires --cluster")
 	case f.Changed("store") && o.tenants != "":
 		return cli.Usage("--store and --tenants cannot be used together: each tenant's store is a directory in %s", o.tenants)
+	case f.Changed("vkey") && o.tenants != "":
+		return cli.Usage("--vkey cannot be used with --tenants, whose stores are not compared with a key")
+	case f.Changed("apart") && o.tenants == "":
+		return cli.Usage("--apart sets the isolation level of tenants, so it requires --tenants")
 	case (f.Changed("allow-connect") || f.Changed("allow-connect-file")) && o.tenants == "":
 		return cli.Usage("--allow-connect and --allow-connect-file limit the connections of tenants, so they require --tenants")
 	case o.workers.timeout < time.Second:

@@ -110,7 +110,7 @@ func copyTo(ctx context.Context, a *cli.App, s *sqlSession, server *serverSessio
 	}
 	to, empty := a.Out, func() error { return nil }
 	if c.File != "" {
-		f, failed := os.OpenFile(expandHome(c.File), os.O_RDWR|os.O_CREATE, 0o666)
+		f, failed := os.OpenFile(expandHome(c.File), os.O_RDWR|os.O_CREATE, 0o600)
 		if failed != nil {
 			return failed
 		}

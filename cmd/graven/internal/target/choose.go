@@ -20,6 +20,8 @@ const (
 	storeLock = "lock"
 	// While another process has the store, a command looks for the socket at this interval, and for this long.
 	lookEvery, lookFor = 20 * time.Millisecond, time.Second
+	// publishWithin bounds the wait for a server whose disk hangs.
+	publishWithin = 30 * time.Second
 )
 
 // Served reports whether the command works through a server: that of --server, or the store's own after [Choose].
@@ -47,14 +49,29 @@ func Choose(ctx context.Context, a *cli.App) (end func()) {
 		return func() {}
 	}
 	return func() {
-		defer socket.Close()
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		socket.Close()
+		last, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })() // a signal leaves less time
-		if err := socket.Publish(last); err != nil && IsLocked(a.Conf.Store) {         // a server that has ended has published
-			a.Talk("note: commands that read the store may not see the newest writes yet: %s", cli.OneLine(err.Error()))
-		}
+		_ = Publish(last, a.Conf.Store)                                                // only for readers that cannot use the socket, who otherwise wait a second
 	}
+}
+
+// Publish makes a store's server, if one runs, write out all that it has acknowledged. A reader of the store's files would
+// otherwise miss up to a second of writes.
+func Publish(ctx context.Context, store string) error {
+	ctx, cancel := context.WithTimeout(ctx, publishWithin)
+	defer cancel()
+	socket, err := storesocket.Find(ctx, store, "")
+	if err != nil {
+		return nil
+	}
+	defer socket.Close()
+	if err := socket.Publish(ctx); err != nil && IsLocked(store) { // a server that has ended has published
+		return cli.WithHint(&AnsweredError{fmt.Sprintf("store %s: the result may lack the newest writes, because its server has not published them: %v", store, err), graven.ErrBusy},
+			"Look at the server's log, and run the command again.")
+	}
+	return nil
 }
 
 // awaitSocket returns nil unless a server has the store. It waits a moment, because the holder of the lock may be a
@@ -145,7 +162,7 @@ func ReadReasons(a *cli.App) (purpose, reference string) {
 // no checkpoint is saved.
 func socketOptions(a *cli.App) client.Options {
 	return client.Options{
-		URL: storesocket.URL, Vault: a.Conf.Vault, Patience: patience, TrustErasures: true,
+		URL: storesocket.URL, Vault: a.Conf.Vault, Patience: patience, TrustErasures: true, State: client.NoState,
 		HTTP: &http.Client{Transport: roundTripper{a.Socket, a}},
 	}
 }

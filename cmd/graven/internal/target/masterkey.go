@@ -89,14 +89,16 @@ func warnOfClock(a *cli.App, v *graven.Vault) {
 	}
 }
 
-// warnOfUnusedMasterKey tells a writer that --master-key-file does not protect a keyring that was made without it.
-func warnOfUnusedMasterKey(a *cli.App, v *graven.Vault) {
+// CheckMasterKey refuses to write to a vault whose keyring the master key of the settings does not protect.
+func CheckMasterKey(a *cli.App, v *graven.Vault) error {
 	if !a.Conf.MasterKey().Given() {
-		return
+		return nil
 	}
-	if ring, err := v.Keyring().Describe(); err == nil && ring.Master != "" && ring.Master != "external" {
-		a.Talk("note: --%s does not protect this vault's keyring yet; run: %s", a.Conf.MasterKey().Flag(), RotateToMasterKey(a))
+	if ring, err := v.Keyring().Describe(); err != nil || ring.Master == "" || ring.Master == "external" {
+		return nil
 	}
+	return cli.WithHint(cli.Usage("vault %q: --%s does not protect its keyring, which was made without it", v.Name(), a.Conf.MasterKey().Flag()),
+		"Nothing was written. To protect it, stop the store's server if one runs, and run: "+RotateToMasterKey(a))
 }
 
 // RotateToMasterKey returns the command that makes the master key of the settings protect a keyring.

@@ -125,7 +125,9 @@ func inVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vau
 		}
 		if !readOnly {
 			warnOfClock(a, v)
-			warnOfUnusedMasterKey(a, v)
+			if err := CheckMasterKey(a, v); err != nil {
+				return err
+			}
 		}
 		return fn(v)
 	}

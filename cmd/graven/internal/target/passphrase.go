@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"time"
 
 	"golang.org/x/term"
 
@@ -161,4 +162,33 @@ func Ask(ctx context.Context, a *cli.App, what string) (local.Passphrase, error)
 	case <-ctx.Done():
 		return "", errors.Join(ctx.Err(), term.Restore(int(in.Fd()), before))
 	}
+}
+
+// signerStartsWithin is how long a command waits for a signer that is starting.
+const signerStartsWithin = 2 * time.Second
+
+// CheckSigner is for a command that creates a vault. It refuses if the signer of the settings is down, or would protect
+// nothing of a vault for which it was asked.
+func CheckSigner(ctx context.Context, a *cli.App, origin string) error {
+	if a.Conf.SignerSocket == "" {
+		return nil
+	}
+	remote := signer.NewClient(a.Conf.SignerSocket)
+	for end := time.Now().Add(signerStartsWithin); ; time.Sleep(lookEvery) {
+		err := remote.Ready()
+		if err == nil {
+			break
+		}
+		if time.Now().After(end) || ctx.Err() != nil {
+			return cli.WithHint(err, "Nothing was created. Start the signer with graven signer, or leave out --signer-socket to keep the signing keys in the store.")
+		}
+	}
+	if origin == "" { // the vault makes its keys, and hands them over later
+		return nil
+	}
+	if keys, err := remote.FirstKeys(origin); err != nil || len(keys) > 0 || !remote.LacksMasterKey(ctx) {
+		return nil // the engine reports the error
+	}
+	return cli.WithHint(cli.Usage("the signer has no unused keys named %q, so the vault's signing keys would be files in the store", origin),
+		"Nothing was created. Make those keys as \"graven manual keys\" describes, or leave out --signer-socket.")
 }

@@ -12,10 +12,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"time"
 
@@ -28,6 +26,8 @@ import (
 	"graven/internal/format/verdict"
 	"graven/internal/fsx/private"
 	"graven/internal/service/errkind"
+	"graven/internal/service/logstate"
+	"graven/internal/util/cleartext"
 	"graven/internal/util/filename"
 	"graven/internal/util/proxy"
 	"graven/proof"
@@ -36,12 +36,9 @@ import (
 	"graven/transport"
 )
 
-// Of each vault of a server two files are kept in the user's state directory: the log's key,
-// which was given or trusted once, and the newest checkpoint that was seen.
-const (
-	keptKey        = "log.vkey"
-	keptCheckpoint = "checkpoint"
-)
+// keptKey is the file with the key that was given or trusted once for a vault of a server. The newest checkpoint belongs to
+// that key, and not to the address; see package logstate.
+const keptKey = "log.vkey"
 
 // patience is how long a command waits for a server that does not answer: somebody looks on.
 const patience = 3 * time.Second
@@ -52,11 +49,14 @@ func Options(a *cli.App) (o client.Options, err error) {
 		return socketOptions(a), nil
 	}
 	// A variable that was filled from a file may have kept its byte order mark or carriage return.
-	o = client.Options{URL: a.Conf.Server, Vault: a.Conf.Vault, Token: strings.TrimSpace(strings.TrimPrefix(a.Conf.Env.Get("GRAVEN_TOKEN"), "\ufeff")), Patience: patience}
+	o = client.Options{URL: a.Conf.Server, Vault: a.Conf.Vault, Token: strings.TrimSpace(strings.TrimPrefix(a.Conf.Env.Get("GRAVEN_TOKEN"), "\ufeff")), Patience: patience, State: client.NoState}
 	if a.Conf.TokenFile != "" {
 		if o.Token, err = ReadToken(a.Conf.TokenFile); err != nil {
 			return o, err
 		}
+	}
+	if err := cleartext.Check(o.URL); err != nil && o.Token != "" {
+		return o, cli.Usage("%w", err)
 	}
 	secure := &tls.Config{}
 	if a.Conf.ServerCA != "" {
@@ -85,10 +85,37 @@ func Options(a *cli.App) (o client.Options, err error) {
 // writeOptions is [Options] for a write without a verifying client. The server compares its log with the saved checkpoint.
 func writeOptions(a *cli.App) (client.Options, error) {
 	o, err := Options(a)
-	if dir, homeless := stateDir(a); homeless == nil && !overSocket(a) {
-		o.State = filepath.Join(dir, keptCheckpoint)
+	if err == nil && !overSocket(a) {
+		if file, unknown := keptCheckpoint(a); unknown == nil {
+			o.State = file
+		}
 	}
 	return o, err
+}
+
+// keptCheckpoint returns the checkpoint file of the log whose key is saved for the server's vault, or else given.
+func keptCheckpoint(a *cli.App) (string, error) {
+	dir, err := stateDir(a)
+	if err != nil {
+		return "", err
+	}
+	known, _ := cli.ReadListFile(filepath.Join(dir, keptKey)) // dial reports a file that cannot be read
+	key := strings.TrimSpace(string(known))
+	if key == "" && a.Conf.LogKey != "" {
+		if keys, err := a.ReadLogKeys(context.Background(), a.Conf.LogKey); err == nil && len(keys) == 1 {
+			key = keys[0]
+		}
+	}
+	return checkpointOf(a, key)
+}
+
+// checkpointOf returns the checkpoint file of the log that has a key.
+func checkpointOf(a *cli.App, vkey string) (string, error) {
+	home, err := StateHome(a)
+	if err != nil {
+		return "", err
+	}
+	return logstate.Prepare(home, vkey)
 }
 
 func readClientCert(certFile, keyFile string) (tls.Certificate, error) {
@@ -115,18 +142,11 @@ func stateDir(a *cli.App) (string, error) {
 
 // StateHome returns the folder in which commands keep what they must remember.
 func StateHome(a *cli.App) (string, error) {
-	base := a.Conf.Env.Get("XDG_STATE_HOME")
-	if !filepath.IsAbs(base) && runtime.GOOS == "windows" {
-		base = a.Conf.Env.Get("LOCALAPPDATA")
+	home, err := logstate.Home(a.Conf.Env.Get)
+	if err != nil {
+		return "", cli.Usage("%w", err)
 	}
-	if !filepath.IsAbs(base) { // the specification wants others ignored
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", cli.Usage("%w; set XDG_STATE_HOME to a directory in which to save the log's verifier key and newest checkpoint", err)
-		}
-		base = filepath.Join(home, ".local", "state")
-	}
-	return filepath.Join(base, "graven"), nil
+	return home, nil
 }
 
 // Dial reaches the vault of the server.
@@ -151,7 +171,7 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	wanted, err := settledKey(ctx, a)
+	wanted, err := settledKey(ctx, a, o, strings.TrimSpace(string(known)))
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +183,9 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 	if err := private.MkdirAll(dir); err != nil {
 		return nil, err
 	}
-	o.State = filepath.Join(dir, keptCheckpoint)
+	if o.State, err = checkpointOf(a, o.VKey); err != nil {
+		return nil, err
+	}
 	r := &Remote{App: a, ctx: ctx}
 	o.HTTP = r.signing(o)
 	if r.api, r.desk, err = client.Raw(o); err != nil {
@@ -178,7 +200,7 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 	if wanted != "" && !r.Client.KnownBy(wanted) && (err == nil || errors.Is(err, client.ErrLie)) {
 		return nil, cli.WithHint(
 			fmt.Errorf("vault %q of %s: %w: %s differs from the saved verifier key, %s", a.Conf.Vault, a.Conf.Server, graven.ErrOtherKey, a.Conf.KeyFlag(), o.VKey),
-			fmt.Sprintf("Ask the server's operator why the key changed. If the log was replaced and you trust the new key, remove %s and the file %s next to it.", filepath.Join(dir, keptKey), keptCheckpoint),
+			fmt.Sprintf("Ask the server's operator why the key changed. If the log was replaced and you trust the new key, remove %s.", filepath.Join(dir, keptKey)),
 		)
 	}
 	if err != nil {
@@ -193,19 +215,24 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 // Refresh implements [Ledger].
 func (r *Remote) Refresh(ctx context.Context) error { return Answered(r.Client.Update(ctx)) }
 
-// settledKey is the log's key in the settings; empty: there is none.
-func settledKey(ctx context.Context, a *cli.App) (string, error) {
-	if a.Conf.LogKey == "" {
-		return "", nil
-	}
-	key, err := a.ReadVKey(ctx, a.Conf.LogKey, proof.TypeEd25519)
-	if err != nil {
+// settledKey is the log's key in the settings; empty: there is none. Of several, it is the one with the origin of the
+// known key, or else of the key that the server reports.
+func settledKey(ctx context.Context, a *cli.App, o client.Options, known string) (string, error) {
+	k, err := GivenKey(ctx, a)
+	if k == nil {
 		return "", err
 	}
-	if _, err := proof.NewVerifier(key); err != nil {
-		return "", cli.Usage("%s: %w", a.Conf.KeyFlag(), err)
+	if len(k.Keys) > 1 && k.For(originOf(known)) == "" {
+		if known, err = reportedKey(ctx, a, o); err != nil {
+			return "", err
+		}
 	}
-	return key, nil
+	return cmp.Or(k.For(originOf(known)), k.Keys[0]), nil
+}
+
+func originOf(vkey string) string {
+	origin, _, _ := strings.Cut(vkey, "+")
+	return origin
 }
 
 // firstKey is the key that the log must have if none was kept: that of the settings, or what

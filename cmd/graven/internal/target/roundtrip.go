@@ -31,9 +31,6 @@ func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	extra, _ := r.Context().Value(headerKey{}).(http.Header)
 	maps.Copy(r.Header, extra)
-	if here, _ := OnThisMachine(net.JoinHostPort(r.URL.Hostname(), r.URL.Port())); !here && r.URL.Scheme == "http" && r.Header.Get("Authorization") != "" {
-		t.a.NoteExposedToken(r.URL.Host)
-	}
 	answer, err := t.RoundTripper.RoundTrip(r)
 	if err == nil {
 		t.a.NoteRaise(answer.Header.Get(formatgate.RaisedHeader))

@@ -22,10 +22,11 @@ func (k *TrustedKey) CoversServed(ctx context.Context, name string) (bool, error
 	if err != nil {
 		return false, &unopenedError{err}
 	}
-	if !sameOrigin(reported, k.Text) {
+	origin := originOf(reported)
+	if !k.Match(name, origin) {
 		return false, nil
 	}
-	o.VKey = k.Text
+	o.VKey = k.For(origin)
 	c, err := client.New(o)
 	if err != nil {
 		return false, err

@@ -2,11 +2,13 @@ package target
 
 import (
 	"context"
-	"path/filepath"
+	"errors"
+	"io"
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/federation"
+	"graven/proof"
 )
 
 // SourceTokenVariable holds the access token for another party's server.
@@ -30,8 +32,11 @@ func DialSource(ctx context.Context, a *cli.App, conf cli.Config) (*Remote, erro
 // KeptCheckpoint returns the name of the file with the newest checkpoint that was seen of a server's vault. Evidence of
 // a fork is saved next to it.
 func KeptCheckpoint(conf cli.Config) (string, error) {
-	dir, err := stateDir(&cli.App{Conf: conf})
-	return filepath.Join(dir, keptCheckpoint), err
+	file, err := keptCheckpoint(&cli.App{Conf: conf, Err: io.Discard})
+	if errors.Is(err, proof.ErrFormat) { // no key is known
+		return "", nil
+	}
+	return file, err
 }
 
 // Federated returns a ledger as package federation reads it.

@@ -14,6 +14,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/timestamps"
+	"graven/internal/util/cleartext"
 	"graven/textfile"
 )
 
@@ -95,6 +96,9 @@ func parseLogins(text []byte, dir string, base *http.Transport) (map[string]*log
 		fields, isTable := table.(map[string]any)
 		if err != nil || !isTable || u.Host == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
 			return nil, errors.New(`each login must be under its authority's URL, as in ["https://tsa.example.com/tsr"]`)
+		}
+		if err := cleartext.Check(u.String()); err != nil && fields["password"] != nil {
+			return nil, err
 		}
 		if all[u.String()], err = parseLogin(fields, u.Scheme == "https", dir, base); err != nil {
 			return nil, fmt.Errorf("%s: %w", address, err)

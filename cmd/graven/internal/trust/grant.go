@@ -166,7 +166,7 @@ func printGrant(a *cli.App, g server.Grant, secret string) error {
 		return printAccessKey(a, out, id, secret)
 	}
 	out["token"] = secret
-	protectTokenFile(a)
+	a.KeepOutputPrivate()
 	return a.Print(out, func(w io.Writer) { fmt.Fprintln(w, secret) })
 }
 

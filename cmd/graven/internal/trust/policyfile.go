@@ -45,7 +45,7 @@ func trusted(ctx context.Context, a *cli.App, o verifyOptions) (t trust, err err
 		t.verifier = proof.NewPolicyVerifier(t.policy)
 		return t, nil
 	}
-	vkey, err := a.ReadVKey(ctx, o.vkey, proof.TypeEd25519)
+	vkeys, err := a.ReadLogKeys(ctx, o.vkey)
 	if err != nil {
 		return t, err
 	}
@@ -61,7 +61,7 @@ func trusted(ctx context.Context, a *cli.App, o verifyOptions) (t trust, err err
 		}
 		t.cosigner = append(t.cosigner, cosigner)
 	}
-	if t.verifier, err = proof.NewVerifier(vkey, t.cosigner...); err != nil {
+	if t.verifier, err = proof.NewVerifier(vkeys[0], append(vkeys[1:], t.cosigner...)...); err != nil {
 		return t, cli.Usage("verifier key: %w", err)
 	}
 	return t, nil

@@ -149,11 +149,6 @@ func readLedgerName(a *cli.App) string {
 // withReads is target.WithView for the read ledger of the vault.
 func withReads(ctx context.Context, a *cli.App, fn func(readView) error) error {
 	vault, ledger := a.Conf.Vault, readLedgerName(a)
-	if a.Conf.LogKeySetting != "" && vault != ledger { // a setting is more likely the vault's key than the ledger's
-		if err := target.CompareStore(ctx, a); err != nil {
-			return err
-		}
-	}
 	read := func(w target.View) error {
 		target.FetchValuesAhead(w)
 		return fn(readView{w})

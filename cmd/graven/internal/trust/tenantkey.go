@@ -20,7 +20,7 @@ func tenantKeyCommand(a *cli.App) *cobra.Command {
 			"It may do everything in that tenant, including creating buckets. FILE has the server's own token.\n\n" +
 			"The key is derived from the token and the tenant's name, without asking the server. It is no grant, so\n" +
 			"only a new token revokes it. Give applications keys from graven grant --s3 instead.",
-		Example: "  (umask 077; graven grant tenant-key acme --token-file token > acme.env)",
+		Example: "  graven grant tenant-key acme --token-file token > acme.env",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, argv []string) error {
 			if !tenants.Name.MatchString(argv[0]) {
@@ -46,5 +46,6 @@ func tenantKeyCommand(a *cli.App) *cobra.Command {
 // printAccessKey prints a key as two environment variables, or adds it to the fields for JSON.
 func printAccessKey(a *cli.App, fields map[string]any, id, secret string) error {
 	fields["access_key_id"], fields["secret_access_key"] = id, secret
+	a.KeepOutputPrivate()
 	return a.Print(fields, func(w io.Writer) { fmt.Fprintf(w, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", id, secret) })
 }
