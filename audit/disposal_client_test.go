@@ -21,7 +21,7 @@ func TestDisposalThroughTheServer(t *testing.T) {
 	l.putIn("people", "dave", numbered("many/", 60)...)
 	must(l.vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "dave", Change: officer}))
 	s := newSite(t, l)
-	c := must(client.New(client.Options{URL: s.url, Vault: "main", VKey: l.vkey, Token: token}))
+	c := must(client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: l.vkey, Token: token}))
 	disposed := must(c.Retention().Dispose(ctx, retention.DisposeRequest{})).Disposed
 	if len(disposed) != 1 || disposed[0].Values != 61 {
 		t.Fatalf("expected one block with 61 values, got %+v", disposed)

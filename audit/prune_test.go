@@ -20,7 +20,7 @@ func TestPruningPassesAnAudit(t *testing.T) {
 	l, ctx := newLedger(t), t.Context()
 	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
 	s := newSite(t, l)
-	c := must(client.New(client.Options{URL: s.url, Vault: "main", VKey: l.vkey, Token: token}))
+	c := must(client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: l.vkey, Token: token}))
 	must(c.Retention().SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, officer))
 	put := func(value []byte) uint64 {
 		tx := &graven.Tx{}

@@ -60,7 +60,7 @@ func serve(t *testing.T, dir string, o *cosign.Options) *served {
 	}
 	s := &served{t: t, dir: dir, handler: must(server.New(store, options)), vault: must(store.Vault(t.Context(), "main"))}
 	h := httptest.NewServer(s.handler)
-	s.url, s.client = h.URL, must(client.New(client.Options{URL: h.URL, Vault: "main", VKey: s.vault.VKeys()[0], Token: token}))
+	s.url, s.client = h.URL, must(client.New(client.Options{URL: h.URL, Vault: "main", State: client.NoState, VKey: s.vault.VKeys()[0], Token: token}))
 	s.stop = sync.OnceFunc(func() {
 		h.Close()
 		s.handler.Close()

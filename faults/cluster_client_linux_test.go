@@ -111,7 +111,7 @@ func (c *nodes) client(tooLong time.Duration, all ...*node) (*client.Client, *wa
 	w.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return all[rand.IntN(len(all))].place.dial(ctx, nodePort)
 	}
-	o := client.Options{URL: "http://nodes", Vault: "main", VKey: c.vkey, Token: nodeToken, HTTP: &http.Client{Transport: w, Timeout: tooLong}, Patience: longEnough}
+	o := client.Options{URL: "http://localhost", Vault: "main", State: client.NoState, VKey: c.vkey, Token: nodeToken, HTTP: &http.Client{Transport: w, Timeout: tooLong}, Patience: longEnough}
 	cl, err := client.New(o)
 	if err != nil {
 		c.t.Error(err)

@@ -327,7 +327,7 @@ func (w *fileWriter) write(f *writtenFile, content []byte) (err error) {
 		m := w.nodes.all[n%len(w.nodes.all)]
 		way := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return m.place.dial(ctx, nodePort) }}
 		var cl *client.Client
-		if cl, err = client.New(client.Options{URL: "http://node", Vault: "main", VKey: w.nodes.vkey, Token: nodeToken, HTTP: &http.Client{Transport: way}, Patience: 100 * time.Millisecond}); err != nil {
+		if cl, err = client.New(client.Options{URL: "http://localhost", Vault: "main", State: client.NoState, VKey: w.nodes.vkey, Token: nodeToken, HTTP: &http.Client{Transport: way}, Patience: 100 * time.Millisecond}); err != nil {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), longEnough)

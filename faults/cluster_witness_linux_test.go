@@ -377,7 +377,7 @@ func (c *trio) startLoad(vkey string, writers int) *witnessedLoad {
 		return new(net.Dialer).DialContext(ctx, network, hosts[mathrand.IntN(len(hosts))]+":"+nodePort)
 	}}
 	for w := range writers {
-		cl, err := client.New(client.Options{URL: "http://nodes", Vault: "main", VKey: vkey, Token: nodeToken, HTTP: &http.Client{Transport: anyNode}, Patience: longEnough})
+		cl, err := client.New(client.Options{URL: "http://localhost", Vault: "main", State: client.NoState, VKey: vkey, Token: nodeToken, HTTP: &http.Client{Transport: anyNode}, Patience: longEnough})
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -115,7 +115,7 @@ func (o *operator) watchers() []func() error {
 	logs, source := []proof.PolicyLog{{Key: must(proof.ParseVKey(vkey))}}, &transport.Remote{URL: o.url, Vault: "main", Token: o.token}
 	store := must(graven.OpenForSync(ctx, hostOn(fsx.NewMem()), graven.Options{}))
 	o.t.Cleanup(func() { _ = store.Close() })
-	c := must(client.New(client.Options{URL: o.url, Vault: "main", VKey: vkey, Token: o.token}))
+	c := must(client.New(client.Options{URL: o.url, Vault: "main", State: client.NoState, VKey: vkey, Token: o.token}))
 	w := must(witness.Open(hostOn(fsx.NewMem()), witness.Options{Logs: logs, Name: "w"}))
 	m := must(mirror.Open(hostOn(fsx.NewMem()), mirror.Options{Logs: logs, Name: "m", Store: store, Vaults: map[string]mirror.Vault{o.vault.Origin(): {Name: "mirrored", From: source}}}))
 	return []func() error{

@@ -29,7 +29,7 @@ func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 // documents returns a verifying client. way may be nil.
 func (r *running) documents(t *testing.T, as string, way http.RoundTripper) *client.Documents {
 	t.Helper()
-	c, err := client.New(client.Options{URL: r.URL, Vault: "main", VKey: r.vault.VKeys()[0], Token: as, HTTP: &http.Client{Transport: way}})
+	c, err := client.New(client.Options{URL: r.URL, Vault: "main", State: client.NoState, VKey: r.vault.VKeys()[0], Token: as, HTTP: &http.Client{Transport: way}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -120,7 +120,8 @@ func (m *machines) client(first string, others ...string) *client.Client {
 		return nil, errors.Join(errs...)
 	}
 	c, err := client.New(client.Options{
-		URL: "http://graven.test", Vault: "main", VKey: m.vkey, Token: clusterToken, Patience: proctest.Limit,
+		State: client.NoState,
+		URL:   "http://localhost", Vault: "main", VKey: m.vkey, Token: clusterToken, Patience: proctest.Limit,
 		HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}},
 	})
 	if err != nil {

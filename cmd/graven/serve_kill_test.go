@@ -57,7 +57,8 @@ func serveKilled(t *testing.T, apart bool) {
 	}
 	connect := func() *client.Client {
 		c, err := client.New(client.Options{
-			URL: "http://graven.test", Vault: "main", VKey: vkey, Token: "0123456789abcdef", Patience: proctest.Limit,
+			State: client.NoState,
+			URL:   "http://localhost", Vault: "main", VKey: vkey, Token: "0123456789abcdef", Patience: proctest.Limit,
 			HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}},
 		})
 		if err != nil {

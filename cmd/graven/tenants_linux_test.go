@@ -86,7 +86,7 @@ func startTenants(t testing.TB, names, under []string, more ...string) *manyTena
 
 func (m *manyTenants) client(t *testing.T, tenant string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Options{URL: m.URL + "/t/" + tenant, Vault: "main", VKey: m.vkeys[tenant], Token: tenantsToken, Patience: proctest.Limit})
+	c, err := client.New(client.Options{URL: m.URL + "/t/" + tenant, Vault: "main", State: client.NoState, VKey: m.vkeys[tenant], Token: tenantsToken, Patience: proctest.Limit})
 	if err != nil {
 		t.Fatal(err)
 	}

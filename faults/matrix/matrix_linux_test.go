@@ -176,7 +176,7 @@ func (c *cell) read(path string) string {
 // client returns a client of a node, which verifies every answer.
 func (c *cell) client(n *node) *client.Client {
 	c.t.Helper()
-	options := client.Options{URL: n.url, Vault: c.vault, VKey: c.vkey, Token: token, Patience: longEnough}
+	options := client.Options{URL: n.url, Vault: c.vault, State: client.NoState, VKey: c.vkey, Token: token, Patience: longEnough}
 	if strings.HasPrefix(n.url, "https:") {
 		options.HTTP = httpClient()
 	}

@@ -49,7 +49,12 @@ func CreateFolder(dir string) (*Folder, error) {
 	if !f.inside {
 		parent = filepath.Dir(dir)
 	}
-	if err := os.MkdirAll(parent, 0o777); err != nil {
+	if f.inside {
+		err = private.Folder(dir)
+	} else {
+		err = os.MkdirAll(parent, 0o777)
+	}
+	if err != nil {
 		return nil, err
 	}
 	f.staging = filepath.Join(parent, ".graven-partial-"+rand.Text()[:8])

@@ -75,7 +75,7 @@ func runExamples(ctx context.Context) (err error) {
 	defer h.Close()
 	web := httptest.NewServer(h)
 	defer web.Close()
-	c, err := client.New(client.Options{URL: web.URL, Vault: "main", VKey: vault.VKeys()[0], Token: token})
+	c, err := client.New(client.Options{URL: web.URL, Vault: "main", State: client.NoState, VKey: vault.VKeys()[0], Token: token})
 	if err != nil {
 		return err
 	}

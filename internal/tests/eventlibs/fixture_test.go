@@ -110,7 +110,7 @@ func loseAnswer(w http.ResponseWriter, r *http.Request, honest http.Handler) {
 
 // dial returns a new client, which does not retry by itself.
 func (s *site) dial(secret string) *client.Client {
-	c, err := client.New(client.Options{URL: s.url, Vault: "main", VKey: s.Vault.VKeys()[0], Token: secret, Patience: time.Nanosecond})
+	c, err := client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: s.Vault.VKeys()[0], Token: secret, Patience: time.Nanosecond})
 	must(s.t, err)
 	return c
 }

@@ -91,7 +91,7 @@ func (r *remote) start(t *testing.T) {
 }
 
 func (r *remote) dial(t *testing.T, patience time.Duration) *client.Client {
-	c, err := client.New(client.Options{URL: "http://" + r.address, Vault: "main", VKey: r.vkey, Token: token, Patience: patience})
+	c, err := client.New(client.Options{URL: "http://" + r.address, Vault: "main", State: client.NoState, VKey: r.vkey, Token: token, Patience: patience})
 	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c

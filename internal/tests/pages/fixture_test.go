@@ -75,7 +75,7 @@ func (f *fixture) dial(v *graven.Vault) *client.Client { return f.dialAt(f.url, 
 
 func (f *fixture) dialAt(url string, v *graven.Vault, token string) *client.Client {
 	f.Helper()
-	c := must(client.New(client.Options{URL: url, Vault: v.Name(), VKey: v.VKeys()[0], Token: token, Patience: time.Minute}))
+	c := must(client.New(client.Options{URL: url, Vault: v.Name(), State: client.NoState, VKey: v.VKeys()[0], Token: token, Patience: time.Minute}))
 	if err := c.Update(f.Context()); err != nil {
 		f.Fatal(err)
 	}

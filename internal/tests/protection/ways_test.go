@@ -60,7 +60,7 @@ func (s *served) start() {
 	protocols.SetHTTP1(true)
 	s.api.Config.Protocols = &protocols
 	s.api.Start()
-	s.client, err = client.New(client.Options{URL: s.api.URL, Vault: "main", VKey: s.Vault.View().LogKey(), Token: token, HTTP: s.api.Client()})
+	s.client, err = client.New(client.Options{URL: s.api.URL, Vault: "main", State: client.NoState, VKey: s.Vault.View().LogKey(), Token: token, HTTP: s.api.Client()})
 	s.Must(err)
 }
 

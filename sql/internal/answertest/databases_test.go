@@ -219,7 +219,7 @@ func (r *trial) serve(store *graven.Store, v *graven.Vault, db *sql.DB) *served 
 	s.server.PgConn, err = pgconn.Connect(ctx, "postgres://admin:"+token+"@"+listener.Addr().String()+"/main?sslmode=disable")
 	r.must(err)
 	r.closers = append(r.closers, func() error { return s.server.Close(ctx) })
-	s.client, err = client.New(client.Options{URL: proofs.URL, Vault: "main", Token: token, VKey: v.VKeys()[0]})
+	s.client, err = client.New(client.Options{URL: proofs.URL, Vault: "main", Token: token, State: client.NoState, VKey: v.VKeys()[0]})
 	r.must(err)
 	proven, err := sql.Open(&sqlview.Ledger{Client: s.client, Context: ctx}, sql.Options{Rand: rand.Reader, Now: time.Now, ReadOnly: true})
 	r.must(err)

@@ -21,7 +21,7 @@ func TestFalseClaimsAreRefused(t *testing.T) {
 	web := httptest.NewServer(h)
 	defer web.Close()
 	r := &Remote{ctx: ctx}
-	r.Client, err = client.New(client.Options{URL: web.URL, Vault: "main", VKey: f.Vault.VKeys()[0], Token: token})
+	r.Client, err = client.New(client.Options{URL: web.URL, Vault: "main", State: client.NoState, VKey: f.Vault.VKeys()[0], Token: token})
 	f.Must(err)
 	refused := func(what string, err error) {
 		t.Helper()

@@ -182,7 +182,7 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 	if err := ex.makeRoom(f, name, treemeta.File, described); err != nil {
 		return ex.skipOrStop(key, err)
 	}
-	var o replace.Options
+	o := replace.Options{Private: true}
 	if r.Kind == treemeta.File {
 		o.Mode = &r.Mode
 	}

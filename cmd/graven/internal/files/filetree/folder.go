@@ -48,7 +48,7 @@ func (f *folder) attach(root *os.Root) (err error) {
 	return nil
 }
 
-// enterTop opens the folder that the caller named. If it exists, it keeps its mode, because it may
+// enterTop opens the folder that the caller named. If it has files, it keeps its mode, because it may
 // well be a home or shared folder.
 func (ex *exporter) enterTop(dir string) error {
 	f := newFolder("", ex.o.Prefix, dir)
@@ -56,7 +56,7 @@ func (ex *exporter) enterTop(dir string) error {
 		return err
 	}
 	_, missing := os.Stat(dir)
-	if err := os.MkdirAll(dir, 0o777); err != nil {
+	if err := private.Folder(dir); err != nil {
 		return err
 	}
 	root, err := os.OpenRoot(dir)
