@@ -86,7 +86,7 @@ func (a *Archive) Begin(ctx context.Context, names []string, ids map[string]stri
 func (a *Archive) putList(ctx context.Context, list backupset.List, first bool) error {
 	text := list.Text()
 	_, err := a.bucket.Put(ctx, a.place.Prefix+backupset.ListFile, bytes.NewReader(text), PutOptions{Size: int64(len(text)), IfNew: first})
-	if !errors.Is(err, ErrExists) {
+	if !errors.Is(err, ErrExists) && !(first && errors.Is(err, graven.ErrUnsupported)) {
 		return err
 	}
 	there, err := folder{objects: a.bucket, prefix: a.place.Prefix}.compare(ctx, Object{Key: backupset.ListFile}, int64(len(text)), record.IDOf(text).Hex())
@@ -96,7 +96,7 @@ func (a *Archive) putList(ctx context.Context, list backupset.List, first bool) 
 	case there.exists:
 		return fmt.Errorf("%w: another backup has just begun in %v", graven.ErrLocked, a.place)
 	}
-	return a.putList(ctx, list, false) // some servers count a delete marker as an object
+	return a.putList(ctx, list, false) // some servers count a delete marker as an object, or have no conditional writes
 }
 
 func (a *Archive) checkEmpty(ctx context.Context) error {

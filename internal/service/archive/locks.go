@@ -213,9 +213,25 @@ func (p *pass) raise(part *part, group string) error {
 		err = cmp.Or(err, p.retain(part, want.Lock))
 	}
 	if err == nil {
+		err = p.readLockBack(o, want.Lock)
+	}
+	if err == nil {
 		*part = want
+	} else if errors.Is(err, errLockIgnored) {
+		part.Lock = have
 	}
 	return p.refused(err)
+}
+
+var errLockIgnored = fmt.Errorf("%w: the bucket has accepted a lock, but does not show it", graven.ErrDenied)
+
+// readLockBack fails if an object lacks a part of its lock that can be read.
+func (p *pass) readLockBack(o Object, want Lock) error {
+	actual, err := p.bucket.Lock(p.ctx, o)
+	if err == nil && (!actual.DateUnread && actual.Until.Before(want.Until) || !actual.HoldUnread && want.Hold && !actual.Hold) {
+		return fmt.Errorf("%s: %w", o.Key, errLockIgnored)
+	}
+	return err
 }
 
 // placeHold makes sure that an object has a hold. It notes the hold only if that is known to be the archive's to release.

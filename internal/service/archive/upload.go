@@ -180,7 +180,24 @@ func (p *pass) putAt(s step, u upload) (part, error) {
 		p.report.Written += u.size
 	}
 	stored.Size, stored.Version, stored.SHA256 = u.size, put.Version, hex.EncodeToString(sum.Sum(nil))
+	if err == nil && stored.Lock != (Lock{}) {
+		stored.Lock, err = p.confirmedLock(stored)
+	}
 	return stored, err
+}
+
+// confirmedLock returns as much of an upload's lock as the bucket has set, so that [pass.relock] sets the rest. Ceph 16
+// accepts the lock of a multipart upload, and ignores it.
+func (p *pass) confirmedLock(o part) (Lock, error) {
+	actual, err := p.bucket.Lock(p.ctx, p.dir.full(o.Object))
+	if err != nil {
+		return Lock{}, p.refused(err)
+	}
+	if actual.Mode != o.Lock.Mode || actual.Until.Before(o.Lock.Until.Add(-time.Minute)) { // a default counts by the bucket's clock
+		o.Lock.Mode, o.Lock.Until = actual.Mode, actual.Until
+	}
+	o.Lock.Hold = o.Lock.Hold && (actual.Hold || actual.HoldUnread)
+	return o.Lock, nil
 }
 
 // reused returns an intact object that is in the bucket already, with what the archive knows of its lock.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -75,8 +76,7 @@ func (b bucket) List(ctx context.Context, folder string) ([]string, error) {
 func (b bucket) Check(ctx context.Context) error {
 	state, err := b.files.Versioning(ctx)
 	if state != "" {
-		return fmt.Errorf("%w: the bucket %q has versioning %.20s, so shredded keys could survive in it; use a bucket that has never had versioning, or a directory",
-			ErrUnfit, b.Bucket, strings.ToLower(state))
+		err = b.checkVersions(ctx, state)
 	}
 	if err != nil {
 		return err
@@ -90,6 +90,19 @@ func (b bucket) Check(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+var vaultFile = regexp.MustCompile(`^[0-9a-f]{32}/`)
+
+// checkVersions deletes the versions that an interrupted write has left, and refuses a bucket that could keep them.
+func (b bucket) checkVersions(ctx context.Context, state string) error {
+	if locks, err := b.files.MayLock(ctx); err != nil {
+		return err
+	} else if locks || state != "Enabled" {
+		return fmt.Errorf("%w: the bucket %q has versioning, and that is suspended or Object Lock may be on, so shredded keys could survive in it; "+
+			"use a bucket that has never had versioning, or a directory", ErrUnfit, b.Bucket)
+	}
+	return b.files.DeleteReplaced(ctx, b.Prefix, func(key string) bool { return vaultFile.MatchString(key[len(b.Prefix):]) })
 }
 
 // folder is a [Place] in a directory. Each call opens the path again, so it sees what is mounted there now.

@@ -21,7 +21,7 @@ type Place interface {
 	Replace(ctx context.Context, name string, content []byte, tag string) error
 	// List returns the names of all files below a folder, or below the top for ".".
 	List(ctx context.Context, folder string) ([]string, error)
-	// Check fails if the place would keep replaced content, as a bucket with versioning does.
+	// Check fails if the place would keep replaced content, as a bucket with Object Lock does.
 	Check(ctx context.Context) error
 	// String names the place in reports.
 	String() string

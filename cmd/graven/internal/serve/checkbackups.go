@@ -73,7 +73,7 @@ func (o *keyBackupOptions) tryBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return client.Files(at.Bucket).TryUpload(ctx, at.Prefix)
+	return client.Files(at.Bucket).TryReplace(ctx, at.Prefix)
 }
 
 // tryFolder requires the parent, because the server takes a missing one for a disk that is not mounted.

@@ -1,7 +1,6 @@
 package s3bucket
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -13,7 +12,7 @@ import (
 	"graven"
 )
 
-// Files are small objects that are replaced in a bucket without versioning.
+// Files are small objects that are replaced, and whose earlier content must not survive.
 type Files struct{ b *bucket }
 
 // Files returns those of the bucket with a name.
@@ -23,7 +22,7 @@ func (c *Client) Files(name string) Files {
 
 func (f Files) failure(ctx context.Context, doing, key string, err error) error {
 	if _, code, _ := answer(err); code == "NoSuchBucket" {
-		return fmt.Errorf("%w: the bucket %q does not exist; create it without versioning and Object Lock", graven.ErrInvalid, f.b.name)
+		return fmt.Errorf("%w: the bucket %q does not exist; create it without Object Lock", graven.ErrInvalid, f.b.name)
 	}
 	return f.b.failure(ctx, doing, key, err)
 }
@@ -40,21 +39,6 @@ func (f Files) Read(ctx context.Context, key string, limit int64) (content []byt
 	}
 	content, err = io.ReadAll(io.LimitReader(out.Body, limit))
 	return content, *out.ETag, f.failure(ctx, reading, key, err)
-}
-
-// Replace stores an object if it has the ETag, or, for an empty ETag, if it does not exist. It reports whether it did.
-func (f Files) Replace(ctx context.Context, key string, content []byte, etag string) (stored bool, err error) {
-	in := &s3.PutObjectInput{Bucket: &f.b.name, Key: &key, Body: bytes.NewReader(content), ChecksumSHA256: checksum(content), IfMatch: optional(etag)}
-	f.b.encrypt(in)
-	if etag == "" {
-		in.IfNoneMatch = aws.String("*")
-	}
-	_, err = f.b.api.PutObject(ctx, in)
-	// S3 answers 409 to the loser of a race, and 404 to If-Match for an object that was deleted.
-	if status, code, _ := answer(err); status == http.StatusPreconditionFailed || code == "ConditionalRequestConflict" || code == "NoSuchKey" {
-		return false, nil
-	}
-	return err == nil, f.failure(ctx, "uploading", key, err)
 }
 
 // List returns the keys under a prefix.

@@ -19,11 +19,6 @@ func (c *Client) TryUpload(ctx context.Context, at archive.Place) error {
 	return b.tryUpload(ctx, at.Prefix, b.class)
 }
 
-// TryUpload checks that files may be written under a prefix, and leaves no object there.
-func (f Files) TryUpload(ctx context.Context, prefix string) error {
-	return f.b.tryUpload(ctx, prefix, "")
-}
-
 // tryUpload sends an object with a wrong Content-MD5, which S3 authorizes and then rejects. An object that was stored might
 // be locked for years, and a backup's credentials need no right to delete.
 func (b *bucket) tryUpload(ctx context.Context, prefix string, class types.StorageClass) error {
