@@ -22,6 +22,7 @@ RULES = {                               # the features that name no kind of reco
     "prune/1": "the rules of pruning",                  # §52
     "prune/2": "the rules of pruning",
     "retention/2": "the rules of destroyed versions, reopenings and own dates",  # §56
+    "retention/3": "the rules of destroyed versions, reopenings and own dates",  # §57
     "closed/1": "the rules of closed vaults",           # §51
     "timestamps/1": "time stamps and anchors",          # §29, §30
 }

@@ -17,6 +17,7 @@ var earlier = []string{
 	"8717d29ebef56a1e8d030cb3cddaafed8d49a7773ce40cde222d12d6e7595ccc",
 	"15b5bb3fb76e181f6d9c0b43cf4b855602c6e8aed7fb9931101d2b960552d56e",
 	"8a33c4feb9ddc17586526d2f7eee84c1ebe15bce62dfc2d6931d8d5094dbca67",
+	"7f50c468cca966e7ff7b2da6e807886d23f2128a7f87e3982149cc8234b6339e",
 }
 
 // IsEarlier reports whether a text is the README.txt or the rescue.sh of an earlier release.

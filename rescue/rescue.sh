@@ -527,7 +527,7 @@ read_features() { # line: a policy
 		protection/1) skip 'the rules of bindings and approvals' ;;
 		write-off/1) skip 'the rules of write-offs' ;;
 		prune/1 | prune/2) skip 'the rules of pruning' ;;
-		retention/2) skip 'the rules of destroyed versions, reopenings and own dates' ;;
+		retention/2 | retention/3) skip 'the rules of destroyed versions, reopenings and own dates' ;;
 		closed/1) skip 'the rules of closed vaults' ;;
 		timestamps/1) skip 'time stamps and anchors' ;;
 		*) add_newer "$feature" ;;

@@ -147,7 +147,7 @@ func (c *committer) allowClasses(g *group, feature string, next, known *ledger.R
 		flag = "--pruning"
 	case retain.MoveFeature:
 		flag = "--moves"
-	case retain.RecordsFeature:
+	case retain.RecordsFeature, retain.MetadataFeature:
 		flag = "--records"
 	}
 	return c.extendPolicy(g, feature, flag, classes...)

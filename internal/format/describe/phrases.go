@@ -140,6 +140,7 @@ var systemRules = []rule{
 	{Key: `retention/erasure`, Put: "wrote a note on an erasure", With: "shred", Note: true},
 	{Key: `retention/dispose/.+`, Put: "disposed of a block of stored data|disposed of {n} blocks of stored data", Topic: "dispose"},
 	{Key: `retention/destroy/\d+/(.+)`, Put: "destroyed {scope1} on purpose|destroyed {n} versions on purpose"},
+	{Key: `retention/destroy-metadata/.+`, Put: "destroyed the S3 headers and tags of a version|destroyed the S3 headers and tags of {n} versions", With: "dispose"},
 	{Key: `retention/disposal`, Put: "wrote a note on a disposal", With: "dispose", Note: true},
 	{Key: `retention/lost/key/.+`, Put: "wrote off the data of a lost encryption key|wrote off the data of {n} lost encryption keys", Topic: "loss"},
 	{Key: `retention/lost/shred/.+`, Put: "wrote off an encryption key as shredded by a lost record|wrote off {n} encryption keys as shredded by lost records", Topic: "loss"},

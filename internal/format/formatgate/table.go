@@ -112,6 +112,8 @@ var Table = []*Feature{
 	{Name: "event-doubts/1", Since: V050, Effect: Ignored},
 	{Name: "package/4", Since: V050, Effect: Outside},
 	{Name: "derived-files/2", Since: V050, Effect: Ignored},
+
+	inPolicy("retention/3", V060, "the destruction of S3 headers and tags with their version"),
 }
 
 func inPolicy(name string, since Release, what string) *Feature {

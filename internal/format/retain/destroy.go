@@ -130,10 +130,10 @@ func (j *factJudge) destroy(c change) error {
 	return c.malformed("its record does not put that version")
 }
 
-// destroyedKeys returns the facts under [DestroyPrefix] that the transaction puts.
+// destroyedKeys returns the facts under [DestroyPrefix] and [DestroyMetadataPrefix] that the transaction puts.
 func (j *factJudge) destroyedKeys() (keys []string) {
 	for key := range j.written {
-		if strings.HasPrefix(key, DestroyPrefix) {
+		if strings.HasPrefix(key, DestroyPrefix) || isMetadataFact(key) {
 			keys = append(keys, key)
 		}
 	}
@@ -144,7 +144,7 @@ func (j *factJudge) destroyedKeys() (keys []string) {
 // accompaniesDestruction reports whether an op may be in a disposal only if that destroys versions.
 func accompaniesDestruction(op *record.Op) bool {
 	if IsFact(op) {
-		return string(op.Key) == OverrideKey || strings.HasPrefix(string(op.Key), DestroyPrefix)
+		return string(op.Key) == OverrideKey || strings.HasPrefix(string(op.Key), DestroyPrefix) || isMetadataFact(string(op.Key))
 	}
 	return op.Kind == record.OpPut && op.Space == record.SpaceHidden
 }
@@ -157,12 +157,18 @@ func (a *Appraiser) Destroy(keys ...string) {
 	}
 }
 
-// isDestroyed reports whether a fact under [DestroyPrefix] names a value.
+// isDestroyed reports whether a fact under [DestroyPrefix] names a value, or one under [DestroyMetadataPrefix] its version.
 func (a *Appraiser) isDestroyed(u Use) (bool, error) {
-	if !a.destroys && len(a.destroying) == 0 || u.Op.Kind != record.OpPut || KindOf(u.Op) != KeyVersion {
+	if !a.destroys && len(a.destroying) == 0 || u.Op.Kind != record.OpPut {
 		return false, nil
 	}
-	key := DestroyKey(u)
+	key, err := a.metadataFact(u)
+	if KindOf(u.Op) == KeyVersion {
+		key = DestroyKey(u)
+	}
+	if key == "" {
+		return false, err
+	}
 	if _, pending := a.destroying[key]; pending {
 		a.destroying[key] = true
 		return true, nil
@@ -180,7 +186,7 @@ func (a *Appraiser) refusalOf(targets []Target, destroyed []string, defaultClass
 		return refusal
 	}
 	for _, key := range destroyed {
-		if err == nil && !a.destroying[key] {
+		if err == nil && !a.destroying[key] && !isMetadataFact(key) {
 			return breach("the fact %q names a version that none of the disposed blocks holds", key)
 		}
 	}

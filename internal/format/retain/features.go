@@ -28,6 +28,8 @@ const (
 	// RecordsFeature adds the destruction of single versions, reopenings, periods from a record's own date, and the
 	// disposal of expired clear text in an open class.
 	RecordsFeature = "retention/2"
+	// MetadataFeature adds the destruction of a version's S3 headers and tags with it.
+	MetadataFeature = "retention/3"
 )
 
 // RecordsKey is empty. It is put with every note for which [Note.NeedsRecords] holds, so that the transaction needs
@@ -58,18 +60,20 @@ func (n Note) NeedsRecords() bool {
 
 // FeaturesUpTo returns a feature after those that it extends. It is empty unless the feature is one of this package.
 func FeaturesUpTo(feature string) []string {
-	all := []string{Feature, LocksFeature, ProtectionFeature, WriteOffFeature, PruneFeature, MoveFeature, RecordsFeature}
+	all := []string{Feature, LocksFeature, ProtectionFeature, WriteOffFeature, PruneFeature, MoveFeature, RecordsFeature, MetadataFeature}
 	return all[:slices.Index(all, feature)+1]
 }
 
 // FeatureFor returns the feature that a transaction needs in a vault with retention.
 func FeatureFor(ops []record.Op) string {
-	var moves, prunes, writesOff bool
+	var records, moves, prunes, writesOff bool
 	for i := range ops {
 		switch op := &ops[i]; {
 		case !IsFact(op):
+		case bytes.HasPrefix(op.Key, []byte(DestroyMetadataPrefix)):
+			return MetadataFeature
 		case string(op.Key) == RecordsKey, bytes.HasPrefix(op.Key, []byte(DestroyPrefix)), bytes.HasPrefix(op.Key, []byte(ReopenPrefix)):
-			return RecordsFeature
+			records = true
 		case string(op.Key) == ExpiringKey:
 			moves = true
 		case string(op.Key) == PruningKey, string(op.Key) == LifecycleKey:
@@ -77,6 +81,9 @@ func FeatureFor(ops []record.Op) string {
 		case string(op.Key) == WriteOffKey: // the other facts of a write-off require this one
 			writesOff = true
 		}
+	}
+	if records {
+		return RecordsFeature
 	}
 	if moves {
 		return MoveFeature

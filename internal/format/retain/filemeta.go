@@ -135,9 +135,9 @@ func (f *finder) mentionsIn(stem []byte) (mentions, error) {
 	return m, nil
 }
 
-// describedFiles returns the versions that a part describes. One that cannot be read may describe any file of its folder,
+// DescribedFiles returns the versions that a part describes. One that cannot be read may describe any file of its folder,
 // except those of another data subject than its own.
-func (r *Reader) describedFiles(part Use) ([]Use, error) {
+func (r *Reader) DescribedFiles(part Use) ([]Use, error) {
 	listed, known, err := r.finder.filesIn(part)
 	var names []string
 	for _, file := range listed {

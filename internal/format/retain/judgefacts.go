@@ -101,6 +101,8 @@ func (j *factJudge) judge(c change) error {
 		return j.dispose(c)
 	case under(DestroyPrefix):
 		return j.destroy(c)
+	case under(DestroyMetadataPrefix):
+		return j.destroyMetadata(c)
 	case (c.key == PruningKey || c.key == ExpiringKey || c.key == RecordsKey) && j.tx.Ops[c.op].Size == 0:
 		return nil
 	}

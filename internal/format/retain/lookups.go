@@ -186,7 +186,7 @@ func (r *Reader) described(u Use) ([]Use, error) {
 	case r.finder == nil || r.recorded:
 		return nil, nil
 	case IsFileMeta(u.Op):
-		return r.describedFiles(u)
+		return r.DescribedFiles(u)
 	}
 	version, err := r.Tagged(u)
 	if version.Op == nil {

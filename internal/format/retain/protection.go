@@ -202,12 +202,9 @@ func (r *Reader) selectedAs(u *Use, kind Kind) ([]*record.Op, error) {
 	if alike || !kind.IsCompanion() || r.recorded && kind != ObjectMeta {
 		return own, nil
 	}
-	if r.written.seq != u.Seq {
-		ops, err := r.log.Ops(u.Seq)
-		if err != nil {
-			return nil, err
-		}
-		r.written = writtenBy(u.Seq, ops)
+	object, err := r.objectOf(u)
+	if err != nil {
+		return nil, err
 	}
 	switch kind {
 	case LaneOrigin:
@@ -219,11 +216,23 @@ func (r *Reader) selectedAs(u *Use, kind Kind) ([]*record.Op, error) {
 			return append(own, op), nil
 		}
 	case ObjectMeta:
-		if op := r.written.puts[custody.RecordType(u.Op.Key)]; op != nil {
-			return []*record.Op{op}, nil
+		if object != nil {
+			return []*record.Op{object}, nil
 		}
 	}
 	return own, nil
+}
+
+// objectOf reads the record of a value, and returns its put of the user's key with the value's name, or nil.
+func (r *Reader) objectOf(u *Use) (*record.Op, error) {
+	if r.written.seq != u.Seq {
+		ops, err := r.log.Ops(u.Seq)
+		if err != nil {
+			return nil, err
+		}
+		r.written = writtenBy(u.Seq, ops)
+	}
+	return r.written.puts[custody.RecordType(u.Op.Key)], nil
 }
 
 // written is the versions of users' keys that one transaction has written.

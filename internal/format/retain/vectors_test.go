@@ -138,6 +138,8 @@ func TestWriteOffVectors(t *testing.T) { checkVectors(t, "retention/writeoff.jso
 
 func TestRecordsVectors(t *testing.T) { checkVectors(t, "retention/records.json") }
 
+func TestMetadataVectors(t *testing.T) { checkVectors(t, "retention/metadata.json") }
+
 func checkVectors(t *testing.T, name string) {
 	text, err := os.ReadFile("../../../testdata/format/" + name)
 	if err != nil {

@@ -51,13 +51,14 @@ func checkDestruction(r retention.DisposeRequest) error {
 // destruction is a plan for the blocks of some versions.
 type destruction struct {
 	*plan
+	description
 	versions []retain.Use
 	remains  []string // see [destruction.findRemains]
 }
 
 // destroy plans, removes what prevents a commit, and plans again. So a request that is refused changes nothing.
 func (d *run) destroy(ctx context.Context) error {
-	const attempts = 5 // two may be needed to prepare, and other writes can overtake a plan
+	attempts := 5 + len(d.request.Versions) // two may be needed to prepare, and one for each folder; other writes can overtake a plan
 	var first *plan
 	for attempt := 1; ; attempt++ {
 		p, err := d.planDestruction(ctx)
@@ -121,10 +122,11 @@ func (d *run) planDestruction(ctx context.Context) (*destruction, error) {
 	if p.versions, err = d.admitVersions(s); err != nil {
 		return nil, err
 	}
-	var facts []string
-	blocks := make([]*surveyed, len(p.versions))
-	for i, u := range p.versions {
-		facts = append(facts, retain.DestroyKey(u))
+	if p.description, err = d.findMetadata(s, p.versions); err != nil {
+		return nil, err
+	}
+	blocks := make([]*surveyed, len(p.versions)+len(p.parts)+len(p.values))
+	for i, u := range slices.Concat(p.versions, p.parts, p.values) {
 		if blocks[i], _, err = s.blockOf(u); err != nil {
 			return nil, err
 		}
@@ -133,7 +135,7 @@ func (d *run) planDestruction(ctx context.Context) (*destruction, error) {
 		}
 		s.want(blocks[i], u.Seq)
 	}
-	s.appraiser.Destroy(facts...)
+	s.appraiser.Destroy(p.destroyingFacts()...)
 	if err := s.readBlocks(ctx, false); err != nil {
 		return nil, err
 	}
@@ -145,10 +147,36 @@ func (d *run) planDestruction(ctx context.Context) (*destruction, error) {
 			return nil, err
 		}
 	}
+	goes := func(i int, u retain.Use) bool {
+		return slices.Contains(p.free, blocks[i]) && !blocks[i].Moves(u.Op.Value)
+	}
+	parts := p.parts
+	p.parts = nil
+	for i, u := range slices.Concat(parts, p.values) {
+		switch { // another value may have the same bytes
+		case !goes(len(p.versions)+i, u):
+			p.kept = true
+		case i < len(parts):
+			p.parts = append(p.parts, u)
+		}
+	}
 	if err := d.checkApprovals(p); err != nil {
 		return nil, err
 	}
 	return p, p.findRemains(ctx, d.vault)
+}
+
+// destroyingFacts returns the facts that free the versions and their metadata.
+func (p *destruction) destroyingFacts() (keys []string) {
+	for _, u := range slices.Concat(p.versions, p.parts) {
+		keys = append(keys, retain.DestroyKey(u))
+	}
+	return append(keys, p.freeing...)
+}
+
+func (s *survey) isErased(u retain.Use) (bool, error) {
+	where, err := s.view.Locate(u)
+	return where.State == retention.Erased, err
 }
 
 func scopeOf(u retain.Use) retention.Scope { return retention.VersionScope(u.Op.Key, u.Op.N) }
@@ -242,6 +270,10 @@ var errPrepared = fmt.Errorf("%w: other writes have overtaken the plan; nothing 
 
 // commitDestruction commits a plan, or else prepares the vault for the next one and returns errPrepared.
 func (d *run) commitDestruction(ctx context.Context, p *destruction) error {
+	if p.rewrite != nil {
+		_, err := d.vault.Commit(ctx, p.rewrite)
+		return cmp.Or(err, errPrepared)
+	}
 	if open := p.openClasses(); len(open) > 0 {
 		err := d.vault.SealBlocks(ctx, open)
 		if errors.Is(err, base.ErrNotLeader) {
@@ -258,8 +290,8 @@ func (d *run) commitDestruction(ctx context.Context, p *destruction) error {
 		return cmp.Or(err, errPrepared)
 	}
 	return d.commit(ctx, p.free, func(tx *vault.Tx) error {
-		for _, u := range p.versions {
-			tx.Put([]byte(retain.DestroyKey(u)), vault.Bytes(nil), vault.PutOptions{})
+		for _, key := range p.destroyingFacts() {
+			tx.Put([]byte(key), vault.Bytes(nil), vault.PutOptions{})
 		}
 		if d.request.Override {
 			if err := retentionadmin.Override(tx, d.request.Reason); err != nil {
@@ -277,7 +309,7 @@ func (p *destruction) hideVersions(tx *vault.Tx) error {
 		return err
 	}
 	tx.In(record.SpaceHidden)
-	for _, u := range p.versions {
+	for _, u := range slices.Concat(p.versions, p.parts) {
 		name := retain.HiddenKey(u.Op.Key, u.Op.N)
 		switch _, err := p.view.In(record.SpaceHidden).Get(name); {
 		case errors.Is(err, base.ErrNotFound):

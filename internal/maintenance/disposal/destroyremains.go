@@ -62,40 +62,20 @@ func (p *destruction) findRemains(ctx context.Context, v *vault.Vault) error {
 		if len(equal) > 0 {
 			p.remains = append(p.remains, fmt.Sprintf("the bytes of %v stay readable in another class, as %s", scopeOf(u), listValues(equal)))
 		}
-		if err := p.findCompanions(u); err != nil {
-			return err
-		}
 		inClear = inClear || u.Op.Enc == ""
 	}
+	if p.description.kept {
+		p.remains = append(p.remains, "some file metadata, S3 headers or tags of these versions stay, because other versions share them or a rule keeps them")
+	}
 	if inClear {
-		p.remains = append(p.remains, "the ledger keeps each version's key, size and SHA-256, with which a guess can be confirmed; if the value is a secret, change it")
+		p.remains = append(p.remains, "the ledger keeps each version's key, reason, size and SHA-256, with which a guess can be confirmed; if the value is a secret, change it")
 	} else {
-		p.remains = append(p.remains, "the ledger keeps each version's key and size; its data key stays for other values, and also decrypts the copies below")
+		p.remains = append(p.remains, "the ledger keeps each version's key, reason and size; its data key stays for other values, and also decrypts the copies below")
 	}
 	p.remains = append(p.remains, v.OwnRemains()...)
 	p.remains = append(p.remains,
 		"backups, archives and disk snapshots from before now have the value, and so does a mirror until it syncs; "+
 			"make a new backup, and delete the old ones unless they are locked",
 		"other vaults, exports, audit packages and earlier readers may have copies, and so may the source of an import, which would store it again")
-	return nil
-}
-
-// findCompanions names what describes a version, and is not destroyed with it.
-func (p *destruction) findCompanions(u retain.Use) error {
-	companions, err := p.appraiser.Describing(u)
-	if err != nil {
-		return err
-	}
-	for o, err := range retain.Values(p.search, p.search.DefaultClass(), nil, u.Seq, u.Seq) {
-		if err != nil {
-			return err
-		}
-		if kind := retain.KindOf(o.Op); kind == retain.Reason || kind == retain.ObjectMeta && slices.Equal(o.Op.Key, u.Op.Key) {
-			companions = append(companions, o)
-		}
-	}
-	if len(companions) > 0 {
-		p.remains = append(p.remains, fmt.Sprintf("what describes %v stays: the reason for its write, its S3 headers and tags, or its file metadata", scopeOf(u)))
-	}
 	return nil
 }

@@ -25,6 +25,8 @@ func inBucket(t *testing.T, m *memory, versioning string) Place {
 		switch content, tag, err := m.Read(r.Context(), key); {
 		case query.Has("versioning"):
 			fmt.Fprintf(w, "<VersioningConfiguration>%s</VersioningConfiguration>", versioning)
+		case query.Has("object-lock"):
+			fmt.Fprint(w, "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
 		case query.Has("list-type"):
 			fmt.Fprint(w, "<ListBucketResult>")
 			for _, name := range must(m.List(r.Context(), strings.TrimSuffix(query.Get("prefix"), "/"))) {

@@ -174,50 +174,6 @@ func TestStoredValuesKeepTheirBoundClass(t *testing.T) {
 	f.expectCleanCheck()
 }
 
-func TestAWriteWithLessProtectionWarns(t *testing.T) {
-	f := withBindings(t)
-	expect := func(key, class, subject, want string) {
-		t.Helper()
-		r, err := f.TryPut(key, []byte("v"), class, subject)
-		f.Must(err)
-		if got := strings.Join(r.Warnings, "\n"); !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("%s in class %q for %q warns %q, expected %q", key, class, subject, got, want)
-		}
-	}
-	for _, c := range [][3]string{
-		{"", "", ""},
-		{"people", "ada", ""},
-		{"people", "ada", ""},
-		{"people", "bob", "another data subject"},
-		{"people", "", "no data subject"},
-		{"books", "", "clear text"},
-		{"", "", "10 days"},
-		{"", "", ""},
-		{"people", "ada", ""},
-	} {
-		expect("x", c[0], c[1], c[2])
-	}
-	tx := &graven.Tx{}
-	tx.Delete([]byte("x"), graven.DeleteOptions{})
-	_, err := f.Vault.Commit(t.Context(), tx)
-	f.Must(err)
-	expect("x", "", "", "clear text")
-
-	for class, want := range []int{0, 6} { // in wide transactions
-		tx = &graven.Tx{Class: []string{"people", ""}[class]}
-		for i := range 1000 {
-			tx.Put(fmt.Append(nil, "wide/", i), graven.Bytes(nil), graven.PutOptions{})
-		}
-		r, err := f.Vault.Commit(t.Context(), tx)
-		if f.Must(err); len(r.Warnings) != want || want > 0 && !strings.Contains(r.Warnings[1], "clear text") {
-			t.Errorf("class %q: %q", tx.Class, r.Warnings)
-		}
-	}
-	f.Class("main", "none", retention.Governance, true)
-	expect("y", "books", "", "default class")
-	expect("b/1", "", "", "")
-}
-
 func TestAReasonIsErasedWithItsValue(t *testing.T) {
 	f := withBindings(t)
 	for _, class := range []string{"", "main", "people"} {

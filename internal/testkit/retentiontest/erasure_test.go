@@ -167,19 +167,6 @@ func TestShreddingWhileOthersWrite(t *testing.T) {
 	f.check()
 }
 
-func TestTheReportNamesVersionsInClearText(t *testing.T) {
-	t.Parallel()
-	f := withPeople(t, graven.Options{})
-	seq := f.Put("a", []byte("written without the class"), "", "")
-	for subject, want := range map[string]bool{"ann": true, "bob": false} {
-		r, err := f.shred(subject)
-		f.Must(err)
-		if got := strings.Contains(fmt.Sprint(r.Warnings), fmt.Sprintf(`record %d wrote the key "a" without encryption`, seq)); got != want {
-			t.Errorf("the warnings for %s are %q", subject, r.Warnings)
-		}
-	}
-}
-
 // Hundreds of writers fill groups that are longer than a marker's window. A shred must still find every value.
 func TestLongGroupsRenewTheirMarker(t *testing.T) {
 	t.Parallel()

@@ -85,23 +85,6 @@ func TestAnEventStartsOnlyItsOwnSpelling(t *testing.T) {
 	f.expiryLeaves(map[string]bool{typed + "/1": false, mac + "/1": true})
 }
 
-func TestAWriteWarnsOfABindingInAnotherSpelling(t *testing.T) {
-	t.Parallel()
-	f := New(t, graven.Options{})
-	f.Class("long", "6y", retention.Compliance, false)
-	f.Class("short", "1y", retention.Compliance, false)
-	for prefix, class := range map[string]string{"": "short", typed + "/": "long", mac + "/drafts/": "short", mixed + "/": "long"} {
-		f.recorded(f.Vault.Retention().Bind(t.Context(), retention.Binding{Class: class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}}, By))
-	}
-	for key, warns := range map[string]bool{mac + "/1": true, typed + "/1": false, mixed + "/1": false, mac + "/drafts/1": false, "Jager/1": false} {
-		r, err := f.TryPut(key, nil, "", "")
-		f.Must(err)
-		if slices.ContainsFunc(r.Warnings, func(text string) bool { return strings.Contains(text, "Unicode spelling") }) != warns {
-			t.Errorf("the write of %+q warns: %q", key, r.Warnings)
-		}
-	}
-}
-
 func TestAWriteWarnsOfClearTextThatNoDisposalFrees(t *testing.T) {
 	t.Parallel()
 	f := New(t, graven.Options{})

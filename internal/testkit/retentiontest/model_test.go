@@ -1,6 +1,7 @@
 package retentiontest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -135,6 +136,12 @@ func (m *model) setClass(name string) {
 func (m *model) put() {
 	v := &modelValue{key: m.key(), class: m.className(), subject: pick(m, "", m.subject(), m.subject()), written: m.Clock.Real()}
 	r, err := m.TryPut(v.key, []byte(v.key), v.class, v.subject)
+	for _, previous := range slices.Backward(m.values) {
+		if previous.key == v.key {
+			v.subject = cmp.Or(v.subject, previous.subject)
+			break
+		}
+	}
 	if m.accepted(0, err) {
 		v.seq, m.values = r.Seq, append(m.values, v)
 	}

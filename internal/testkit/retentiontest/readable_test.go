@@ -14,15 +14,19 @@ import (
 // The report of each erasure must name exactly those versions of the subject's keys that can still be read.
 func TestTheReportNamesWhatStaysReadable(t *testing.T) {
 	t.Parallel()
-	filings := [][2]string{{"", ""}, {"people", ""}, {"people", "ann"}, {"people", "bob"}, {"staff", "ann"}}
+	filings := [][2]string{{"main", ""}, {"people", ""}, {"people", "ann"}, {"people", "bob"}, {"staff", "ann"}}
 	for seed := range uint64(4) {
 		f, random := New(t, graven.Options{}), rand.New(rand.NewPCG(seed, 0))
 		f.Class("people", "none", retention.Governance, true)
 		f.Class("staff", "none", retention.Governance, true)
-		keys := map[[2]string][]string{}
+		keys, subjects := map[[2]string][]string{}, map[string]string{}
 		for i := range 200 {
 			key, filing := fmt.Sprint("k", random.IntN(2+int(seed)*40)), filings[random.IntN(len(filings))]
 			f.Put(key, fmt.Append(nil, i), filing[0], filing[1])
+			if filing == filings[1] {
+				filing[1] = subjects[key]
+			}
+			subjects[key] = filing[1]
 			keys[filing] = append(keys[filing], key)
 		}
 		for _, filing := range filings[2:] {

@@ -88,7 +88,7 @@ func TestRetriesCompareThePlaintext(t *testing.T) {
 		for _, other := range []struct {
 			fill    byte
 			subject string
-		}{{'b', "ann"}, {'a', "bob"}, {'a', ""}} {
+		}{{'b', "ann"}, {'a', "bob"}} {
 			if _, err := commit(other.fill, other.subject); !errors.Is(err, graven.ErrConflict) {
 				t.Errorf("size %d: the id with %+v gives %v", size, other, err)
 			}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/record/retention"
 )
@@ -59,7 +60,10 @@ func TestWriteOffOfTheWholeKeyring(t *testing.T) {
 	f.lost("a", f.WriteOff().Records[0])
 	f.Put("a2", []byte("new"), "people", "ann")
 	f.Put("b2", []byte("new"), "people", "bob")
-	if r, err := f.shred("ann"); err != nil || len(r.Shredded) != 1 || !strings.Contains(fmt.Sprint(r.Warnings), "cannot be found") {
+	if _, err := f.shred("ann"); !errors.Is(err, errreason.StaysReadable) {
+		t.Errorf("without the old pseudonyms, a whole shred gives %v", err)
+	}
+	if r, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Partial: true, Change: By}); err != nil || len(r.Shredded) != 1 || !strings.Contains(fmt.Sprint(r.Warnings), "cannot be found") {
 		t.Errorf("without the old pseudonyms, the shred gives %+v, %v", r, err)
 	}
 	_, err := f.Vault.Keyring().Restore(t.Context(), usb, "usb")

@@ -237,6 +237,14 @@ var matrix = map[string]matrixRow{
 			falseErasure("kept", "secret"), editedEvidence("dated", "second value", "SECOND VALUE"),
 		},
 	},
+	"retention/3": {
+		cells: ruleOfReplay, leftOut: "destroyed versions", record: "retention/destroy-metadata/", keys: "secret kept",
+		script: s3Key + `
+			put kept token
+			s3 PUT /secret text x-amz-meta-desk:north
+			dispose --version secret@1 --reason leaked`,
+		forgeries: []forgery{breach("00", "retention/destroy-metadata/"), falseErasure("kept", "secret")},
+	},
 	"derived-files/2": {
 		cells: "- - - - - - - - - n n", leftOut: "derived", isOutsideTheLog: true,
 		// rescue.sh would take minutes for the values of a whole run. TestReadersOfLives has short runs, and so a term index.

@@ -281,6 +281,10 @@ var scenarios = map[string]scenario{
 		prepare: "policy set --moves", needs: "prune/2",
 		store: "retention set notes --keep 1y --free-expired", use: "put a one\nretention list prints='expired clear text is freed'",
 	},
+	"retention/3": {
+		prepare: s3Key + "\ns3 PUT /a text x-amz-meta-desk:north\nretention set notes --keep 1y --free-expired", needs: "retention/2",
+		store: "dispose --version a@1 --reason leaked", use: "put b one\nget a exit=3",
+	},
 	"sql/4": {
 		prepare: `sql "CREATE TABLE t (name text PRIMARY KEY)"`,
 		store: `sql "ALTER DATABASE \"$VAULT\" SET lc_ctype = 'C.UTF-8'"

@@ -112,6 +112,10 @@ func expectDestruction(ctx context.Context, r retention.DisposeRequest) context.
 	for _, v := range r.Versions {
 		named[retention.VersionScope(v.Key, v.N).Value] = true
 	}
+	describes := func(key string) bool { // it begins like the file metadata of a named version
+		stem, _, isPart := strings.Cut(key, retain.FileMetaMarker)
+		return isPart && slices.ContainsFunc(r.Versions, func(v retention.KeyVersion) bool { return strings.HasPrefix(string(v.Key), stem) })
+	}
 	note, _ := retain.Note{Reason: r.Reason}.Encode() // the server refuses a bad reason
 	allows := func(op record.Op) bool {
 		key := string(op.Key)
@@ -120,11 +124,13 @@ func expectDestruction(ctx context.Context, r retention.DisposeRequest) context.
 		case op.Kind != record.OpPut:
 			return op.Kind == record.OpIf
 		case !retain.IsFact(&op):
-			return op.Space == record.SpaceHidden && named[key]
+			return op.Space == record.SpaceHidden && (named[key] || describes(key)) || retain.IsFileMeta(&op) && describes(key)
 		case key == retain.DisposalKey, key == retain.OverrideKey && r.Override:
 			return op.Value == record.IDOf(note)
 		case destroys:
-			return named[version.Value]
+			return named[version.Value] || describes(version.Value)
+		case strings.HasPrefix(key, retain.DestroyMetadataPrefix):
+			return true // it is valid only with the fact of its version
 		}
 		return key == retain.RecordsKey || strings.HasPrefix(key, retain.DisposePrefix)
 	}

@@ -335,7 +335,7 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 		doc.Features = slices.Insert(doc.Features, i, retain.MoveFeature)
 	}
 	if c.records {
-		doc.Features = slices.Compact(slices.Sorted(slices.Values(slices.Concat(doc.Features, retain.FeaturesUpTo(retain.RecordsFeature)))))
+		doc.Features = slices.Compact(slices.Sorted(slices.Values(slices.Concat(doc.Features, retain.FeaturesUpTo(retain.MetadataFeature)))))
 	}
 	if i, there := slices.BinarySearch(doc.Features, graven.FeatureTimestamps); c.timestamps && !there {
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureTimestamps)
