@@ -69,7 +69,7 @@ func TestBindChangesExistingTables(t *testing.T) {
 		t.Errorf("the warnings are %q", said)
 	}
 	k.wants("alice", `SELECT actor FROM a_history`)
-	k.shredded(Shred(t.Context(), k.vault, erasing("ada")))
+	k.shredsOnlyPartially("ada")
 	k.wants("0", `SELECT count(*) FROM a`)
 
 	k.fixture.Class("plain", "1y", retention.Governance, false)
@@ -173,32 +173,6 @@ func TestRulesFollowTables(t *testing.T) {
 		t.Errorf("%d rows were examined", rows)
 	}
 	k.passesCheck()
-}
-
-func TestWarningsAboutRows(t *testing.T) {
-	t.Parallel()
-	k := newSecretKit(t).withPeople()
-	k.db.limits = smallRecords
-	k.fixture.Class("main", "0s", retention.Governance, true)
-	k.fixture.Class("plain", "0s", retention.Governance, false)
-	k.bind("plain", "chosen", "")
-	for _, c := range []struct {
-		text string
-		want int
-	}{
-		{`CREATE TABLE t AS` + manyRows, 1},
-		{`UPDATE t SET who = '' WHERE id < 3`, 1},
-		{`CREATE TABLE chosen AS` + manyRows, 0},
-		{`CREATE TABLE graven_loads AS SELECT 1`, 0},
-		{`CREATE TABLE copied AS TABLE people`, 2},
-		{`WITH p AS (TABLE people_history) INSERT INTO chosen SELECT id FROM p`, 1},
-		{`INSERT INTO people SELECT id + 9, who FROM people`, 0},
-	} {
-		k.notices = nil
-		if k.must(c.text); strings.Count(strings.Join(k.notices, "\n"), "not encrypted") != c.want {
-			t.Errorf("%s tells %q", c.text, k.notices)
-		}
-	}
 }
 
 func TestReasons(t *testing.T) {

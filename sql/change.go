@@ -292,11 +292,11 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 		n, err = p.feed(c, w)
 		return n, nil, err
 	}
-	var origins []*tables.Table
+	var origins, secret []*tables.Table
 	if c.verb != "DELETE" {
-		origins, err = encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table.Identity())
+		origins, secret, err = encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table)
 	}
-	if err = cmp.Or(err, refuseClearCopy(origins, c.table)); err != nil {
+	if err = cmp.Or(err, refuseClearCopy(secret, c.table)); err != nil {
 		return 0, nil, err
 	}
 	var done [][]any

@@ -37,28 +37,30 @@ func markCopies(r *tables.Reader, origins []*tables.Table, into *tables.Table) e
 }
 
 // encryptedOrigins returns the encrypted tables whose private columns a statement reads, directly or through copies, by
-// name. It leaves out the table with the identity own.
-func encryptedOrigins(r *tables.Reader, c *tables.Catalog, st syntax.Statement, selects []readTable, own int64) (origins []*tables.Table, err error) {
+// name. It leaves out the table that the statement writes. secret has those whose values do not come from clear text.
+func encryptedOrigins(r *tables.Reader, c *tables.Catalog, st syntax.Statement, selects []readTable, into *tables.Table) (origins, secret []*tables.Table, err error) {
 	for _, read := range selects {
-		if read.Identity() == own {
+		if read.Identity() == into.Identity() {
 			continue
 		}
-		if read.Encrypted() && readsPrivate(st, read, selects) {
-			origins = append(origins, read.Table)
+		if read.Encrypted() && readsPrivate(st, read, append(slices.Clip(selects), readTable{Table: into})) {
+			origins, secret = append(origins, read.Table), append(secret, read.Table)
 		}
 		for _, t := range c.Tables.All() {
 			if !t.Encrypted() || !exposes(t, read.Table) {
 				continue
 			}
 			if copied, err := r.HasCopies(read.Table, t); err != nil {
-				return nil, err
+				return nil, nil, err
+			} else if copied && read.Temporary() {
+				origins, secret = append(origins, t), append(secret, t)
 			} else if copied {
 				origins = append(origins, t)
 			}
 		}
 	}
 	slices.SortFunc(origins, func(a, b *tables.Table) int { return cmp.Compare(a.Name, b.Name) })
-	return slices.CompactFunc(origins, func(a, b *tables.Table) bool { return a.Identity() == b.Identity() }), nil
+	return slices.CompactFunc(origins, func(a, b *tables.Table) bool { return a.Identity() == b.Identity() }), secret, nil
 }
 
 // copySearch finds the tables that may have copies of a subject's rows.

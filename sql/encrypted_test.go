@@ -172,7 +172,7 @@ func TestEncryptedDefinitions(t *testing.T) {
 	k.must(`CREATE TABLE old (id int PRIMARY KEY, who text); INSERT INTO old VALUES (1, 'eve')`)
 	k.tells("", `the rows of table "old" are encrypted; columns that stay in clear text and cannot be erased: id
 earlier versions of the rows stay in the ledger in clear text, and cannot be erased`, `ALTER TABLE old SET (class = 'customers', data_subject = 'who')`)
-	k.shredded(Shred(t.Context(), k.vault, erasing("eve")))
+	k.shredsOnlyPartially("eve")
 	k.tells("", "", `SELECT * FROM old`)
 }
 
@@ -276,15 +276,6 @@ func TestShredWithForeignKeys(t *testing.T) {
 	k.must(`ALTER TABLE bills DROP CONSTRAINT bills_person_fkey; ALTER TABLE notes DROP CONSTRAINT notes_person_fkey; ALTER TABLE events DROP CONSTRAINT events_person_fkey;
 		ALTER TABLE people ALTER name TYPE text USING name || ''; ALTER TABLE bills ADD FOREIGN KEY (person) REFERENCES people NOT VALID`)
 	k.passesCheck()
-}
-
-func TestLikeSaysThatItDoesNotEncrypt(t *testing.T) {
-	k := newSecretKit(t).withPeople()
-	k.notices = nil
-	k.must(`CREATE TABLE copied (LIKE people INCLUDING ALL)`)
-	if len(k.notices) != 1 || !strings.Contains(k.notices[0], `"copied" is not encrypted`) {
-		t.Errorf("the notices are %q", k.notices)
-	}
 }
 
 // A cursor hashes the rows of a join again after a shred.

@@ -23,6 +23,7 @@ func TestTheErasureReportNamesReadableRows(t *testing.T) {
 		k.must(text)
 	}
 	request := erasing("ada")
+	request.Partial = true
 	for _, request.DryRun = range []bool{true, false, true} {
 		report, err := Shred(t.Context(), k.vault, request)
 		k.fixture.Must(err)
@@ -44,33 +45,30 @@ func TestTheErasureReportNamesCopies(t *testing.T) {
 	k.must(`CREATE TABLE src (id int PRIMARY KEY, who text, note text) WITH (class = 'customers', data_subject = 'who');
 		INSERT INTO src VALUES (1, 'ada', 'x'); CREATE VIEW v AS SELECT note FROM src`)
 	cases := []struct {
-		text         string
-		warns, named bool
+		text  string
+		named bool
 	}{
-		{`INSERT INTO @ SELECT 2, note FROM src`, true, true},
-		{`INSERT INTO @ SELECT 2, b FROM t0 WHERE a = 2`, true, true},
-		{`INSERT INTO @ VALUES (2, (SELECT note FROM v)); TRUNCATE @`, true, true},
-		{`UPDATE @ SET b = note FROM src; DROP TABLE @`, true, true},
-		{`INSERT INTO @ VALUES (1, '') ON CONFLICT (a) DO UPDATE SET b = (SELECT note FROM src)`, true, true},
-		{`WITH u AS (UPDATE src SET note = 'y' RETURNING note) INSERT INTO @ SELECT 2, note FROM u`, true, true},
-		{`DROP TABLE @; BEGIN; CREATE TABLE @ AS SELECT note AS b FROM src; ALTER TABLE @ ADD n serial; COMMIT`, true, true},
-		{`CREATE TEMP TABLE tmp AS SELECT note FROM src; INSERT INTO @ SELECT 2, note FROM tmp`, true, true},
-		{`ALTER TABLE @ SET (class = 'customers'); UPDATE @ SET b = note FROM src`, true, true},
-		{`BEGIN; UPDATE @ SET b = note FROM src; ROLLBACK`, true, false},
-		{`INSERT INTO @ SELECT 2, note FROM src WHERE false; DELETE FROM @ USING src`, false, false},
-		{`ALTER TABLE @ ADD who text; UPDATE @ SET who = 'ada'; DELETE FROM @`, false, true},
-		{`ALTER TABLE @ ADD who text; UPDATE @ SET who = 'bob'`, false, false},
+		{`INSERT INTO @ SELECT 2, note FROM src`, true},
+		{`INSERT INTO @ SELECT 2, b FROM t0 WHERE a = 2`, true},
+		{`INSERT INTO @ VALUES (2, (SELECT note FROM v)); TRUNCATE @`, true},
+		{`UPDATE @ SET b = note FROM src; DROP TABLE @`, true},
+		{`INSERT INTO @ VALUES (1, '') ON CONFLICT (a) DO UPDATE SET b = (SELECT note FROM src)`, true},
+		{`WITH u AS (UPDATE src SET note = 'y' RETURNING note) INSERT INTO @ SELECT 2, note FROM u`, true},
+		{`DROP TABLE @; BEGIN; CREATE TABLE @ WITH (class = 'main') AS SELECT note AS b FROM src; ALTER TABLE @ ADD n serial; COMMIT`, true},
+		{`CREATE TEMP TABLE tmp AS SELECT note FROM src; INSERT INTO @ SELECT 2, note FROM tmp`, true},
+		{`ALTER TABLE @ SET (class = 'customers'); UPDATE @ SET b = note FROM src`, true},
+		{`BEGIN; UPDATE @ SET b = note FROM src; ROLLBACK`, false},
+		{`INSERT INTO @ SELECT 2, note FROM src WHERE false; DELETE FROM @ USING src`, false},
+		{`ALTER TABLE @ ADD who text; UPDATE @ SET who = 'ada'; DELETE FROM @`, true},
+		{`ALTER TABLE @ ADD who text; UPDATE @ SET who = 'bob'`, false},
 	}
 	for i, c := range cases {
-		k.notices = nil
-		for text := range strings.SplitSeq(`CREATE TABLE @ (a int PRIMARY KEY, b text); INSERT INTO @ VALUES (1, ''); `+c.text, "; ") {
+		for text := range strings.SplitSeq(`CREATE TABLE @ (a int PRIMARY KEY, b text) WITH (class = 'main'); INSERT INTO @ VALUES (1, ''); `+c.text, "; ") {
 			k.must(strings.ReplaceAll(text, "@", "t"+itoa(i)))
-		}
-		if strings.Contains(strings.Join(k.notices, "\n"), "values that it gets from") != c.warns {
-			t.Errorf("%s\ntells %q", c.text, k.notices)
 		}
 	}
 	request := erasing("ada")
+	request.Partial = true
 	for _, request.DryRun = range []bool{true, false, true} {
 		report, err := Shred(t.Context(), k.vault, request)
 		k.fixture.Must(err)

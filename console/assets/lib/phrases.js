@@ -19,6 +19,7 @@ export const spaces = {"00":[
   {"key":"retention/erasure","put":"wrote a note on an erasure","with":"shred","note":true},
   {"key":"retention/dispose/.+","put":"disposed of a block of stored data|disposed of {n} blocks of stored data","topic":"dispose"},
   {"key":"retention/destroy/\\d+/(.+)","put":"destroyed {scope1} on purpose|destroyed {n} versions on purpose"},
+  {"key":"retention/destroy-metadata/.+","put":"destroyed the S3 headers and tags of a version|destroyed the S3 headers and tags of {n} versions","with":"dispose"},
   {"key":"retention/disposal","put":"wrote a note on a disposal","with":"dispose","note":true},
   {"key":"retention/lost/key/.+","put":"wrote off the data of a lost encryption key|wrote off the data of {n} lost encryption keys","topic":"loss"},
   {"key":"retention/lost/shred/.+","put":"wrote off an encryption key as shredded by a lost record|wrote off {n} encryption keys as shredded by lost records","topic":"loss"},

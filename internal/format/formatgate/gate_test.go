@@ -54,7 +54,7 @@ func TestTableMatchesTheCompatibilityPage(t *testing.T) {
 
 // A new row under a released version would let a cluster store a feature that the nodes of that version lack.
 func TestReleasedFeaturesAreFrozen(t *testing.T) {
-	released := map[Release]int{V010: 6, V020: 27, V030: 29, V040: 8}
+	released := map[Release]int{V010: 6, V020: 27, V030: 29, V040: 8, V050: 6}
 	rows := map[Release]int{}
 	for _, f := range Table {
 		if f.Since != Current {

@@ -220,7 +220,7 @@ func (s *survey) count(b *surveyed, u retain.Use, standing *retain.Standing) err
 
 // stays reports whether a value must survive its block.
 func (s *survey) stays(u retain.Use, standing *retain.Standing) (bool, error) {
-	if !standing.Free() || standing.Pruned || retain.IsUsers(u.Op) {
+	if !standing.Free() || standing.Pruned || standing.Destroyed || retain.IsUsers(u.Op) {
 		return !standing.Free(), nil
 	}
 	if table, _ := retain.TableOf(u.Op); s.deletable[table] && s.assumed[standing.DataKey] {

@@ -5,7 +5,6 @@ package retentiontest
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
