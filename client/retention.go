@@ -173,7 +173,7 @@ func (r *Retention) Event(ctx context.Context, s retention.Scope, by retention.C
 	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason}
 	fact := putsNote(scoped(retain.EventPrefix, s), retain.Note{Reason: by.Reason})
 	reopening := putsNote(scoped(retain.ReopenPrefix, s), retain.Note{Reason: by.Reason}) // precedes a scope's next event
-	return change(expectScoped(ctx, s, fact, reopening), r, r.changes.RecordEvent, q, fact)
+	return change(signedwire.WithPrelude(expectScoped(ctx, s, fact, reopening), reopening), r, r.changes.RecordEvent, q, fact)
 }
 
 var _ retention.Reopener = (*Retention)(nil)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"graven"
 	"graven/server"
 )
 
@@ -44,13 +45,18 @@ func TestAFeedIsRecordedAsAFewReads(t *testing.T) {
 	}
 	arrive(0, 1)
 	recordReads(t, r.vault, false)
+	var batch graven.Entry
+	for batch = range r.vault.View().List(graven.Query{Prefix: []byte("events/app/")}) {
+	}
+	read("events/app/", 0, "Graven-Feed", fmt.Sprint(batch.Seq))
+	expect("a first request for a value of the named record", "Prove")
 	after := fmt.Sprint(r.vault.View().Seq())
 	for hour := 1; hour <= 10; hour++ {
 		arrive(hour, 1)
 		read("events/app/", hour, "Graven-Feed", after)
 	}
 	expect("ten arrivals", "Feed")
-	if e := events(t, r.store)[0]; string(e.Key) != "events/app/" || !e.Range || e.Query != "after record "+after {
+	if e := events(t, r.store)[1]; string(e.Key) != "events/app/" || !e.Range || e.Query != "after record "+after {
 		t.Errorf("the feed is %+v", e.Event)
 	}
 	read("events/app/", 0, "Graven-Feed", after)
@@ -75,7 +81,7 @@ func TestAFeedIsRecordedAsAFewReads(t *testing.T) {
 	expect("the end of the period", "Feed (continued)", "Prove", "Feed")
 	r.handler.Close()
 	expect("a shutdown", "Feed (continued)")
-	const answers, itemsOfOlder = 10 + 5 + 6 + 1 + 3, 2 * 10 // each has a proof and a value, and two have ten more values
+	const answers, itemsOfOlder = 1 + 10 + 5 + 6 + 1 + 3, 2 * 10 // each has a proof and a value, and two have ten more values
 	if items, _ := sumOf(events(t, r.store)); items != 2*answers+itemsOfOlder {
 		t.Errorf("%d items are counted, expected %d", items, 2*answers+itemsOfOlder)
 	}

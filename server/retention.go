@@ -162,6 +162,9 @@ func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledg
 	if !routes.Prefers(r.Header(), routes.PreferMoves) {
 		ctx = retain.DecliningMoves(ctx)
 	}
+	if r.Header().Get("User-Agent") == "graven-client/2" && !routes.Prefers(r.Header(), routes.PreferFreeing) {
+		ctx = retain.DecliningFreeing(ctx)
+	}
 	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		class, err := retentionwire.FromClass(r.Msg.Class)
 		if err != nil {

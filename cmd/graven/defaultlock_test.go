@@ -13,7 +13,7 @@ import (
 	"graven/server/s3/object"
 )
 
-func TestSignedWritesWarnOfTheDefaultLock(t *testing.T) {
+func TestSignedWritesThatGetNoDefaultLockAreRefused(t *testing.T) {
 	t.Parallel()
 	v := newSigningVault(t)
 	v.must("policy set --others allow")
@@ -39,8 +39,8 @@ func TestSignedWritesWarnOfTheDefaultLock(t *testing.T) {
 		v.vars["WAY"] = way
 		for _, line := range []string{"put $WAY $FILE", "import $TREE --prefix $WAY/"} {
 			code, _, stderr := v.try(line + asOfficer)
-			if code != cli.ExitOK || strings.Count(stderr, "NOT locked") != 1 {
-				t.Errorf("%s, on the %s: exit code %d, expected one warning: %s", line, way, code, stderr)
+			if code != cli.ExitDenied || !strings.Contains(stderr, "cannot lock this write") {
+				t.Errorf("%s, on the %s: exit code %d, expected a refusal: %s", line, way, code, stderr)
 			}
 		}
 	}

@@ -87,7 +87,11 @@ func TestSlipsInPrefixesOfRules(t *testing.T) {
 		} {
 			v.vars["PREFIX"] = prefix
 			v.warns("grant ann --role read,prove --prefix $PREFIX", warning)
-			v.warns("retention bind people --prefix $PREFIX", warning)
+			if warning == "" {
+				v.warns("retention bind people --prefix $PREFIX", "")
+			} else {
+				v.as("admin", cli.ExitUsage, "retention bind people --prefix $PREFIX", "no key begins with")
+			}
 		}
 		v.warns("grant ann --role read,prove --prefix hr/", "")
 	})
@@ -118,13 +122,13 @@ func TestSlipsOfPutAndStore(t *testing.T) {
 	store, file := filepath.Join(t.TempDir(), "store"), filepath.Join(staffFolder(t), "e-7", "letter")
 	mustRun(t, store, "init")
 	for _, c := range []struct {
-		input string
-		words []string
-		warns bool
+		input   string
+		words   []string
+		refused bool
 	}{{"", []string{file}, true}, {"v", []string{file}, false}, {"", []string{file, "-"}, false}, {"", []string{"marker"}, false}} {
 		var said strings.Builder
 		code := runFor(t.Context(), t, append([]string{"--store", store, "put"}, c.words...), strings.NewReader(c.input), io.Discard, &said)
-		if code != cli.ExitOK || strings.Contains(said.String(), "was not read") != c.warns {
+		if (code == cli.ExitOK) == c.refused || strings.Contains(said.String(), "would not be read") != c.refused {
 			t.Errorf("%+v: exit code %d: %s", c, code, &said)
 		}
 	}

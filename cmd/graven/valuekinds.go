@@ -42,7 +42,7 @@ var valueKinds = []valueKind{
 		"put 2, append 1, apply 1, import 1, find 1, load 2, events add 2+, verify 1, demo 1, man 1, cluster new 1, cluster renew 1+, " +
 		"signer accept 1, witnesses set 1, authority show 1, authority sign 1, authority apply 1+"},
 	{rulePrefix, false, "grant --prefix"},
-	{judgedByVault, false, "policy set --once, retention bind --prefix, retention extend --prefix, retention event --prefix, hold place --prefix"},
+	{judgedByVault, false, judgedByVaultValues},
 	{keyPrefix, false, "--prefix, prove --list, prove --count, list 1, diff 1"},
 	{period, false, "--keep, --prune-after, retention extend --until, hold place --since, hold place --until"},
 	{lengthOfTime, false, "--expires, --every, --max-skew, --shred-every, --dispose-every, --renew-every, " +
@@ -66,6 +66,8 @@ func destination(others location.Kind) valueParser {
 }
 
 func rulePrefix(text string) ([]string, error) { return keyprefix.RuleWarnings(text), nil }
+
+const judgedByVaultValues = "policy set --once, retention bind --prefix, retention extend --prefix, retention event --prefix, hold place --prefix"
 
 // judgedByVault is for the prefix of a rule, which is a mistake or not depending on the vault's keys.
 func judgedByVault(string) ([]string, error) { return nil, nil }

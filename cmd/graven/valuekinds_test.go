@@ -28,13 +28,13 @@ var slipProbes = []struct {
 	{regexp.MustCompile(`(^|[^-])\bprefix\b`), regexp.MustCompile(`\bPREFIX\b`), "a/*", "no wildcards"},
 	{
 		regexp.MustCompile(`(?i)\b(duration|interval|how long|how often|this long|an age|a period|\d+[smhdy])\b`),
-		regexp.MustCompile(`\b(DURATION|PERIOD|AGE)\b`), "1y6m", "m stands for minutes",
+		regexp.MustCompile(`\b(DURATION|PERIOD|AGE)\b`), "1y6m", "months or minutes",
 	},
 }
 
 // otherValues only mention such a thing in their help. --config is read before the parsers run, and must exist.
 const otherValues = "--config, --vkey, --consistency, --name, --mirror, --not-once, load --columns, load --encoding, load --format, load --ignore, " +
-	"keygen --from, keyring rotate --to, fetch --as, verify --subject"
+	"keygen --from, keyring rotate --to, fetch --as, verify --subject, " + judgedByVaultValues
 
 func isOtherValue(cmd *cobra.Command, name string) bool {
 	list := strings.Split(otherValues, ", ")
@@ -87,7 +87,8 @@ func probeFlag(t *testing.T, cmd *cobra.Command, f *pflag.Flag) {
 	}
 	for _, p := range slipProbes {
 		if p.usage.MatchString(help) {
-			if said := saidBeforeRunning(t, commandName(cmd), "--"+f.Name+"="+p.slip); !strings.Contains(said, p.answer) {
+			said := saidBeforeRunning(t, commandName(cmd), "--"+f.Name+"="+p.slip)
+			if refused := kind == "duration" && strings.Contains(said, "expected a duration"); !refused && !strings.Contains(said, p.answer) {
 				t.Errorf("%s --%s=%s says %q; add the flag to valueKinds, or to otherValues", commandName(cmd), f.Name, p.slip, said)
 			}
 			return

@@ -6,7 +6,7 @@ import { authorCells, listed } from './lib/factlist.js';
 import { cut, factPrefix, scopeText } from './lib/facts.js';
 import { field, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
 import { button, growing, ifAllowed, query, start } from './lib/page.js';
-import { $, fill, foreign, h, quiet, utf8 } from './lib/show.js';
+import { $, fill, foreign, quiet } from './lib/show.js';
 import { Snapshot } from './lib/snapshot.js';
 import { openVault } from './lib/vault.js';
 
@@ -51,24 +51,6 @@ async function tableName(vault, typed) {
   return parts.slice(parts.length > 1 && parts[0] === 'public' ? 1 : 0).join('.');
 }
 
-/**
- * Says what a scope lacks if nothing current matches it, because its name may be misspelled.
- * @param {Vault} vault
- * @param {{ kind: string, value: string }} scope
- */
-async function lackOf(vault, { kind, value }) {
-  switch (kind) {
-    case 'key': return !(await vault.key(utf8(value))).version && 'No document has this name.';
-    case 'prefix': return value !== '' && (await vault.count(utf8(value))).count === 0 && 'It covers all deleted and future documents with this prefix, although no current document has it.';
-    case 'table': return !(await tableNames(vault)).includes(value) && 'No current table has this name.';
-    case 'data-subject': {
-      const report = await retain(vault, 'Shred', { dataSubject: value, dryRun: true, partial: true }).catch((error) => (error.code === 'not_found' ? {} : Promise.reject(error)));
-      return !report.blocked?.length && !report.shredded?.length && 'This vault has no data of this person. Upper and lower case matter.';
-    }
-    default: return false;
-  }
-}
-
 function showScope() {
   const whole = field('kind').value === 'vault';
   field('named').hidden = field('name').disabled = whole;
@@ -103,16 +85,10 @@ start(async () => {
     const [matter, kind] = [field('matter').value.trim(), field('kind').value];
     const scope = kind === 'vault' ? { kind: 'prefix', value: '' } : { kind, value: field('name').value };
     if (kind === 'table') scope.value = await tableName(vault, scope.value);
-    const { seq } = await retain(vault, 'PlaceHold', { matter, scope, reason: field('reason').value });
+    const { seq } = await retain(vault, 'PlaceHold', { matter, scope, reason: field('reason').value, future: field('future').checked });
     const exact = kind !== 'data-subject'; // the ledger has a person's pseudonym
     const isHold = (/** @type {string} */ key) => (exact ? key === `${holdPrefix}${matter}/${scope.kind}:${scope.value}` : key.startsWith(`${holdPrefix}${matter}/`));
-    const placed = await receipt(vault, seq, 'put', isHold, ['The hold ', foreign(matter), ' is in force.']);
-    tell(placed);
-    const lack = await lackOf(vault, scope);
-    if (lack) {
-      placed.className = 'doubt';
-      placed.append(' ', h('strong', {}, lack), ' If you meant another name, place another hold, and release this one.');
-    }
+    tell(await receipt(vault, seq, 'put', isHold, ['The hold ', foreign(matter), ' is in force.']));
     await refresh();
   });
   await refresh();

@@ -127,19 +127,23 @@ story('a document is found, held and packaged, and its hold is released only aft
   assert.doesNotMatch(remote('hold list'), /case 17/);
 });
 
-story('a hold that may miss its target is placed with a warning', async ({ page, press, text, calm, resume, visit }) => {
+story('a hold that may miss its target is refused', async ({ page, press, text, calm, resume, visit }) => {
   await resume(server, vkey);
   await visit('holds?vault=main&prefix=contrcts/');
   await page.fill('#matter', 'misspelled');
   await page.fill('#reason', 'a slip');
   await press('Place the hold');
-  assert.match(await text('#done .doubt'), /covers all deleted and future documents with this prefix, although no current/);
-  for (const [kind, name, expected] of [['prefix', 'deeds/*', /Warning: a prefix has no wildcards/], ['data-subject', 'C-2', /no data of this person/], ['data-subject', 'c-2', /proves it.$/], ['table', 'order', /No current table/], ['table', 'public.Orders', /proves it.$/]]) {
+  assert.match(await text('#problem'), /check the spelling/);
+  await page.check('#future');
+  await press('Place the hold');
+  assert.match(await text('#done'), /proves it.$/);
+  await page.uncheck('#future');
+  for (const [kind, name, refusal] of [['prefix', 'deeds/*', /no wildcards/], ['data-subject', 'C-2', /check the spelling/], ['data-subject', 'c-2'], ['table', 'order', /check the spelling/], ['table', 'public.Orders']]) {
     await page.selectOption('#kind', kind);
     await page.fill('#name', name);
     await press('Place the hold');
     await calm();
-    assert.match(await text('#done'), expected);
+    assert.match(await text(refusal ? '#problem' : '#done'), refusal ?? /proves it.$/);
   }
   assert.match(remote('hold list'), /table "?orders\b/);
   await page.goto(`${url}/console/tables?vault=main&table=orders`);

@@ -8,16 +8,17 @@ import (
 
 func TestParsePeriod(t *testing.T) {
 	for text, want := range map[string]string{
-		"6y": "6 years", "18mo": "1 year 6 months", "1y6mo": "1 year 6 months", "6m": "6 minutes", " 90 days ": "90 days", "2w": "14 days",
+		"6y": "6 years", "18mo": "1 year 6 months", "1y6mo": "1 year 6 months", "6minutes": "6 minutes", " 90 days ": "90 days", "2w": "14 days",
 		"1 year 1 second": "1 year 1 second", "3600s": "1 hour", "0": "none", "0s": "none", "Forever": "unlimited",
 	} {
 		p, err := ParsePeriod(text)
-		again, _ := ParsePeriod(p.String())
+		var again Period
+		_ = again.UnmarshalText([]byte(p.String()))
 		if err != nil || p.Words() != want || again != p {
 			t.Errorf("%q gives %q, spelled %q, %v; expected %q", text, p.Words(), p, err, want)
 		}
 	}
-	for _, text := range []string{"", "6", "y", "-1d", "1.5y", "6M", "1d1y", "1d1d", "6ms", "1001y", "99999999999w", "6y and a day"} {
+	for _, text := range []string{"", "6", "y", "-1d", "1.5y", "6M", "6m", "1d1y", "1d1d", "6ms", "1001y", "99999999999w", "6y and a day"} {
 		if p, err := ParsePeriod(text); err == nil {
 			t.Errorf("%q is accepted as %v", text, p)
 		}

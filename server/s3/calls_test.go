@@ -138,9 +138,12 @@ func TestLifecycleRulesPrune(t *testing.T) {
 	} {
 		c.want(outcome, "PUT /main?lifecycle", lifecycle("<Status>Enabled</Status>"+rule))
 	}
-	if warning := c.want("200", "PUT /main?lifecycle", rules).header("Graven-Warning"); !strings.Contains(warning, "--dispose-every") {
-		t.Errorf("the warning is %q", warning)
-	}
+	c.handler.opts.Disposes = false
+	c.want("400 InvalidRequest", "PUT /main?lifecycle", rules)
+	c.want("404 NoSuchLifecycleConfiguration", "GET /main?lifecycle", "")
+	c.want("200", "PUT /main?lifecycle", lifecycle("<Status>Enabled</Status><AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"))
+	c.handler.opts.Disposes = true
+	c.want("200", "PUT /main?lifecycle", rules)
 	c.equal("the rules", c.want("200", "GET /main?lifecycle", "").texts("ID", "Filter/Prefix", "Rule/Prefix", "Status"), "[logs logs/ Enabled off off/ Disabled]")
 	c.Clock.Pass(35 * time.Hour) // the clock starts at noon
 	c.equal("freed bytes before midnight", c.dispose().Freed, 0)

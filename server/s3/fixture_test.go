@@ -31,7 +31,7 @@ type client struct {
 
 func newClient(t testing.TB) *client {
 	f := retentiontest.New(t, graven.Options{})
-	h := New(Options{Now: f.Clock.Now})
+	h := New(Options{Now: f.Clock.Now, Disposes: true})
 	t.Cleanup(h.Close)
 	return &client{Fixture: f, handler: h, actor: "root", actions: []Action{Look, Read, Write, Manage, Override}}
 }

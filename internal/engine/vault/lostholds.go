@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
+	"graven/internal/format/shellword"
 	"graven/record"
 )
 
@@ -31,7 +32,7 @@ func (v *Vault) CheckHoldsConfirmed() error {
 		return err
 	}
 	return errreason.HoldsUnconfirmed.Errorf(`%w: the vault was restored and may have lost legal holds, so it destroys nothing; `+
-		`place them again, and run "graven hold confirm --vault %s"`, base.ErrDenied, v.ledger.Name)
+		`place them again, and run "graven hold confirm --vault %s"`, base.ErrDenied, shellword.Quote(v.ledger.Name))
 }
 
 // refuseUnconfirmed refuses a shred, a disposal, the removal of the vault, and the deletion of a version through S3.

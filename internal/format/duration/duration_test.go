@@ -1,6 +1,7 @@
 package duration
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -55,17 +56,28 @@ func TestRefusalsAndWarnings(t *testing.T) {
 			t.Errorf("%q is the period %v", text, p)
 		}
 	}
-	for text, count := range map[string]int{"1y6m": 1, "2 years 3 m": 1, "1y6mo": 0, "1y 6 minutes": 0, "1y1h6m": 0, "6m": 0} {
-		if got := Warnings(text); len(got) != count {
-			t.Errorf("%q: %q", text, got)
+	for text, refused := range map[string]bool{"1y6m": true, "2 years 3 m": true, "1mo3m": true, "1y1h6m": true, "1y6mo": false, "1y 6 minutes": false, "1d6m": false, "6m": false} {
+		_, err := Fixed(text)
+		if errors.Is(err, retention.ErrMinutesOrMonths) != refused || (Check(text) != nil) != refused || !refused && err != nil {
+			t.Errorf("the interval %q: %v", text, err)
 		}
 	}
 }
 
-func TestPeriodsInMinutesGetAWarning(t *testing.T) {
-	for text, count := range map[string]int{"18m": 1, "6 m": 1, "2w3m": 1, "1y6m": 1, "18mo": 0, "18 minutes": 0, "1h30m": 0, "1m30s": 0, "0m": 0, "2040-12-31": 0} {
-		if got := PeriodWarnings(text); len(got) != count {
-			t.Errorf("%q: %q", text, got)
+func TestPeriodsRefuseABareM(t *testing.T) {
+	for text, refused := range map[string]bool{
+		"18m": true, "18M": true, "1.5m": true, "6 m": true, "2w3m": true, "1y6m": true, "1y6m1s": true,
+		"18mo": false, "18minutes": false, "1h30m": false, "1m30s": false,
+	} {
+		p, err := Period(text)
+		if errors.Is(err, retention.ErrMinutesOrMonths) != refused || !refused && err != nil {
+			t.Errorf("%q: %v", text, err)
 		}
+		if again, err := Period(PeriodText(p)); err != nil || again != p {
+			t.Errorf("%q is sent as %q, which is read as %v, %v", text, PeriodText(p), again, err)
+		}
+	}
+	if err := CheckPeriod("2040-12-31"); err != nil {
+		t.Error(err)
 	}
 }

@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -118,3 +119,14 @@ func WithFreeing(c retention.Class, earlier *retention.Class, isDefault bool) re
 	c.FreeExpired = c.FreeExpired || earlier != nil && earlier.FreeExpired || firstPeriod && hasClearText
 	return c
 }
+
+type declineFreeingKey struct{}
+
+// DecliningFreeing returns a context in which a class is stored without [WithFreeing], because its author would take the
+// change for a forgery.
+func DecliningFreeing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, declineFreeingKey{}, true)
+}
+
+// DeclinesFreeing reports whether a context comes from [DecliningFreeing].
+func DeclinesFreeing(ctx context.Context) bool { return ctx.Value(declineFreeingKey{}) != nil }

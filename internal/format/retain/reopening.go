@@ -9,11 +9,15 @@ import (
 	"time"
 
 	"graven/internal/format/errreason"
+	"graven/record"
 	"graven/record/retention"
 )
 
 // ReopenPrefix begins the facts of reopenings. A scope follows.
 const ReopenPrefix = Prefix + "reopen/"
+
+// PreludeID returns the idempotency id of the reopening that a writer puts before an event with an id.
+func PreludeID(id string) string { return record.IDOf([]byte("before " + id)).Hex() }
 
 // startingEvent returns the record of the event that counts for a value, or 0 if the value still waits. reopened is the
 // reopening that it waits or has waited behind, or 0.

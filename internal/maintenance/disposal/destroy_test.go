@@ -59,8 +59,7 @@ func (f *fixture) refuses(r retention.DisposeRequest, kind error, text string) {
 
 func (f *fixture) setClass(c retention.Class) {
 	f.T.Helper()
-	_, err := f.Vault.Retention().SetClass(ctx, c, retentiontest.By)
-	f.Must(err)
+	f.SetClass(c)
 }
 
 func TestDestroyVersion(t *testing.T) {

@@ -76,6 +76,6 @@ func (p *destruction) findRemains(ctx context.Context, v *vault.Vault) error {
 	p.remains = append(p.remains,
 		"backups, archives and disk snapshots from before now have the value, and so does a mirror until it syncs; "+
 			"make a new backup, and delete the old ones unless they are locked",
-		"other vaults, exports, audit packages and earlier readers may have copies, and so may the source of an import, which would store it again")
+		"other vaults, exports, audit packages and earlier readers may have copies, and so may the source of an import, which stores the file again if it changes")
 	return nil
 }

@@ -84,8 +84,7 @@ func TestPlanAgreesWithAScan(t *testing.T) {
 
 func (h *history) class(c retention.Class) {
 	c.Mode = retention.Governance
-	_, err := h.Vault.Retention().SetClass(ctx, c, retentiontest.By)
-	h.Must(err)
+	h.SetClass(c)
 	h.classes = slices.DeleteFunc(h.classes, func(name string) bool { return name == c.Name })
 	if !c.Closed {
 		h.classes = append(h.classes, c.Name, c.Name)

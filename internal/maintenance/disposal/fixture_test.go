@@ -117,8 +117,7 @@ func (f *fixture) fill(prefix, class, subject string) {
 func (f *fixture) close(class string) {
 	f.T.Helper()
 	c := retention.Class{Name: class, Keep: retention.Period{Seconds: 86400}, Mode: retention.Compliance, Closed: true}
-	_, err := f.Vault.Retention().SetClass(ctx, c, retentiontest.By)
-	f.Must(err)
+	f.SetClass(c)
 }
 
 func (f *fixture) hold(kind retention.ScopeKind, value string) {

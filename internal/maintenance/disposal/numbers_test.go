@@ -54,8 +54,7 @@ func TestFreedIsTheSpaceThatCameBack(t *testing.T) {
 		"tiny values":                 {dead: 2000, size: 40, live: 1, sealed: true},
 	} {
 		f := roomy(t, 4096)
-		_, err := f.Vault.Retention().SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 60}}, retentiontest.By)
-		f.Must(err)
+		f.SetClass(retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 60}})
 		f.putMany(c.live, 40, "notes/")
 		f.putMany(c.dead, c.size, "scans/")
 		f.putMany(c.dead, 0, "scans/")

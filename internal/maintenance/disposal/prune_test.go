@@ -27,8 +27,7 @@ import (
 func pruning(t testing.TB, encrypt bool) *fixture {
 	f := newFixture(t)
 	c := retention.Class{Name: "main", Mode: retention.Governance, Encrypt: encrypt, PruneAfter: retention.Period{Seconds: 86400}}
-	_, err := f.Vault.Retention().SetClass(ctx, c, retentiontest.By)
-	f.Must(err)
+	f.SetClass(c)
 	return f
 }
 

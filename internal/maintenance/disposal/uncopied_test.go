@@ -12,7 +12,6 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/scrub"
-	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 	"graven/record/retention"
@@ -25,8 +24,7 @@ const noCopyAdmitted = "no copy of it is admitted"
 func uncopiedMove(t *testing.T) (f *fixture, move *vault.Request, survivor record.ID) {
 	f = roomy(t, 16).pruneDaily()
 	c := retention.Class{Name: "pruned", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 86400}}
-	_, err := f.Vault.Retention().SetClass(ctx, c, retentiontest.By)
-	f.Must(err)
+	f.SetClass(c)
 	f.put("key", []byte("old"), "pruned", "")
 	f.put("key", []byte("new"), "pruned", "")
 	f.Must(f.engine().SealBlocks(ctx, []string{"pruned"}))

@@ -136,7 +136,9 @@ func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Ch
 	if err != nil {
 		return 0, err
 	}
-	c = retain.WithFreeing(c, facts.Get(c.Name), c.Name == a.vault.Ledger().Genesis.Class)
+	if !retain.DeclinesFreeing(ctx) {
+		c = retain.WithFreeing(c, facts.Get(c.Name), c.Name == a.vault.Ledger().Genesis.Class)
+	}
 	f := a.newFacts(by)
 	n := retain.Note{Class: &c, Reason: by.Reason}
 	f.note(retain.ClassPrefix+c.Name, n, nil)

@@ -9,7 +9,6 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
-	"graven/record"
 	"graven/record/retention"
 )
 
@@ -57,7 +56,7 @@ func (a *Admin) reopenIfWritten(ctx context.Context, scopes []retention.Scope, b
 		return err
 	}
 	if by.ID != "" {
-		by.ID = record.IDOf([]byte("reopen " + by.ID)).Hex()
+		by.ID = retain.PreludeID(by.ID)
 	}
 	f := a.newFacts(by)
 	for _, scope := range scopes {

@@ -15,6 +15,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/retain"
 	"graven/proof"
 	"graven/record"
 	"graven/record/retention"
@@ -26,6 +27,8 @@ type Expected struct {
 	Accepts func(draft []record.Op) bool
 	ID      *string // nil: the id comes from the nonce
 	Class   string
+	// prelude, unless it is nil, recognizes an op of a transaction that comes before the request's own. See [WithPrelude].
+	prelude func(record.Op) bool
 }
 
 type expectedKey struct{}
@@ -35,6 +38,14 @@ func Expect(ctx context.Context, e Expected) context.Context {
 	if ctx.Value(expectedKey{}) != nil {
 		return ctx
 	}
+	return context.WithValue(ctx, expectedKey{}, e)
+}
+
+// WithPrelude amends the expectation of ctx. A draft with such an op precedes the request's own transaction, and has the id
+// that [retain.PreludeID] gives.
+func WithPrelude(ctx context.Context, op func(record.Op) bool) context.Context {
+	e, _ := ctx.Value(expectedKey{}).(Expected)
+	e.prelude = op
 	return context.WithValue(ctx, expectedKey{}, e)
 }
 
@@ -124,7 +135,6 @@ func (e Expected) digest(actor string, draft io.ReadCloser) (record.ID, error) {
 		return record.ID{}, err
 	}
 	var ops []record.Op
-	digest := record.NewReq(actor, *e.ID, e.Class, bytes.Count(text, []byte("\n"))+1)
 	for line := range bytes.SplitSeq(text, []byte("\n")) {
 		op, err := record.ParseRequest(line)
 		if err != nil {
@@ -134,10 +144,17 @@ func (e Expected) digest(actor string, draft io.ReadCloser) (record.ID, error) {
 			return record.ID{}, refusal(connect.CodeInvalidArgument, "a value that the server encrypts cannot be signed by a client; write it with --store while no server runs")
 		}
 		ops = append(ops, op)
-		digest.Op(line)
 	}
 	if !e.Accepts(ops) {
 		return record.ID{}, refusal(connect.CodeUnknown, "the server's draft is not the change that was asked for, and was not signed: %.300q", text)
+	}
+	id := *e.ID
+	if e.prelude != nil && slices.ContainsFunc(ops, e.prelude) {
+		id = retain.PreludeID(id)
+	}
+	digest := record.NewReq(actor, id, e.Class, len(ops))
+	for line := range bytes.SplitSeq(text, []byte("\n")) {
+		digest.Op(line)
 	}
 	return digest.Sum(), nil
 }

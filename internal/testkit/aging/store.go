@@ -16,7 +16,7 @@ import (
 )
 
 // By is the author of changes to retention.
-var By = retention.Change{Actor: "counsel", Reason: "routine"}
+var By = retention.Change{Actor: "counsel", Reason: "routine", Future: true}
 
 // Store is an open store with the vault "main", and its clock. It is not safe for concurrent use.
 type Store struct {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -26,7 +25,7 @@ func (l *life) editFiles(folder place) {
 	l.must(errors.Join(os.Chtimes(name, modified, modified), os.Chtimes(filepath.Dir(name), modified, modified)))
 }
 
-// importFiles requires that an import stores exactly the files that the vault lacks. class may be empty.
+// importFiles requires that an import stores exactly the files that the vault lacks and has not erased. class may be empty.
 func (s *site) importFiles(folder place, class string) {
 	args := []string{"import", s.path(folder.name), "--prefix", folder.name, "-o", "json"}
 	if class != "" {
@@ -39,14 +38,15 @@ func (s *site) importFiles(folder place, class string) {
 	stored := s.storedBy(imported, folder, cmp.Or(class, "main"))
 	for name, text := range files {
 		old := s.model.Current(folder.name + name)
-		same := old != nil && old.Text == text && cmp.Or(class, old.Class) == old.Class
-		unchanged := same && old.State == model.Readable
+		same := old != nil && old.Text == text
+		erased := same && old.State == model.Erased
+		unchanged := erased || same && cmp.Or(class, old.Class) == old.Class && old.State == model.Readable
 		written := slices.ContainsFunc(stored, func(v *model.Version) bool { return v.Name == folder.name+name && v.Text == text })
 		if written == unchanged {
 			s.t.Fatalf("the import stored %s: %t, but the vault had %v\n%s", name, written, old, imported.talk)
 		}
-		if same && written {
-			s.counts["file stored again"]++
+		if erased {
+			s.counts["erased file skipped"]++
 		}
 	}
 	for _, v := range stored {
@@ -127,13 +127,12 @@ func (l *life) closeBooks() {
 	s.importFiles(scans, "")
 }
 
-// closeClass requires that the dry run counts what the change makes due.
+// closeClass requires that the change makes nothing due, because the open class frees what expires too.
 func (s *site) closeClass(class string) {
 	type report struct{ Effect struct{ Due placeCounts } }
 	preview := decode[report](s.life, s.run("retention", "set", class, "--close", "--dry-run", "-o", "json").out)[0].Effect.Due.byName()
 	s.setClass(class, model.Class{Keep: s.short, Closed: true})
-	due := s.model.Count(s.model.Where(func(v *model.Version) bool { return v.Class == class && s.moment().Due(v) }))
-	if !maps.Equal(preview, due) {
-		s.t.Fatalf("the dry run counts %+v, but the change makes %+v due", preview, due)
+	if len(preview) > 0 {
+		s.t.Fatalf("the dry run counts %+v", preview)
 	}
 }

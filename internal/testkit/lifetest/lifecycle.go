@@ -5,7 +5,10 @@ import (
 	"net/http"
 	"time"
 
+	"graven"
+	"graven/cosign/timestamps"
 	"graven/internal/testkit/lifetest/model"
+	"graven/server"
 )
 
 // expireObjects sets a lifecycle rule by which S3 deletes the objects of a prefix after two days. A disposal must delete
@@ -18,7 +21,17 @@ func (l *life) expireObjects() {
 		name := l.unique(prefix)
 		c.upload(&model.Version{Place: inbox.name, Name: name, Class: inbox.class, Text: large(name)[:model.SmallValue/2]})
 	}
-	s.connect(func(c *session) {
+	if s.server != nil { // it has no schedule, whose disposals the model could not follow
+		s.connect(func(c *session) {
+			if r := c.s3(http.MethodPut, "?lifecycle", fmt.Sprintf(rule, prefix)); r.status != http.StatusBadRequest {
+				l.t.Fatalf("a lifecycle rule that nothing would run gets status %d", r.status)
+			}
+		})
+		return
+	}
+	idle := timestamps.NewSchedule(timestamps.ScheduleOptions{Leads: func(*graven.Vault) bool { return false }})
+	defer idle.Close()
+	s.connectWith(server.Options{Timestamps: idle, Schedules: server.Schedules{Dispose: day}}, func(c *session) {
 		l.logf("%s: let %s expire after 2 days", s.store, prefix)
 		c.s3(http.MethodPut, "?lifecycle", fmt.Sprintf(rule, prefix)).ok()
 		s.model.Expirations = map[string]time.Duration{prefix: 2 * day}

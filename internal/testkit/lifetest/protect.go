@@ -38,7 +38,7 @@ func (s *site) matters() []string { return slices.Sorted(maps.Keys(s.model.Holds
 
 func (s *site) hold(scope model.Scope) {
 	matter := s.unique("matter")
-	args := []string{"hold", "place", matter, "--" + scope.By, scope.Value, "--reason", "subpoena"}
+	args := []string{"hold", "place", matter, "--" + scope.By, scope.Value, "--future", "--reason", "subpoena"}
 	if !scope.Before.IsZero() {
 		args = append(args, "--since", scope.Since.Format(time.RFC3339), "--until", scope.Before.Add(-time.Second).Format(time.RFC3339))
 	}
@@ -57,7 +57,7 @@ func (s *site) release(matters ...string) {
 
 func (s *site) extend(scope model.Scope) {
 	until := s.now().Add(9 * day).Truncate(time.Second)
-	s.run("retention", "extend", "--"+scope.By, scope.Value, "--until", until.UTC().Format(time.RFC3339))
+	s.run("retention", "extend", "--"+scope.By, scope.Value, "--future", "--until", until.UTC().Format(time.RFC3339))
 	s.model.Extensions[scope] = until
 	s.counts["extension"]++
 }

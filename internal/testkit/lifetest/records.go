@@ -50,7 +50,7 @@ func (l *life) destroyVersions() {
 	}
 }
 
-// reopenAccount writes before a closing, after it, and after the reopening. Only the first may go before the next closing.
+// reopenAccount writes before a closing, after it, and after an optional reopening. Only the first may go before the next closing.
 func (l *life) reopenAccount() {
 	s, person := l.live, l.unique("customer")
 	accounts := place{l.unique("accounts") + "/", l.unique("accounts"), true}
@@ -69,8 +69,9 @@ func (l *life) reopenAccount() {
 	write()
 	closeAccount()
 	write()
-	s.run("retention", "event", "--data-subject", person, "--reopen", "--reason", "a new contract")
-	s.model.ReopenAccount(person)
+	if pick(l, false, true) {
+		s.run("retention", "event", "--data-subject", person, "--reopen", "--reason", "a new contract")
+	}
 	write()
 	l.wait(l.short)
 	s.destroy(disposal)
@@ -137,10 +138,11 @@ func (l *life) openBranch() {
 	s.release(s.matters()...)
 
 	matter := l.unique("matter")
-	s.run("hold", "place", matter, "--data-subject", v.Person, "--all-vaults", "--reason", "subpoena")
+	s.run("hold", "place", matter, "--data-subject", v.Person, "--reason", "subpoena")
 	s.model.Holds[matter] = about(v.Person)
 	inBranch("shred", "--data-subject", v.Person).exits(exitRefused)
-	s.release(matter)
+	s.run("hold", "release", matter, "--reason", "settled", "--vault", "main")
+	delete(s.model.Holds, matter)
 	s.try("shred", "--data-subject", v.Person, "--all-vaults").exits(exitRefused) // the branch still holds the person
 	s.connect(func(c *session) {
 		c.compareVersions()

@@ -61,7 +61,10 @@ func inProcess(h http.Handler) endpoint {
 }
 
 // connect runs do with the site's deployment, or else with a server in this process.
-func (s *site) connect(do func(*session)) {
+func (s *site) connect(do func(*session)) { s.connectWith(server.Options{}, do) }
+
+// connectWith is connect with options for a server in this process.
+func (s *site) connectWith(o server.Options, do func(*session)) {
 	if s.server != nil {
 		c := &http.Client{Transport: &http.Transport{}}
 		defer c.CloseIdleConnections()
@@ -71,7 +74,8 @@ func (s *site) connect(do func(*session)) {
 	store, err := local.Open(s.ctx, s.store, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	s.must(err)
 	defer func() { s.must(store.Close()) }()
-	handler, err := server.New(store, server.Options{Token: Token})
+	o.Token = Token
+	handler, err := server.New(store, o)
 	s.must(err)
 	defer handler.Close()
 	c := &session{site: s, api: inProcess(handler), bucket: inProcess(handler.S3()), opened: store}

@@ -70,7 +70,7 @@ func TestAChangeThatMakesDataDueSaysSoAndNeedsAnApproval(t *testing.T) {
 	set := func(c class) change {
 		return func(v *graven.Vault) error {
 			c.Name, c.Mode = "c", retention.Governance
-			_, err := v.Retention().SetClass(ctx, c, retention.Change{Actor: By.Actor, Reason: "r", Override: true})
+			_, err := v.Retention().SetClass(retain.DecliningFreeing(ctx), c, retention.Change{Actor: By.Actor, Reason: "r", Override: true})
 			return err
 		}
 	}
@@ -99,6 +99,7 @@ func TestAChangeThatMakesDataDueSaysSoAndNeedsAnApproval(t *testing.T) {
 		"longer period":    {class{Encrypt: true, Keep: oneDay}, set(class{Encrypt: true, Keep: year}), ""},
 		"open clear class": {class{Keep: year}, set(class{Keep: oneDay}), "unkept old/1/2"},
 		"close":            {class{Keep: oneDay}, set(class{Keep: oneDay, Closed: true}), expiry},
+		"free expired":     {class{Keep: oneDay}, set(class{Keep: oneDay, FreeExpired: true}), expiry},
 		"close encrypted":  {class{Encrypt: true, Keep: year}, set(class{Encrypt: true, Keep: year, Closed: true}), ""},
 		"close no period":  {class{}, set(class{Closed: true}), ""},
 		"prune":            {class{}, set(class{PruneAfter: oneDay}), "due old/0/1"},

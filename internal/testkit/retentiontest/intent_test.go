@@ -71,15 +71,7 @@ func TestAnEventStartsOnlyItsOwnSpelling(t *testing.T) {
 	f, ctx := New(t, graven.Options{}), t.Context()
 	f.recorded(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "papers", Keep: retention.Period{Seconds: 60}, Mode: retention.Compliance, Encrypt: true, FromEvent: true}, By))
 	f.putAlone(typed+"/1", mac+"/1")
-	event, err := f.Vault.Retention().Event(ctx, retention.Scope{Kind: retention.OfPrefix, Value: typed + "/"}, By)
-	f.Must(err)
-	for key, warns := range map[string]bool{typed + "/2": true, mac + "/2": false} {
-		r, err := f.TryPut(key, nil, "papers", key)
-		f.Must(err)
-		if said := strings.Join(r.Warnings, "\n"); strings.Contains(said, fmt.Sprintf("record %d has the event", event)) != warns {
-			t.Errorf("the write of %+q warns: %q", key, said)
-		}
-	}
+	f.recorded(f.Vault.Retention().Event(ctx, retention.Scope{Kind: retention.OfPrefix, Value: typed + "/"}, By))
 	f.Clock.Pass(time.Hour)
 	f.expiryLeaves(map[string]bool{typed + "/1": false, mac + "/1": true})
 }

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/errreason"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/record/retention"
 )
@@ -79,7 +81,7 @@ type Fixture struct {
 }
 
 // By is the author of changes in tests.
-var By = retention.Change{Actor: "officer", Reason: "a test"}
+var By = retention.Change{Actor: "officer", Reason: "a test", Future: true}
 
 // New creates a store in memory, and closes it when the test ends. Unless the options ask for it,
 // the store takes no snapshots by age: every jump of the clock would start one in the background,
@@ -121,12 +123,22 @@ func (f *Fixture) Reopen() {
 	f.use(graven.Open(context.Background(), f.Host(), f.Options))
 }
 
-// Class sets a class that keeps its values for a period such as "6y".
+// Class sets a class that keeps its values for a period such as "6y". It frees expired clear text only once it is closed.
 func (f *Fixture) Class(name, keep string, mode retention.Mode, encrypt bool) {
 	f.T.Helper()
 	period, err := retention.ParsePeriod(keep)
 	f.Must(err)
-	_, err = f.Vault.Retention().SetClass(context.Background(), retention.Class{Name: name, Keep: period, Mode: mode, Encrypt: encrypt}, By)
+	f.SetClass(retention.Class{Name: name, Keep: period, Mode: mode, Encrypt: encrypt})
+}
+
+// SetClass stores exactly these rules, also if they make stored values due.
+func (f *Fixture) SetClass(c retention.Class) {
+	f.T.Helper()
+	ctx, by := retain.DecliningFreeing(context.Background()), By
+	_, err := f.Vault.Retention().SetClass(ctx, c, by)
+	if by.Override = errors.Is(err, errreason.NeedsOverride); by.Override {
+		_, err = f.Vault.Retention().SetClass(ctx, c, by)
+	}
 	f.Must(err)
 }
 

@@ -2,6 +2,7 @@ package retentiontest
 
 import (
 	"crypto/rand"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -11,17 +12,17 @@ import (
 	"graven/record"
 )
 
-// requireLockWarning commits a transaction whose only warning must contain want.
-func (f *Fixture) requireLockWarning(tx *graven.Tx, want string) {
+// requireUnlockable commits a put that must be refused for a reason, and write nothing.
+func (f *Fixture) requireUnlockable(tx *graven.Tx, want string) {
 	f.T.Helper()
-	r, err := f.Vault.CommitAsync(f.T.Context(), tx)()
-	f.Must(err)
-	if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], want) {
-		f.T.Errorf("the warnings are %q, expected one with %q", r.Warnings, want)
+	size := f.Vault.View().Size()
+	_, err := f.Vault.CommitAsync(f.T.Context(), tx)()
+	if !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), want) || f.Vault.View().Size() != size {
+		f.T.Errorf("got %v and %d records, expected a refusal with %q and %d", err, f.Vault.View().Size(), want, size)
 	}
 }
 
-func TestSignedPutIsLockedOrWarns(t *testing.T) {
+func TestSignedPutIsLockedOrRefused(t *testing.T) {
 	t.Parallel()
 	f := New(t, graven.Options{})
 	f.mustCommit(defaultTx(lockForADay))
@@ -39,27 +40,24 @@ func TestSignedPutIsLockedOrWarns(t *testing.T) {
 		policy.Actors, policy.Refuse = []record.PolicyActor{{Actor: "officer", Keys: []string{pair.VKey}}}, refuse
 		_, err := f.Vault.SetPolicy(t.Context(), policy, number)
 		f.Must(err)
-		if all := strings.Join(f.Vault.Warnings(), "\n"); strings.Contains(all, "locks no new value") != refuse {
+		if all := strings.Join(f.Vault.Warnings(), "\n"); strings.Contains(all, "puts are refused") != refuse {
 			t.Errorf("others refused %v: the vault warns of %q", refuse, all)
 		}
 	}
 	refuseOthers(true)
-	f.requireLockWarning(signed("early"), "the policy refuses")
+	f.requireUnlockable(signed("early"), "the policy refuses")
 	refuseOthers(false)
 	first := f.mustCommit(signed("locked"))
-	f.requireLockWarning(signed("early"), "NOT locked") // a retry
 	refuseOthers(true)
-	f.requireLockWarning(signed("late"), "the policy refuses")
+	f.requireUnlockable(signed("late"), "the policy refuses")
 	if again := f.mustCommit(signed("locked")); len(first.Warnings)+len(again.Warnings) > 0 {
 		t.Errorf("a locked put warns of %q, and its retry of %q", first.Warnings, again.Warnings)
 	}
-	f.requireLock("early", 0)
 	f.requireLock("locked", 24*time.Hour)
-	f.requireLock("late", 0)
 	f.check()
 }
 
-func TestPutWarnsIfOnlyTheAuthorityCanAllowLocks(t *testing.T) {
+func TestPutIsRefusedIfOnlyTheAuthorityCanAllowLocks(t *testing.T) {
 	t.Parallel()
 	pair, err := proof.GenerateKey("board", proof.TypeEd25519, rand.Reader)
 	if err != nil {
@@ -79,8 +77,7 @@ func TestPutWarnsIfOnlyTheAuthorityCanAllowLocks(t *testing.T) {
 		f.Must(proposal.Sign(signer))
 		_, err = f.Vault.Enact(t.Context(), proposal)
 		f.Must(err)
-		f.requireLockWarning(putTx("a"), "could not switch on locks/1")
-		f.requireLock("a", 0)
+		f.requireUnlockable(putTx("a"), "must list the feature locks/1")
 		f.check()
 	}
 }

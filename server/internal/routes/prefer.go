@@ -12,6 +12,7 @@ const (
 	PreferPackage3   = "graven-package-3"   // and version 3
 	PreferPackage4   = "graven-package-4"   // and version 4
 	PreferMoves      = "graven-moves"       // disposals of version 2
+	PreferFreeing    = "graven-freeing"     // a class that frees expired clear text although the request does not say so
 )
 
 // PreferKnown has the client's newest checkpoint as its value: "VAULT SIZE ROOT".

@@ -39,13 +39,13 @@ func (in *valueInput) close() {
 	}
 }
 
-// keyNamesFile reports whether the only argument is a key that is also the name of a file.
+// keyNamesFile reports whether the only argument is a key that is also the name of a file that is not empty.
 func (in *valueInput) keyNamesFile() bool {
 	if in.at != 1 || len(in.argv) != 1 {
 		return false
 	}
 	info, err := os.Stat(in.argv[0])
-	return err == nil && !info.IsDir()
+	return err == nil && !info.IsDir() && info.Size() > 0
 }
 
 // source returns the value. A regular file keeps its type, by which an upload avoids a copy.

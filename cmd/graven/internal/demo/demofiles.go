@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/files/filetree"
 )
 
 // What the demonstration takes of a directory, and how far it looks for it.
@@ -93,13 +94,16 @@ func copyTree(ctx context.Context, dir, to string) (copied, error) {
 	return took, err
 }
 
-// copyFile copies one file; ok is false if it could not be read.
+// copyFile copies one file; ok is false if it could not be read, or an import would refuse it.
 func copyFile(from, to string) (n int64, ok bool, err error) {
 	in, err := os.Open(from)
 	if err != nil {
 		return 0, false, nil
 	}
 	defer in.Close()
+	if filetree.IsPrivateKey(in) {
+		return 0, false, nil
+	}
 	if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
 		return 0, false, err
 	}

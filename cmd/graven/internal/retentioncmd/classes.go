@@ -217,7 +217,7 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 	}
 	if c.FromOwnDate && !before.FromOwnDate {
 		a.Talk("A file has its own date only if graven import --metadata stores it, with --mail-dates for mail. Other values count from their write.\n" +
-			"A file that is older than the period has expired when it arrives, so place your holds first.")
+			"A file that is older than the period has expired when it arrives, so place your holds before the next disposal.")
 	}
 	if c.Encrypt && !before.Encrypt {
 		a.Talk("Encrypted values can be read only with the data keys in the vault's keyring, so back those up after you write.\n%s", target.SaveKeysAdvice(ctx, a))

@@ -201,10 +201,12 @@ func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Sc
 	return withScope(ctx, a, s, func(v target.Ledger) error {
 		return changeIn(ctx, a, v, reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := fn(namingOtherVaults(ctx, a, s), v, by)
-			if err != nil {
-				return seq, notFound(err, scopeHint)
-			}
 			s, dates := s.Dates()
+			if err != nil && (s.Kind == retention.OfClass || s.Kind == retention.OfDataSubject) {
+				return seq, notFound(err, scopeHint)
+			} else if err != nil {
+				return seq, notFound(err, "")
+			}
 			c, found := coverageOf(ctx, v, s), others.say(ctx, a, v, s)
 			if dates.IsZero() && !(c.empty && found) { // its count ignores dates and other spellings
 				c.say(a, s)

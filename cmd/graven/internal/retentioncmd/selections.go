@@ -43,12 +43,32 @@ func futureFlag(cmd *cobra.Command) {
 	cmd.Flags().Lookup(allVaultsName).Usage = "with --data-subject: also in the vaults that have no values of the subject yet"
 }
 
+// namesPersonOnly reports whether a command selects data subjects, and the user has typed no vault.
+func namesPersonOnly(cmd *cobra.Command, a *cli.App) bool {
+	return cmd.Flags().Changed(string(retention.OfDataSubject)) && !a.Conf.VaultFlag && !coversAllVaults(cmd)
+}
+
 // inVaultsOfPerson is [inChosenVaults], except that only a typed --vault narrows a data subject to one vault.
 func inVaultsOfPerson(cmd *cobra.Command, a *cli.App, run func(in *cli.App) error) error {
-	if cmd.Flags().Changed(string(retention.OfDataSubject)) && !a.Conf.VaultFlag && target.HasOtherVaults(cmd.Context(), a) {
+	if namesPersonOnly(cmd, a) && target.HasOtherVaults(cmd.Context(), a) {
 		return target.InEachVault(cmd.Context(), a, run)
 	}
 	return inChosenVaults(cmd, a, run)
+}
+
+// whereKept is [inVaultsOfPerson] for a hold or an extension. It does not open other vaults if none of them has the subject,
+// and refuses if only vaults that the caller cannot list may have it.
+func whereKept(cmd *cobra.Command, a *cli.App, s retention.Scope, run func(in *cli.App) error) error {
+	if s, _ = s.Dates(); namesPersonOnly(cmd, a) {
+		switch plan, _ := target.PlanErasure(cmd.Context(), a, s.Value); { // without a plan, each vault is asked
+		case plan != nil && !plan.Elsewhere:
+			return run(a)
+		case plan != nil && !target.HasOtherVaults(cmd.Context(), a):
+			return cli.WithHint(fmt.Errorf("%w: vaults that you do not administer may have %v too", graven.ErrDenied, s),
+				"Nothing was written. For this vault alone, add --vault "+cli.Quote(a.Conf.Vault)+".")
+		}
+	}
+	return inVaultsOfPerson(cmd, a, run)
 }
 
 // keepEach places a hold or an extension on each scope.
@@ -56,15 +76,15 @@ func keepEach(cmd *cobra.Command, a *cli.App, scopes []retention.Scope, keep fun
 	future, _ := cmd.Flags().GetBool("future")
 	if len(scopes) > 1 || coversAllVaults(cmd) && !future {
 		for _, s := range scopes {
-			if err := inVaultsOfPerson(cmd, a, func(in *cli.App) error { return checkKept(cmd.Context(), in, s, future) }); err != nil {
+			if err := whereKept(cmd, a, s, func(in *cli.App) error { return checkKept(cmd.Context(), in, s, future) }); err != nil {
 				return err
 			}
 		}
 	}
 	return eachScope(cmd.Context(), a, scopes, nil, func(s retention.Scope) error {
-		return inVaultsOfPerson(cmd, a, func(in *cli.App) error {
+		return whereKept(cmd, a, s, func(in *cli.App) error {
 			err := keep(in, s, future || coversAllVaults(cmd))
-			if errors.Is(err, graven.ErrConflict) && (in != a || len(scopes) > 1) { // so the command can be repeated with more
+			if errors.Is(err, graven.ErrConflict) && (coversAllVaults(cmd) || namesPersonOnly(cmd, a) || len(scopes) > 1) { // so the command can be repeated with more
 				in.Talk("%s", cli.OneLine(err.Error()))
 				return nil
 			}

@@ -72,7 +72,6 @@ type Version struct {
 	// Start is when its period starts, if not with its write. Waits is set while it waits for an event instead.
 	Start time.Time
 	Waits bool
-	Late  bool // it was written after its account was closed, and that has not reopened
 
 	Compressed  bool // it is a batch whose Text is stored as gzip
 	EncodedSize int  // of a row or a batch, as a reader gets it
@@ -105,19 +104,18 @@ type Vault struct {
 	Expirations map[string]time.Duration // S3's lifecycle rules, by prefix
 	Versions    []*Version               // from the oldest to the newest
 	Closed      bool
-	Left        map[string]bool // the people whose accounts are closed
 }
 
 // New returns an empty vault.
 func New() *Vault {
-	return &Vault{Classes: map[string]Class{}, Holds: map[string]Scope{}, Extensions: map[Scope]time.Time{}, Left: map[string]bool{}}
+	return &Vault{Classes: map[string]Class{}, Holds: map[string]Scope{}, Extensions: map[Scope]time.Time{}}
 }
 
 // Clone returns an independent copy, as a backup is one.
 func (m *Vault) Clone() *Vault {
 	c := &Vault{
 		Classes: maps.Clone(m.Classes), Holds: maps.Clone(m.Holds), Extensions: maps.Clone(m.Extensions),
-		Expirations: maps.Clone(m.Expirations), Closed: m.Closed, Left: maps.Clone(m.Left),
+		Expirations: maps.Clone(m.Expirations), Closed: m.Closed,
 	}
 	for _, v := range m.Versions {
 		c.Versions = append(c.Versions, new(*v))

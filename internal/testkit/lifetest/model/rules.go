@@ -88,9 +88,7 @@ func (m Moment) Prunable(v *Version) bool {
 
 // Due reports whether a disposal may destroy a version.
 func (m Moment) Due(v *Version) bool {
-	c := m.Classes[v.Class]
-	expires := c.Encrypt || c.Closed || c.FreeExpired
-	return m.Prunable(v) || expires && m.Expired(v)
+	return m.Prunable(v) || m.Expired(v)
 }
 
 // Fate is what a command does to a version.
@@ -144,7 +142,7 @@ func (m Moment) ByExpiry(v *Version) Fate {
 // ByDisposal is the fate of a version in a disposal.
 func (m Moment) ByDisposal(v *Version) Fate {
 	c := m.Classes[v.Class]
-	free := m.Prunable(v) || (c.Closed || c.FreeExpired) && m.Expired(v)
+	free := m.Prunable(v) || (c.Closed || !c.Encrypt) && m.Expired(v)
 	needed := m.Any(func(o *Version) bool {
 		counts := o.State == Readable || m.Kept(o) // a later hold also covers the bytes of an erased version
 		return o.Text == v.Text && o.Class == v.Class && counts && !m.Due(o)

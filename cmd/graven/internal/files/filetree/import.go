@@ -193,7 +193,7 @@ func (im *importer) file(n *node, path string) error {
 		return nil
 	}
 	defer in.Close()
-	if isPrivateKey(in, n) {
+	if IsPrivateKey(in) {
 		im.fail(n, path, errPrivateKey)
 		return nil
 	}

@@ -64,11 +64,11 @@ var privateKeys = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\A\x{feff}?(\s*#.*\n)*\s*(PRIVATE\+KEY\+|AGE-SECRET-KEY-|graven-master-key \d|graven-keyring \d)`)
 })
 
-// isPrivateKey recognizes a key file by its extension, which also finds encrypted keys, or by its text.
-func isPrivateKey(in *os.File, n *node) bool {
-	start := make([]byte, min(n.size, 1<<10))
-	read, _ := in.ReadAt(start, 0) // storing the file reports the error
-	return strings.HasSuffix(n.Name, ".skey") || privateKeys().Match(start[:read])
+// IsPrivateKey recognizes a key file by its extension, which also finds encrypted keys, or by its text.
+func IsPrivateKey(in *os.File) bool {
+	var start [1 << 10]byte
+	n, _ := in.ReadAt(start[:], 0) // whoever reads the file next gets the error
+	return strings.HasSuffix(in.Name(), ".skey") || privateKeys().Match(start[:n])
 }
 
 // metadataIsStale reports whether an earlier import recorded metadata that no longer describes the
