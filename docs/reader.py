@@ -4,8 +4,8 @@
 Usage: python3 docs/reader.py [--vkey KEY|@FILE]... VAULT-FOLDER...
 
 It replays log/ and blocks/, compares the log with the signed checkpoint, and prints the size, the root and the state
-root of each vault. The signature must be by a key of --vkey, or else of the variable GRAVEN_LOG_KEY if that has the
-log's origin, or else by a key that the log names. On standard error it says what it did not check.
+root of each vault. The signature must be by a key of --vkey, or else of the variable GRAVEN_LOG_KEY, or else by a
+key that the log names. On standard error it says what it did not check.
 
 Exit codes: 0 genuine, 1 changed or damaged, 2 wrong use, 4 cannot tell.
 """
@@ -279,9 +279,6 @@ class Vault:
         text, origin, _, root, signatures = note.groups()
         check(len(lines) == self.signed_size, "checkpoint: it covers %d records, but the log has %d" % (self.signed_size, len(lines)))
         check(root == tree.root(), "checkpoint: the root of the log is " + tree.root())
-        if is_key_from_variable and all(name != origin for name, _ in self.trusted):    # it may be meant for another vault
-            print("warning: GRAVEN_LOG_KEY has no key of the log %a, so the signature was not compared with it (--vkey makes a key a requirement)" % origin, file=sys.stderr)
-            self.trusted = {}
         keys, count = self.trusted or self.own_keys, 0
         for _, name, encoded in (line.split(" ") for line in signatures.split("\n")[:-1]):
             signature = base64.b64decode(encoded, validate=True)
@@ -559,15 +556,11 @@ def verdict(folder, trusted):           # the exit code, and what to say about i
 
 try:
     trusted, folders = read_arguments(sys.argv[1:])
+    if not trusted and os.environ.get("GRAVEN_LOG_KEY"):
+        trusted = read_vkeys(os.environ["GRAVEN_LOG_KEY"])
 except (ValueError, OSError) as e:
     print("usage: python3 docs/reader.py [--vkey KEY|@FILE]... VAULT-FOLDER...\n%s" % e, file=sys.stderr)
     sys.exit(2)
-is_key_from_variable = not trusted and bool(os.environ.get("GRAVEN_LOG_KEY"))
-if is_key_from_variable:
-    try:
-        trusted = read_vkeys(os.environ["GRAVEN_LOG_KEY"])
-    except (ValueError, OSError) as e:
-        print("warning: GRAVEN_LOG_KEY cannot be read: %s" % e, file=sys.stderr)
 codes = set()
 for folder in folders:
     code, text = verdict(folder, trusted)

@@ -91,11 +91,7 @@ while [ "$left" -gt 0 ]; do # takes the options out of the arguments
 	shift
 	left=$((left - 1))
 done
-from_variable=''
-if [ -z "$VKEYS" ] && [ -n "${GRAVEN_LOG_KEY-}" ]; then
-	from_variable=1
-	if (add_vkey "$GRAVEN_LOG_KEY") 2>/dev/null; then add_vkey "$GRAVEN_LOG_KEY"; fi
-fi
+if [ -z "$VKEYS" ] && [ -n "${GRAVEN_LOG_KEY-}" ]; then add_vkey "$GRAVEN_LOG_KEY"; fi
 case ${1-} in
 '' | -h | --help) die "usage: sh rescue.sh OUT [--vkey KEY|@FILE] [--vault DIR] [--keyring DIR] [--master FILE] [--master-key-file FILE] [--recovery-key FILE]   (OUT: the folder to write to)" ;;
 /*) OUT=$1 ;;
@@ -548,7 +544,7 @@ read_vkeys() { # sets log_keys: NAME+ID+hex of each key that can sign a log; tho
 		id=$({ say "$name" && from_hex "$key"; } | sha256sum | cut -c1-8)
 		case $one in "$name+$id+"*) if is_hex "${key#01}" 64; then log_keys=$log_keys$name+$id+${key#01}$NL; fi ;; esac
 	done
-	[ -n "$log_keys$from_variable" ] || die "--vkey: expected the log's verifier key, which is the first line of \`graven key\`, or @FILE with that line"
+	[ -n "$log_keys" ] || die "--vkey: expected the log's verifier key, which is the first line of \`graven key\`, or @FILE with that line"
 }
 ed25519() { # KEY SIGNATURE, in hex: is it a signature of standard input?
 	cat >"$W/message"
@@ -579,13 +575,6 @@ check_signature() { # sets unverified to what the keys of --vkey could not confi
 		unverified="checkpoint: it is missing, so the root has nothing to agree with, and the log may have been shortened or rewritten"
 		return
 	fi
-	case $from_variable$NL$log_keys in
-	1*"$NL$cp_origin+"*) ;;
-	1*) # the variable may be meant for another vault
-		say "rescue.sh: warning: GRAVEN_LOG_KEY has no key of this log, so the signature was not compared with it (--vkey makes a key a requirement)" >&2
-		log_keys=''
-		;;
-	esac
 	if [ -z "$log_keys" ]; then
 		say "signed  NOT VERIFIED: anyone could have written this log; to verify its signature, add --vkey KEY or --vkey @FILE"
 		return

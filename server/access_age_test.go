@@ -84,7 +84,8 @@ func TestFollowOnACutOffNode(t *testing.T) {
 		{"bounded=1h", false, time.Hour, time.Minute, 61 * time.Second},
 		{"eventual", false, time.Hour, time.Minute, 61 * time.Second},
 		{"eventual", true, time.Hour, time.Minute, 0},
-		{"eventual", false, time.Hour, 0, 0},
+		{"eventual", false, time.Hour, 0, 61 * time.Second},
+		{"eventual", false, time.Hour, server.NoGrantAge, 0},
 		{"", false, 8 * time.Second, time.Second, 0}, // an election
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 const (
 	// emptyFlags give the empty string a meaning that drops no protection.
 	emptyFlags = "--actor, --type, --read-for, --read-case, prove --list, prove --count, policy set --once, log --prefix, reads --prefix, " +
+		"fetch --prefix, fetch --as, " +
 		"events set --time-field, events set --time-layout, events set --zone, events set --year, events set --list-field"
 	// lastCounts are the flags that a wrapper may set and its caller override. They choose no data and no protection.
 	lastCounts = "store server token-file output actor lock-wait memory consistency listen sql-listen s3-listen debug-listen drain"

@@ -67,7 +67,7 @@ func isSet(cmd *cobra.Command, flag string) bool {
 // makesKeys reports whether a writer may create signing keys or a keyring.
 func makesKeys(cmd *cobra.Command) bool {
 	name := commandName(cmd)
-	return slices.Contains([]string{"vault create", "key rotate", "keygen", "cluster new", "cluster add"}, name) || isSet(cmd, "new-keys") || isSet(cmd, "encrypt")
+	return slices.Contains([]string{"vault create", "key rotate", "cluster new", "cluster add"}, name) || isSet(cmd, "new-keys") || isSet(cmd, "encrypt")
 }
 
 // onlyLooks reports whether the flags of a writer make it read the store's files and no more.

@@ -89,11 +89,11 @@ func byLane(s *sample) error {
 	if s.direct {
 		home = []string{"--home", s.entry.store}
 	}
-	s.local(s.t, append(append(device, "lane", "init", "--name", strings.ReplaceAll(s.id, "_", "-"), "--log-key", s.vkey), home...)...)
+	key := s.local(s.t, append(append(device, "lane", "init", "--name", strings.ReplaceAll(s.id, "_", "-"), "--log-key", s.vkey), home...)...)
 	if err := s.feed(s.value, append(device, "put", s.key(), "--reason", s.remark())); err != nil {
 		return err
 	}
-	return s.graven("", "lane", "merge", s.file(s.id))
+	return s.graven("", "lane", "merge", s.file(s.id), "--vkey", strings.TrimSpace(key))
 }
 
 func byPut(s *sample) error { return s.graven(s.value, "put", s.key(), "--reason", s.remark()) }

@@ -102,7 +102,7 @@ func (s *site) provision(t *testing.T) {
 		return
 	}
 	s.nodes = append(s.nodes, s.newNode(t, "b"), s.newNode(t, "c"))
-	args := []string{"cluster", "new", "tickets", "--shards", "1", "--sign-changes"}
+	args := []string{"cluster", "new", "tickets", "--shards", "1"}
 	for _, n := range s.nodes {
 		args = append(args, "--node", n.name+"="+n.peer)
 	}

@@ -98,10 +98,13 @@ var ways = []way{
 	{
 		name: "lane_merge", codes: exitCodes, covers: []string{"cmd/graven/internal/lanecmd", "internal/service/lanes"},
 		prepare: func(c *cell, name string) {
-			c.local(c.t, "--store", c.file(name), "--vault", c.vault, "--token-file", "token", "lane", "init", "--name", "device", "--home", c.entry.url, "--log-key", c.vkey)
+			key := c.local(c.t, "--store", c.file(name), "--vault", c.vault, "--token-file", "token", "lane", "init", "--name", "device", "--home", c.entry.url, "--log-key", c.vkey)
+			c.write(c.t, c.file(name+".vkey"), key)
 			c.local(c.t, "--store", c.file(name), "--vault", c.vault, "put", name, c.write(c.t, c.file(name+".txt"), "a value"))
 		},
-		write: func(c *cell, as login, name string) error { return c.commandAs(as, "lane", "merge", c.file(name)) },
+		write: func(c *cell, as login, name string) error {
+			return c.commandAs(as, "lane", "merge", c.file(name), "--vkey", "@"+c.file(name+".vkey"))
+		},
 	},
 	{
 		name: "ingest", codes: exitCodes,

@@ -83,7 +83,7 @@ func (d *Deployment) makeTickets() error {
 	}
 	// The tickets outlast this process and its reservations. On a loopback address of their own, their ports stay free.
 	host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
-	args := []string{"cluster", "new", d.path("tickets"), "--sign-changes"}
+	args := []string{"cluster", "new", d.path("tickets")}
 	for _, name := range nodeNames {
 		address, err := proctest.Reserve()
 		if err != nil {

@@ -49,8 +49,7 @@ func TestVerdictsWithoutAFeature(t *testing.T) {
 		{rewritten, readertest.Changed, "", ofFolders},
 		{keyInVariable(rewritten), readertest.Changed, "", ofFolders},
 		{otherLog, readertest.Changed, "", ofFolders},
-		{keyInVariable(otherLog), readertest.Genuine, "warning: GRAVEN_LOG_KEY .* compared with it .*--vkey", ofFolders},
-		{absentKeyInVariable, readertest.Genuine, "warning: GRAVEN_LOG_KEY .* compared with it .*--vkey", ofFolders},
+		{keyInVariable(otherLog), readertest.Changed, "", ofFolders},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -147,12 +146,6 @@ func keyInVariable(f forgery) forgery {
 		return forged
 	}}
 }
-
-var absentKeyInVariable = forgery{"a variable that names no file", func(s *specimen) readertest.Sample {
-	sample := otherLog.make(s)
-	sample.Env, sample.VKey = []string{"GRAVEN_LOG_KEY=@" + s.path("absent")}, ""
-	return sample
-}}
 
 // TestReadersOfReleasedData gives the packages and vaults that releases have written to the readers of those.
 func TestReadersOfReleasedData(t *testing.T) {

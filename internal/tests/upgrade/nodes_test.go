@@ -2,6 +2,7 @@ package upgrade_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -100,6 +101,15 @@ func newCluster(t *testing.T, r formatgate.Release, env ...string) *cluster {
 		line += fmt.Sprintf(" --node %s=%s", name, proctest.Address(t))
 	}
 	c.shell.as(r).run(line)
+	for _, n := range c.nodes { // the tests of the gate begin with a cluster that every release can run
+		name := c.shell.path("tickets/" + n.name + "/cluster.json")
+		text, err := os.ReadFile(name)
+		var ticket map[string]json.RawMessage
+		must(t, errors.Join(err, json.Unmarshal(text, &ticket)))
+		delete(ticket, "membership")
+		text, err = json.Marshal(ticket)
+		must(t, errors.Join(err, os.WriteFile(name, text, 0o600)))
+	}
 	c.start(t, r, c.nodes...)
 	c.at(t, c.nodes[0]).run("vault create main >vkey")
 	return c

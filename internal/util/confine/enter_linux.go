@@ -120,3 +120,14 @@ func dropCapabilities() error {
 	}
 	return nil
 }
+
+// Available returns an error if this kernel, or a container around this process, lacks a part of what [Enter] uses.
+func Available() error {
+	if _, err := ll.LandlockGetABIVersion(); err != nil {
+		return fmt.Errorf("the kernel offers no Landlock: %w", err)
+	}
+	if _, err := unix.PrctlRetInt(unix.PR_GET_SECCOMP, 0, 0, 0, 0); err != nil {
+		return fmt.Errorf("the kernel offers no seccomp: %w", err)
+	}
+	return nil
+}

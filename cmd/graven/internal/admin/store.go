@@ -55,7 +55,7 @@ func initCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if !ifMissing || cli.Kept(a.Conf.Store) == "" {
-				if err := target.CheckSigner(cmd.Context(), a, origin); err != nil {
+				if err := target.CheckSigner(cmd.Context(), a, origin, cmd.Flags().Changed("signer-socket")); err != nil {
 					return err
 				}
 			}
@@ -157,7 +157,7 @@ func vaultCommand(a *cli.App) *cobra.Command {
 				a.Unverified("the new vault's key")
 				return welcome(a, cmp.Or(a.Conf.Server, a.Conf.Store), v)
 			}
-			if err := target.CheckSigner(cmd.Context(), a, origin); err != nil {
+			if err := target.CheckSigner(cmd.Context(), a, origin, cmd.Flags().Changed("signer-socket")); err != nil {
 				return err
 			}
 			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {

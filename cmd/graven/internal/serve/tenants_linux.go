@@ -15,12 +15,16 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/console"
+	"graven/internal/util/confine"
 	"graven/tenants"
 )
 
 // Serve gives each store in a folder a process of its own.
 func (tenancy) Serve(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if err := cli.WantDirectory("--tenants", o.tenants); err != nil {
+		return err
+	}
+	if err := o.checkSandbox(); err != nil {
 		return err
 	}
 	settings, err := tenantSettings(a, o)
@@ -133,8 +137,17 @@ func (tenancy) Check(ctx context.Context, p *preflight) {
 		_, err = o.workers.destinations(p.app)
 	}
 	p.judge("settings of the tenants", "their directories and lists are valid", err)
+	p.judge("apart "+o.apart, "the kernel has what that level requires of it", o.checkSandbox())
 	p.report(checkSkipped, "workers", "each tenant's isolation, secrets, vaults, witnesses, time-stamp authorities, anchors and nodes; "+
 		"for one store, run graven serve --check --store DIR as its owner")
+}
+
+// checkSandbox refuses a machine on which no worker could reach the level of --apart.
+func (o *serveOptions) checkSandbox() error {
+	if err := confine.Available(); err != nil && o.apart != "W0" {
+		return cli.WithHint(cli.Usage("tenants are served only in a sandbox, and %w", err), "To serve them without one, add --apart W0.")
+	}
+	return nil
 }
 
 // listenFile listens for another process, which is given the file; until it answers, clients wait.

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ const (
 	// While another process has the store, a command looks for the socket at this interval, and for this long.
 	lookEvery, lookFor = 20 * time.Millisecond, time.Second
 	// publishWithin bounds the wait for a server whose disk hangs.
-	publishWithin = 30 * time.Second
+	publishWithin = 10 * time.Second
 )
 
 // Served reports whether the command works through a server: that of --server, or the store's own after [Choose].
@@ -39,7 +40,7 @@ func RemembersLog(v Ledger) bool {
 // Choose decides how a command that is going to write reaches the store: through its server if one runs, and otherwise
 // through its files. Commands that only read need no choice, because they can always use the files.
 //
-// The caller must call end when the command is done. The next command then finds what this one has written.
+// The caller must call end when the command is done.
 func Choose(ctx context.Context, a *cli.App) (end func()) {
 	if a.Conf.Server != "" {
 		return func() {}
@@ -53,25 +54,32 @@ func Choose(ctx context.Context, a *cli.App) (end func()) {
 		last, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })() // a signal leaves less time
-		_ = Publish(last, a.Conf.Store)                                                // only for readers that cannot use the socket, who otherwise wait a second
+		// This is for tools that copy the files next, such as cp. A command that reads asks again, and reports a failure.
+		_ = Publish(last, a.Conf.Store)
 	}
 }
 
-// Publish makes a store's server, if one runs, write out all that it has acknowledged. A reader of the store's files would
+// Publish returns when a reader of a store's files sees all that its writer, if it has one, has acknowledged. It would
 // otherwise miss up to a second of writes.
 func Publish(ctx context.Context, store string) error {
-	ctx, cancel := context.WithTimeout(ctx, publishWithin)
-	defer cancel()
-	socket, err := storesocket.Find(ctx, store, "")
-	if err != nil {
+	if !IsLocked(store) {
 		return nil
 	}
-	defer socket.Close()
-	if err := socket.Publish(ctx); err != nil && IsLocked(store) { // a server that has ended has published
-		return cli.WithHint(&AnsweredError{fmt.Sprintf("store %s: the result may lack the newest writes, because its server has not published them: %v", store, err), graven.ErrBusy},
-			"Look at the server's log, and run the command again.")
+	within, cancel := context.WithTimeout(ctx, publishWithin)
+	defer cancel()
+	socket, err := storesocket.Find(within, store, "")
+	if err == nil {
+		defer socket.Close()
+		err = socket.Publish(within)
+	} else {
+		err = storesocket.AwaitPublished(within, store, func() bool { return IsLocked(store) })
 	}
-	return nil
+	if err == nil || !IsLocked(store) { // a writer that has ended has published
+		return nil
+	}
+	return cmp.Or(ctx.Err(), cli.WithHint(
+		&AnsweredError{fmt.Sprintf("store %s: the result may lack the newest writes, because its writer has not published them: %v", store, err), graven.ErrBusy},
+		"Look at the log of the process that has the store, and run the command again."))
 }
 
 // awaitSocket returns nil unless a server has the store. It waits a moment, because the holder of the lock may be a

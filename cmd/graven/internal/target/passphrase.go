@@ -169,7 +169,7 @@ const signerStartsWithin = 2 * time.Second
 
 // CheckSigner is for a command that creates a vault. It refuses if the signer of the settings is down, or would protect
 // nothing of a vault for which it was asked.
-func CheckSigner(ctx context.Context, a *cli.App, origin string) error {
+func CheckSigner(ctx context.Context, a *cli.App, origin string, typed bool) error {
 	if a.Conf.SignerSocket == "" {
 		return nil
 	}
@@ -183,12 +183,12 @@ func CheckSigner(ctx context.Context, a *cli.App, origin string) error {
 			return cli.WithHint(err, "Nothing was created. Start the signer with graven signer, or leave out --signer-socket to keep the signing keys in the store.")
 		}
 	}
-	if origin == "" { // the vault makes its keys, and hands them over later
+	if origin == "" && !typed { // the setting is for other vaults, until this one hands its log over
 		return nil
 	}
 	if keys, err := remote.FirstKeys(origin); err != nil || len(keys) > 0 || !remote.LacksMasterKey(ctx) {
 		return nil // the engine reports the error
 	}
 	return cli.WithHint(cli.Usage("the signer has no unused keys named %q, so the vault's signing keys would be files in the store", origin),
-		"Nothing was created. Make those keys as \"graven manual keys\" describes, or leave out --signer-socket.")
+		"Nothing was created. Give the name of the signer's keys in --origin, or leave out --signer-socket; see \"graven manual key-devices\".")
 }
