@@ -177,7 +177,7 @@ func TestAway(t *testing.T) {
 			stops(t, o, audit.ErrAway)
 		}
 	}
-	s.show(must(server.New(old.store, server.Options{Token: token, Cluster: behind{}})))
+	s.show(must(server.New(old.store, server.Options{Token: token, Cluster: behind{}, MaxGrantAge: server.NoGrantAge})))
 	stops(t, o, audit.ErrAway)
 	s.show(except(l, "/tile/", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	hasty, stranger := o, o

@@ -86,7 +86,7 @@ func twoNodes(t *testing.T) (a, b *regionNode) {
 	a.other, b.other = b, a
 	for _, n := range []*regionNode{a, b} {
 		n.Region, n.store, n.services = new(cluster.Node), store, map[string]http.Handler{}
-		n.Server, err = server.New(store, server.Options{Token: server.NewToken(), Cluster: n})
+		n.Server, err = server.New(store, server.Options{Token: server.NewToken(), Cluster: n, MaxGrantAge: server.NoGrantAge})
 		check(nil, err)
 		t.Cleanup(n.Close)
 	}

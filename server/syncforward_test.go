@@ -34,7 +34,7 @@ func TestBothNodesCheckAnEdge(t *testing.T) {
 		for _, name := range mirrors {
 			edges = append(edges, server.Edge{Mirror: name, Credential: "cert:dns:edge.example"})
 		}
-		s, err := server.New(n.store, server.Options{Token: server.NewToken(), Cluster: n, Edges: func() []server.Edge { return edges }})
+		s, err := server.New(n.store, server.Options{Token: server.NewToken(), Cluster: n, MaxGrantAge: server.NoGrantAge, Edges: func() []server.Edge { return edges }})
 		if err != nil {
 			t.Fatal(err)
 		}

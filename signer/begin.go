@@ -4,41 +4,22 @@ package signer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
-	"graven"
 	"graven/proof"
 )
 
 // FirstKeys returns the verifier keys that the signer holds for an origin that it has never signed. A new vault with that
-// origin uses them. If the origin was signed and a device holds a key for it, the error matches [graven.ErrRefused]. If a
-// signer with devices has stopped answering, it is only [graven.ErrBusy], so that the vault gets no key files instead.
+// origin uses them. If the origin was signed and a device holds a key for it, the error matches [graven.ErrRefused].
 func (c *Client) FirstKeys(origin string) ([]string, error) {
 	status, answer, err := c.ask(http.MethodGet, "/first-keys?origin="+url.QueryEscape(origin), nil)
 	if status == http.StatusNotFound { // an older signer
 		return nil, nil
 	}
-	if errors.Is(err, graven.ErrNoSigner) && c.hasDevices.Load() {
-		return nil, fmt.Errorf("%w: the signer may have a key for %q in a device; start it and try again: %v", graven.ErrBusy, origin, err)
-	}
 	return strings.Fields(answer), err
-}
-
-// devicesHeader is in every answer of a signer that has a key in a device.
-const devicesHeader = "Graven-Devices"
-
-func (s *Signer) announcingDevices(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if slices.ContainsFunc(s.keys.all(), func(k *key) bool { return k.device != nil }) {
-			w.Header().Set(devicesHeader, "1")
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // Begin makes head the start of a log, if the signer has never signed its origin. Otherwise it changes nothing. It is

@@ -14,7 +14,6 @@ import (
 	"net/url"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"graven"
 	"graven/merkle"
@@ -27,8 +26,6 @@ import (
 type Client struct {
 	socket string
 	http   *http.Client
-
-	hasDevices atomic.Bool // the signer has said so in some answer
 
 	mu   sync.Mutex
 	last map[string]uint64 // guarded by mu: the size that was signed last, by origin, as far as it is known here
@@ -82,9 +79,6 @@ func (c *Client) askWithin(ctx context.Context, method, path string, body []byte
 		return 0, "", away(err)
 	}
 	defer got.Body.Close()
-	if got.Header.Get(devicesHeader) != "" {
-		c.hasDevices.Store(true)
-	}
 	b, err := io.ReadAll(io.LimitReader(got.Body, maxBody))
 	if err != nil {
 		return 0, "", away(err)

@@ -126,9 +126,8 @@ func TestFirstKeys(t *testing.T) {
 	create("c", "files", nil)
 	create("d", "files", nil)
 	d.end()
-	d.client.hasDevices.Store(false) // as with a signer that has only key files
-	create("e", "example.com/signer-down", nil)
-	for name, own := range map[string]bool{"main": true, "c": false, "d": true, "e": true} {
+	create("e", "example.com/signer-down", graven.ErrNoSigner)
+	for name, own := range map[string]bool{"main": true, "c": false, "d": true} {
 		if s.Describe(name).Keys != own {
 			t.Errorf("vault %s has its own keys: %v", name, !own)
 		}

@@ -72,7 +72,7 @@ func (s *Signer) Serve(ctx context.Context, l net.Listener, log *slog.Logger) er
 	if s.master != nil {
 		mux.Handle("POST /master-key", answer(s.masterKey))
 	}
-	h := &http.Server{Handler: s.announcingDevices(mux), ReadTimeout: patience, WriteTimeout: patience, IdleTimeout: time.Hour, MaxHeaderBytes: 8 << 10, Protocols: overSocket(), ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelInfo)}
+	h := &http.Server{Handler: mux, ReadTimeout: patience, WriteTimeout: patience, IdleTimeout: time.Hour, MaxHeaderBytes: 8 << 10, Protocols: overSocket(), ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelInfo)}
 	ended := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(ended)

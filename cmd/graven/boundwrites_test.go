@@ -149,7 +149,7 @@ func TestBoundLaneWrites(t *testing.T) {
 		h, folder := s.atHome(remote)
 		s.save("usb/.keep", "")
 		s.do("", "L lane send files:$D/usb", 0, "")
-		s.do("", h+"lane merge files:$D/usb --reason evening", 0, "has 6 values in clear text")
+		s.do("", h+"lane merge files:$D/usb --reason evening --vkey $D/laptop$K", 0, "has 6 values in clear text")
 		s.do("", h+"lane merge files:$D/usb", 0, "0 transactions applied")
 		s.do("", h+"history charts/ann/1", 0, `reason: "visit; evening"`)
 		s.do("", h+"lane origin charts/ann/1", 0, "lane laptop")

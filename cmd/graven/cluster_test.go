@@ -49,6 +49,12 @@ func freeAddress(t testing.TB) string { return proctest.Address(t) }
 // a,region=eu.
 func newMachines(t testing.TB, names ...string) *machines {
 	t.Helper()
+	return foundMachines(t, func(*machines) {}, names...)
+}
+
+// foundMachines is newMachines with a step between making the tickets and starting the nodes.
+func foundMachines(t testing.TB, prepare func(*machines), names ...string) *machines {
+	t.Helper()
 	m := &machines{t: t, dir: t.TempDir(), nodes: map[string]*machine{}}
 	if err := os.WriteFile(m.path("token"), []byte(clusterToken), 0o600); err != nil {
 		t.Fatal(err)
@@ -61,6 +67,7 @@ func newMachines(t testing.TB, names ...string) *machines {
 		args = append(args, "--node", strings.TrimSuffix(name+"="+n.peers+",api=http://"+n.api+","+more, ","))
 	}
 	mustRun(t, "", args...)
+	prepare(m)
 	m.start(slices.Collect(maps.Values(m.nodes))...) // none begins before all are there
 	m.vkey = strings.TrimSpace(m.ask(names[0], "vault", "create", "main"))
 	return m
@@ -268,7 +275,7 @@ func TestCluster(t *testing.T) {
 	moved := m.nodes["c"]
 	m.stop(moved, syscall.SIGTERM)
 	moved.peers = freeAddress(t)
-	m.ask("b", "cluster", "address", "c", moved.peers)
+	m.ask("b", "cluster", "address", "c", moved.peers, "--authority", m.path("tickets/authority"))
 	l = m.load("moved")
 	l.wait(t, 20)
 	m.start(moved)
@@ -302,7 +309,7 @@ func TestCluster(t *testing.T) {
 	for _, name := range []string{"a", "c"} {
 		m.eventually(name, func(out string) bool { return strings.Contains(out, "b does not answer") }, "cluster", "status")
 	}
-	m.ask("a", "cluster", "remove", "b")
+	m.ask("a", "cluster", "remove", "b", "--authority", m.path("tickets/authority"))
 	delete(m.nodes, "b")
 
 	next := &machine{name: "d", peers: freeAddress(t), api: freeAddress(t)}

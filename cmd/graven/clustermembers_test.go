@@ -2,6 +2,8 @@ package main
 
 import (
 	"crypto/tls"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 )
@@ -18,7 +21,19 @@ import (
 func TestSignedMembers(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	m := newMachines(t, "a", "b", "c")
+	m := foundMachines(t, func(m *machines) { // as a release up to 0.5.0 makes the tickets
+		for name := range m.nodes {
+			var ticket map[string]json.RawMessage
+			file := m.path("tickets/" + name + "/cluster.json")
+			cli.Must(json.Unmarshal(readFile(t, file), &ticket))
+			if ticket["membership"] == nil {
+				t.Fatal("the ticket of a new cluster has no signed membership")
+			}
+			delete(ticket, "membership")
+			text, err := json.Marshal(ticket)
+			cli.Must(errors.Join(err, os.WriteFile(file, text, 0o600)))
+		}
+	}, "a", "b", "c")
 	authority := "--authority=" + m.path("tickets/authority")
 	try := func(args ...string) (string, int) {
 		args = append([]string{"--server", "http://" + m.nodes["a"].api, "--token-file", m.path("token"), "cluster"}, args...)
@@ -43,7 +58,7 @@ func TestSignedMembers(t *testing.T) {
 	shows := func(text string) { t.Helper(); succeeds(text, "status") }
 	shows("changes are not signed")
 	refused("lists the nodes", "remove", "typo")
-	mustRun(t, "", "cluster", "new", m.path("other"), "--sign-changes", "--node", "a="+m.nodes["a"].peers)
+	mustRun(t, "", "cluster", "new", m.path("other"), "--node", "a="+m.nodes["a"].peers)
 	refused("does not trust it", "sign-changes", "--authority", m.path("other/authority"))
 	succeeds("", "sign-changes", authority)
 	shows("changes are signed")

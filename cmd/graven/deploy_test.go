@@ -249,7 +249,7 @@ func exported(t *testing.T) map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := server.New(store, server.Options{Token: "a-token-of-the-tests", Cluster: healthy{}, Timestamps: stampedOnce(t, v), Schedules: server.Schedules{Shred: time.Hour}})
+	s, err := server.New(store, server.Options{Token: "a-token-of-the-tests", Cluster: healthy{}, MaxGrantAge: server.NoGrantAge, Timestamps: stampedOnce(t, v), Schedules: server.Schedules{Shred: time.Hour}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func (s laneScene) save(name, text string) {
 	cli.Must(os.WriteFile(name, []byte(text), 0o600))
 }
 
-// do runs a line in which $D is the folder, and L selects the store "laptop". It expects an exit code and a text in
+// do runs a line in which $D is the folder, $K the verifier key below a store, and L selects the store "laptop". It expects an exit code and a text in
 // either output, and returns the standard output.
 func (s laneScene) do(in, line string, code int, text string) string {
 	s.t.Helper()
@@ -47,7 +47,7 @@ func (s laneScene) do(in, line string, code int, text string) string {
 	var out, errOut strings.Builder
 	words := strings.Fields(line)
 	for i := range words {
-		words[i] = strings.NewReplacer("$D", s.dir, "~", " ").Replace(words[i])
+		words[i] = strings.NewReplacer("$D", s.dir, "$K", "/vaults/main/meta/keys/pub/log.vkey", "~", " ").Replace(words[i])
 	}
 	got := runFor(s.t.Context(), s.t, words, strings.NewReader(in), &out, &errOut)
 	if got != code || !strings.Contains(out.String()+errOut.String(), text) {
@@ -99,7 +99,10 @@ func TestLaneWritesAndRefusals(t *testing.T) {
 	s.do("", "L lane refresh --home $D/other", cli.ExitConflict, "copying home")
 
 	s.do("", "L export $D/before", 0, "")
-	s.do("", "lane merge $D/laptop", 0, "5 transactions applied, 0 conflicts")
+	before := s.do("", "checkpoint", 0, "")
+	s.do("", "lane merge $D/laptop", cli.ExitDenied, "home does not know it")
+	s.do("", "checkpoint", 0, before)
+	s.do("", "lane merge $D/laptop --vkey $D/laptop$K", 0, "5 transactions applied, 0 conflicts")
 	cli.Must(os.RemoveAll(filepath.Join(s.dir, "laptop/vaults/main.home")))
 	s.do("", "L list", cli.ExitNotFound, "lane refresh")
 	s.do("", "L lane refresh", 0, "unmerged   0")
@@ -126,11 +129,11 @@ func TestLaneThroughServer(t *testing.T) {
 	s.do(large, "L put a", 0, "")
 	s.do(large, "L put b", 0, "")
 	s.do("home", server+"put b", 0, "")
-	s.do("", strings.Replace(server, "merger", "reader", 1)+"lane merge $D/laptop", cli.ExitDenied, "")
+	s.do("", strings.Replace(server, "merger", "reader", 1)+"lane merge $D/laptop --vkey $D/laptop$K", cli.ExitDenied, "")
 
 	s.save("usb/other", "")
 	s.do("", "L lane send $D/usb", 0, "written")
-	s.do("", server+"lane merge $D/usb", 0, "1 transaction applied, 1 conflict")
+	s.do("", server+"lane merge $D/usb --vkey $D/laptop$K", 0, "1 transaction applied, 1 conflict")
 	s.do("", "L lane refresh --home $D/usb", 0, "conflicts  1")
 	s.do("", "--store $D/other init", 0, "")
 	fetch := fmt.Sprintf("--store $D/other fetch %s --log-key @$D/home.vkey --source-token-file $D/reader ", url)

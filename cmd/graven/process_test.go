@@ -266,7 +266,13 @@ func TestDenied(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := filepath.Join(place, "store")
+	if err := os.Mkdir(store, 0o750); err != nil { // a store that others may read
+		t.Fatal(err)
+	}
 	mustRun(t, store, "init")
+	if err := os.Chmod(store, 0o755); err != nil {
+		t.Fatal(err)
+	}
 	mustRun(t, store, "put", "k", value)
 	for _, c := range []struct {
 		code int

@@ -10,7 +10,7 @@ func TestIneffectiveServiceFlags(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for line, want := range map[string]string{
-		"serve --apart W0 --listen x":                             "note: --apart",
+		"serve --apart W0 --listen x":                             "requires --tenants",
 		"serve --cluster-listen 127.0.0.1:0":                      "requires --cluster",
 		"serve --worker-timeout 5s --listen x":                    "note: --worker-timeout",
 		"serve --tenants DIR --worker-timeout 0s":                 "at least 1s",

@@ -21,6 +21,7 @@ func (c *client) loseLast(key string, n int) (ids []string) {
 	newest := c.Vault.View().Checkpoint()
 	c.Disk = older
 	c.restart()
+	c.Must(c.Store.Release("main"))
 	_, err := c.Store.AdoptNewOrigin(c.T.Context(), "main", graven.NewOriginOptions{Reason: "a fire", Newest: [][]byte{newest}})
 	c.Must(err)
 	c.restart()

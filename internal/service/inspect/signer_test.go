@@ -2,6 +2,7 @@ package inspect_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 
@@ -18,11 +19,11 @@ func (unopenable) Check(_ context.Context, name string, _ graven.CheckOptions) (
 
 func (s unopenable) Vault(context.Context, string) (*graven.Vault, error) { return nil, s.why }
 
-func TestOnlyARefusalWarnsOfARollback(t *testing.T) {
+func TestOnlyARefusalIsARollback(t *testing.T) {
 	for why, want := range map[error]int{graven.ErrRefused: 1, graven.ErrReadOnly: 0} {
 		result := inspect.Run(t.Context(), unopenable{why}, "main", inspect.Options{Begin: func(string) {}})[0]
 		warnings := slices.DeleteFunc(result.Report.Notes, func(note string) bool { return note != inspect.SignerRefuses })
-		if result.Err != nil || len(warnings) != want {
+		if errors.Is(result.Err, graven.ErrLost) != (want == 1) || len(warnings) != want {
 			t.Errorf("%v: %d warnings, expected %d; error %v", why, len(warnings), want, result.Err)
 		}
 	}
