@@ -30,14 +30,14 @@ func TestImportDeleteFromEmptyFolder(t *testing.T) {
 	l.ok(line+" --prefix t/ --allow-empty", "1 deleted")
 }
 
-func TestImportWarnsOfSigningKeys(t *testing.T) {
+func TestImportLeavesOutSigningKeys(t *testing.T) {
 	l := newTreeLab(t)
 	l.create("d/plain")
 	l.omits("import d", "warning")
 	l.ok("backup d/bk --with-keys")
 	l.ok("keygen alice --out d/alice.txt")
 	for _, line := range []string{"import d --dry-run", "import d"} {
-		l.ok(line, "priv/log.skey is a signing key", "priv/cosigner.skey is a signing key", "d/alice.txt is a signing key")
+		l.exits(7, line, "log.skey: it holds a private key", "d/alice.txt: it holds a private key")
 	}
 	l.omits("import d --exclude *.skey --exclude alice.txt", "warning")
 }

@@ -167,7 +167,7 @@ func (c Counts) Absent() (absent []string) {
 	expected := []string{
 		"erased key", "erased object", "erased file", "erased row", "erased batch", "later tag", "lock", "hold", "release", "extension",
 		"deleted version", "shred --data-subject", "shred --expired", "dispose", "refused erasure", "write-off", "removal", "refused removal",
-		"file stored again", "failed check", "failed drill", "erased in a restore", "moved survivor", "expired object",
+		"erased file skipped", "failed check", "failed drill", "erased in a restore", "moved survivor", "expired object",
 		"erased compressed batch", "freed space", "absent index", "stale index",
 		"absent catalogue", "stale catalogue", "absent memo", "stale memo",
 		"destroyed version", "refused destruction", "file handed over by its own date",
