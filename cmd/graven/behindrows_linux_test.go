@@ -127,7 +127,7 @@ var behindRows = []behindRow{
 	{command: "grant revoke", args: "cert:dns:ann", vault: "late", writes: true},
 	{command: "snapshot make", vault: "late", writes: true},
 	{command: "snapshot drop", args: "1", vault: "late", writes: true},
-	{command: "lane merge", args: "$D/lane", vault: "late", writes: true},
+	{command: "lane merge", args: "$D/lane --vkey $D/lane/vaults/late/meta/keys/pub/log.vkey", vault: "late", writes: true},
 	{command: "lane resolve", args: "2 --take home", vault: "late", writes: true, ends: cli.ExitNotFound},
 	{command: "policy set", args: "--once x/", vault: "watched", writes: true},
 	{command: "witnesses set", args: "$D/trust --propose $NEW", vault: "late", writes: true},

@@ -90,11 +90,11 @@ func newFlagFixture(t *testing.T) flagFixture {
 	// The folder "merged" is the store with a merged write and a conflict. The folder "lane" has one more write.
 	copyPrivately(filepath.Join(dir, "merged"), s.dir)
 	merged, lane := scratchStore{t, filepath.Join(dir, "merged")}, scratchStore{t, filepath.Join(dir, "lane")}
-	lane.ok("", "lane", "init", "--home", merged.dir)
+	save("lane.vkey", lane.ok("", "lane", "init", "--home", merged.dir))
 	lane.ok("lane", "put", "from-lane")
 	lane.ok("lane", "put", "a")
 	merged.ok("home", "put", "a")
-	merged.ok("", "lane", "merge", lane.dir)
+	merged.ok("", "lane", "merge", lane.dir, "--vkey", filepath.Join(dir, "lane.vkey"))
 	lane.ok("lane", "put", "later")
 	scratchStore{t, filepath.Join(dir, "second")}.ok("", "lane", "init", "--home", merged.dir)
 	conflict, _, _ := strings.Cut(strings.TrimPrefix(merged.ok("", "lane", "conflicts"), "conflict "), ":")

@@ -17,7 +17,7 @@ func TestLaneBackupAndRestore(t *testing.T) {
 	s.do("0", "put k", 0, "")
 	s.do("", "L lane init --home $D/store", 0, "")
 	s.do("1", "L put x", 0, "")
-	s.do("", "lane merge $D/laptop", 0, "")
+	s.do("", "lane merge $D/laptop --vkey $D/laptop$K", 0, "")
 	s.do("2", "L put x", 0, "")
 	s.do("", "backup $D/backup --with-keys", 0, "The signing keys are in this backup")
 	s.do("", home+"restore $D/backup", 0, "restored as mirrors")

@@ -126,32 +126,31 @@ func TestAKeyCoversOneVault(t *testing.T) {
 	t.Parallel()
 	s := newKeyedStores(t)
 	const own, far, absent = "GRAVEN_LOG_KEY=@$/main.vkey ", "GRAVEN_LOG_KEY=@$/far.vkey ", "GRAVEN_LOG_KEY=@$/absent "
-	const notCompared = `, so no signature was compared with it \(--vkey makes a key a requirement\)`
 	s.expect("check --vkey @$/main.vkey", 0, "does not cover vault other\n")
 	s.expect("check --vkey @$/other.vkey -o json", 0, `"key_verified":false.*"key_verified":true`)
 	s.expect("check --vkey @$/other.vkey --vault main", 1, "UNVERIFIED")
 	s.expect("check --vkey @$/far.vkey", 1, "UNVERIFIED")
-	s.expect(own+"check --vault other", 0, "does not cover vault other"+notCompared)
-	s.expect(own+"put k $/value --vault other", 0, "does not cover vault other"+notCompared)
+	s.expect(own+"check --vault other", 1, "UNVERIFIED")
+	s.expect(own+"put k $/value --vault other", 1, "GRAVEN_LOG_KEY is neither")
 	s.expect(own+"get debt", 0, "^owed 900$")
 	s.expect(own+"sync $/store $/mirror", 0, "does not cover vault other\n")
-	s.expect(own+"backup $/second", 0, "does not cover vault other\n")
-	s.expect(own+"restore $/backup --store $/restored", 0, "does not cover vault other\n")
-	s.expect(own+"restore $/backup --store $/part --vault other", 0, "does not cover vault other"+notCompared)
+	s.expect(own+"backup $/second", 0, "")
+	s.expect(own+"restore $/backup --store $/restored --ledger-only", 0, "ok: vault other")
+	s.expect(own+"restore $/backup --store $/part --vault other --ledger-only", 1, "not signed by the key")
 	s.expect(own+"vault create third", 0, "")
 
-	// A setting that is for another log, or cannot be read, stops nothing.
-	s.expect(far+"put k $/value", 0, "does not cover vault main"+notCompared)
-	s.expect(far+"backup $/third", 0, "does not cover the vaults main, other, third"+notCompared)
+	// A variable that is for another log, or cannot be read, stops every command.
+	for _, line := range []string{
+		"put k $/value", "backup $/third", "check", "snapshot verify", "vault list", "serve --check --listen 127.0.0.1:0",
+		"restore $/backup --drill --ledger-only", "restore $/backup --store $/unverified --ledger-only", "sync $/store $/unverified",
+	} {
+		s.expect(far+line, 1, "verifier key|not signed by the key")
+		s.expect(absent+line, 3, "GRAVEN_LOG_KEY: .*absent")
+	}
+	if _, err := os.Stat(s.path("unverified/vaults/other")); err == nil {
+		t.Error("a refused command has copied a vault")
+	}
 	s.expect(far+"init --store $/new", 0, "")
-	s.expect(far+"check", 0, "does not cover the vaults main, other, third"+notCompared+"\nok: ")
-	s.expect(far+"check -o json", 0, `^[^{]*\{[^\[]*\[\],"key_verified":false,"ok":true`)
-	s.expect(far+"snapshot verify", 0, "does not cover vault main"+notCompared)
-	s.expect(far+"restore $/backup --drill", 0, "does not cover the vaults main, other"+notCompared)
-	s.expect(far+"restore $/backup --store $/unverified", 0, notCompared+"\nok: ")
-	s.expect(absent+"get debt", 0, "GRAVEN_LOG_KEY was not used"+notCompared)
-	s.expect(absent+"check", 0, "GRAVEN_LOG_KEY was not used"+notCompared)
-	s.expect(absent+"restore $/backup --drill", 0, "GRAVEN_LOG_KEY was not used"+notCompared)
 	s.expect("check --vkey @$/absent", 3, "absent")
 
 	s.must("key rotate")
@@ -198,15 +197,46 @@ func TestAReplacedStoreCannotVouchForItself(t *testing.T) {
 
 	s.write("forged/graven.toml", fmt.Sprintf("log-key = %q", forgedKey))
 	s.expect("check --store $/forged --vkey @$/main.vkey", 1, "UNVERIFIED")
-	s.expect(trusted+"check --store $/forged", 0, "does not cover vault main, so no signature")
+	s.expect(trusted+"check --store $/forged", 1, "UNVERIFIED")
 	s.expect("check --store $/forged", 0, "is part of the store")
 	cli.Must(os.Remove(s.path("forged/graven.toml")))
 
 	s.expect("sync $/store $/forged --vault main --as old", 0, "")
 	s.expect("check --store $/forged --vkey @$/main.vkey", 1, "UNVERIFIED")
-	s.expect(trusted+"check --store $/forged", 0, "does not cover the vaults main, old")
+	s.expect(trusted+"check --store $/forged", 1, "UNVERIFIED")
+	s.expect(trusted+"backup $/refused --store $/forged", 1, "is neither")
 	s.expect("check --store $/forged --vault old --vkey @$/main.vkey", 0, "^ok")
 	s.expect("backup $/copy --store $/forged", 0, "")
 	s.expect("restore $/copy --store $/refused --vkey @$/main.vkey", 1, "Nothing was restored")
-	s.expect(trusted+"restore $/copy --store $/restored", 0, "does not cover vault main")
+	s.expect(trusted+"restore $/copy --store $/restored", 1, "Nothing was restored")
+}
+
+func TestSeveralTrustedKeys(t *testing.T) {
+	t.Parallel()
+	s := newKeyedStores(t)
+	s.write("both.vkey", s.read("other.vkey")+s.must("key"))
+	s.write("all.vkey", s.read("far.vkey")+s.read("both.vkey"))
+	s.write("list.toml", fmt.Sprintf("log-key = [%q, %q]", strings.TrimSpace(s.read("other.vkey")), "@"+s.path("main.vkey")))
+	const both, all = "GRAVEN_LOG_KEY=@$/both.vkey ", "GRAVEN_LOG_KEY=@$/all.vkey "
+	s.must("prove debt --out $/proof")
+	s.expect(all+"verify $/proof", 0, "")
+	s.expect(all+"get debt", 0, "^owed 900$")
+	s.expect("get debt --config $/list.toml", 0, "^owed 900$")
+	s.expect(all+"check -o json", 0, `"key_verified":true.*"key_verified":true`)
+	s.expect(all+"restore $/backup --drill --ledger-only -o json", 0, `"key_verified":true.*"key_verified":true`)
+	s.expect(all+"sync $/store $/mirror", 0, "")
+
+	// A vault without a listed key passes, unless a listed key is left over.
+	s.must("vault create third")
+	s.expect(both+"check", 0, "does not cover vault third")
+	s.expect(all+"check", 1, `vault "third"`)
+	cli.Must(os.RemoveAll(s.path("store/vaults/third")))
+	cli.Must(os.RemoveAll(s.path("store/vaults/other")))
+	mustRun(t, s.path("forged"), "init", "--vault", "other")
+	cli.Must(os.Rename(s.path("forged/vaults/other"), s.path("store/vaults/other")))
+	s.must("backup $/replaced --vault other --ledger-only")
+	for _, line := range []string{"check", "vault list", "list --vault other", "restore $/replaced --drill --ledger-only"} {
+		s.expect(both+line, 1, `vault "other"`)
+	}
+	s.expect(both+"get debt", 0, "^owed 900$")
 }

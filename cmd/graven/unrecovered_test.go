@@ -47,7 +47,7 @@ func TestLaneCopiesOfAnUnrecoveredVault(t *testing.T) {
 	s.do("", "--store $D/tablet lane init --home $D/store", 0, "")
 	s.do("1", "--store $D/tablet put x", 0, "")
 	crashWithoutKeys("tablet")
-	s.do("", "lane merge $D/tablet", 0, warning)
+	s.do("", "lane merge $D/tablet --vkey $D/tablet$K", 0, warning)
 
 	crashWithoutKeys("store")
 	s.do("", "L lane refresh", 0, warning)
