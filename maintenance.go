@@ -141,7 +141,7 @@ type BackupOptions struct {
 	WithKeys bool                    // include the signing keys; anyone who has them can write in the log's name
 	Progress func(done, total int64) // receives the bytes that are copied or verified again; may be nil
 	// Verify reads again what an earlier backup in the folder has, and replaces the files that are damaged there. It also
-	// verifies the vault's whole log. Without it, a backup reads only what is new.
+	// verifies the vault's whole log. Without it, a backup reads what is new and a bounded share of the rest.
 	Verify bool
 }
 
@@ -248,9 +248,11 @@ func BeginBackup(target Disk) error { return backup.BeginReceiving(target, fetch
 type BackupInfo struct {
 	Vault       string // the name
 	ID          string
-	Files       int   // without the manifest
-	Bytes       int64 // of these files
-	SealedBytes int64 // of the sealed blocks among them, which a later backup does not copy again
+	Files       int    // without the manifest
+	Bytes       int64  // of these files
+	SealedBytes int64  // of the sealed blocks among them, which a later backup does not copy again
+	Size        uint64 // records
+	Keys        bool   // the log's signing key is among the files
 }
 
 // DescribeBackup reads the manifest of a backup in a folder. The error is [ErrNotFound] if there is none, and

@@ -28,12 +28,13 @@ const (
 
 // assessor gathers what the server's workers have recorded, for the report on a vault's safeguards.
 type assessor struct {
-	s       *Server
-	started time.Time
-	machine healthChecker                                         // shares one result between the vaults
-	backups atomic.Pointer[func(*graven.Vault) recovery.Progress] // peers may ask before it is set
-	observe atomic.Pointer[func(*graven.Vault, *safeguards.Situation)]
-	grants  expiringGrants
+	s        *Server
+	started  time.Time
+	machine  healthChecker                                         // shares one result between the vaults
+	backups  atomic.Pointer[func(*graven.Vault) recovery.Progress] // peers may ask before it is set
+	saveKeys atomic.Pointer[func(context.Context, *graven.Vault, uint64)]
+	observe  atomic.Pointer[func(*graven.Vault, *safeguards.Situation)]
+	grants   expiringGrants
 }
 
 // SetObserver lets the server's owner add the state of its own work to what the status and the metrics are made from.
@@ -46,6 +47,11 @@ func (s *Server) SetObserver(observe func(*graven.Vault, *safeguards.Situation))
 // progress is called concurrently, and must not wait for a backup.
 func (s *Server) SetBackups(progress func(*graven.Vault) recovery.Progress) {
 	s.assessor.backups.Store(&progress)
+}
+
+// SetKeySaver tells the server how to save the keys of a vault's first records, which it does for each backup that it sends.
+func (s *Server) SetKeySaver(save func(ctx context.Context, v *graven.Vault, size uint64)) {
+	s.assessor.saveKeys.Store(&save)
 }
 
 func (a *assessor) follows(v *graven.Vault) bool {

@@ -55,7 +55,7 @@ type Stream interface {
 // Run copies a vault into a folder, on its own or going on from an earlier
 // backup there, as docs/decisions/0017 describes. It stands at the published
 // checkpoint, which it publishes first if this process may write. Everything is
-// verified while it is read, and what an earlier backup has is not read again (see [Options.Verify]): a damaged source ends it with [base.ErrDamaged]. Until it
+// verified while it is read, and what an earlier backup has is only sampled (see [SampleIsDamaged]): a damaged source ends it with [base.ErrDamaged]. Until it
 // ends well the earlier backup is what the folder holds, and can be restored; the
 // next Backup goes on from what was written.
 //
@@ -66,12 +66,13 @@ type Stream interface {
 // [base.ErrLocked] if another process backs up to it. A report that comes with an error
 // says in Before whether there is an earlier backup, which still counts.
 func Run(ctx context.Context, s Store, name string, target fsx.Disk, o Options) (*Report, error) {
-	return run(ctx, s, name, target, o, resumeFrom)
+	return RunWith(ctx, s, name, target, o, nil)
 }
 
 // RunWith is [Run] with a step between the last file and the manifest, while the folder is locked. The step is told the
 // number of records that the backup will have. If it fails, the earlier backup stays in force.
 func RunWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, beforeCommit func(size uint64) error) (*Report, error) {
+	o.Verify = o.Verify || SampleIsDamaged(ctx, target)
 	return runWith(ctx, s, name, target, o, resumeFrom, beforeCommit)
 }
 

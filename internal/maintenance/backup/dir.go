@@ -386,13 +386,13 @@ func (t *backupDir) keepKeys(m *Manifest) (notes []string, err error) {
 		got, _, err := vaultdir.HashFile(context.Background(), t.dir, name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			notes = append(notes, name+" is missing from the backup and is no longer listed; to include it, back up with --with-keys")
+			notes = append(notes, name+" is missing from the backup and is no longer listed")
 		case err != nil:
 			return notes, err
 		case got != had.Hash:
-			notes = append(notes, fmt.Sprintf("%s in the backup has SHA-256 %s, but an earlier backup wrote it with %s; the file was left in place and is no longer listed; to include the vault's key, back up with --with-keys", name, got.Hex(), had.Hash.Hex()))
+			notes = append(notes, fmt.Sprintf("%s in the backup has SHA-256 %s, but an earlier backup wrote it with %s; the file was left in place and is no longer listed", name, got.Hex(), had.Hash.Hex()))
 		case !t.fits(name, m):
-			notes = append(notes, name+" in the backup is a key that the vault no longer uses; the file was left in place and is no longer listed; to include the new key, back up with --with-keys")
+			notes = append(notes, name+" in the backup is a key that the vault no longer uses; the file was left in place and is no longer listed")
 		default:
 			m.Files = slices.Insert(m.Files, i, had)
 		}

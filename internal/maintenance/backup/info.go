@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 )
 
@@ -12,9 +13,11 @@ import (
 type Info struct {
 	Vault       string // name
 	ID          string
-	Files       int   // without the manifest
-	Bytes       int64 // of these files
-	SealedBytes int64 // of the sealed blocks among them, which a later backup does not copy again
+	Files       int    // without the manifest
+	Bytes       int64  // of these files
+	SealedBytes int64  // of the sealed blocks among them, which a later backup does not copy again
+	Size        uint64 // records
+	Keys        bool   // the log's signing key is among the files
 }
 
 // Describe reads the manifest of a backup in a folder. The error matches [base.ErrNotFound] if there
@@ -36,7 +39,8 @@ func Describe(disk fsx.Disk) (Info, error) {
 }
 
 func (m *Manifest) info() Info {
-	info := Info{Vault: m.name, ID: m.vault.String(), Files: len(m.Files)}
+	info := Info{Vault: m.name, ID: m.vault.String(), Files: len(m.Files), Size: m.head.Size}
+	_, info.Keys = m.File(vaultdir.LogKey)
 	for _, f := range m.Files {
 		info.Bytes += f.Size
 		if f.Name == "" || strings.HasPrefix(f.Name, "blocks/sealed/") {

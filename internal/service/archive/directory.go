@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"graven"
 	"graven/internal/fsx/osfs"
 	"graven/internal/fsx/owner"
+	"graven/internal/maintenance/backup"
 	"graven/internal/service/backupset"
 	"graven/internal/util/platform"
 	"graven/record/retention"
@@ -58,12 +60,13 @@ type directory struct {
 	list    backupset.List
 	device  uint64                    // of the folder in that Begin
 	written map[string]*writtenBackup // by vault
+	sampled map[string]time.Time      // when a share of a vault's old files was last verified
 }
 
 // NewFolder returns the folder root, or its subfolder sub, for the backups of the store in a directory. The first round
 // creates it, but not the parents of root.
 func NewFolder(root, sub, store string) Folder {
-	return &directory{root: root, path: filepath.Join(root, sub), store: store, written: map[string]*writtenBackup{}}
+	return &directory{root: root, path: filepath.Join(root, sub), store: store, written: map[string]*writtenBackup{}, sampled: map[string]time.Time{}}
 }
 
 func (d *directory) String() string { return d.path }
@@ -112,7 +115,7 @@ func (d *directory) reach(filled bool) error {
 		return err
 	}
 	if filled {
-		return fmt.Errorf(`%w: %s %w; mount its disk, or start a new backup there with "graven backup"`, ErrUnavailable, d.path, ErrGone)
+		return fmt.Errorf(`%w: %s %w; mount its disk, or start a new backup there with "graven backup DIR --take-over"`, ErrUnavailable, d.path, ErrGone)
 	}
 	for _, dir := range []string{d.root, d.path} {
 		if err := makeFolder(dir); err != nil {
@@ -164,7 +167,7 @@ func (d *directory) updateList(r Round) error {
 	defer found.Close()
 	d.list = found.List
 	if len(d.list) == 0 && len(r.Names) == 1 {
-		return nil
+		return d.markAsBackup()
 	}
 	set, err := backupset.Begin(vaultIDs(r.IDs), d.path, r.Names, r.Names)
 	if err != nil {
@@ -172,6 +175,21 @@ func (d *directory) updateList(r Round) error {
 	}
 	d.list = set.List
 	return errors.Join(set.NoteRemovals(r.Names, r.tombstone), set.Close())
+}
+
+// markAsBackup makes an empty folder an unfinished backup, so that keys can be put there before the ledger.
+func (d *directory) markAsBackup() error {
+	if !IsVacant(d.path) {
+		return nil
+	}
+	disk, err := osfs.Open(d.path)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(graven.BeginBackup(disk), disk.Close()); err != nil {
+		return fmt.Errorf("%s: %w", d.path, err)
+	}
+	return nil
 }
 
 // checkMounted fails unless the folder is the one in which the round began.
@@ -197,7 +215,11 @@ func (d *directory) Backup(ctx context.Context, from graven.BackupSource) (*grav
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	report, err := from.Backup(ctx, disk, graven.BackupOptions{})
+	var o graven.BackupOptions
+	if time.Since(d.sampled[from.Name]) >= idleEvery {
+		d.sampled[from.Name], o.Verify = time.Now(), backup.SampleIsDamaged(ctx, disk)
+	}
+	report, err := from.Backup(ctx, disk, o)
 	if err := errors.Join(err, disk.Close()); err != nil {
 		if b := d.written[from.Name]; b != nil && b.lacksFile {
 			return report, fmt.Errorf("%s %w in full: %w", dir, ErrGone, err)

@@ -49,9 +49,17 @@ func (f *Folder) Removal(name string) (*Removal, error) {
 	return ReadRemoval(io.NewSectionReader(file, 0, 256))
 }
 
-// NoteRemovals writes a note for each vault of the list that is not among present, and has a tombstone.
+// NoteRemovals writes a note for each vault of the list that is not among present, and has a tombstone. A note about a
+// present vault came from another copy of the store, and is deleted.
 func (w *Writer) NoteRemovals(present []string, tombstone Tombstones) error {
-	files := fsx.NewDir(w.disk, fsx.Rules{{Pattern: RemovalPrefix + "*", Verbs: fsx.Replace}})
+	files := fsx.NewDir(w.disk, fsx.Rules{{Pattern: RemovalPrefix + "*", Verbs: fsx.Replace | fsx.Discard}})
+	for _, name := range present {
+		if noted, _ := files.Exists(RemovalPrefix + name); noted {
+			if err := files.Discard(RemovalPrefix + name); err != nil {
+				return err
+			}
+		}
+	}
 	return w.List.EachRemoved(present, tombstone, func(name string, r Removal) error {
 		return files.Replace(RemovalPrefix+name, r.Text())
 	})

@@ -27,6 +27,8 @@ const (
 
 var errNoBatch = errreason.KeyringIncomplete.Errorf(`%w: the keyring lacks this file; restore it from another backup, or run "graven keyring write-off"`, graven.ErrNoKey)
 
+var errBatchLags = fmt.Errorf("%w: this node has not received the file from its cluster yet; try again, or back up another node", graven.ErrBusy)
+
 // batchProgress is what a saver remembers of the data keys.
 type batchProgress struct {
 	done   uint64 // the records that it has handled; 0 if it must compare all files
@@ -264,7 +266,9 @@ func (s *saver) export(w *ledger.View, id datakeys.BatchID) ([]byte, error) {
 		}
 	}
 	if exported, err = s.keys.Export(id); errors.Is(err, fs.ErrNotExist) {
-		err = errNoBatch
+		if err = errNoBatch; s.keys.Losses().Replica {
+			err = errBatchLags
+		}
 	}
 	return exported, err
 }

@@ -27,7 +27,8 @@ const (
 
 // FollowOptions configure a [Follower].
 type FollowOptions struct {
-	Place      Place // nil if the server has only an archive
+	Place      Place
+	InArchive  bool // the place is the [Subfolder] of the archive
 	Recipients Recipients
 	Archive    string        // names the archive; empty if there is none
 	Every      time.Duration // the longest pause between two rounds
@@ -145,7 +146,7 @@ func (f *Follower) BeforeIndex(ctx context.Context, v *graven.Vault, size uint64
 // KeepEarlier is [archive.FollowOptions.KeepEarlier]. While the place lacks the signing keys in force, only an earlier
 // backup of the ledger could be adopted.
 func (f *Follower) KeepEarlier(v *graven.Vault) bool {
-	return f.options.Place != nil && recovery.MissesRotation(v)
+	return recovery.MissesRotation(v)
 }
 
 // Archived is [archive.FollowOptions.Archived].
@@ -183,7 +184,7 @@ func (f *Follower) round(ctx context.Context, last bool) {
 		}
 		if v, err := f.store.Vault(ctx, name); err != nil { // the server reports that
 			f.unopened[name] = time.Now()
-		} else if last {
+		} else if last && !f.options.InArchive {
 			f.visit(ctx, v, v.View().Size())
 		} else {
 			f.visit(ctx, v, 0)
@@ -202,9 +203,7 @@ func (f *Follower) visit(ctx context.Context, v *graven.Vault, size uint64) {
 		t = newFollowed(v, &f.options, leads)
 		t.store = f.store
 		f.vaults[name] = t
-		if t.place != nil {
-			t.keys.Finder.Store(t.finder())
-		}
+		t.keys.Finder.Store(t.finder())
 	}
 	if !leads {
 		delete(f.archived, name)

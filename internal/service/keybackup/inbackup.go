@@ -30,6 +30,9 @@ func InBackup(dir string) (keys string, found bool) {
 	return keys, noManifest == nil && err == nil && info.IsDir()
 }
 
+// InFolder returns the place of the keys in a backup of the ledger. dir is an absolute path.
+func InFolder(dir string) Place { return folder(filepath.Join(dir, Subfolder)) }
+
 func isInBackup(p Place) bool {
 	f, is := p.(folder)
 	if !is {
@@ -84,7 +87,23 @@ func Known(s *graven.Store) (Recipients, error) {
 	if err != nil {
 		return Recipients{}, fmt.Errorf("%w: the store's file %s has something else than a public recovery key", graven.ErrDamaged, recovery.KeyFile)
 	}
+	to.ofStore = true
 	return to, nil
+}
+
+// Choose returns the recovery keys for a backup of a store, given those that the user has named, if any. They must not
+// leave out a key that the store knows, unless they are all known.
+func Choose(s *graven.Store, given Recipients) (Recipients, error) {
+	known, err := Known(s)
+	switch {
+	case given.ids == "", errors.Is(err, graven.ErrUnsupported), err == nil && known.includes(given.ids):
+		return known, err
+	case !given.includes(known.ids):
+		return Recipients{}, fmt.Errorf("%w: --recovery-key leaves out %s, which the store knows; name both keys to add one, or replace the store's key with: "+
+			"graven backup --forget-recovery-key --recovery-key PUBLIC_KEY_FILE", ErrDropsKey, strings.Join(known.PublicKeys(), ", "))
+	}
+	given.ofStore = true
+	return given, nil
 }
 
 // Remember makes a store know recovery keys. It returns those that it knew before and no longer knows.
@@ -103,15 +122,15 @@ func Remember(s *graven.Store, to Recipients) (dropped []string, changed bool, e
 	return slices.DeleteFunc(before.PublicKeys(), func(key string) bool { return slices.Contains(now, key) }), true, nil
 }
 
-// RecipientsOf returns the public halves of those private keys that the vaults of a backup are encrypted to, and the
-// number of further keys that they are encrypted to. It takes no public key from the backup itself, because anyone who can
-// write there could then have the next backup encrypted to a key of their own.
-func RecipientsOf(ctx context.Context, place Place, ids Identities, vaults []Vault) (_ Recipients, others int, _ error) {
+// RecipientsOf returns the public halves of those private keys that the vaults of a backup are encrypted to. It takes no
+// public key from the backup itself, because anyone who can write there could then have the next backup encrypted to a
+// key of their own.
+func RecipientsOf(ctx context.Context, place Place, ids Identities, vaults []Vault) (Recipients, error) {
 	used := map[string]bool{}
 	for _, v := range vaults {
 		f, err := vaultFiles{place, v.ID}.read(ctx, datakeys.KeyBackupState)
 		if err != nil {
-			return Recipients{}, 0, err
+			return Recipients{}, err
 		}
 		if st := stateOf(f); v.Removed == 0 && ids.among(st.Recipients) {
 			for id := range strings.SplitSeq(st.Recipients, ",") {
@@ -122,8 +141,7 @@ func RecipientsOf(ctx context.Context, place Place, ids Identities, vaults []Vau
 	texts := slices.DeleteFunc(ids.publicKeys(), func(public string) bool {
 		return len(used) > 0 && !used[fingerprint(public)] // every state may be lost
 	})
-	to, err := ParseRecipients([]byte(strings.Join(texts, "\n")))
-	return to, max(0, len(used)-len(to.keys)), err
+	return ParseRecipients([]byte(strings.Join(texts, "\n")))
 }
 
 func (ids Identities) publicKeys() (texts []string) {

@@ -27,7 +27,9 @@ type Recipients struct {
 	keys []age.Recipient
 	ids  string // their fingerprints, sorted and joined with commas
 
-	oneVault bool // see [Recipients.ForOneVault]
+	oneVault  bool // see [Recipients.ForOneVault]
+	replacing bool // see [Recipients.Replacing]
+	ofStore   bool // they are the ones that the store knows
 }
 
 // Identities are private recovery keys.

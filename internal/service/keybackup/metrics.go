@@ -17,14 +17,11 @@ func (f *Follower) Collect(out chan<- prometheus.Metric) {
 		add := func(metric, help string, kind prometheus.ValueType, value float64) {
 			out <- prometheus.MustNewConstMetric(prometheus.NewDesc("graven_"+metric, help, []string{"vault"}, nil), kind, value, t.v.Name())
 		}
-		if f.options.Archive != "" && (t.leads || t.place != nil) {
+		if f.options.Archive != "" {
 			p := shown.point.Point(t.public)
 			add("recovery_point_size", "Records that the archive and the key backup can recover in full.", prometheus.GaugeValue, float64(p.Size))
 			add("recovery_point_age_seconds", "Age of the oldest record that cannot be recovered in full.", prometheus.GaugeValue, p.AgeSeconds)
 			add("recovery_point_interval_seconds", "The pause between two backups.", prometheus.GaugeValue, p.EverySeconds)
-		}
-		if t.place == nil {
-			continue
 		}
 		add("key_backup_failures_total", "Rounds of the key backup that failed.", prometheus.CounterValue, float64(shown.failures))
 		if !shown.succeeded.IsZero() {

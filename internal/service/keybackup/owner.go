@@ -3,8 +3,6 @@ package keybackup
 import (
 	"context"
 	"encoding/json"
-	"slices"
-	"strings"
 	"time"
 
 	"graven/internal/engine/datakeys"
@@ -76,9 +74,7 @@ func (s *saver) lastWriter(ctx context.Context) (_ datakeys.Position, empty bool
 	return datakeys.Position{Size: last.Size, Root: last.Root}, !exists, err
 }
 
-func (s *saver) dropsRecoveryKey(st state) bool {
-	return slices.ContainsFunc(strings.Split(st.Recipients, ","), func(id string) bool { return !strings.Contains(s.wanted.ids, id) })
-}
+func (s *saver) dropsRecoveryKey(st state) bool { return !s.wanted.includes(st.Recipients) }
 
 // followOwner lets a node that does not write learn that its cluster has taken the backup over.
 func (s *saver) followOwner(ctx context.Context) error {

@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
-	"graven/internal/engine/signingkeys"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup/recovery"
 )
@@ -60,8 +58,8 @@ func newFollowed(v *graven.Vault, o *FollowOptions, leads bool) *followed {
 
 func (t *followed) step(ctx context.Context, size uint64, archived archiveResult) {
 	switch {
-	case t.place == nil:
-		t.withoutKeys(archived)
+	case t.options.InArchive && size == 0 && archived.size == 0: // the folder may be missing, or that of another store
+		t.point.HeldBack = archived.failure
 	case t.leads:
 		if t.isDue() || size > t.state.Keys.Size {
 			t.record(ctx, t.saveIfMounted(ctx))
@@ -107,7 +105,7 @@ func (t *followed) record(ctx context.Context, err error) {
 		log.Warn("the key backup had lost files, which were written again; check that the right disk or bucket is in use", "place", t.place.String(), "files", t.saved.Repaired)
 	}
 	if t.saved.DroppedRecoveryKey {
-		log.Warn(DroppedKeyWarning, "place", t.place.String())
+		log.Info(DroppedKeyNote, "place", t.place.String())
 	}
 	switch {
 	case failure == t.failure:
@@ -203,28 +201,4 @@ func (t *followed) shredPendingElsewhere(w *ledger.View) bool {
 	return err != nil || slices.ContainsFunc(t.keys.Copies(), func(c datakeys.Copy) bool {
 		return c.Name == t.place.String()+"#"+c.ID && c.Shredded < shred
 	})
-}
-
-// withoutKeys says what an archive alone cannot bring back.
-func (t *followed) withoutKeys(archived archiveResult) {
-	var lost []string
-	if _, err := t.keys.PseudonymKey(); err == nil {
-		lost = append(lost, "the data keys, without which encrypted values are lost")
-	}
-	if !signingkeys.IsBorrowed(t.v.View().Authority().Hands.Signer) {
-		lost = append(lost, "the signing keys, without which the vault cannot be written")
-	}
-	switch p := &t.point; {
-	case len(lost) > 0 && t.v.Mirror() == "":
-		p.Size, p.HeldBack = 0, "the server has no --key-backup, and the archive lacks "+strings.Join(lost, ", and ")
-		if archived.failure != "" {
-			p.HeldBack += "; " + archived.failure
-		}
-	case !t.leads:
-		p.HeldBack = "without --key-backup, only the vault's leader knows the recovery point"
-	case archived.damaged:
-		p.Size, p.HeldBack = 0, archived.failure
-	default:
-		p.Size, p.HeldBack = max(p.Size, archived.size), archived.failure
-	}
 }

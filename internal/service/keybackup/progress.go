@@ -30,9 +30,7 @@ func (f *Follower) Progress(v *graven.Vault) recovery.Progress {
 // resume returns what an earlier run has stored, as far as it concerns the same places.
 func (o *FollowOptions) resume(v *graven.Vault) recovery.Progress {
 	p := recovery.Progress{Note: recovery.Note{Archive: o.Archive, EverySeconds: o.Every.Seconds()}, Since: time.Now()}
-	if o.Place != nil {
-		p.KeyBackup = o.Place.String()
-	}
+	p.KeyBackup = o.Place.String()
 	stored := recovery.ProgressOf(v)
 	sameArchive, sameKeyBackup := stored.Archive == p.Archive, stored.KeyBackup == p.KeyBackup
 	if sameArchive {

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
+	"fmt"
+	"path"
 	"slices"
 	"time"
 
+	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -15,83 +17,84 @@ import (
 	"graven/record/retention"
 )
 
-// noteRemoval reports whether it has changed an owner. The tombstone of a mirror, or of another history, changes none.
-func noteRemoval(o *datakeys.Owner, end *retention.End) bool {
-	head, err := vaultdir.ClaimedHead([]byte(end.Checkpoint))
-	ownHistory := o.Line == "" || o.Origin == head.Origin && o.Size <= head.Size
-	if err != nil || !ownHistory || end.Removed == 0 || o.Removed != 0 {
-		return false
-	}
-	o.Removed = end.Removed
-	return true
+// Claim is what a store knows of its right to remove keys from a place.
+type Claim struct {
+	Sole     bool // each of its present vaults has [Saved.Sole]
+	TakeOver bool // the user says that it is the store in service
 }
 
-// NoteRemoval records a vault's removal in a key backup that has its keys.
-func NoteRemoval(ctx context.Context, place Place, end *retention.End) error {
+// DropRemoved records a vault's removal in a key backup, and destroys the vault's keys there. It refuses with
+// [graven.ErrConflict] if another copy of the vault may still need them. A mirror without the record changes nothing.
+func DropRemoved(ctx context.Context, place Place, end *retention.End, claim Claim) error {
 	d := vaultFiles{place, end.ID}
-	st, err := d.read(ctx, datakeys.KeyBackupState)
-	if err != nil || st.tag == "" {
+	names, err := place.List(ctx, d.vault)
+	if err != nil || len(names) == 0 || end.Removed == 0 {
 		return err
 	}
-	return d.update(ctx, datakeys.OwnerFile, func(f *file) error {
-		o := ownerOf(*f)
-		if !noteRemoval(&o, end) {
-			return nil
-		}
-		return putOwner(f, o)
-	})
-}
-
-// NotePlainRemoval is [NoteRemoval] for the directory of a keyring backup without a recovery key.
-func NotePlainRemoval(dir string, end *retention.End) error {
-	return withPlainOwner(dir, end.ID, func(files fsx.Dir, o datakeys.Owner) error {
-		if !noteRemoval(&o, end) {
-			return nil
-		}
-		return datakeys.WriteOwner(files, o)
-	})
-}
-
-// PlainVault returns what such a directory says about a vault.
-func PlainVault(dir, id string) (Vault, error) {
-	v := Vault{ID: id}
-	err := withPlainOwner(dir, id, func(_ fsx.Dir, o datakeys.Owner) error {
-		v.Removed = o.Removed
-		return nil
-	})
-	return v, err
-}
-
-// withPlainOwner calls use if the directory has a keyring of the vault.
-func withPlainOwner(dir, id string, use func(fsx.Dir, datakeys.Owner) error) error {
-	disk, err := osfs.Open(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	defer disk.Close()
-	files := fsx.NewDir(disk, fsx.Rules{{Pattern: "*/**", Verbs: fsx.Replace | fsx.Private}}).Sub(id)
-	if has, err := files.Exists("master"); err != nil || !has {
-		return err
-	}
-	o, err := datakeys.ReadOwner(files)
+	head, err := vaultdir.ClaimedHead([]byte(end.Checkpoint))
 	if err != nil {
 		return err
 	}
-	return use(files, o)
+	// A crash after this leaves keys that no restore takes unasked, and that the next backup destroys.
+	if err := d.update(ctx, datakeys.OwnerFile, func(f *file) error {
+		o := ownerOf(*f)
+		ownHistory := o.Line == "" || o.Origin == head.Origin && o.Size <= head.Size
+		if !claim.TakeOver && o.Removed != end.Removed && (!ownHistory || !claim.Sole || len(o.Guests) > 0) {
+			return fmt.Errorf("%w: %v keeps the keys of the removed vault %q, because another copy of the store may use them; "+
+				"only if this is the store in service, repeat its backup with --take-over", graven.ErrConflict, place, end.Vault)
+		}
+		o.Removed = end.Removed
+		return putOwner(f, o)
+	}); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if folder := path.Dir(name); folder == d.vault+"/data" || folder == d.vault+"/signing" {
+			content, tag, err := place.Read(ctx, name)
+			if err == nil && len(content) > 0 { // a place cannot delete a file
+				err = place.Replace(ctx, name, nil, tag)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
-// RemovalWarning is what a restore says of a removed vault.
-const RemovalWarning = `the vault was REMOVED from its store, and a restore brings it back; unless that is intended or only a test copy was removed, ` +
-	`adopt it, run "graven hold confirm", "graven vault close NAME" if it is open, and "graven vault remove NAME" for it, and delete it from the backups; ` +
-	`a mirror needs only "graven vault remove NAME --source-lost"`
+// PlainVault returns what the directory of a keyring backup without a recovery key says about a vault.
+func PlainVault(dir, id string) (Vault, error) {
+	disk, err := osfs.Open(dir)
+	if err != nil {
+		return Vault{}, err
+	}
+	defer disk.Close()
+	o, err := datakeys.ReadOwner(fsx.NewDir(disk, nil).Sub(id))
+	return Vault{ID: id, Removed: o.Removed}, err
+}
+
+// claim reports false until every vault that this process leads has had its round.
+func (f *Follower) claim(present []string) (c Claim, known bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	c.Sole = true
+	for _, name := range present {
+		if t := f.vaults[name]; t != nil && t.leads && !t.public.Removed() {
+			if t.tried.IsZero() {
+				return c, false
+			}
+			c.Sole = c.Sole && t.saved.Sole
+		}
+	}
+	return c, true
+}
 
 // noteRemovals tells both backups of each removed vault once, and tries again after a failure.
 func (f *Follower) noteRemovals(ctx context.Context, present []string, last bool) {
 	o := &f.options
 	due := last || time.Now().After(f.removalsDue)
-	if o.Removed == nil || !due {
+	claim, known := f.claim(present)
+	if o.Removed == nil || !due || !known {
 		return
 	}
 	names, err := o.Removed()
@@ -102,8 +105,8 @@ func (f *Follower) noteRemovals(ctx context.Context, present []string, last bool
 	defer cancel()
 	for _, name := range names {
 		end, failed := o.Tombstone(name)
-		if end != nil && o.Place != nil {
-			failed = NoteRemoval(ctx, o.Place, end)
+		if end != nil {
+			failed = DropRemoved(ctx, o.Place, end, claim)
 		}
 		err = cmp.Or(err, failed)
 	}

@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"graven"
 	"graven/internal/engine/datakeys"
+	"graven/internal/format/shellword"
 	"graven/internal/service/keybackup/recovery"
 )
 
@@ -23,6 +25,43 @@ const BothKeysAdvice = "if the recovery key was being replaced, repeat the comma
 func (r Recipients) ForOneVault() Recipients {
 	r.oneVault = true
 	return r
+}
+
+// Replacing returns keys that may take the place of those that a backup is encrypted to.
+func (r Recipients) Replacing() Recipients {
+	r.replacing = true
+	return r
+}
+
+// includes reports whether the keys have all of some fingerprints.
+func (r Recipients) includes(fingerprints string) bool {
+	return !slices.ContainsFunc(strings.Split(fingerprints, ","), func(id string) bool { return !strings.Contains(r.ids, id) })
+}
+
+// ErrDropsKey refuses to lock out a recovery key unasked.
+var ErrDropsKey = fmt.Errorf("%w: a recovery key would be dropped", graven.ErrConflict)
+
+// Unfinished is the error of a command that ends with [Saved.Waiting].
+func Unfinished(place Place) error {
+	return fmt.Errorf("%w: %s", graven.ErrConflict, recovery.UnfinishedWarning(place.String()))
+}
+
+// checkDrop refuses to drop a recovery key of a state, unless the user has asked for that: now, in an unfinished
+// replacement, or by replacing the store's own key.
+func (s *saver) checkDrop(st state) error {
+	noted, command := recovery.RecipientsAt(s.asPublic(), s.place.String()), "graven keyring backup "+shellword.Quote(s.place.String())
+	if isInBackup(s.place) {
+		command = "graven backup " + shellword.Quote(filepath.Dir(s.place.String()))
+		used, err := ParseRecipients([]byte(strings.Join(noted.PublicKeys, "\n")))
+		if s.wanted.ofStore && err == nil && (Recipients{ids: used.ids + "," + s.wanted.ids}).includes(st.Recipients) {
+			return nil
+		}
+	}
+	if !s.dropsRecoveryKey(st) || s.wanted.replacing || noted.Replacing == s.wanted.ids {
+		return nil
+	}
+	return fmt.Errorf("%w: the backup is encrypted to a key that was not given; name each of its keys with --recovery-key, "+
+		"or replace them with: %s --forget-recovery-key --recovery-key PUBLIC_KEY_FILE", ErrDropsKey, command)
 }
 
 func (s *saver) asPublic() *graven.Vault { return (*graven.Vault)(s.v) }
@@ -44,8 +83,12 @@ func (s *saver) saveAndReplace(ctx context.Context) error {
 	if err := s.admit(ctx); err != nil {
 		return err
 	}
+	s.saved.Sole = s.rights.Sole || s.v.Mirror() != ""
 	st, err := s.begin(ctx)
 	if err != nil {
+		return err
+	}
+	if err := s.checkDrop(st); err != nil {
 		return err
 	}
 	v, place := s.asPublic(), s.place.String()
@@ -63,7 +106,7 @@ func (s *saver) saveAndReplace(ctx context.Context) error {
 		}
 	}
 	first := s.saved
-	s.saved = Saved{Repaired: first.Repaired, PutBack: first.PutBack}
+	s.saved = Saved{Repaired: first.Repaired, PutBack: first.PutBack, Sole: first.Sole}
 	if err := round(s.wanted); err != nil {
 		return err
 	}

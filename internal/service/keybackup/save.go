@@ -31,10 +31,12 @@ type Saved struct {
 	DroppedRecoveryKey bool `json:"droppedRecoveryKey,omitempty"`
 	// Waiting says that an earlier recovery key stays until the store's other vaults have the new one. Save again then.
 	Waiting bool `json:"-"`
+	// Sole says that no other copy of the vault claims the backup. It is also set for a mirror, which claims none.
+	Sole bool `json:"-"`
 }
 
-// DroppedKeyWarning explains [Saved.DroppedRecoveryKey].
-const DroppedKeyWarning = "--recovery-key has changed, and an earlier recovery key no longer opens the key backup; test the key in your safe with a drill; see graven restore --help"
+// DroppedKeyNote explains [Saved.DroppedRecoveryKey].
+const DroppedKeyNote = "the recovery key is replaced, and the earlier one no longer opens the key backup"
 
 // Save brings the backup of a vault's keys up to date, and compares every file. Another process may be writing the vault.
 // If some keys cannot be saved, it saves the others and returns an error.

@@ -92,6 +92,10 @@ func (t *followed) checkMounted(ctx context.Context) error {
 	if err != nil || !site.Empty {
 		return err
 	}
+	if t.options.InArchive && site.NoArchive {
+		t.unmounted = true
+		return errors.New("the archive's folder is gone; mount its disk")
+	}
 	t.unmounted = site.looksUnmounted(t.report) || t.othersMissDisk(ctx, site)
 	if t.unmounted {
 		return errors.New(`the directory no longer holds the keys; mount its disk, or start a new backup there with "graven keyring backup DIR --recovery-key FILE"`)
@@ -117,10 +121,11 @@ func (t *followed) noteSite(ctx context.Context) {
 	if err != nil { // the next round reports it
 		return
 	}
-	if site.SameDisk && !t.point.SameDisk {
+	sameDisk := site.SameDisk && !t.options.InArchive // the archive reports its own disk
+	if sameDisk && !t.point.SameDisk {
 		t.options.Logger.Warn(recovery.SameDiskWarning, "vault", t.v.Name(), "place", t.place.String())
 	}
-	t.point.SameDisk = site.SameDisk
+	t.point.SameDisk = sameDisk
 	switch {
 	case site.Empty:
 	case site.SameDisk: // a disk that is mounted there later may be filled

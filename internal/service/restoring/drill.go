@@ -44,7 +44,7 @@ func (r *Run) drillVault(ctx context.Context, v *graven.Vault, f *Findings) (err
 	switch {
 	case inv.Locked.Cause != "":
 		err = errreason.With(fmt.Errorf("%w: %s", graven.ErrNoKey, inv.Locked.Cause), errreason.InMessage(inv.Locked.Cause)...)
-	case isMirror(v) || !inv.Incomplete():
+	case isMirror(v) || r.LedgerOnly || !inv.Incomplete():
 		f.Conclusion = append(f.Conclusion, "decrypted "+countValues(inv.Readable.Values))
 	case r.Keys == nil && r.HasKeys:
 		err = loss("it has encrypted classes, and the data keys in the backup are encrypted; give the private key with --recovery-key")
@@ -62,7 +62,7 @@ func (r *Run) drillVault(ctx context.Context, v *graven.Vault, f *Findings) (err
 func MissingLedgers(audited, inBackup []string) (shortfalls []string) {
 	for _, name := range audited {
 		if ledger := name + reads.Suffix; !slices.Contains(inBackup, ledger) {
-			shortfalls = append(shortfalls, fmt.Sprintf("the backup lacks the read ledger %s; if that has a backup of its own, drill each with --vault", ledger))
+			shortfalls = append(shortfalls, fmt.Sprintf("the backup lacks the read ledger %s; if that has a backup of its own, name each with --vault", ledger))
 		}
 	}
 	return shortfalls

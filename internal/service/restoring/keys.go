@@ -49,10 +49,42 @@ func (r *Run) Complete(ctx context.Context, v *graven.Vault) (*Findings, error) 
 	if r.Drill != nil {
 		return f, errors.Join(err, r.drillVault(ctx, v, f))
 	}
-	if f.LogKey() == keybackup.KeyMissing {
-		err = errors.Join(err, loss("the key backup lacks the log's signing key"))
+	if !r.LedgerOnly && !isMirror(v) {
+		err = errors.Join(err, r.requireLogKey(v, f))
 	}
 	return f, errors.Join(err, r.countKeys(ctx, v, f))
+}
+
+// ErrNoKeys refuses a restore that would have no keys.
+var ErrNoKeys = fmt.Errorf("%w: nothing was restored, because the vault could not be written without its keys, nor its encrypted values read", graven.ErrNoKey)
+
+// Admit refuses a vault before it is restored: with [ErrNoKeys], or with [ErrRemoved] unless the user has named it. name is
+// the vault's name in its store.
+func (r *Run) Admit(ctx context.Context, name string, info graven.BackupInfo, named bool) error {
+	if !named && r.wasRemoved(ctx, name, info) {
+		return ErrRemoved
+	}
+	mirror, signer := name != info.Vault, r.KeyOptions.Signer != nil
+	switch {
+	case r.LedgerOnly, r.Drill != nil, r.Keys != nil && !r.Keys.Plain:
+	case r.HasKeys && r.Keys == nil, !mirror && !signer && !info.Keys && r.Keys == nil:
+		return ErrNoKeys
+	}
+	return nil
+}
+
+// requireLogKey fails unless an adoption would find the log's signing key, in the vault or with a signer.
+func (r *Run) requireLogKey(v *graven.Vault, f *Findings) error {
+	if f.LogKey() == keybackup.KeyMissing {
+		return loss("the key backup lacks the log's signing key")
+	}
+	if f.LogKey() != "" {
+		return nil
+	}
+	if has, err := keybackup.CanSign(v); has || err != nil {
+		return err
+	}
+	return loss("the ledger is restored, but neither its backups nor a signer have the log's signing key; pass your own copy to graven adopt --key FILE")
 }
 
 // NeedsOtherKey reports whether keys were left in the key backup for want of another recovery key. They are not lost.
@@ -64,7 +96,10 @@ func (r *Run) countKeys(ctx context.Context, v *graven.Vault, f *Findings) error
 		return err
 	}
 	f.Inventory = inv
-	if r.Keys != nil && inv.Incomplete() && !isMirror(v) {
+	if !r.LedgerOnly && inv.Incomplete() && !isMirror(v) {
+		if r.Keys == nil {
+			return loss("the ledger is restored, but its backup has no data keys; name their backup with --key-backup")
+		}
 		if f.NeedsOtherKey() {
 			return loss("the ledger is restored, but some of its data keys are encrypted to another recovery key")
 		}
@@ -91,7 +126,7 @@ func (r *Run) takeKeys(ctx context.Context, v *graven.Vault, f *Findings) error 
 	case !errors.Is(err, graven.ErrNotFound):
 		return err
 	case !isMirror(v):
-		f.shortfall("the key backup has no keys of vault %s", v.Name())
+		f.Lines = append(f.Lines, "the key backup has no keys of it")
 	}
 	return nil
 }

@@ -2,11 +2,21 @@ package restoring
 
 import (
 	"context"
+	"fmt"
 
 	"graven"
 	"graven/internal/service/backupset"
-	"graven/internal/service/keybackup"
 )
+
+// ErrRemoved means that a vault was removed from its store after its last backup.
+var ErrRemoved = fmt.Errorf("%w: the vault was removed from its store, so it is restored only if --vault names it", graven.ErrNoVault)
+
+// wasRemoved ignores the removal of a test copy whose original has grown past that record.
+func (r *Run) wasRemoved(ctx context.Context, name string, info graven.BackupInfo) bool {
+	saved, _ := r.Keys.find(info.ID)
+	noted, _ := r.notedRemoval(ctx, name) // findRemoval reports the error
+	return saved.Removed != 0 && saved.Removed >= info.Size || noted != nil && noted.ID == info.ID && (noted.Seq == 0 || noted.Seq >= info.Size)
+}
 
 // findRemoval finds out whether a restored vault was removed, or may have been.
 func (r *Run) findRemoval(ctx context.Context, v *graven.Vault, f *Findings) {
@@ -17,7 +27,7 @@ func (r *Run) findRemoval(ctx context.Context, v *graven.Vault, f *Findings) {
 	var warning string
 	switch {
 	case v.Removed(), saved.Removed != 0 && mayEndAt(v, saved.Removed), noted != nil && noted.ID == id && mayEndAt(v, noted.Seq):
-		f.Removed, warning = true, keybackup.RemovalWarning
+		f.Removed, warning = true, "the vault was REMOVED from its store, and this restore has brought it back"
 	case err != nil:
 		warning = "it is unknown whether the vault was removed: " + err.Error()
 	case policy.Closed():

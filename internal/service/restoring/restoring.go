@@ -7,8 +7,7 @@
 //	found, err := run.Complete(ctx, vault) // for each restored vault
 //	absent := run.AbsentVaults(ctx, store, failed)
 //
-// A drill takes the same steps in a [TempStore], and then tests the keys. A shortfall fails a drill. It is only a warning
-// in a real restore, because another backup may have the rest.
+// A drill takes the same steps in a [TempStore], and then tests the keys. A shortfall fails both.
 package restoring
 
 import (
@@ -33,6 +32,8 @@ type Run struct {
 	Earlier bool           // an earlier backup than the newest was asked for
 	Rewound []string       // vaults whose newest records were skipped on purpose
 	Salvage bool
+	// LedgerOnly says that keys are neither taken nor missed.
+	LedgerOnly bool
 
 	Keys       *KeyBackup     // may be nil
 	HasKeys    bool           // the source is a folder with a key backup in it

@@ -123,18 +123,19 @@ func (r *Run) testSigningKey(ctx context.Context, vault string, t KeyTest, state
 			return keyFails, "neither the backups nor the signer have it", nil
 		}
 	}
+	result = keyFails
+	if r.LedgerOnly || !needed {
+		result = keyNotTested
+	}
 	switch {
 	case state == keybackup.KeyHeld:
-		return keyNotTested, "a signer or a device holds it; test it with --signer-socket", nil
-	case state == keybackup.KeyMissing && needed:
-		return keyFails, "the key backup lacks the key in force; back up the keys again", nil
-	case r.sourceHas(vault, file): // a backup leaves such a file in place, and drops it from its manifest
-		return keyFails, "the backup's copy is outdated or damaged; back up with --with-keys", nil
+		return result, "a signer or a device holds it; test it with --signer-socket", nil
+	case state == keybackup.KeyMissing:
+		return result, "the key backup lacks the key in force; back up the keys again", nil
+	case r.HasKeys && r.Keys == nil:
+		return result, "the keys in the backup are encrypted; test them with --recovery-key FILE", nil
 	}
-	if r.HasKeys && r.Keys == nil {
-		return keyNotTested, "the keys in the backup are encrypted; test them with --recovery-key FILE", nil
-	}
-	return keyNotTested, "the backup does not hold it; test your own copy with --key FILE", nil
+	return result, "the backup does not hold it; name a key backup with --key-backup, or your own copy with --key FILE", nil
 }
 
 // signedCheckpoint reports whether a key has signed the checkpoint that a vault was restored with.
@@ -142,14 +143,5 @@ func (r *Run) signedCheckpoint(vault, vkey string) bool {
 	note, _ := os.ReadFile(r.Drill.file(vault, "checkpoint")) // the restore has verified both
 	key, _ := proof.ParseVKey(vkey)
 	_, err := proof.SignedBy(note, key)
-	return err == nil
-}
-
-// sourceHas reports whether the source is a folder that has a file of a vault.
-func (r *Run) sourceHas(vault, file string) bool {
-	if len(r.List) > 0 {
-		file = filepath.Join(r.List.Path(vault), file)
-	}
-	_, err := os.Stat(filepath.Join(r.Source, file))
 	return err == nil
 }

@@ -29,6 +29,7 @@ type coverage struct {
 	warning string // why a vault may be missing from all
 	gap     error  // ends the command, if such a vault may be one to work on
 	listed  target.VaultList
+	lost    error // some vaults have vanished from the local store
 }
 
 // take adopts a list of vaults. What it may lack does not concern a command about one vault that it has.
@@ -80,12 +81,15 @@ func coverStore(ctx context.Context, a *cli.App, s *graven.Store) (c coverage, e
 		noteStrays(a, c.all)
 	}
 	c.choose(a, s.Describe)
+	if !a.Conf.VaultGiven && list.Warning == "" {
+		c.lost = findLostVaults(s, c.all)
+	}
 	return c, nil
 }
 
 // choose selects the vaults to work on from all.
 func (c *coverage) choose(a *cli.App, describe func(name string) graven.VaultInfo) {
-	c.names = []string{a.Conf.Vault} // also in a store without vaults, where opening it gives the error
+	c.names = target.WithReadLedger(a.Conf.Vault, c.all) // also in a store without vaults, where opening it gives the error
 	if !a.Conf.VaultGiven && len(c.all) > 0 {
 		// The first vault is the one at the top of a backup, so the copies that belong to lanes come last.
 		c.names = slices.DeleteFunc(slices.Clone(c.all), lanes.IsCopy)
@@ -94,19 +98,9 @@ func (c *coverage) choose(a *cli.App, describe func(name string) graven.VaultInf
 			c.names = slices.Insert(slices.Delete(c.names, i, i+1), 0, a.Conf.Vault)
 		}
 	}
-	noteNarrowed(a, c.names, c.all)
 	c.info = map[string]graven.VaultInfo{}
 	for _, name := range c.names {
 		c.info[name] = describe(name)
-	}
-}
-
-// noteNarrowed names the vaults that a setting leaves out, because the command line does not show it.
-func noteNarrowed(a *cli.App, chosen, all []string) {
-	left := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(chosen, name) })
-	if a.Conf.VaultGiven && !a.Conf.VaultFlag && len(left) > 0 {
-		a.Talk("note: %s selects vault %s and leaves out %s; to cover all vaults, pass --vault ''",
-			cli.OneLine(a.Conf.VaultSetting), cli.OneLine(a.Conf.Vault), strings.Join(left, ", "))
 	}
 }
 

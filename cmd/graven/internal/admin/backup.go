@@ -1,10 +1,10 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -21,10 +21,10 @@ import (
 )
 
 func backupCommand(a *cli.App) *cobra.Command {
-	var keys, verify bool
+	var verify bool
 	var f keyFlags
 	cmd := &cobra.Command{
-		Use:   "backup TARGET [--recovery-key FILE] [--verify]",
+		Use:   "backup TARGET [--recovery-key FILE | --ledger-only] [--verify]",
 		Short: "Back up the store, verifying the data as it is copied",
 		Long: "Back up every vault of the store to the directory TARGET. The store can stay in use. If TARGET already\n" +
 			"holds a backup, only new data is copied, and the earlier backup stays valid until the new one is\n" +
@@ -32,25 +32,27 @@ func backupCommand(a *cli.App) *cobra.Command {
 			"A restore also needs the store's keys. Give the public half of a recovery key once, here or to\n" +
 			"\"graven init\". The store remembers it, and from then on each backup to a directory also saves the data\n" +
 			"keys and the signing keys, encrypted to it. Keep the private half elsewhere, for \"graven restore\".\n" +
-			"An erasure reaches those keys with the next backup, so TARGET must allow files to be replaced." +
+			"An erasure reaches those keys with the next backup, so TARGET must allow files to be replaced.\n\n" +
+			"Without the keys, the ledger is still copied, but the exit code is 4, unless a recorded key backup has\n" +
+			"them or a signer holds them. Pass --ledger-only if you want no keys." +
 			cli.Details +
 			"Each vault, read ledgers included, is copied as of its published checkpoint. TARGET can also be\n" +
 			"s3://BUCKET/PREFIX or -. Those backups never have the encrypted keys, because no erasure could reach\n" +
 			"them. \"graven manual backup-methods\" compares all the ways to back up.\n\n" +
-			"Another --recovery-key replaces the one that the store knows. --forget-recovery-key needs no TARGET.\n" +
-			"After a restore or a move, pass --take-over once, so that this store's erasures reach the keys in\n" +
-			"TARGET. Never do that from a test copy.\n\n" +
-			"With --vault, only that vault is backed up. --vault '' backs up all vaults even if GRAVEN_VAULT or\n" +
-			"the vault setting selects one.\n\n" +
+			"To add a recovery key, name it together with the known ones. To replace them, add --forget-recovery-key,\n" +
+			"which needs no TARGET. After a restore or a move, or to start again on a new disk, pass --take-over\n" +
+			"once. Never do that from a test copy.\n\n" +
+			"With --vault, only that vault and its read ledger are backed up. GRAVEN_VAULT and the vault setting\n" +
+			"do not narrow a backup.\n\n" +
 			"TARGET has the layout of a vault directory, plus a manifest, backup.txt, that you can check with\n" +
 			"sha256sum -c. Further vaults are in other-vaults/NAME, each with its own backup.txt, and vaults.txt\n" +
 			"lists them all. The encrypted keys are in keys. If TARGET is -, a full backup is written to standard\n" +
 			"output as a .tar.zst archive, and the result to standard error.\n\n" +
 			"Every log line, root hash, block and value is verified as it is copied. A damaged vault is reported\n" +
 			"and its earlier backup stays valid. The other vaults are still backed up.\n\n" +
-			"Data that is already in TARGET is not read again, so a later backup does not notice damage to it.\n" +
-			"Run it with --verify now and then. That reads every file in TARGET and the vault's whole log, and\n" +
-			"copies again what is damaged in TARGET. The files of the keys are compared in every backup.\n\n" +
+			"Each run also verifies a share of what TARGET already has, and copies again what is damaged there.\n" +
+			"--verify reads every file in TARGET and the vault's whole log. The files of the keys are compared in\n" +
+			"every backup.\n\n" +
 			"With --server, the backup is fetched from a running server or any cluster node, and TARGET is on\n" +
 			"this machine. That requires the role audit. A server never sends its keys.\n\n" +
 			"In a bucket, Object Lock keeps the backup for as long as the ledger's retention periods and holds\n" +
@@ -70,11 +72,8 @@ func backupCommand(a *cli.App) *cobra.Command {
 			if err := f.check(a, strings.Join(argv, "")); err != nil {
 				return err
 			}
-			if f.forget {
-				if _, err := f.recipients(cmd.Context(), a); err != nil || len(argv) == 0 {
-					return err
-				}
-				f.forget = false
+			if len(argv) == 0 {
+				return f.remember(cmd.Context(), a)
 			}
 			if argv[0] == "" {
 				return cli.Usage("TARGET is empty: expected a directory, or - for standard output")
@@ -83,32 +82,25 @@ func backupCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("refusing to write a backup to a terminal; redirect it to a file: graven backup - >ledger.tar.zst")
 			}
 			if s3archive.IsURL(argv[0]) {
-				if keys {
-					return cli.WithHint(cli.Usage("--with-keys cannot be used with a bucket, because signing keys are never uploaded"),
-						"Leave it out, and also back up to a folder. "+target.SaveKeysAdvice(cmd.Context(), a))
-				}
 				bucket, place, err := openBucket(argv[0])
 				if err != nil {
 					return err
 				}
-				return backup(cmd.Context(), a, argv[0], &backupRun{verify: verify, archive: s3archive.New(bucket, place, s3archive.Options{})})
-			}
-			if keys && a.Conf.Server != "" {
-				return cli.WithHint(cli.Usage("--with-keys cannot be used with --server, because a server never sends its signing keys"), onServersMachine)
+				return backup(cmd.Context(), a, argv[0], &backupRun{verify: verify, keyFlags: f, archive: s3archive.New(bucket, place, s3archive.Options{})})
 			}
 			if argv[0] != "-" {
-				if err := cli.Apart("TARGET", argv[0], a.Conf.Store); err != nil {
+				if err := cmp.Or(target.RefuseRemote("TARGET", argv[0]), refuseArchiveName(argv[0]), cli.Apart("TARGET", argv[0], a.Conf.Store)); err != nil {
 					return err
 				}
 			}
-			return backup(cmd.Context(), a, argv[0], &backupRun{withKeys: keys, verify: verify, keyFlags: f})
+			return backup(cmd.Context(), a, argv[0], &backupRun{verify: verify, keyFlags: f})
 		},
 	}
 	cmd.Flags().StringArrayVar(&f.files, "recovery-key", nil, "file with the public recovery key, which the store remembers for later backups; can be repeated")
-	cmd.Flags().BoolVar(&f.forget, "forget-recovery-key", false, "make the store forget its recovery key, so that backups have only the ledger")
-	cmd.Flags().BoolVar(&f.takeOver, "take-over", false, "after a restore or a move, let this store's erasures reach the keys in TARGET; never on a test copy")
-	cmd.Flags().BoolVar(&keys, "with-keys", false, "also copy the files of the signing keys, which no recovery key protects (mode 0600)")
-	cmd.Flags().BoolVar(&verify, "verify", false, "also read what TARGET already has, and copy again what is damaged there")
+	cmd.Flags().BoolVar(&f.forget, "forget-recovery-key", false, "drop the recovery keys that --recovery-key does not name")
+	cmd.Flags().BoolVar(&f.takeOver, "take-over", false, "after a restore, a move or a change of disks, make TARGET the backup of this store as it is; never on a test copy")
+	cmd.Flags().BoolVar(&f.ledgerOnly, "ledger-only", false, "save no keys, and do not fail for lack of them")
+	cmd.Flags().BoolVar(&verify, "verify", false, "read all that TARGET already has, and copy again what is damaged there")
 	return cmd
 }
 
@@ -116,14 +108,15 @@ func backupCommand(a *cli.App) *cobra.Command {
 type backupRun struct {
 	outcomes
 	coverage
-	withKeys       bool
-	verify         bool
-	keyFlags       keyFlags
-	keys           *keySaver // nil unless the keys are saved under a recovery key
-	source         source
-	archive        *s3archive.Archive // nil unless the target is a bucket
-	progress       *cli.VaultsProgress
-	keyed, keyless []string // the vaults that were backed up with and without signing keys
+	verify   bool
+	keyFlags keyFlags
+	keys     *keySaver // nil unless the keys are saved under a recovery key
+	source   source
+	archive  *s3archive.Archive // nil unless the target is a bucket
+	progress *cli.VaultsProgress
+	copied   []string // the vaults whose ledgers were backed up
+	keyless  []string // those of them whose keys are saved nowhere
+	unsaved  string   // the kinds of those keys
 }
 
 // copyFunc copies one vault to the target.
@@ -140,8 +133,10 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 	if remote {
 		server.addLedgers(&b.coverage)
 	}
+	if !b.keyFlags.takeOver {
+		b.gap = errors.Join(b.gap, b.lost)
+	}
 	b.outcomes = outcomes{a: a, several: len(b.names) > 1, missed: b.gap}
-	live := !remote && backupset.HasWriter(a.Conf.Store)
 	if b.archive != nil {
 		err = b.toBucket(ctx)
 	} else if target == "-" {
@@ -151,11 +146,10 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 		defer func() { a.Out = out }()
 	} else {
 		if store, is := b.source.(*storeSource); is {
-			if err := b.prepareKeys(ctx, store, target); err != nil {
+			if err := b.prepareFolder(ctx, store, target); err != nil {
 				return err
 			}
 		}
-		warnOfArchiveName(a, target)
 		undo := cli.Undoing(target)
 		if !remote {
 			a.PrepareCopy(a.Conf.Store, target)
@@ -166,11 +160,10 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 	if err != nil {
 		return errors.Join(b.gap, err) // the gap may be why the target seems to belong to another store
 	}
-	if live && len(b.keyed)+len(b.keyless) > 0 {
-		a.Talk("note: another process has the store open for writing, so the backup ends at the last published checkpoint and may lack the newest writes")
+	if !remote && len(b.copied) > 0 {
+		b.noteInStore(ctx, target)
 	}
-	b.noteOmissions(ctx, target)
-	return errors.Join(b.print(b.summary), b.err("backup"), b.gap)
+	return errors.Join(b.print(b.summary), b.err("backup"), b.gap, b.missingKeys(ctx, target))
 }
 
 // toFolder backs up to a directory. It returns only errors that end the command.
@@ -210,7 +203,7 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 		b.noteRemovals(ctx, set.NoteRemovals)
 	}
 	if err == nil {
-		b.warnOfRemovedKeys(ctx, folder, target)
+		b.dropRemovedKeys(ctx)
 	}
 	return err
 }
@@ -224,7 +217,7 @@ func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error
 			b.fail(name, cli.WithHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""))
 			continue
 		}
-		r, err := b.vault(name, copyTo)
+		r, err := b.vault(ctx, name, copyTo)
 		diverged[name] = errors.Is(err, graven.ErrConflict) && !s3archive.Archived(err)
 		switch {
 		case endsCommand(ctx, err):
@@ -242,12 +235,10 @@ func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error
 }
 
 // vault backs up one vault, and records the result if the copy is complete.
-func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, error) {
+func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*graven.BackupReport, error) {
 	b.progress.Begin(name)
 	defer b.progress.End()
-	// One of several vaults is still backed up if its keys are elsewhere.
-	noKeys := b.withKeys && b.several && !b.info[name].Keys
-	r, err := copyTo(name, graven.BackupOptions{WithKeys: b.withKeys && !noKeys, Verify: b.verify, Progress: b.progress.Progress})
+	r, err := copyTo(name, graven.BackupOptions{Verify: b.verify, Progress: b.progress.Progress})
 	if !s3archive.Archived(err) { // an archive without locks is still a backup
 		return r, err
 	}
@@ -257,11 +248,7 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 	for _, warning := range r.Warnings {
 		b.a.Talk("warning: vault %q: %s", name, cli.OneLine(warning))
 	}
-	if r.Keys {
-		b.keyed = append(b.keyed, name)
-	} else if !b.info[name].Mirror {
-		b.keyless = append(b.keyless, name)
-	}
+	b.copied = append(b.copied, name)
 	if errors.Is(err, s3archive.ErrIncomplete) {
 		return r, err
 	}
@@ -279,51 +266,20 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 	var keysErr error
 	if b.keys != nil {
 		text, keysErr = b.reportKeys(name, text, item)
+	} else if !b.keyFlags.ledgerOnly && !b.info[name].Mirror {
+		text, keysErr = b.requireKeys(ctx, name, r.Keys, text, item)
 	}
 	b.add(item, text)
 	if keysErr != nil {
 		b.fail(name, keysErr)
 	}
-	if noKeys && !r.Keys && !b.info[name].Mirror { // a mirror never has keys
-		b.fail(name, cli.WithHint(
-			fmt.Errorf("the vault was backed up without its signing keys, because meta/keys/priv/log.skey is not in the store: %w", fs.ErrNotExist),
-			"If a signer has the keys, copy them from there. To back up only the data, leave out --with-keys.",
-		))
-	}
 	return r, err
 }
 
-// noteSet explains a new layout, and names the vaults of the folder that were not updated.
+// noteSet explains a new layout.
 func (b *backupRun) noteSet(set *backupset.Writer, target string) {
 	if set.Extended {
 		b.a.Talk("note: vault %s is at the top of %s. The other vaults are in %s/NAME there, each with its own backup.txt.", set.List[0], cli.OneLine(target), backupset.Others)
-	}
-	for _, name := range set.List {
-		if b.listed.Warning == "" && !slices.Contains(b.all, name) {
-			b.a.Talk("note: the store no longer has vault %q; its earlier backup stays in %s", name, cli.OneLine(set.Dir(name)))
-		}
-	}
-}
-
-// noteOmissions says whether the signing keys are in the backup, and what else is not.
-func (b *backupRun) noteOmissions(ctx context.Context, where string) {
-	which := func(names, others []string) string {
-		if len(others) == 0 {
-			return ""
-		}
-		return " of " + strings.Join(names, ", ")
-	}
-	if len(b.keyed) > 0 {
-		b.a.Talk("The signing keys%s are in this backup: anyone who can read it can sign with them. Protect it as you protect the keys.", which(b.keyed, b.keyless))
-	}
-	if len(b.keyless) > 0 && b.keys == nil {
-		b.noteMissingKeys(ctx, where, which(b.keyless, b.keyed))
-	}
-	if len(b.items) > 0 {
-		b.warnOfOldKeys(where)
-	}
-	if ledger, found := ledgerOf(b.names[0], b.all); found && b.a.Conf.VaultGiven && len(b.items) > 0 {
-		b.a.Talk("The read ledger %s was not backed up, and a server cannot answer reads of the restored vault without it. To include it, %s.", ledger, b.a.Conf.HowToCoverAll())
 	}
 }
 
@@ -350,4 +306,12 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 		return cli.WithHint(err, "List all damage with: graven check\nRepair it with: graven repair --from BACKUP"+still)
 	}
 	return err
+}
+
+func (b *backupRun) summary() map[string]any {
+	out := b.outcomes.summary()
+	if len(b.keyless) > 0 || len(b.errs) > 0 {
+		out["ok"] = false
+	}
+	return out
 }

@@ -3,6 +3,7 @@ package admin
 // This file adds the key backup to a backup in a folder, once the store knows its recovery key.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,59 +15,62 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/fsx/owner"
 	s3archive "graven/internal/service/archive"
-	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/lanes"
-	"graven/record/retention"
 )
 
 // keyFlags are the flags of backup that concern the recovery key.
 type keyFlags struct {
-	files            []string
-	forget, takeOver bool
+	files                        []string
+	forget, takeOver, ledgerOnly bool
 }
 
 // check refuses the flags where no keys can be saved.
 func (f *keyFlags) check(a *cli.App, where string) error {
-	flag := "--take-over"
-	if len(f.files) > 0 {
-		flag = "--recovery-key"
-	}
-	switch saves := len(f.files) > 0 || f.takeOver; {
-	case f.forget && saves:
-		return cli.Usage("--forget-recovery-key and %s cannot be used together", flag)
-	case f.forget && a.Conf.Server != "":
-		return cli.Usage("--forget-recovery-key changes a store on this machine, so it cannot be used with --server")
-	case !saves:
-	case a.Conf.Server != "":
-		return cli.WithHint(cli.Usage("%s cannot be used with --server, because a server never sends its keys", flag), onServersMachine)
-	case where == "-" || s3archive.IsURL(where):
-		return cli.WithHint(cli.Usage("%s requires a directory as TARGET, because a later erasure could not remove keys from a stream or a locked bucket", flag),
-			"Save the ledger and its keys with: graven backup DIR --recovery-key PUBLIC_KEY_FILE")
+	switch saves := len(f.files) > 0; {
+	case saves && f.ledgerOnly:
+		return cli.Usage("--ledger-only and --recovery-key cannot be used together")
+	case a.Conf.Server != "" && (f.forget || f.takeOver):
+		return cli.Usage("--forget-recovery-key and --take-over change a store on this machine, so they cannot be used with --server")
+	case a.Conf.Server != "" && saves:
+		return cli.WithHint(cli.Usage("--recovery-key cannot be used with --server, because a server never sends its keys"), onServersMachine)
+	case (saves || f.forget || f.takeOver) && (where == "-" || s3archive.IsURL(where)):
+		return cli.WithHint(cli.Usage("--recovery-key, --forget-recovery-key and --take-over require a directory as TARGET, because a later erasure could not remove keys from a stream or a locked bucket"),
+			"Save the keys in a separate place with: graven keyring backup PLACE --recovery-key PUBLIC_KEY_FILE")
 	}
 	return nil
 }
 
 const onServersMachine = "To save them, back up on the server's machine with --store, or start the server with --key-backup. See \"graven manual backup\"."
 
-// recipients applies the flags to the local store, and returns the recovery keys that it knows then.
+// recipients returns the recovery keys that the local store is to know. It changes nothing.
 func (f *keyFlags) recipients(ctx context.Context, a *cli.App) (to keybackup.Recipients, err error) {
 	if len(f.files) > 0 {
 		if to, err = target.RecoveryRecipients(ctx, f.files); err != nil {
 			return to, err
 		}
 	}
+	if f.forget {
+		return to.Replacing(), nil
+	}
 	err = target.WithStoreNotes(ctx, a, func(s *graven.Store) (err error) {
-		if len(f.files) > 0 || f.forget {
-			return target.RememberRecoveryKey(a, s, to)
-		}
-		if to, err = keybackup.Known(s); err != nil {
+		if to, err = keybackup.Choose(s, to); errors.Is(err, keybackup.ErrDropsKey) {
+			return cli.WithHint(err, "")
+		} else if err != nil {
 			return cli.WithHint(err, "Nothing was backed up. Give the store its key again with: graven backup DIR --recovery-key PUBLIC_KEY_FILE")
 		}
 		return nil
 	})
 	return to, err
+}
+
+// remember applies the flags to the local store.
+func (f *keyFlags) remember(ctx context.Context, a *cli.App) error {
+	to, err := f.recipients(ctx, a)
+	if err != nil {
+		return err
+	}
+	return target.WithStoreNotes(ctx, a, func(s *graven.Store) error { return target.RememberRecoveryKey(a, s, to) })
 }
 
 // keySaver saves the keys of each vault into a backup.
@@ -86,27 +90,38 @@ type keyOutcome struct {
 	err  error
 }
 
-// prepareKeys sets b.keys if the store knows a recovery key.
-func (b *backupRun) prepareKeys(ctx context.Context, source *storeSource, dir string) error {
-	to, err := b.keyFlags.recipients(ctx, b.a)
+// prepareFolder refuses a folder that the store must not write to, and sets b.keys if the keys are to be saved there.
+func (b *backupRun) prepareFolder(ctx context.Context, source *storeSource, dir string) (err error) {
+	var to keybackup.Recipients
+	if !b.keyFlags.ledgerOnly {
+		if to, err = b.keyFlags.recipients(ctx, b.a); err != nil {
+			return err
+		}
+	}
+	folder, existed := keybackup.InBackup(dir)
+	if folder, err = filepath.Abs(folder); err != nil {
+		return err
+	}
+	place, err := target.KeyPlace("the folder of the keys", folder)
 	if err != nil {
 		return err
 	}
-	if len(to.PublicKeys()) == 0 {
-		if b.keyFlags.takeOver {
-			return cli.WithHint(cli.Usage("--take-over is about the keys in a backup, but the store knows no recovery key"),
-				"Give the public key too: graven backup "+cli.Quote(cli.OneLine(dir))+" --take-over --recovery-key PUBLIC_KEY_FILE")
-		}
-		return nil
-	}
-	folder, existed := keybackup.InBackup(dir)
-	place, err := target.KeyPlace("the folder of the keys", folder)
-	b.keys = &keySaver{
+	k := &keySaver{
 		a: b.a, options: target.ForReading(b.a, source.options), place: place, to: to,
 		takeOver: b.keyFlags.takeOver, existed: existed, results: map[string]keyOutcome{},
 	}
-	source.keys = b.keys
-	return err
+	if !k.takeOver {
+		if err := cmp.Or(refuseEmptyMount(ctx, b.a, dir), b.refuseTestCopy(ctx, k, dir)); err != nil {
+			return err
+		}
+	}
+	if len(to.PublicKeys()) > 0 {
+		b.keys, source.keys = k, k
+	}
+	if len(b.keyFlags.files) == 0 && !b.keyFlags.forget {
+		return nil
+	}
+	return b.keyFlags.remember(ctx, b.a)
 }
 
 // backup copies a vault's ledger, then saves its keys, and only then completes the ledger's backup. A crash before that
@@ -143,7 +158,7 @@ func (k *keySaver) save(ctx context.Context, name string, size uint64) (_ keybac
 func (b *backupRun) reportKeys(name, text string, item map[string]any) (string, error) {
 	result := b.keys.results[name]
 	if result.DroppedRecoveryKey {
-		b.a.Talk("warning: vault %s: %s", name, keybackup.DroppedKeyWarning)
+		b.vaultNote(name, keybackup.DroppedKeyNote)
 	}
 	if result.PutBack {
 		b.a.Talk(`warning: vault %s: keys that another copy had shredded are in the backup again; if those erasures are meant for this vault, repeat them with "graven shred"`, name)
@@ -181,9 +196,9 @@ func (b *backupRun) finishReplacement(ctx context.Context) {
 		case err != nil:
 			b.fail(name, b.keyAdvice(err))
 		case saved.Waiting:
-			b.a.Talk("warning: vault %s: %s", name, cli.OneLine(recovery.UnfinishedWarning(b.keys.place.String())))
+			b.fail(name, cli.WithHint(keybackup.Unfinished(b.keys.place), ""))
 		case saved.DroppedRecoveryKey:
-			b.a.Talk("warning: vault %s: %s", name, keybackup.DroppedKeyWarning)
+			b.vaultNote(name, keybackup.DroppedKeyNote)
 		}
 	}
 }
@@ -200,45 +215,43 @@ func (b *backupRun) keyAdvice(err error) error {
 	return cli.WithHint(err, strings.TrimSpace(b.a.Hint(err)+"\nA restore may not read the newest encrypted values until this backup has been repeated without an error."))
 }
 
-// noteRemovals tells the key backup of the listed vaults that were removed.
-func (k *keySaver) noteRemovals(ctx context.Context, tombstone backupset.Tombstones) backupset.Tombstones {
-	return func(name string) (*retention.End, error) {
-		end, err := tombstone(name)
-		if err == nil && end != nil {
-			err = keybackup.NoteRemoval(ctx, k.place, end)
+// requireKeys is reportKeys for a backup that saves no keys. [backupRun.missingKeys] has the error for all vaults.
+func (b *backupRun) requireKeys(ctx context.Context, name string, signingCopied bool, text string, item map[string]any) (string, error) {
+	kinds, err := b.source.unsavedKeys(ctx, name, signingCopied)
+	if err != nil {
+		err = fmt.Errorf("the ledger is saved, but it is unknown whether its keys are: %w", err)
+		item["error"] = err.Error()
+	} else if kinds == "" {
+		return text, nil
+	} else {
+		if b.unsaved != "" && b.unsaved != kinds {
+			b.unsaved = keybackup.NameKeys(true, true)
 		}
-		return end, err
+		b.keyless, b.unsaved = append(b.keyless, name), cmp.Or(b.unsaved, kinds)
+		item["error"] = "the ledger is saved, but no backup has its " + kinds
 	}
+	item["ok"] = false
+	return strings.Replace(text, "ok: ", "incomplete: ", 1), err
 }
 
-// noteMissingKeys says that a backup has no keys that erasure can reach, and how to save them.
-func (b *backupRun) noteMissingKeys(ctx context.Context, where, which string) {
-	inFolder := where != "-" && b.archive == nil
-	why, advice := "", target.NewRecoveryKey(cli.Quote(cli.OneLine(where)))
+// missingKeys is the error of a backup whose keys are saved nowhere.
+func (b *backupRun) missingKeys(ctx context.Context, where string) error {
+	if len(b.keyless) == 0 {
+		return nil
+	}
+	advice := target.NewRecoveryKey(cli.Quote(cli.OneLine(where)))
 	switch {
 	case b.a.Conf.Server != "":
-		why, advice = ", because a server never sends them", onServersMachine
-	case !inFolder:
-		why, advice = ", because an erasure could not reach them there", "Also back up to a folder. "+target.SaveKeysAdvice(ctx, b.a)
+		advice = onServersMachine
+	case where == "-" || b.archive != nil:
+		advice = "No erasure could reach keys in a stream or a locked bucket, so first back up to a folder. " + target.SaveKeysAdvice(ctx, b.a)
 	}
-	b.a.Talk("The data keys and the signing keys%s are not in this backup%s. Without them, a restored vault cannot be written, "+
-		"and its encrypted values cannot be read.\n%s", which, why, advice)
+	return cli.WithHint(keysError(fmt.Sprintf("the ledger is saved, but no backup has the %s of vault %s, so a restore would be incomplete", b.unsaved, strings.Join(b.keyless, ", "))),
+		advice+"\nIf you want only the ledger, pass --ledger-only.")
 }
 
-// warnOfOldKeys warns of keys in a folder that this backup has not updated.
-func (b *backupRun) warnOfOldKeys(where string) {
-	if folder, found := keybackup.InBackup(where); found && b.keys == nil {
-		b.a.Talk("warning: the keys in %s were not updated, so they may lack new keys and still have shredded ones", cli.OneLine(folder))
-	}
-}
+// keysError matches [graven.ErrNoKey] without its text, which is about a single data key.
+type keysError string
 
-// warnOfArchiveName is for a new TARGET that is named like a file.
-func warnOfArchiveName(a *cli.App, where string) {
-	for _, suffix := range []string{".tar.zst", ".zst", ".tar", ".tar.gz", ".tgz", ".zip"} {
-		if stem, is := strings.CutSuffix(filepath.Clean(where), suffix); is && !cli.IsDirectory(where) {
-			a.Talk("warning: %s will be a folder, not an archive. For a single file, which has no keys, remove the folder and run: graven backup - >%s",
-				cli.OneLine(where), cli.Quote(cli.OneLine(stem+".tar.zst")))
-			return
-		}
-	}
-}
+func (e keysError) Error() string { return string(e) }
+func (keysError) Unwrap() error   { return graven.ErrNoKey }

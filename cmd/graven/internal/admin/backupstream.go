@@ -60,7 +60,7 @@ func (b *backupRun) writeArchive(ctx context.Context, out *cli.ErrWriter) error 
 	b.progress = b.a.NewVaultsProgress("backed up", list, func(name string) int64 { return b.info[name].LogBytes + b.info[name].BlockBytes })
 	for _, name := range list {
 		t.folder = list.Path(name)
-		r, err := b.vault(name, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
+		r, err := b.vault(ctx, name, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
 			return b.source.stream(ctx, name, t, o)
 		})
 		if err == nil {

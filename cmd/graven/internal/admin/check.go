@@ -33,8 +33,9 @@ func checkCommand(a *cli.App) *cobra.Command {
 		Long: "Read every vault of the store, read ledgers included, and check its parts against each other: log\n" +
 			"lines, tiles, commits, artifacts, blocks, the state after every commit, the checkpoint, and the\n" +
 			"index and state on disk. All damage is listed with its file and offset. A damaged vault does not\n" +
-			"stop the check of the others. With --vault, only that vault is checked. --vault '' checks all vaults\n" +
-			"even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
+			"stop the check of the others. With --vault, only that vault and its read ledger are checked.\n" +
+			"GRAVEN_VAULT and the vault setting do not narrow a check. A vault that was backed up, and has vanished\n" +
+			"without a removal, is damage.\n\n" +
 			"Without --vkey, GRAVEN_LOG_KEY or the setting log-key, a check shows only that each vault agrees with\n" +
 			"itself. A key must have signed the log whose origin it names, and --vkey also requires that this log\n" +
 			"is there. A warning names the vaults of other logs.\n\n" +
@@ -101,6 +102,7 @@ func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err err
 	if a.Conf.Consistency != "" { // otherwise a node without a majority may check the chosen vault as it has it
 		c.gap = c.listed.Gap
 	}
+	c.gap = errors.Join(c.gap, c.lost)
 	c.outcomes = outcomes{a: a, several: len(c.names) > 1, missed: c.gap}
 	if err := c.readKey(ctx); err != nil {
 		return err
@@ -117,9 +119,6 @@ func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err err
 	})
 	if err := c.checkVaults(ctx); err != nil {
 		return err
-	}
-	if ledger, found := ledgerOf(c.names[0], c.all); found && a.Conf.VaultGiven {
-		a.Talk("note: the files of the read ledger %s were not %s; to include them, %s", ledger, verb, a.Conf.HowToCoverAll())
 	}
 	if o.Quick && len(c.items) > 0 {
 		a.Talk("note: the contents of values were not read; to verify them, leave out --quick")

@@ -65,7 +65,7 @@ func (r *restoreRun) prepareDrill(ctx context.Context, f *restoreFlags) (err err
 // finishDrill makes the checks that concern several vaults.
 func (r *restoreRun) finishDrill(context.Context) error {
 	if !r.a.Conf.VaultGiven {
-		r.shortfall(restoring.MissingLedgers(r.audited, slices.Concat(r.restored, r.failed))...)
+		r.shortfall(restoring.MissingLedgers(r.audited, slices.Concat(r.restored, r.failed, r.removed))...)
 	}
 	r.shortfall(r.Drill.UnusedKeys()...)
 	return r.concludeKey()

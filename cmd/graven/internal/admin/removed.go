@@ -3,75 +3,48 @@ package admin
 import (
 	"context"
 	"errors"
-	"path/filepath"
-	"slices"
 
 	"graven"
-	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
 	"graven/record/retention"
 )
 
-// noteRemovals lets the target note which of its vaults were removed, unless it belongs to another copy of the store.
+// mayNoteRemovals is false if the target belongs to another copy of the store.
+func (b *backupRun) mayNoteRemovals() bool {
+	return len(b.copied) > 0 && (b.keyFlags.takeOver || !errors.Is(errors.Join(b.errs...), graven.ErrConflict))
+}
+
+// noteRemovals lets the target note which of its vaults were removed. One that has no tombstone either is damage.
 func (b *backupRun) noteRemovals(ctx context.Context, note func(present []string, tombstone backupset.Tombstones) error) {
-	if len(b.keyed)+len(b.keyless) == 0 || errors.Is(errors.Join(b.errs...), graven.ErrConflict) {
+	if !b.mayNoteRemovals() {
 		return
 	}
-	tombstone := func(name string) (*retention.End, error) { return target.Tombstone(ctx, b.a, name) }
-	if b.keys != nil {
-		tombstone = b.keys.noteRemovals(ctx, tombstone)
-	}
-	if err := note(b.all, tombstone); err != nil {
-		b.a.Talk("warning: a restore from this backup may not know of removed vaults: %s", cli.OneLine(err.Error()))
-	}
-}
-
-// warnOfRemovedKeys names the removed vaults whose data keys a folder still has.
-func (b *backupRun) warnOfRemovedKeys(ctx context.Context, folder *backupset.Folder, where string) {
-	keys, found := keybackup.InBackup(where)
-	if !found {
-		return
-	}
-	names := slices.Clone([]string(folder.List))
-	if b.a.Conf.Server == "" { // the ledger may be gone from the folder already
-		removed, err := target.RemovedVaults(b.a.Conf.Store)
-		if err != nil {
-			b.a.Talk("warning: it is unknown whether this backup has keys of removed vaults: %s", cli.OneLine(err.Error()))
-		}
-		names = append(names, removed...)
-	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		if slices.Contains(b.all, name) {
-			continue
-		}
+	var lost []string
+	err := note(b.all, func(name string) (*retention.End, error) {
 		end, err := target.Tombstone(ctx, b.a, name)
-		if err != nil {
-			b.a.Talk("warning: it is unknown whether this backup has keys of the removed vault %s: %s", name, cli.OneLine(err.Error()))
-		} else if end != nil && filepath.IsLocal(end.ID) && cli.IsDirectory(filepath.Join(keys, end.ID, "data")) {
-			b.a.Talk("warning: vault %s was removed, but this backup still has its data keys. Its encrypted values can still be restored, and no erasure reaches them.\n%s",
-				name, removalAdvice(folder, where, name, filepath.Join(keys, end.ID)))
+		if end == nil && err == nil && b.listed.Warning == "" && !b.a.Conf.VaultGiven {
+			lost = append(lost, name)
 		}
+		return end, err
+	})
+	if b.gap == nil {
+		b.gap = lostVaults(lost...)
 	}
+	b.gap = errors.Join(b.gap, err)
+	b.missed = b.gap
 }
 
-// removalAdvice says how to take a vault and its keys out of a backup.
-func removalAdvice(folder *backupset.Folder, where, name, keys string) string {
-	word := func(path string) string {
-		if abs, err := filepath.Abs(path); err == nil { // rm must not take it for a flag
-			path = abs
-		}
-		return cli.Quote(cli.OneLine(path))
+// dropRemovedKeys destroys the keys that a folder has of removed vaults.
+func (b *backupRun) dropRemovedKeys(ctx context.Context) {
+	if b.keys == nil || !b.mayNoteRemovals() {
+		return
 	}
-	paths := word(keys)
-	switch at := slices.Index(folder.List, name); {
-	case at == 0:
-		return "Its keys are in " + paths + ", and its ledger is the top of the backup, which cannot be deleted alone. Start a new backup with: graven backup NEW_DIR\n" +
-			"If you need nothing else from the old one, then delete it with: rm -r " + word(where)
-	case at > 0 && cli.IsDirectory(folder.Dir(name)):
-		paths = word(folder.Dir(name)) + " " + paths
+	claim := keybackup.Claim{Sole: true, TakeOver: b.keyFlags.takeOver}
+	for _, result := range b.keys.results {
+		claim.Sole = claim.Sole && result.Sole
 	}
-	return "To delete the vault from this backup for good, run: rm -r " + paths + "\n" +
-		"Then update the backup's list of vaults with: graven backup " + cli.Quote(cli.OneLine(where))
+	b.gap = errors.Join(b.gap, target.DropRemovedKeys(ctx, b.a, b.keys.place, claim))
+	b.missed = b.gap
 }

@@ -22,11 +22,11 @@ type restoreFlags struct {
 	partial                           restorePartial
 	vkey, before, keyBackup, drillDir string
 	recoveryKeys, keys, upTo          []string
-	drill, storeGiven                 bool
+	drill, storeGiven, ledgerOnly     bool
 	hasKeys, ownKeys                  bool // SOURCE has a key backup in it; that is the one in keyBackup
 }
 
-func (f *restoreFlags) usesKeys() bool { return f.drill || f.keyBackup != "" }
+func (f *restoreFlags) usesKeys() bool { return f.drill || !f.ledgerOnly }
 
 func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command, source string) error {
 	var inSource string
@@ -36,9 +36,11 @@ func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command, source string) erro
 	switch err := cli.RefuseEmpty(cmd, "vkey", "uploaded-before", "key-backup", "drill-dir"); {
 	case err != nil:
 		return err
+	case f.ledgerOnly && (len(f.recoveryKeys) > 0 || f.keyBackup != ""):
+		return cli.Usage("--ledger-only cannot be used with --recovery-key or --key-backup")
 	case len(f.recoveryKeys) > 0 && f.keyBackup == "":
 		return cli.WithHint(cli.Usage("%s is not a backup folder with keys in it, so --recovery-key requires --key-backup PLACE", cli.OneLine(source)),
-			"Check the path. If the keys were saved elsewhere, name that place with --key-backup. To restore only the ledger, leave out --recovery-key.")
+			"Check the path. If the keys were saved elsewhere, name that place with --key-backup. To restore only the ledger, pass --ledger-only instead.")
 	case !f.drill && f.drillDir != "":
 		return cli.Usage("--drill-dir requires --drill")
 	case !f.drill && len(f.keys) > 0:
@@ -46,7 +48,7 @@ func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command, source string) erro
 	}
 	for _, name := range []string{"passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command"} {
 		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() != "" && !f.usesKeys() {
-			a.Talk("note: --%s has no effect on %s without --recovery-key, --key-backup or --drill", name, cmd.CommandPath())
+			return cli.Usage("--%s is for keys, so it cannot be used with --ledger-only", name)
 		}
 	}
 	return nil
@@ -55,24 +57,25 @@ func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command, source string) erro
 func restoreCommand(a *cli.App) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
-		Use:   "restore SOURCE [--recovery-key FILE] [--vkey KEY|@FILE] [--drill]",
+		Use:   "restore SOURCE [--recovery-key FILE | --ledger-only] [--vkey KEY|@FILE] [--drill]",
 		Short: "Restore the vaults of a backup",
-		Long: "Restore every vault of the backup in the directory SOURCE, and verify it. With the private half of the\n" +
-			"recovery key in --recovery-key, the data keys and the signing keys are restored too. The store is\n" +
-			"created if it does not exist. To finish an interrupted restore, run it again.\n\n" +
+		Long: "Restore every vault of the backup in the directory SOURCE, and verify it. The private half of the\n" +
+			"recovery key, in --recovery-key, decrypts the data keys and the signing keys. The command fails if keys\n" +
+			"are missing, unless you pass --ledger-only. The store is created if it does not exist. To finish an\n" +
+			"interrupted restore, run it again.\n\n" +
 			"You can read a restored vault and create proofs from it, but it is read-only until you run\n" +
 			"\"graven adopt\", because others may have seen records that were written after the backup." +
 			cli.Details +
 			"SOURCE can also be s3://BUCKET/PREFIX, a .tar.zst file, or - to read such a file from standard input.\n\n" +
-			"With --vault, only that vault and its read ledger are restored. --vault '' restores all vaults even\n" +
-			"if GRAVEN_VAULT or the vault setting selects one. A vault keeps its name. An earlier restore of it\n" +
+			"With --vault, only that vault and its read ledger are restored. A removed vault is restored only\n" +
+			"if --vault names it. A vault keeps its name. An earlier restore of it\n" +
 			"that has not been adopted is replaced if this backup continues it; no other vault is ever replaced.\n\n" +
 			"Each vault is verified before it appears in the store: file hashes, log lines, root hashes, blocks,\n" +
 			"values, states and the checkpoint's signature. A vault that is damaged, incomplete or missing from\n" +
 			"the backup is reported and not restored; the others are.\n\n" +
 			"With --vkey, the vault that --vault names, or else the backup's first vault, must belong to the log\n" +
 			"with that verifier key. GRAVEN_LOG_KEY and the setting log-key apply to the vault whose log they name.\n\n" +
-			"If the keys are in another place than SOURCE, as those of a server are, name it with --key-backup.\n" +
+			"If the keys are in another place than SOURCE, such as a server's key backup, name it with --key-backup.\n" +
 			"The passphrase or master key that you give protects the keys in the new store. The command says\n" +
 			"which encrypted values are readable, erased or without a key.\n\n" +
 			"--drill only tests the backups. It restores into a temporary folder, decrypts every value, checks\n" +
@@ -91,6 +94,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			if err := f.check(a, cmd, argv[0]); err != nil {
 				return err
 			}
+			target.WidenToStore(a)
 			f.storeGiven = cmd.Flags().Changed("store")
 			archived, err := findArchive(argv[0], f.before)
 			if err != nil {
@@ -104,6 +108,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringArrayVar(&f.upTo, "up-to", nil, "VAULT=SIZE: from a bucket, restore that vault's newest backup with at most SIZE records; can be repeated")
 	cmd.Flags().StringVar(&f.keyBackup, "key-backup", "", "take the keys from this directory or s3://BUCKET/PREFIX instead of SOURCE")
 	cmd.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil, "file with the private recovery key, which decrypts the saved keys; can be repeated")
+	cmd.Flags().BoolVar(&f.ledgerOnly, "ledger-only", false, "restore no keys, and do not fail for lack of them")
 	cmd.Flags().BoolVar(&f.drill, "drill", false, "only test the backups, in a temporary folder")
 	cmd.Flags().StringVar(&f.drillDir, "drill-dir", "", "directory for the temporary folder of --drill (default $TMPDIR)")
 	cmd.Flags().StringArrayVar(&f.keys, "key", nil, "with --drill, a file with a saved signing key to test; can be repeated")
@@ -114,7 +119,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
 	r := &restoreRun{outcomes: outcomes{a: a}, advice: memberAdvice, partial: f.partial, ownKeys: f.ownKeys}
-	r.Run = restoring.Run{Source: source, Earlier: f.before != "", Salvage: f.partial.salvage, Passphrase: a.Conf.Passphrase().Given(), TempDir: f.drillDir, HasKeys: f.hasKeys}
+	r.Run = restoring.Run{Source: source, Earlier: f.before != "", Salvage: f.partial.salvage, Passphrase: a.Conf.Passphrase().Given(), TempDir: f.drillDir, HasKeys: f.hasKeys, LedgerOnly: f.ledgerOnly}
 	if r.upTo, err = f.parseUpTo(archived); err != nil {
 		return err
 	}
@@ -129,7 +134,7 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 		if r.Keys, err = openKeySource(ctx, f.keyBackup, f.recoveryKeys); err != nil {
 			if f.ownKeys && (errors.Is(err, keybackup.ErrWrongKey) || errors.Is(err, graven.ErrNotFound)) {
 				err = cli.WithHint(err, "Nothing was restored. Give the private half of the recovery key that the store had at its last backup to this folder. "+
-					"To restore only the ledger, leave out --recovery-key.")
+					"To restore only the ledger, pass --ledger-only instead.")
 			}
 			if f.drill && !endsCommand(ctx, err) && !errors.As(err, new(*cli.UsageError)) { // such as a key that no longer fits
 				r.errs = append(r.errs, err)
@@ -199,9 +204,7 @@ func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish fu
 const salvageAdvice = "--salvage restores what is intact. If the log is damaged, it also needs an earlier checkpoint: --checkpoint FILE. " +
 	"Without one, extract the intact values with: sh BACKUP/rescue.sh rescued"
 
-// repairBackupAdvice is needed because a backup does not read the sealed blocks that its target already has.
-const repairBackupAdvice = "If the original store is intact, you can repair a backup directory: run sha256sum -c backup.txt " +
-	"in the vault's folder there, delete the damaged files, and run graven backup again."
+const repairBackupAdvice = "If the original store is intact, you can repair a backup directory with: graven backup DIR --verify"
 
 func restoreAdvice(err error) error {
 	switch {

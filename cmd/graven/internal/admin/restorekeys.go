@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k 
 	}
 	const advice = "Nothing was restored. Give the place that graven serve --key-backup wrote to, or that graven keyring backup wrote to. " +
 		"If that command had --recovery-key, and only then, give the private key with --recovery-key FILE."
-	const without = "If it is lost for good, leave out --key-backup and --recovery-key to restore the ledger alone; see \"graven manual disaster-recovery\"."
+	const without = "If it is lost for good, pass --ledger-only instead, to restore the ledger alone; see \"graven manual disaster-recovery\"."
 	switch {
 	case !k.Plain:
 		if k.Identities, err = target.RecoveryIdentities(ctx, recoveryKeys...); err != nil {
@@ -64,14 +65,33 @@ func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k 
 	return k, nil
 }
 
-// shortfall fails a drill, and is a warning in a real restore.
+// shortfall fails the command.
 func (r *restoreRun) shortfall(texts ...string) {
 	for _, text := range texts {
 		if r.Drill != nil {
 			r.errs = append(r.errs, restoring.LossError(text))
 		} else {
-			r.warnings = append(r.warnings, text)
+			r.failBackup(restoring.LossError(text))
 		}
+	}
+}
+
+// admit makes a restore refuse a vault before it writes anything.
+func (r *restoreRun) admit(ctx context.Context, o *graven.RestoreOptions) {
+	accept, storedAs := o.Accept, o.StoredAs
+	o.Accept = func(info graven.BackupInfo) error {
+		if err := accept(info); err != nil {
+			return err
+		}
+		err := r.Admit(ctx, cmp.Or(storedAs, info.Vault), info, r.a.Conf.VaultGiven)
+		if !errors.Is(err, restoring.ErrNoKeys) {
+			return err
+		}
+		source, advice := cli.Quote(cli.OneLine(r.Source)), "Give the private half of the recovery key: graven restore %s --recovery-key PRIVATE_KEY_FILE"
+		if !r.HasKeys {
+			advice = "This backup has no keys. Pass --signer-socket if a signer holds them, or name their backup: graven restore %s --key-backup PLACE --recovery-key PRIVATE_KEY_FILE"
+		}
+		return cli.WithHint(err, fmt.Sprintf(advice, source)+"\nIf you want only the ledger, pass --ledger-only.")
 	}
 }
 
@@ -98,8 +118,8 @@ func (r *restoreRun) restoreKeys(ctx context.Context) error {
 		case err == nil:
 		case endsCommand(ctx, err):
 			return err
-		case r.Keys == nil && r.Drill == nil:
-			r.shortfall(fmt.Sprintf("vault %s: its data keys could not be counted: %v", name, err))
+		case r.LedgerOnly && r.Drill == nil:
+			r.describe(name, "its data keys could not be counted: "+err.Error())
 		default:
 			r.lines[i] = strings.Replace(r.lines[i], "ok: ", "incomplete: ", 1)
 			item["ok"], item["error"] = false, err.Error()
@@ -107,7 +127,7 @@ func (r *restoreRun) restoreKeys(ctx context.Context) error {
 		}
 	}
 	if !r.a.Conf.VaultGiven {
-		r.shortfall(r.AbsentVaults(ctx, r.store, r.failed)...)
+		r.shortfall(r.AbsentVaults(ctx, r.store, slices.Concat(r.failed, r.removed))...)
 	}
 	return nil
 }

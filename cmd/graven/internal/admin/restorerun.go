@@ -37,6 +37,7 @@ type restoreRun struct {
 	fresh    int      // how many of them this run restored
 	mirrors  []string // those of restored that need no adoption
 	keyless  []string
+	removed  []string // left out, because they were removed from their store
 	audited  []string // restored vaults that have had a read ledger
 
 	ids map[string]string // of the vaults whose manifests were read, by name
@@ -55,7 +56,7 @@ func (r *restoreRun) fromFolder(ctx context.Context) error {
 		}
 	}
 	if !cli.IsDirectory(r.Source) {
-		return r.single(from(r.Source)) // which gives the error
+		return r.single(ctx, from(r.Source)) // which gives the error
 	}
 	folder, err := backupset.Open(r.Source)
 	if err != nil {
@@ -63,7 +64,7 @@ func (r *restoreRun) fromFolder(ctx context.Context) error {
 	}
 	defer folder.Close()
 	if len(folder.List) == 0 {
-		return r.single(from(r.Source))
+		return r.single(ctx, from(r.Source))
 	}
 	if err := r.choose(ctx, folder.List); err != nil {
 		return err
@@ -103,13 +104,13 @@ func (r *restoreRun) failBackup(err error) {
 }
 
 // single restores the backup of one vault.
-func (r *restoreRun) single(restore restoreFunc) error {
+func (r *restoreRun) single(ctx context.Context, restore restoreFunc) error {
 	r.progress = r.a.NewVaultsProgress("restored", nil, nil)
 	o := graven.RestoreOptions{VKey: r.demandedKey()}
 	if r.a.Conf.VaultGiven {
 		o.Vault = r.a.Conf.Vault
 	}
-	return restoreAdvice(r.vault(restore, o))
+	return restoreAdvice(r.vault(ctx, restore, o))
 }
 
 // choose selects the vaults to restore, and refuses a store in which the first is in use.
@@ -123,7 +124,6 @@ func (r *restoreRun) choose(ctx context.Context, list backupset.List) error {
 		return cli.Usage("the backup has no vault %q, and a vault cannot be renamed; it has: %s", only, strings.Join(list, ", "))
 	}
 	r.List, r.selected = list, selected
-	noteNarrowed(r.a, r.selected.Names, list)
 	r.several = len(r.selected.Names) > 1
 	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
 	if selected.Blocked(r.store, present) {
@@ -145,13 +145,18 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	r.progress.Begin(name)
 	var backup graven.BackupInfo
 	o := r.selected.Options(name, r.demandedKey(), &backup)
-	err := r.vault(restore, o)
+	err := r.vault(ctx, restore, o)
 	switch {
 	case err == nil && backup.Vault != name && o.StoredAs == "":
 		r.a.Talk("note: vault %q was restored as %q, the name in its first record", name, backup.Vault)
 	case err == nil:
-	case endsCommand(ctx, err):
+	case endsCommand(ctx, err), errors.Is(err, restoring.ErrNoKeys) && len(r.restored) == 0:
 		return err
+	case errors.Is(err, restoring.ErrRemoved) && o.VKey != "":
+		return cli.WithHint(err, fmt.Sprintf("Nothing was restored, because --vkey applies to vault %s. Give the key of another vault in GRAVEN_LOG_KEY.", name))
+	case errors.Is(err, restoring.ErrRemoved):
+		r.removed = append(r.removed, name)
+		r.a.Talk("note: vault %s was removed from its store, and is left out", name)
 	case errors.Is(err, graven.ErrOtherKey) && r.demandedKey() != "":
 		return cli.WithHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault. "+
 			"A backup from before a key rotation or a new origin requires the earlier verifier key.", name))
@@ -192,13 +197,14 @@ func memberAdvice(err error, name string) error {
 }
 
 // vault restores one vault, and records the result if there is no error.
-func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
+func (r *restoreRun) vault(ctx context.Context, restore restoreFunc, o graven.RestoreOptions) error {
 	audited := false
 	o.Update = true
 	o.Progress, o.Inspect = r.progress.Progress, func(w *graven.View) { audited = reads.Known(w) }
 	r.partial.apply(&o)
 	r.applyKey(&o)
 	r.collectID(&o)
+	r.admit(ctx, &o)
 	v, err := restore(o)
 	r.progress.End()
 	if err != nil {
@@ -234,6 +240,9 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 // finish prints the results and what to do next.
 func (r *restoreRun) finish(ctx context.Context) error {
 	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
+	if len(r.restored)+len(r.errs) == 0 && len(r.removed) > 0 {
+		return restoring.ErrRemoved
+	}
 	if r.fresh == 0 && len(r.errs) == 0 {
 		if name := slices.Concat(r.selected.Names, r.restored)[0]; r.Redundant(name, present) {
 			return r.existsError(name, present)
@@ -253,6 +262,9 @@ func (r *restoreRun) finish(ctx context.Context) error {
 		if ledger, found := ledgerOf(name, present); !found {
 			r.a.Talk("The read ledger %s was not restored. Without it, graven check reports it as missing and a server refuses reads of vault %s.", ledger, name)
 			r.a.Talk("%s", r.a.RestoreLedgerAdvice(name))
+			if !r.a.Conf.VaultGiven {
+				r.shortfall(restoring.MissingLedgers([]string{name}, slices.Concat(r.failed, r.removed))...)
+			}
 		}
 	}
 	if r.demandedKey() != "" && r.several {
@@ -284,6 +296,9 @@ func (r *restoreRun) finish(ctx context.Context) error {
 
 func (r *restoreRun) summary() map[string]any {
 	out := r.outcomes.summary()
+	if len(r.errs) > 0 {
+		out["ok"] = false
+	}
 	if len(r.warnings) > 0 {
 		out["warnings"] = r.warnings
 	}

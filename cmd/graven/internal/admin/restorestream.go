@@ -44,7 +44,7 @@ func (r *restoreRun) fromStream(ctx context.Context) error {
 	files := &archive{src: &tarSource{r: tar.NewReader(plain), raw: plain, headers: plain}}
 
 	if files.peek() != nil || files.name != backupset.ListFile {
-		return r.single(r.fromArchive(ctx, files))
+		return r.single(ctx, r.fromArchive(ctx, files))
 	}
 	_, body, _ := files.Next() // the one that peek found
 	list, err := backupset.ReadList(body)

@@ -7,15 +7,21 @@ import (
 	"io"
 	"slices"
 
+	"connectrpc.com/connect"
+
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/fsx/osfs"
 	"graven/internal/fsx/owner"
+	ledgerbackup "graven/internal/maintenance/backup"
 	"graven/internal/service/backupset"
 	"graven/internal/service/inspect"
+	"graven/internal/service/keybackup"
+	"graven/internal/service/safeguards"
 	"graven/reads"
+	"graven/server/ledgerpb"
 	"graven/server/maintenance"
 )
 
@@ -52,9 +58,7 @@ func openServer(ctx context.Context, a *cli.App) (source, coverage, error) {
 func (s *serverSource) addLedgers(c *coverage) {
 	for _, name := range slices.Clone(c.names) {
 		if ledger := name + reads.Suffix; s.vaults[name].Reads && !s.vaults[name].Mirror && !slices.Contains(c.all, ledger) {
-			if c.all = append(c.all, ledger); !s.a.Conf.VaultGiven {
-				c.names = append(c.names, ledger)
-			}
+			c.all, c.names = append(c.all, ledger), append(c.names, ledger)
 		}
 	}
 }
@@ -123,6 +127,7 @@ func (s *serverSource) backup(ctx context.Context, name, dir string, o graven.Ba
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
+	o.Verify = o.Verify || ledgerbackup.SampleIsDamaged(ctx, disk)
 	r, err := from.Backup(ctx, disk, o)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", dir, err)
@@ -144,6 +149,24 @@ func (s *serverSource) send(ctx context.Context, name string, use func(graven.Ba
 		return &graven.BackupReport{}, err
 	}
 	return use(from)
+}
+
+// unsavedKeys trusts the server, which brings its key backup up to date before it ends a backup.
+func (s *serverSource) unsavedKeys(ctx context.Context, name string, signingCopied bool) (string, error) {
+	o, err := target.Options(s.a)
+	if err != nil {
+		return "", err
+	}
+	api, _, err := client.Raw(o)
+	if err != nil {
+		return "", err
+	}
+	status, err := api.GetStatus(ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: name}))
+	if err != nil {
+		return "", target.Answered(err)
+	}
+	signing, data := safeguards.UnsavedKeys(status.Msg.Safeguards)
+	return keybackup.NameKeys(signing && !signingCopied, data), nil
 }
 
 func (s *serverSource) ids(names []string) (map[string]string, error) { return idsOf(s, names), nil }

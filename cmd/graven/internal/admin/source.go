@@ -11,6 +11,7 @@ import (
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/inspect"
+	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
 	"graven/local"
 )
@@ -27,12 +28,15 @@ type source interface {
 	stream(ctx context.Context, name string, to graven.BackupStream, o graven.BackupOptions) (*graven.BackupReport, error)
 	// send calls use with a vault that sends its backup.
 	send(ctx context.Context, name string, use func(graven.BackupSource) (*graven.BackupReport, error)) (*graven.BackupReport, error)
+	// unsavedKeys is [keybackup.Unsaved].
+	unsavedKeys(ctx context.Context, name string, signingCopied bool) (string, error)
 	// ids returns the id of each vault, which is empty if it cannot be read.
 	ids(names []string) (map[string]string, error)
 }
 
 // openSource looks at the vaults of the store or the server, without opening any.
 func openSource(ctx context.Context, a *cli.App) (source, coverage, error) {
+	target.WidenToStore(a)
 	if a.Conf.Server != "" {
 		return openServer(ctx, a)
 	}
@@ -129,6 +133,14 @@ func (l *storeSource) send(ctx context.Context, name string, use func(graven.Bac
 	})
 }
 
+func (l *storeSource) unsavedKeys(ctx context.Context, name string, signingCopied bool) (kinds string, err error) {
+	err = withReader(ctx, l.a, target.ForReading(l.a, l.options), name, func(v *graven.Vault) error {
+		kinds, err = keybackup.Unsaved(v, signingCopied)
+		return err
+	})
+	return kinds, err
+}
+
 func (l *storeSource) ids(names []string) (map[string]string, error) {
 	s, err := l.open(true)
 	if err != nil {
@@ -150,13 +162,9 @@ func (l *storeSource) reading(ctx context.Context, name string, fn func(*graven.
 	if err != nil {
 		return nil, err
 	}
-	copied := recovery.BeginCopy(s, name)
 	r, err := fn(s)
-	if err == nil && r.Keys {
-		_ = copied() // the store may be read-only, and then its status keeps warning
-	}
 	if s3archive.Archived(err) && !errors.Is(err, s3archive.ErrIncomplete) {
-		_ = recovery.NoteCopy(s, name, r.Size, time.Now()) // likewise
+		_ = recovery.NoteCopy(s, name, r.Size, time.Now()) // the store may be read-only
 	}
 	return r, errors.Join(err, s.Close())
 }

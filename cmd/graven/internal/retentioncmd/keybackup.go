@@ -1,7 +1,6 @@
 package retentioncmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +22,7 @@ import (
 func withRecoveryKey(a *cli.App, cmd *cobra.Command, usage string, run func(k *keyrings, ctx context.Context, place string, keyFiles []string) error) *cobra.Command {
 	files, plain := cmd.Flags().StringArray("recovery-key", nil, usage+"; may be repeated"), cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
+		target.WidenToStore(a)
 		if len(*files) == 0 && archive.IsURL(argv[0]) {
 			return cli.Usage("a key backup in a bucket requires --recovery-key FILE")
 		} else if len(*files) == 0 {
@@ -43,8 +43,34 @@ func printIndented(w io.Writer, lines []string) {
 	}
 }
 
-func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string) error {
-	to, err := target.RecoveryRecipients(ctx, keyFiles)
+// saveFlags are those of keyring backup.
+type saveFlags struct {
+	keyFiles         []string
+	forget, takeOver bool
+}
+
+// recipients returns the recovery keys of the flags, or else those of the store.
+func (f saveFlags) recipients(ctx context.Context, a *cli.App, where string) (to keybackup.Recipients, err error) {
+	if len(f.keyFiles) > 0 {
+		to, err = target.RecoveryRecipients(ctx, f.keyFiles)
+	} else {
+		err = target.WithStoreNotes(ctx, a, func(s *graven.Store) error {
+			to, err = keybackup.Known(s)
+			return err
+		})
+	}
+	if err == nil && len(to.PublicKeys()) == 0 {
+		err = cli.WithHint(cli.Usage("keys are saved only under a recovery key, and the store knows none"),
+			"Unless you have one, create it with: "+recovery.Keygen+"\nThen run: graven keyring backup "+cli.Quote(cli.OneLine(where))+" --recovery-key recovery.pub")
+	}
+	if f.forget {
+		to = to.Replacing()
+	}
+	return to, err
+}
+
+func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) error {
+	to, err := f.recipients(ctx, k.a, where)
 	if err != nil {
 		return err
 	}
@@ -55,13 +81,14 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 	if k.a.Conf.VaultGiven {
 		to = to.ForOneVault()
 	}
-	waiting := map[string]bool{}
+	waiting, claim := map[string]bool{}, keybackup.Claim{Sole: true, TakeOver: f.takeOver}
 	err = k.eachVault(ctx, func(v *graven.Vault) error {
-		if k.takeOver {
+		if f.takeOver {
 			v.Keyring().TakeOver(place.String())
 		}
 		saved, err := keybackup.Save(ctx, v, place, to)
-		if k.takeOver && errors.Is(err, graven.ErrConflict) {
+		claim.Sole = claim.Sole && saved.Sole
+		if f.takeOver && errors.Is(err, graven.ErrConflict) && !errors.Is(err, keybackup.ErrDropsKey) {
 			return cli.WithHint(err, "The take-over is not undone: this store's shreds may have reached the backup. If it is a test copy, run the same command on the vault in service, which puts its keys back.")
 		}
 		if errors.Is(err, graven.ErrConflict) {
@@ -83,7 +110,7 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 			fmt.Fprintf(w, "ok: vault %s, %s of data keys in %s\n", v.Name(), cli.CountOf(saved.Files, "file"), cli.OneLine(place.String()))
 			printIndented(w, keybackup.DescribeKeys(saved.SigningKeys))
 			if saved.DroppedRecoveryKey {
-				k.a.Talk("warning: vault %s: %s", v.Name(), keybackup.DroppedKeyWarning)
+				printIndented(w, []string{keybackup.DroppedKeyNote})
 			}
 			if saved.PutBack {
 				k.warn(v, `keys that another copy had shredded are in the backup again; if those erasures are meant for this vault, repeat them with "graven shred"`)
@@ -100,48 +127,26 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 			return k.finishReplacement(ctx, v, place, to)
 		})
 	}
-	return k.noteRemovals(ctx, err, func(end *retention.End) error { return keybackup.NoteRemoval(ctx, place, end) })
+	if errors.Is(err, graven.ErrConflict) {
+		return err
+	}
+	return errors.Join(err, target.DropRemovedKeys(ctx, k.a, place, claim))
 }
 
 // finishReplacement drops an earlier recovery key from a vault that has waited for the others.
 func (k *keyrings) finishReplacement(ctx context.Context, v *graven.Vault, place keybackup.Place, to keybackup.Recipients) error {
 	saved, err := keybackup.Save(ctx, v, place, to)
 	if saved.Waiting {
-		k.warn(v, recovery.UnfinishedWarning(place.String()))
+		return cli.WithHint(keybackup.Unfinished(place), "")
 	} else if saved.DroppedRecoveryKey {
-		k.warn(v, keybackup.DroppedKeyWarning)
+		k.a.Talk("note: vault %s: %s", v.Name(), keybackup.DroppedKeyNote)
 	}
 	return err
-}
-
-// noteRemovals follows a backup with the result failure, and calls note for each removed vault of the store. It leaves the
-// backup of another copy alone.
-func (k *keyrings) noteRemovals(ctx context.Context, failure error, note func(*retention.End) error) error {
-	names, err := target.RemovedVaults(k.a.Conf.Store)
-	if len(names) == 0 || errors.Is(failure, graven.ErrConflict) {
-		return cmp.Or(failure, err)
-	}
-	for _, name := range names {
-		end, err := target.Tombstone(ctx, k.a, name)
-		if end != nil {
-			err = note(end)
-		}
-		if err != nil {
-			failure = errors.Join(failure, fmt.Errorf("noting the removal of vault %q: %w", name, err))
-		}
-	}
-	return failure
 }
 
 func (k *keyrings) warn(v *graven.Vault, warnings ...string) {
 	for _, warning := range warnings {
 		k.a.Talk("warning: vault %s: %s", v.Name(), cli.OneLine(warning))
-	}
-}
-
-func (k *keyrings) warnIfRemoved(v *graven.Vault, saved keybackup.Vault) {
-	if saved.Removed != 0 {
-		k.warn(v, keybackup.RemovalWarning)
 	}
 }
 
@@ -158,6 +163,7 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 	if err != nil {
 		return err
 	}
+	k.withLedger = true
 	var restored []keybackup.Vault // without mirrors, whose backups need no keys
 	restore := func(v *graven.Vault) error {
 		r, err := keybackup.Restore(ctx, v, place, ids)
@@ -167,12 +173,15 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 		if v.Status().Mirror == "" {
 			restored = append(restored, r.Vault)
 		}
-		k.warnIfRemoved(v, r.Vault)
 		r.CheckProtection(k.a.Conf.Passphrase().Given(), k.a.Conf.MasterKey().Given())
 		if r.OtherRecoveryKey { // the inventory would call those keys missing
 			return k.printRestored(v, r, nil)
 		}
-		return k.printRestored(v, r, k.tellInventory(ctx, v))
+		inv, err := k.tellInventory(ctx, v)
+		if err != nil {
+			return err
+		}
+		return k.printRestored(v, r, inv)
 	}
 	err = k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })
 	if !inBackup || len(restored) == 0 {
@@ -192,7 +201,7 @@ func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored, inv *ret
 	case len(r.SigningKeys) > 0 && r.SigningKeys[0].State == keybackup.KeyMissing:
 		failure = fmt.Errorf("the log's signing key: %w; try a newer key backup", graven.ErrNotFound)
 	case inv != nil && inv.Incomplete():
-		failure = fmt.Errorf("%w: the key backup lacks keys that the ledger uses", graven.ErrNoKey)
+		failure = errLacksKeys
 	default:
 		result = "ok"
 	}

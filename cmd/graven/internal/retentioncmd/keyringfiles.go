@@ -1,11 +1,11 @@
 package retentioncmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,9 +24,9 @@ import (
 
 // keyrings runs one command on the keyring of the chosen vault, or else of every vault.
 type keyrings struct {
-	a        *cli.App
-	options  graven.Options
-	takeOver bool
+	a          *cli.App
+	options    graven.Options
+	withLedger bool // the chosen vault includes its read ledger
 }
 
 // newKeyrings reads the passphrase and the master key once for all vaults. The store is opened for reading, so the
@@ -74,7 +74,10 @@ func (k *keyrings) chosen(ctx context.Context) (target.VaultList, error) {
 	if !conf.VaultGiven {
 		return target.Vaults(ctx, k.a)
 	}
-	all, err := target.Vaults(ctx, k.a.With(func(c *cli.Config) { c.Consistency = "eventual" })) // only for the note
+	all, err := target.Vaults(ctx, k.a.With(func(c *cli.Config) { c.Consistency = "eventual" }))
+	if k.withLedger {
+		return target.VaultList{Names: target.WithReadLedger(conf.Vault, all.Names)}, err
+	}
 	if left := slices.DeleteFunc(all.Names, func(name string) bool { return name == conf.Vault }); len(left) > 0 && !conf.VaultFlag {
 		k.a.Talk("note: %s selects vault %s and leaves out %s; to cover all vaults, pass --vault ''",
 			cli.OneLine(conf.VaultSetting), cli.OneLine(conf.Vault), strings.Join(left, ", "))
@@ -139,89 +142,33 @@ func dirCommand(a *cli.App, cmd *cobra.Command, run func(k *keyrings, ctx contex
 }
 
 func keyringBackupCommand(a *cli.App) *cobra.Command {
-	var takeOver bool
-	plain := func(k *keyrings, ctx context.Context, dir string) error {
-		k.takeOver = takeOver
-		return k.backup(ctx, dir)
-	}
-	encrypted := func(k *keyrings, ctx context.Context, place string, keyFiles []string) error {
-		k.takeOver = takeOver
-		return k.saveKeys(ctx, place, keyFiles)
-	}
-	cmd := withRecoveryKey(a, dirCommand(a, &cobra.Command{
+	var f saveFlags
+	cmd := &cobra.Command{
 		Use:   "backup DIR [--recovery-key FILE] [--take-over]",
 		Short: "Back up the keys to another place than the ledger",
-		Long: "Most stores do not need this command, because \"graven backup\" saves the keys with the ledger once the\n" +
-			"store knows its recovery key. Use it if the ledger's backup is in a bucket or on write-once media.\n\n" +
-			"Copy the keyring of every vault, or of --vault, to a folder in DIR that is named after the vault's id.\n" +
-			"The store can stay in use. New data keys are made as values are written, so back up the keyring after\n" +
-			"every \"graven backup\".\n\n" +
-			"An earlier backup in DIR is brought up to date, and so loses the keys that were shredded since. Keep\n" +
-			"DIR apart from the ledger's backups, on storage that allows files to be replaced.\n\n" +
-			"The master key is protected in the backup as it is in the store. Its passphrase, master key file or\n" +
-			"signer is needed to make the backup and to restore it.\n\n" +
-			"With --recovery-key, the backup is the one that \"graven serve --key-backup\" keeps. It has the signing\n" +
-			"keys too, needs only the private recovery key for a restore, and DIR may be s3://BUCKET/PREFIX.",
+		Long: "Most stores do not need this command, because \"graven backup\" saves the keys with the ledger. Use it\n" +
+			"if the ledger's backup is in a bucket or on write-once media, and run it before each such backup.\n\n" +
+			"Save the data keys and the signing keys of every vault, or of --vault and its read ledger, encrypted to\n" +
+			"the recovery key. Without --recovery-key, that is the one that the store knows. The store can stay in use.\n\n" +
+			"An earlier backup in DIR is brought up to date, and so loses shredded keys and those of removed vaults.\n" +
+			"Keep DIR apart from the ledger's backups, on storage that allows files to be replaced. It may be\n" +
+			"s3://BUCKET/PREFIX, and is the same kind of backup that \"graven serve --key-backup\" keeps.",
 		Example: "  graven keyring backup /mnt/keys/ledger --recovery-key recovery.pub",
-	}, plain), "also save the signing keys, and encrypt all keys to the public recovery key in this file", encrypted)
-	cmd.Flags().BoolVar(&takeOver, "take-over", false, "after a recovery or a move, make this store the backup's owner, so that its shreds reach DIR and other copies are refused; never on a test copy")
+		Args:    cli.Args(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			target.WidenToStore(a)
+			k, err := newKeyrings(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
+			k.withLedger = true
+			return k.saveKeys(cmd.Context(), argv[0], f)
+		},
+	}
+	cmd.Flags().StringArrayVar(&f.keyFiles, "recovery-key", nil, "file with the public recovery key to encrypt to; may be repeated")
+	cmd.Flags().BoolVar(&f.forget, "forget-recovery-key", false, "drop the recovery keys of DIR that this command does not use")
+	cmd.Flags().BoolVar(&f.takeOver, "take-over", false, "after a recovery or a move, make this store the backup's owner, so that its shreds reach DIR and other copies are refused; never on a test copy")
 	return cmd
-}
-
-func (k *keyrings) backup(ctx context.Context, dir string) error {
-	if err := cli.WantDirectory("DIR", dir); err != nil {
-		return err
-	}
-	if err := target.OutsideLedgers("DIR", dir); err != nil {
-		return err
-	}
-	found, unprotected := false, false
-	err := k.eachVault(ctx, func(v *graven.Vault) error {
-		ring, err := v.Keyring().Describe()
-		if err != nil {
-			return err
-		}
-		if ring.Files == 0 {
-			return requireNoKeys(ctx, v)
-		}
-		found = true
-		if k.takeOver {
-			v.Keyring().TakeOver(dir)
-		}
-		done, err := local.BackupKeyring(ctx, v, dir)
-		if errors.Is(err, graven.ErrConflict) {
-			return cli.WithHint(err, "")
-		}
-		if err != nil {
-			return err
-		}
-		k.warn(v, keybackup.Warnings(v, dir)...)
-		unprotected = unprotected || ring.Master == byFile
-		out := map[string]any{"vault": v.Name(), "id": v.ID().String(), "backup": done.Name, "files": done.Files, "master": ring.Master}
-		return k.a.Print(out, func(w io.Writer) {
-			fmt.Fprintf(w, "ok: vault %s, %s of data keys in %s\n", v.Name(), cli.CountOf(done.Files, "file"), cli.OneLine(dir))
-		})
-	})
-	err = k.noteRemovals(ctx, err, func(end *retention.End) error { return keybackup.NotePlainRemoval(dir, end) })
-	if unprotected {
-		k.a.Talk("The master key in this backup is not protected: anyone who can read it and the ledger can read the encrypted values.\n"+
-			"To protect it, create a key file with: %s\n"+
-			"Then run: graven keyring rotate --new-master-key-file master.key\n"+
-			"From then on, pass --master-key-file master.key to every command, and first repeat this backup.", makeMasterKey("master.key"))
-	}
-	if err == nil && !found {
-		k.a.Talk("There is no keyring, so nothing was backed up. A vault gets one with its first encrypted class.")
-	}
-	return err
-}
-
-// requireNoKeys fails for a vault that has encrypted classes, and so has lost its keyring. A mirror need not have one.
-func requireNoKeys(ctx context.Context, v *graven.Vault) error {
-	o, err := v.Retention().Overview(ctx)
-	if err != nil || v.Status().Mirror != "" || !slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.Encrypt }) {
-		return err
-	}
-	return fmt.Errorf("vault %q: %w: it has encrypted classes, but no keyring to back up; restore the keyring from an earlier backup", v.Name(), graven.ErrNoKey)
 }
 
 func keyringRestoreCommand(a *cli.App) *cobra.Command {
@@ -262,19 +209,18 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 		if err != nil {
 			return notFound(err, "Give the directory that graven keyring backup wrote. It has a folder for the id of each vault, which graven status shows.")
 		}
-		saved, err := keybackup.PlainVault(dir, v.ID().String())
+		k.warn(v, keybackup.Warnings(v, dir)...)
+		inv, err := k.tellInventory(ctx, v)
 		if err != nil {
 			return err
 		}
-		k.warnIfRemoved(v, saved)
-		k.warn(v, keybackup.Warnings(v, dir)...)
-		inv := k.tellInventory(ctx, v)
-		return k.a.Print(map[string]any{"vault": v.Name(), "id": v.ID().String(), "added": added, "inventory": inv}, func(w io.Writer) {
-			fmt.Fprintf(w, "ok: vault %s, %s of data keys added\n", v.Name(), cli.CountOf(added, "file"))
-			if inv != nil && inv.Incomplete() {
-				fmt.Fprintf(w, "incomplete: vault %s still lacks data keys\n", v.Name())
-			}
-		})
+		result, failure := "ok", error(nil)
+		if inv.Incomplete() && v.Status().Mirror == "" {
+			result, failure = "incomplete", cli.WithHint(errLacksKeys, "")
+		}
+		return cmp.Or(k.a.Print(map[string]any{"vault": v.Name(), "id": v.ID().String(), "added": added, "inventory": inv}, func(w io.Writer) {
+			fmt.Fprintf(w, "%s: vault %s, %s of data keys added\n", result, v.Name(), cli.CountOf(added, "file"))
+		}), failure)
 	}
 	err := k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })
 	if err == nil && !found {
@@ -283,15 +229,16 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 	return err
 }
 
-// tellInventory says what a vault can read after a restore. It returns nil if that is unknown.
-func (k *keyrings) tellInventory(ctx context.Context, v *graven.Vault) *retention.Inventory {
+var errLacksKeys = fmt.Errorf("%w: the key backup lacks keys that the ledger uses", graven.ErrNoKey)
+
+// tellInventory says what a vault can read after a restore.
+func (k *keyrings) tellInventory(ctx context.Context, v *graven.Vault) (*retention.Inventory, error) {
 	inv, err := v.Retention().Inventory(ctx, true)
 	if err != nil {
-		k.a.Talk("warning: vault %s: its data keys could not be counted: %s", v.Name(), cli.OneLine(err.Error()))
-		return nil
+		return nil, fmt.Errorf("its data keys could not be counted: %w", err)
 	}
 	target.TellInventory(k.a, inv, v.Name(), v.Status().Mirror != "")
-	return inv
+	return inv, nil
 }
 
 func keyringForgetCommand(a *cli.App) *cobra.Command {
@@ -299,13 +246,19 @@ func keyringForgetCommand(a *cli.App) *cobra.Command {
 		Use:   "forget DIR",
 		Short: "Record that a backup of the keyring was destroyed",
 		Long: "Record that you have destroyed the keyring backup in DIR, so that erasure reports no longer list it as\n" +
-			"pending. This command deletes nothing. \"graven keyring status\" lists the known backups.\n\n" +
+			"pending. This command deletes nothing, and refuses a backup that still exists.\n" +
+			"\"graven keyring status\" lists the known backups.\n\n" +
 			"For the keyring of a node that has left a cluster, give the name from the report: node:NAME:ID.",
 		Example: "  graven keyring forget /mnt/keys/old",
 	}, (*keyrings).forget)
 }
 
 func (k *keyrings) forget(ctx context.Context, dir string) error {
+	if err := k.eachVault(ctx, func(v *graven.Vault) error {
+		return cmp.Or(keybackup.CheckDestroyed(ctx, v, dir, os.Getenv), keybackup.CheckDestroyed(ctx, v, filepath.Join(dir, keybackup.Subfolder), os.Getenv))
+	}); err != nil {
+		return cli.WithHint(err, "Nothing was forgotten.")
+	}
 	found := false
 	err := k.eachVault(ctx, func(v *graven.Vault) error {
 		dir := dir
@@ -320,12 +273,6 @@ func (k *keyrings) forget(ctx context.Context, dir string) error {
 			return err
 		}
 		found = true
-		folder := filepath.Join(dir, v.ID().String())
-		if _, err := os.Stat(folder); err == nil {
-			k.a.Talk("warning: %s still exists, and erasure reports will no longer name it; destroy it", cli.OneLine(folder))
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			k.a.Talk("warning: %s may still exist, and erasure reports will no longer name it: %s", cli.OneLine(folder), cli.OneLine(err.Error()))
-		}
 		return k.a.Print(map[string]any{"vault": v.Name(), "forgotten": dir}, func(w io.Writer) {
 			fmt.Fprintf(w, "ok: vault %s has forgotten the backup in %s\n", v.Name(), cli.OneLine(dir))
 		})

@@ -16,7 +16,7 @@ func noteRemovedVaults(a *cli.App, subject string) {
 	case err != nil:
 		a.Talk("warning: the store's removed vaults, whose backups no shred reaches, cannot be listed: %s", cli.OneLine(err.Error()))
 	case len(names) > 0:
-		a.Talk("note: no shred reaches the backups of removed vaults, which may still have values of this data subject: %s. "+
-			`Delete those vaults from each backup and key backup; see "graven manual closing".`, strings.Join(names, ", "))
+		a.Talk("note: no shred reaches the backups of removed vaults: %s. "+
+			`Each backup destroys their keys, but keeps their clear text; see "graven manual closing".`, strings.Join(names, ", "))
 	}
 }

@@ -87,18 +87,19 @@ func (o *archiveOptions) suggestRestore(a *cli.App, err error) error {
 	}
 	restore := "graven restore " + cli.Quote(o.url) + " --store " + cli.Quote(a.Conf.Store)
 	if o.keys.url != "" {
-		restore += " --key-backup " + cli.Quote(o.keys.url) + " --recovery-key PRIVATE-KEY-FILE"
+		restore += " --key-backup " + cli.Quote(o.keys.url)
 	}
+	restore += " --recovery-key PRIVATE-KEY-FILE"
 	return cli.WithHint(err, "If there was a store, check that its disk is mounted. If it is lost, see graven manual disaster-recovery, and run: "+
 		cli.OneLine(restore)+"\n"+a.Hint(err))
 }
 
 // startArchiving starts the continuous backup, if there is to be one. In a cluster, each vault is archived by its leader.
 func (s *service) startArchiving(o *archiveOptions, store string) {
-	if o.bucket == nil && o.dir == "" && o.keys.place == nil {
+	if o.keys.place == nil {
 		return
 	}
-	follow := keybackup.FollowOptions{Place: o.keys.place, Site: o.keys.site, Recipients: o.keys.recipients, Every: o.every, Logger: s.log}
+	follow := keybackup.FollowOptions{Place: o.keys.place, InArchive: o.keysInArchive(), Site: o.keys.site, Recipients: o.keys.recipients, Every: o.every, Logger: s.log}
 	if follow.Site == nil {
 		follow.Site = func(context.Context) (keybackup.Site, error) {
 			return keybackup.SiteOf(o.keys.place, store, o.dir), nil
@@ -122,12 +123,10 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	keys := keybackup.Follow(s.store, follow)
 	s.handler.AddMetrics(keys)
 	s.handler.SetBackups(keys.Progress)
+	s.handler.SetKeySaver(keys.BeforeIndex)
 	s.stops = append(s.stops, keys.Close)
 	if follow.Archive == "" {
 		return
-	}
-	if o.keys.place == nil {
-		s.log.Warn("the archive has no keys: without --key-backup, a lost disk takes the encrypted values and the signing keys with it")
 	}
 	options := archive.FollowOptions{
 		Every: o.every, Logger: s.log, Leads: follow.Leads, After: o.after, BeforeIndex: keys.BeforeIndex, Archived: keys.Archived,

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/service/archive"
 )
 
@@ -21,6 +22,9 @@ func (o *archiveOptions) locate(f *pflag.FlagSet) (err error) {
 		return cli.WithHint(cli.Usage("--archive with --cluster: expected s3://BUCKET/PREFIX, because the leaders of all vaults write to one archive"),
 			"For a folder, run this from a timer: graven --server URL backup DIR")
 	default:
+		if err := target.RefuseRemote("--archive", o.url); err != nil {
+			return err
+		}
 		o.dir, err = filepath.Abs(o.url)
 	}
 	if err != nil {

@@ -32,6 +32,8 @@ func (p *preflight) tryBackups(ctx context.Context) {
 		p.warnOfSameDisk(subject, o.dir, source)
 	}
 	switch subject := "key-backup " + o.keys.url; {
+	case o.keysInArchive():
+		p.report(checkSkipped, "key-backup", "the keys go into the archive")
 	case o.keys.url == "":
 		p.report(checkSkipped, "key-backup", "none is set")
 	case o.keys.place == nil:
@@ -42,6 +44,7 @@ func (p *preflight) tryBackups(ctx context.Context) {
 		p.judge(subject, folderWorks, tryNewFolder(o.keys.url))
 		p.warnOfSameDisk(subject, o.keys.url, source)
 	}
+	p.failed("saved keys", o.keys.refusal)
 	if o.url != "" || o.keys.url != "" {
 		p.report(checkSkipped, "backup contents", "whether earlier backups there have this store's history and can be restored; see graven manual backup")
 	}
@@ -88,7 +91,9 @@ func (o *archiveOptions) tryFolder(source string) error {
 }
 
 // folderAccepts returns why the server would not archive these vaults in what the folder holds now.
+// It also sets o.keys.refusal.
 func (o *archiveOptions) folderAccepts(ctx context.Context, store *graven.Store, names []string) error {
+	o.keys.refusal = o.checkKeys(ctx, store, store)
 	if o.dir == "" || len(names) == 0 {
 		return nil
 	}

@@ -23,6 +23,9 @@ const keyPlaceName tenants.Setting = "key-backup"
 // archiveFolderName is the entry that names the tenant's archive, if that is a folder.
 const archiveFolderName tenants.Setting = "archive"
 
+// keyProblemName is the entry that says why the tenant has no usable recovery key.
+const keyProblemName tenants.Setting = "recovery-key-problem"
+
 // maxRecoveryKeys bounds the text of one tenant's recovery keys, in bytes.
 const maxRecoveryKeys = 12 << 10
 
@@ -39,10 +42,13 @@ func openTenantBackups(ctx context.Context, o *serveOptions, settings map[tenant
 	if err := b.checkFolder(o.tenants); err != nil {
 		return b, err
 	}
-	if err := b.openBucket(); err != nil || b.keys.url == "" {
+	if err := b.openBucket(); err != nil || b.keys.url == "" && b.url == "" {
 		return b, err
 	}
-	if !archive.IsURL(b.keys.url) && within(existingParent(b.keys.url), o.tenants) {
+	if len(b.keys.keyFiles) == 0 {
+		return b, errNoRecoveryKey
+	}
+	if b.keys.url != "" && !archive.IsURL(b.keys.url) && within(existingParent(b.keys.url), o.tenants) {
 		return b, cli.Usage("--key-backup %s is inside --tenants %s; put it on another disk", b.keys.url, o.tenants)
 	}
 	for _, name := range b.keys.keyFiles {
@@ -60,9 +66,32 @@ func openTenantBackups(ctx context.Context, o *serveOptions, settings map[tenant
 			return b, err
 		}
 	}
+	if err := b.requireKeyOfEachTenant(settings[tenants.RecoveryKey]); err != nil || b.keysInArchive() {
+		return b, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	return b, b.keys.openPlace(ctx)
+}
+
+// requireKeyOfEachTenant looks in a directory of recovery keys, unless one key serves all tenants.
+func (b tenantBackups) requireKeyOfEachTenant(dir string) error {
+	entries, _ := os.ReadDir(b.stores) // the supervisor reports that
+	for _, e := range entries {
+		file := filepath.Join(dir, e.Name())
+		if _, err := os.Stat(file); err != nil && b.common == nil && cli.Kept(filepath.Join(b.stores, e.Name())) == "store" {
+			return cli.Usage("the tenant %s has no recovery key, so its backups could not be restored; put its public key in %s", e.Name(), file)
+		}
+	}
+	return nil
+}
+
+// keyPlaceOf returns where a tenant's keys are saved.
+func (b tenantBackups) keyPlaceOf(tenant string) keybackup.Place {
+	if b.keysInArchive() {
+		return keybackup.InFolder(filepath.Join(b.dir, tenant))
+	}
+	return keybackup.Sub(b.keys.place, tenant)
 }
 
 // existingParent returns a path if it exists, or else its nearest parent that does.
@@ -101,18 +130,14 @@ func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, conten
 	if b.url == "" && b.keys.place == nil {
 		return nil
 	}
-	var place keybackup.Place
-	if b.keys.place != nil {
-		place = keybackup.Sub(b.keys.place, tenant)
-		keys, err := b.common, error(nil)
-		if keyFile != "" {
-			keys, err = addRecoveryKeys(ctx, keys, keyFile)
-		} else if keys == nil {
-			err = fmt.Errorf("this tenant has no recovery key; put its public key in %s", filepath.Join(b.keys.keyFiles[0], tenant))
-		}
-		if contents[keyPlaceName], contents[tenants.RecoveryKey] = []byte(place.String()), keys; err != nil {
-			place = unusablePlace{place, err}
-		}
+	place, keys, err := b.keyPlaceOf(tenant), b.common, error(nil)
+	if keyFile != "" {
+		keys, err = addRecoveryKeys(ctx, keys, keyFile)
+	} else if keys == nil {
+		err = fmt.Errorf("this tenant has no recovery key; put its public key in %s", filepath.Join(b.keys.keyFiles[0], tenant))
+	}
+	if contents[keyPlaceName], contents[tenants.RecoveryKey] = []byte(place.String()), keys; err != nil {
+		contents[keyProblemName] = []byte(err.Error())
 	}
 	server := relay.NewServer(b.bucket, b.placeOf(tenant).Prefix, place)
 	server.GuardEviction(e)
@@ -123,30 +148,21 @@ func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, conten
 		contents[archiveFolderName] = []byte(archiveDir)
 		server.OfferFolder(folder)
 	}
-	if b.keys.place != nil {
-		server.OfferSite(func() keybackup.Site { return keybackup.SiteOf(keybackup.Sub(b.keys.place, tenant), store, archiveDir) })
-	}
+	server.OfferSite(func() keybackup.Site { return keybackup.SiteOf(place, store, archiveDir) })
 	return server.Serve
 }
 
-// unusablePlace fails every round of a key backup. The tenant is still served and archived, and its status says why.
-type unusablePlace struct {
-	keybackup.Place
-	why error
-}
-
-func (p unusablePlace) Check(context.Context) error { return p.why }
-
-func (p unusablePlace) Replace(context.Context, string, []byte, string) error { return p.why }
-
 // useRelay lets a worker reach its archive and its key backup through the supervisor.
 func (o *archiveOptions) useRelay(p *tenants.Part) (err error) {
+	if problem := p.Contents[keyProblemName]; problem != nil {
+		return cli.Usage("%s", problem)
+	}
 	if o.dir != "" {
 		o.folder = relay.NewFolder(p.DialRelay, string(p.Contents[archiveFolderName]))
 	} else if o.url != "" {
 		o.bucket, o.place = relay.NewBucket(p.DialRelay), o.placeOf(p.Tenant)
 	}
-	if o.keys.url != "" {
+	if o.keys.url != "" || o.keysInArchive() {
 		o.keys.place = relay.NewPlace(p.DialRelay, string(p.Contents[keyPlaceName]))
 		o.keys.site = relay.NewSite(p.DialRelay)
 	}

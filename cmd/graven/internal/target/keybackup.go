@@ -1,9 +1,11 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
@@ -20,7 +22,21 @@ func KeyPlace(flag, text string) (keybackup.Place, error) {
 	if archive.IsURL(text) {
 		return place, nil
 	}
-	return place, cli.WantDirectory(flag, text)
+	return place, cmp.Or(RefuseRemote(flag, text), cli.WantDirectory(flag, text))
+}
+
+var (
+	hostPrefix = regexp.MustCompile(`^([^/\\:]{2,}|\[[^/]+\]):`) // one letter is a drive
+	timeOfDay  = regexp.MustCompile(`^[^:]*[^.\d]\d\d:\d\d`)
+)
+
+// RefuseRemote refuses a directory that is written as scp and rsync write one on another machine.
+func RefuseRemote(what, dir string) error {
+	if !hostPrefix.MatchString(dir) || timeOfDay.MatchString(dir) {
+		return nil
+	}
+	return cli.WithHint(cli.Usage("%s %s looks like a place on another machine, but would be a folder on this one", what, cli.OneLine(dir)),
+		"Mount that machine's disk, and name the folder there. For a local folder with this name, write "+cli.Quote("./"+cli.OneLine(dir)))
 }
 
 // KeyPlaceToWrite is [KeyPlace], and refuses a directory in a store or in a backup of the ledger.

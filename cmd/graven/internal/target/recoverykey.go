@@ -28,7 +28,7 @@ func RememberRecoveryKey(a *cli.App, s *graven.Store, to keybackup.Recipients) e
 	switch forgets := len(to.PublicKeys()) == 0; {
 	case err != nil:
 	case forgets && changed:
-		a.Talk("The store has forgotten its recovery key, so graven backup saves only the ledger. The keys in earlier backups stay there.")
+		a.Talk("The store has forgotten its recovery key, so graven backup requires a new one, or --ledger-only. The keys in earlier backups stay there.")
 	case forgets:
 		a.Talk("The store knows no recovery key; nothing was changed.")
 	case len(dropped) > 0:
@@ -45,16 +45,11 @@ func RecallRecoveryKey(ctx context.Context, a *cli.App, s *graven.Store, place k
 	if known, err := keybackup.Known(s); err != nil || len(known.PublicKeys()) > 0 {
 		return err
 	}
-	to, others, err := keybackup.RecipientsOf(ctx, place, ids, vaults)
+	to, err := keybackup.RecipientsOf(ctx, place, ids, vaults)
 	if err != nil {
 		return err
 	}
-	if err := RememberRecoveryKey(a, s, to); err != nil || others == 0 {
-		return err
-	}
-	a.Talk("warning: the backup is also encrypted to %s, which the store does not know and its next backup would drop. "+
-		"To keep all of them, give that backup each public key with --recovery-key.", cli.CountOf(others, "other recovery key"))
-	return nil
+	return RememberRecoveryKey(a, s, to)
 }
 
 // NewRecoveryKey is the advice for a store that knows no recovery key. dir is quoted, or a placeholder.

@@ -3,6 +3,7 @@ package target
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/keybackup"
 	"graven/record/retention"
 )
 
@@ -47,4 +49,19 @@ func Tombstone(ctx context.Context, a *cli.App, name string) (end *retention.End
 		err = nil
 	}
 	return nil, err
+}
+
+// DropRemovedKeys destroys the keys of the local store's removed vaults in a key backup.
+func DropRemovedKeys(ctx context.Context, a *cli.App, place keybackup.Place, claim keybackup.Claim) error {
+	names, err := RemovedVaults(a.Conf.Store)
+	for _, name := range names {
+		end, failed := Tombstone(ctx, a, name)
+		if end != nil {
+			failed = keybackup.DropRemoved(ctx, place, end, claim)
+		}
+		if failed != nil {
+			err = errors.Join(err, cli.WithHint(fmt.Errorf("destroying the keys of the removed vault %q: %w", name, failed), ""))
+		}
+	}
+	return err
 }

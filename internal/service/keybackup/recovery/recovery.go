@@ -14,7 +14,6 @@ import (
 
 	"graven"
 	"graven/internal/engine/datakeys"
-	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -173,17 +172,6 @@ func KeysSaved(v *graven.Vault) time.Time { return read[savedKeys](dirOf(v), key
 func MissesRotation(v *graven.Vault) bool {
 	now := (*vault.Vault)(v).View().Authority()
 	return now.Before != nil && read[savedKeys](dirOf(v), keysFile).VKeys != hashOf(now.Vkeys)
-}
-
-// BeginCopy precedes a backup that copies a vault's key files. Its result records that the backup has succeeded.
-func BeginCopy(s *graven.Store, name string) (done func() error) {
-	dir := (*store.Store)(s).VaultDir(name)
-	files := hashOfFiles(dir)
-	return func() error {
-		saved := read[savedKeys](dir, keysFile)
-		saved.Files, saved.Time = files, (*store.Store)(s).Host().Now().UTC()
-		return write(dir, keysFile, saved)
-	}
 }
 
 // Keygen is the command that creates a recovery key.

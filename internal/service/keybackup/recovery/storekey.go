@@ -26,7 +26,7 @@ type keyNote struct {
 }
 
 func topOf(disk fsx.Disk) fsx.Dir {
-	return fsx.NewDir(disk, fsx.Rules{{Pattern: KeyFile, Verbs: fsx.Replace | fsx.Discard}})
+	return fsx.NewDir(disk, fsx.Rules{{Pattern: KeyFile, Verbs: fsx.Replace | fsx.Discard}, {Pattern: BackedUpFile, Verbs: fsx.Replace}})
 }
 
 func storeTop(s *graven.Store) fsx.Dir { return topOf((*store.Store)(s).Host().Disk) }

@@ -1,0 +1,128 @@
+package keybackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"graven"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/fsx/osfs"
+	"graven/internal/service/keybackup/recovery"
+)
+
+// This file has the questions that a command asks before it reports success, or before it writes anything.
+
+// Unsaved names the keys of a vault that no recorded backup has and no signer holds, or returns "". signingCopied says
+// that the ledger's backup has the files of the signing keys. A mirror needs no keys.
+func Unsaved(v *graven.Vault, signingCopied bool) (string, error) {
+	e := (*vault.Vault)(v)
+	if e.Mirror() != "" {
+		return "", nil
+	}
+	keys := e.Ledger().DataKeys
+	ring, err := keys.Describe()
+	if err != nil {
+		return "", err
+	}
+	_, noKeyring := keys.PseudonymKey()
+	lost := noKeyring == nil && ring.Files == 0
+	_, signing := recovery.SigningKeys(v)
+	if signing = signing || signingCopied; !signing {
+		if signing, err = held(e, v.VKeys()[0]); err != nil {
+			return "", err
+		}
+	}
+	return NameKeys(!signing, ring.Unbacked > 0 || lost), nil
+}
+
+// CanSign reports whether a vault has a file for the log's signing key, or a signer that holds the key.
+func CanSign(v *graven.Vault) (bool, error) {
+	e := (*vault.Vault)(v)
+	if there, err := e.Ledger().Dir.Exists(vaultdir.LogKey); there || err != nil {
+		return there, err
+	}
+	return held(e, v.VKeys()[0])
+}
+
+// NameKeys returns the words for the kinds of keys that are set.
+func NameKeys(signing, data bool) string {
+	switch {
+	case signing && data:
+		return "data keys and signing keys"
+	case data:
+		return "data keys"
+	case signing:
+		return "signing keys"
+	}
+	return ""
+}
+
+// CheckRecipients returns [ErrDropsKey] if [Save] would.
+func CheckRecipients(ctx context.Context, v *graven.Vault, place Place, to Recipients) error {
+	s := newSaver(v, place, to)
+	f, _ := s.read(ctx, datakeys.KeyBackupState) // the backup reports a place that cannot be read
+	return s.checkDrop(stateOf(f))
+}
+
+// ErrTestCopy refuses a store that would continue the backup of another, which could then no longer use it.
+var ErrTestCopy = fmt.Errorf("%w: the backup belongs to another copy of this store", graven.ErrConflict)
+
+// CheckSuccessor returns [ErrTestCopy] if a vault may be a test copy of the one whose keys are in a place. That is so
+// if the owner's folder still holds the vault. It is also so if the vault was adopted after the ledger's backup reached
+// backedUp records, unless the owner's folder is known to be gone. With 0 for backedUp, only the first counts.
+func CheckSuccessor(ctx context.Context, v *graven.Vault, place Place, backedUp uint64) error {
+	s := newSaver(v, place, Recipients{})
+	f, _ := s.read(ctx, datakeys.OwnerFile) // the backup reports a place that cannot be read
+	o := ownerOf(f)
+	if o.Line == "" && backedUp == 0 {
+		return nil
+	}
+	me, err := s.keys.History()
+	if err != nil || me.Passive { // which adds no records of its own
+		return err
+	}
+	elsewhere := o.Seat.Folder != "" && o.Seat.Folder != me.Seat.Folder && !(me.Is(o.Writer) && me.Inode == o.Inode)
+	if elsewhere && !o.Passive && holdsVault(o.Seat.Folder, s.vault) {
+		return fmt.Errorf("%w, in %s", ErrTestCopy, o.Seat.Folder)
+	}
+	adopted := backedUp > 0 && me.Epoch > 0 && me.Epochs[me.Epoch].Start >= backedUp
+	if ownerIsGone := o.Seat.Folder != "" && o.Seat.Mounts == me.Seat.Mounts; adopted && !ownerIsGone && !me.Is(o.Writer) && !o.Passive {
+		return fmt.Errorf("%w, from which this one was restored", ErrTestCopy)
+	}
+	return nil
+}
+
+func holdsVault(dir, id string) bool {
+	disk, err := osfs.Open(dir)
+	if err != nil {
+		return false
+	}
+	defer disk.Close()
+	return vaultdir.IdentifyVault(disk).ID == id
+}
+
+// CheckDestroyed refuses with [graven.ErrConflict] a backup that a vault knows under a name, and that still has its data
+// keys. The backup of another copy, whose shred marks the vault has refused, may stay.
+func CheckDestroyed(ctx context.Context, v *graven.Vault, name string, getenv func(string) string) error {
+	known := (*vault.Vault)(v).Ledger().DataKeys.Copy(name)
+	if known.Name == "" || known.Refused != "" {
+		return nil
+	}
+	place, err := Open(name, getenv)
+	if err != nil {
+		return err
+	}
+	files, err := place.List(ctx, v.ID().String())
+	if err != nil && !errors.Is(err, graven.ErrNotFound) {
+		return fmt.Errorf("it is unknown whether %v still exists: %w", place, err)
+	}
+	if slices.ContainsFunc(files, func(file string) bool { return path.Ext(file) == ".keys" }) {
+		return fmt.Errorf("%w: %v/%v still has data keys, which erasure reports must name; destroy it first", graven.ErrConflict, place, v.ID())
+	}
+	return nil
+}
