@@ -14,6 +14,7 @@ const (
 	listsScans      = "it lists the reads of the whole log, and the earlier jobs' scans have added one for each page"
 	everyPolicy     = "it reads every version of the policy, and each new stream adds one"
 	equalBytes      = "any record could have the same bytes, and no index may permit a destruction"
+	samplesBackup   = "a backup verifies a bounded share of its old files, and lists the files of data keys"
 	samplesKeys     = "the key backup verifies up to 16 of its files in each round"
 )
 
@@ -178,8 +179,8 @@ var officeJobs = []job{
 	do(both, "vault create other-{n}"),
 
 	// Copies that are up to date but for one change.
-	afterOnePut(local, "backup backup").besides("backup/backup.txt").readsMore(everyDataKey),
-	afterOnePut(remote, "backup fetched --vault main").besides("fetched/backup.txt"),
+	afterOnePut(local, "backup backup --ledger-only").besides("backup/backup.txt").readsMore(samplesBackup),
+	afterOnePut(remote, "backup fetched --vault main --ledger-only").besides("fetched/backup.txt").readsMore(samplesBackup),
 	afterOnePut(local, "backup keyed --recovery-key recovery.pub").besides("keyed/backup.txt").grows(everyDataKey, records),
 	afterOnePut(local, "keyring backup keys --recovery-key recovery.pub").grows(everyDataKey, records),
 	afterOnePut(local, "sync store mirror --vault main"),

@@ -14,10 +14,10 @@ var yearJobs = []job{
 	do(guarded, "").named("idle").readsMore(samplesKeys),
 	do(guarded, "put docs/new/{n} exhibit").named("with one put").grows(listsFiles, records),
 	disposalOfOneValue(local),
-	do(local, "backup backup").named("backup, after one put").after("backup backup", "put docs/new/{n} exhibit").
-		besides("backup/backup.txt").readsMore(everyDataKey),
-	do(local, restore).after("backup backup").grows(readsEverything, records),
-	do(local, "check --store restored-{n} --vkey @main.vkey").after("backup backup", restore).saying("ok: ").grows(readsEverything, records),
+	do(local, "backup backup --ledger-only").named("backup, after one put").after("backup backup --ledger-only", "put docs/new/{n} exhibit").
+		besides("backup/backup.txt").readsMore(samplesBackup),
+	do(local, restore).after("backup backup --ledger-only").grows(readsEverything, records),
+	do(local, "check --store restored-{n} --vkey @main.vkey").after("backup backup --ledger-only", restore).saying("ok: ").grows(readsEverything, records),
 	do(local, "check --vkey @main.vkey").saying("ok: ").grows(readsEverything, records),
 	do(local, "verify week.proof --vkey @week.vkey --subject docs/client-0/0"),
 	do(local, "verify week --vkey @week.vkey"),
@@ -27,7 +27,7 @@ var yearJobs = []job{
 		after("export {n} --audit-package --prefix docs/ --until {end}").grows(listsOmitted, records),
 }
 
-const restore = "restore backup --store restored-{n} --vkey @main.vkey"
+const restore = "restore backup --ledger-only --store restored-{n} --vkey @main.vkey"
 
 // compareYears ages two stores. Stopping one after half a year would leave it years behind the clock of the jobs.
 func (b *bench) compareYears(ctx context.Context) error {

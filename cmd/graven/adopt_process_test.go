@@ -18,11 +18,11 @@ func TestKillAdopt(t *testing.T) {
 	store, backup := filepath.Join(dir, "store"), filepath.Join(dir, "backup")
 	mustRun(t, store, "init")
 	mustRun(t, store, "import", sourceTree(t, 100), "--prefix", "r/")
-	mustRun(t, store, "backup", backup, "--with-keys")
+	mustRun(t, store, "backup", backup, "--recovery-key", recoveryPub)
 	kills := 0
 	for _, at := range []string{"wal/*", "wal/.new-*", "index", "meta/host/.new-*", "tmp", "state"} {
 		twin := filepath.Join(dir, "twin")
-		mustRun(t, twin, "restore", backup)
+		mustRun(t, twin, "restore", "--recovery-key", recoveryKey, backup)
 		if killAt(t, command(t, twin, "adopt", "--nothing-newer"), filepath.Join(twin, "vaults", "main", at)) {
 			kills++
 		}

@@ -5,9 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 func (s *storeSession) lacks(text, part string) {
@@ -17,33 +15,30 @@ func (s *storeSession) lacks(text, part string) {
 	}
 }
 
-func TestVaultSettingNamesTheVaultsLeftOut(t *testing.T) {
+func TestOnlyTheFlagNarrowsABackup(t *testing.T) {
 	tally.FromCI(t)
 	s := newStoreSession(t)
-	s.do(0, "backup b")
 	s.must(os.WriteFile("s/graven.toml", []byte("vault = 'hr'\n"), 0o644))
 	s.do(0, "check")
-	s.matches(s.err, `^note: the vault setting in s/graven.toml selects vault hr and leaves out finance, finance.reads, main; .* --vault ''$`)
-	s.do(0, "check --vault finance")
-	s.lacks(s.err, "leaves out")
-	s.matches(s.err, `to include them, pass --vault ''`)
+	s.matches(s.out, `^ok: .*vault finance`)
+	for _, command := range []string{"check", "backup --ledger-only one"} {
+		s.do(0, command+" --vault finance")
+		s.matches(s.out, `^ok: .*vault finance.reads`)
+		s.lacks(s.out, "vault hr")
+	}
 
 	t.Setenv("GRAVEN_VAULT", "main")
-	for _, command := range []string{"check", "rebuild", "backup b2", "restore b --store r", "repair --from b"} {
+	for _, command := range []string{"check", "rebuild", "backup --ledger-only b", "restore --ledger-only b --store r"} {
 		s.do(0, command)
-		s.matches(s.err, `^note: GRAVEN_VAULT selects vault main and leaves out finance, finance.reads, hr;`)
-		s.do(0, command+" --vault=")
 		s.matches(s.out, `^ok: .*vault hr`)
-		s.lacks(s.err, "--vault is empty")
-		s.lacks(s.err, "leaves out")
 	}
 }
 
 func TestAdviceForMissingVaultsWorks(t *testing.T) {
 	tally.FromCI(t)
 	s := newStoreSession(t)
-	s.do(0, "backup b")
-	s.do(0, "backup only --vault hr")
+	s.do(0, "backup --ledger-only b")
+	s.do(0, "backup --ledger-only only --vault hr")
 	s.must(os.Rename("s/vaults/hr", "hr"))
 	s.must(os.Rename("s/vaults/finance.reads", "ledger"))
 	const ledger, hr = "--store s --vault finance.reads", "--store s --vault hr"
@@ -60,8 +55,8 @@ func TestAdviceForMissingVaultsWorks(t *testing.T) {
 	s.matches(s.err, "has vault hr, which the store lacks.*graven restore b "+hr+"$")
 	s.matches(s.err, "graven restore b "+ledger+"$")
 
-	s.do(0, "restore b "+hr)
-	s.do(0, "restore b "+ledger)
+	s.do(0, "restore --ledger-only b "+hr)
+	s.do(0, "restore --ledger-only b "+ledger)
 	s.do(0, "check")
 	s.do(0, "reads --vault finance")
 	s.do(0, "repair --from b")
@@ -72,47 +67,32 @@ func TestAdviceForDamagedCopiesWorks(t *testing.T) {
 	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "snapshot make --vault hr") // seals the blocks
-	s.do(0, "backup b")
+	s.do(0, "backup --ledger-only b")
 	s.damage("b/other-vaults/hr", "value of hr")
 	for _, flags := range []string{"--store r1", "--store r2 --vault hr"} {
-		s.do(1, "restore b "+flags)
-		s.matches(s.err, `sha256sum -c backup.txt .* delete the damaged files, and run graven backup again`)
+		s.do(1, "restore --ledger-only b "+flags)
+		s.matches(s.err, `graven backup DIR --verify`)
 	}
-	const blocks = "b/other-vaults/hr/blocks/"
-	for _, name := range files(t, blocks) {
-		if string(readFile(t, blocks+name)) != string(readFile(t, "s/vaults/hr/blocks/"+name)) {
-			s.must(os.Remove(blocks + name))
-		}
-	}
-	s.do(0, "backup b")
-	s.do(0, "restore b --store r2 --vault hr")
+	s.do(0, "backup --ledger-only b")
+	s.do(0, "restore --ledger-only b --store r2 --vault hr")
 
-	s.do(0, "backup -")
+	s.do(0, "backup --ledger-only -")
 	s.must(os.WriteFile("b.tzst", []byte(s.out), 0o644))
 	s.damage("s/vaults/main", "value of main")
 	s.do(1, "backup b")
 	s.matches(s.err, `^List all damage with: graven check\nRepair it with: graven repair --from BACKUP\nThe earlier backup`)
 	s.do(2, "repair --from b.tzst")
 	s.matches(s.err, `graven restore b.tzst --store NEWDIR\n  graven repair --from NEWDIR --store s$`)
-	s.do(0, "restore b.tzst --store NEWDIR")
+	s.do(0, "restore --ledger-only b.tzst --store NEWDIR")
 	s.do(0, "repair --from NEWDIR --store s")
 	s.do(0, "check")
 }
 
-func TestPartialCheckAndBackupSaySo(t *testing.T) {
+func TestPartialCheckSaysSo(t *testing.T) {
 	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "check --quick")
 	s.matches(s.err, `^note: the contents of values were not read`)
-	s.do(0, "backup b")
-	s.lacks(s.err, "published checkpoint")
-	writer, err := local.Open(t.Context(), "s", graven.Options{})
-	s.must(err)
-	defer func() { s.must(writer.Close()) }()
-	for _, target := range []string{"b", "-"} {
-		s.do(0, "backup "+target)
-		s.matches(s.err, `^note: .* ends at the last published checkpoint`)
-	}
 }
 
 func TestAdviceForACutWriteAheadLogWorks(t *testing.T) {

@@ -127,7 +127,7 @@ func TestCheckAndRepairCoverEveryVault(t *testing.T) {
 	s.do(0, "check --vault finance")
 	s.matches(s.out, `\Aok: .*; root \S+\n\z`)
 	s.matches(s.err, `read ledger finance.reads were not checked`)
-	s.do(0, "backup b")
+	s.do(0, "backup --ledger-only b")
 
 	s.damage("s/vaults/finance.reads", `"GET"`)
 	s.must(os.Truncate("s/vaults/hr/log/log-0000000000000000.jsonl", 10))
@@ -164,22 +164,22 @@ func TestBackupAndRestoreCoverEveryVault(t *testing.T) {
 	for _, name := range []string{"lost+found", "System Volume Information", "$RECYCLE.BIN", ".Spotlight-V100"} {
 		s.must(os.MkdirAll(filepath.Join("b", name), 0o755))
 	}
-	s.do(0, "backup b --vault hr") // as release 0.1.0 wrote it
+	s.do(0, "backup --ledger-only b --vault hr") // as release 0.1.0 wrote it
 	s.matches(s.err, `signing keys are not in this backup`)
-	s.do(0, "backup b --with-keys")
+	s.do(0, "backup b --ledger-only")
 	s.matches(s.out, `\Aok: vault hr, .* after the backup of size`)
-	s.do(0, "backup b --vault finance")
+	s.do(0, "backup --ledger-only b --vault finance")
 	s.matches(s.err, `read ledger finance.reads was not backed up`)
 	s.do(3, "list --store b") // a backup is not a store
 	s.do(0, "key --vault main")
-	s.do(1, "restore b --store r --vkey "+strings.Fields(s.out)[0])
+	s.do(1, "restore --ledger-only b --store r --vkey "+strings.Fields(s.out)[0])
 
 	// The printed advice makes every vault writable, and reads can be recorded again.
-	s.do(0, "restore b --store r")
+	s.do(0, "restore --ledger-only b --store r")
 	advice := regexp.MustCompile(`(?m)^  graven (adopt .*)$`).FindAllStringSubmatch(s.err, -1)
-	s.do(6, "restore b --store r")
+	s.do(6, "restore --ledger-only b --store r")
 	s.must(os.RemoveAll("r/vaults/finance.reads")) // as if the restore had been interrupted
-	s.do(0, "restore b --store r")
+	s.do(0, "restore --ledger-only b --store r")
 	s.do(0, "check --store r")
 	for i, line := range advice {
 		if s.do(0, line[1]); strings.Count(s.err, "  graven adopt") != len(advice)-1-i {
@@ -188,30 +188,30 @@ func TestBackupAndRestoreCoverEveryVault(t *testing.T) {
 	}
 	s.recordRead("r")
 	s.do(0, "check --store r")
-	s.do(6, "restore b --store r")
+	s.do(6, "restore --ledger-only b --store r")
 	s.must(os.RemoveAll("r/vaults/finance"))
-	s.do(0, "restore b --store r --vault finance")
+	s.do(0, "restore --ledger-only b --store r --vault finance")
 	s.matches(s.err, `already has the read ledger finance.reads, which was kept`)
 	s.do(2, "restore b --store r2 --vault nosuch")
 
 	// One damaged vault stops no other, and its absence is noticed.
 	s.damage("s/vaults/main", "value of main")
 	s.do(1, "backup new")
-	s.do(1, "restore new --store r3")
+	s.do(1, "restore --ledger-only new --store r3")
 	s.matches(s.err, `failed for 1 of 4 vaults: main$`)
 	s.hasVaults("r3", "finance finance.reads hr")
 	s.must(os.RemoveAll("b/other-vaults/finance.reads"))
-	s.do(1, "restore b --store r4")
+	s.do(1, "restore --ledger-only b --store r4")
 	s.matches(s.err, `vault "finance.reads": .*missing from the backup`)
 	s.hasVaults("r4", "finance hr main")
 	s.must(os.Remove("b/vaults.txt"))
-	s.do(1, "restore b --store r5")
+	s.do(1, "restore --ledger-only b --store r5")
 	s.matches(s.err, `vaults.txt: the file is missing`)
 	s.hasVaults("r5", "finance hr main")
 
 	// The backup of another store is left alone.
 	s.do(0, "init --store other")
-	s.do(0, "backup theirs --store other")
+	s.do(0, "backup --ledger-only theirs --store other")
 	s.do(6, "backup theirs")
 	if _, err := os.Stat("theirs/other-vaults"); err == nil {
 		t.Error("the refused backup changed the folder")
@@ -222,13 +222,13 @@ func TestStreamCoversEveryVault(t *testing.T) {
 	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "snapshot make --vault finance") // damage in a sealed block is found in mid-copy
-	s.do(0, "backup - -o json")
+	s.do(0, "backup --ledger-only - -o json")
 	s.matches(s.err, `^\{.*"ok":true.*"vaults":\[`)
 	whole := s.out
 	restore := func(want int, stream, flags string) {
 		t.Helper()
 		s.stdin = strings.NewReader(stream)
-		s.do(want, "restore - "+flags)
+		s.do(want, "restore --ledger-only - "+flags)
 	}
 	restore(0, whole, "--store r --vault finance")
 	s.hasVaults("r", "finance finance.reads")
@@ -291,6 +291,6 @@ func TestEndlessStreamIsRefused(t *testing.T) {
 	} {
 		t.Log(name)
 		s.stdin = io.MultiReader(bytes.NewReader(c.first), &repeating{t: t, unit: c.unit})
-		s.do(1, "restore - --store r")
+		s.do(1, "restore --ledger-only - --store r")
 	}
 }

@@ -37,8 +37,8 @@ func TestRootLeavesFilesOfTheStoresOwner(t *testing.T) {
 		put bob DIR/recovery.pub --class people --data-subject bob
 		keyring backup HOME/copies/keyring
 		keyring backup HOME/keys --recovery-key DIR/recovery.pub
-		backup HOME/copies/ledger --with-keys
-		backup FOREIGN/ledger --with-keys
+		backup HOME/copies/ledger --ledger-only
+		backup FOREIGN/ledger --ledger-only
 		shred --data-subject ann
 		dispose
 		keyring rotate

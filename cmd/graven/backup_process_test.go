@@ -63,14 +63,14 @@ func TestKillBackup(t *testing.T) {
 		if round > 0 {
 			at = strings.Replace(at, "log/*1.jsonl", ".new-*-backup.txt", 1)
 		}
-		if killAt(t, command(t, store, "backup", target, "--with-keys"), filepath.Join(target, at)) {
+		if killAt(t, command(t, store, "backup", target, "--recovery-key", recoveryPub), filepath.Join(target, at)) {
 			kills++
 		}
 		if round%2 == 1 {
 			continue // the next round goes on from what was killed
 		}
-		mustRun(t, store, "backup", target, "--with-keys")
-		mustRun(t, twin, "restore", target)
+		mustRun(t, store, "backup", target, "--recovery-key", recoveryPub)
+		mustRun(t, twin, "restore", "--recovery-key", recoveryKey, target)
 		if out := mustRun(t, twin, "check"); !strings.HasPrefix(out, "ok: ") {
 			t.Errorf("round %d: check of what was restored says %s", round, out)
 		}
@@ -78,7 +78,7 @@ func TestKillBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	mustRun(t, store, "backup", target)
+	mustRun(t, store, "backup", "--ledger-only", target)
 	want := strings.Count(string(readFile(t, filepath.Join(target, "backup.txt"))), "\n") // more than files
 	if got := files(t, target, ".lock", ".resume", "backup.txt"); len(got) >= want {
 		t.Errorf("%d files in the backup, %d lines in its list", len(got), want)
@@ -89,7 +89,7 @@ func TestKillBackup(t *testing.T) {
 		}
 	}
 	for _, at := range []string{"vaults/.new-*", "vaults/.new-*/log/log-*", "vaults/.new-*/meta/host/restored"} {
-		if killAt(t, command(t, twin, "restore", target), filepath.Join(twin, at)) {
+		if killAt(t, command(t, twin, "restore", "--ledger-only", target), filepath.Join(twin, at)) {
 			kills++
 		}
 		if _, err := os.Stat(filepath.Join(twin, "vaults", "main")); err == nil {
@@ -98,7 +98,7 @@ func TestKillBackup(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(filepath.Join(twin, "vaults", "main")); err != nil {
-		mustRun(t, twin, "restore", target)
+		mustRun(t, twin, "restore", "--ledger-only", target)
 	}
 	if entries, err := os.ReadDir(filepath.Join(twin, "vaults")); err != nil || len(entries) != 1 {
 		t.Errorf("%v in the store, %v", entries, err)

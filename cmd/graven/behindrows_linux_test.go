@@ -48,7 +48,7 @@ var missedByNode = map[string][]string{
 var behindRows = []behindRow{
 	{command: "vault"},
 	{command: "vault list"},
-	{command: "backup", args: "$NEW", shows: "vault late"},
+	{command: "backup", args: "$NEW --ledger-only", shows: "vault late"},
 	{command: "check", args: "--quick", shows: "vault late"},
 	{command: "find", args: "--all-vaults $D/old", shows: "late"},
 	{command: "keyring write-off", args: "--dry-run", shows: "vault late", writes: true},
@@ -67,7 +67,7 @@ var behindRows = []behindRow{
 	{command: "prove", args: "a", vault: "main", shows: "$SIZE"},
 	{command: "checkpoint", vault: "main", shows: "$SIZE"},
 	{command: "status", vault: "main", shows: "$HASH"},
-	{command: "backup", args: "$NEW", vault: "main", shows: "$HASH"},
+	{command: "backup", args: "$NEW --ledger-only", vault: "main", shows: "$HASH"},
 	{command: "check", vault: "main", shows: "$HASH", admits: "only the records that it has"},
 	{command: "check", vault: "late", shows: "ok:"},
 	{command: "events", vault: "main"},

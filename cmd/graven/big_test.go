@@ -58,10 +58,10 @@ func TestBigRoundTrip(t *testing.T) {
 			break
 		}
 	}
-	step(room("store"), "backup", room("backup"), "--with-keys")
+	step(room("store"), "backup", room("backup"), "--recovery-key", recoveryPub)
 	step(room("store"), "import", source, "--prefix", "all/")
 	step(room("store"), "backup", room("backup"))
-	step(room("twin"), "restore", room("backup"))
+	step(room("twin"), "restore", "--recovery-key", recoveryKey, room("backup"))
 	step(room("twin"), "adopt", "--nothing-newer")
 	step(room("twin"), "put", "after", filepath.Join(room("backup"), "README.txt"))
 	step("/nonexistent", "sync", room("twin"), room("mirror"))

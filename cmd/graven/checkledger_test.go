@@ -27,7 +27,7 @@ func (s *storeSession) rollBack(vault string) {
 	s.must(exec.Command("cp", "-Rp", "s/vaults/"+vault, "earlier").Run())
 	s.put("finance", "k", "later")
 	s.recordRead("s")
-	s.do(0, "backup b")
+	s.do(0, "backup --ledger-only b")
 	s.must(os.RemoveAll("s/vaults/" + vault))
 	s.must(os.Rename("earlier", "s/vaults/"+vault))
 }
@@ -124,10 +124,10 @@ func TestCopyWithTheMarkOfAShutdownMayLag(t *testing.T) {
 func TestRestoredVaultMayLag(t *testing.T) {
 	tally.FromCI(t)
 	s := newStoreSession(t)
-	s.do(0, "backup early --vault finance --with-keys")
+	s.do(0, "backup early --vault finance --recovery-key "+recoveryPub)
 	s.rollBack("finance")
 	s.must(os.RemoveAll("s/vaults/finance"))
-	s.do(0, "restore early --vault finance")
+	s.do(0, "restore --recovery-key "+recoveryKey+" early --vault finance")
 	s.do(0, "check")
 	s.matches(s.err, `^note: .*refers to a log of`)
 }
@@ -163,7 +163,7 @@ func TestAdviceAfterARollbackWorks(t *testing.T) {
 			s.matches(s.err, `^warning: vault "finance" has known damage`)
 
 			s.must(os.Rename("s/vaults/"+vault, "aside"))
-			s.do(0, "restore b --vault "+vault)
+			s.do(0, "restore --ledger-only b --vault "+vault)
 			s.do(0, "check")
 			s.do(0, "get k --vault finance")
 			s.matches(s.out, `\Alater\z`)

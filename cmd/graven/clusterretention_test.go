@@ -82,7 +82,7 @@ func TestClusterRetention(t *testing.T) {
 	m.expect("c", cli.ExitDenied, "6 years", "shred", "--data-subject", "c-1")
 	m.expect("a", cli.ExitOK, "", "hold", "place", "case-17", "--prefix", "p/", "--reason", "a lawsuit")
 	dataKey := regexp.MustCompile(`data key ([0-9a-f]{32})`).FindStringSubmatch(m.expect("b", cli.ExitOK, "case-17", "retention", "show", "p/1"))[1]
-	mustRun(t, m.path("store-c"), "keyring", "backup", m.path("keys"))
+	mustRun(t, m.path("store-c"), "keyring", "backup", m.path("keys"), "--recovery-key", recoveryPub)
 
 	m.stop(m.nodes["c"], syscall.SIGTERM)
 	m.expect("b", cli.ExitDenied, "case-17", "shred", "--data-subject", "c-4711")

@@ -27,7 +27,7 @@ func TestDrillAsksTheSignerOnlyForItsKeys(t *testing.T) {
 	before, err := os.ReadFile(filepath.Join(keys, "heads"))
 	cli.Must(err)
 	drill := func(of scratchStore, code int, text string) {
-		of.wantRun(of.ok("", "backup", "-"), []string{"restore", "-", "--drill", "--drill-dir", dir, "--signer-socket", socket}, code, text)
+		of.wantRun(of.ok("", "backup", "-", "--ledger-only"), []string{"restore", "-", "--drill", "--drill-dir", dir, "--signer-socket", socket}, code, text)
 	}
 	drill(s, cli.ExitOK, "log key fits: the signer lists it")
 	drill(other, cli.ExitDamage, "neither the backups nor the signer have it")

@@ -56,8 +56,8 @@ func newFlagFixture(t *testing.T) flagFixture {
 	save("ann.vkey", do("keygen ann --out $D/ann.skey"))
 	for _, line := range []string{
 		"put a $D/value", "put a $D/tree/file.txt", "put tree/gone $D/value", "grant ann --role read --cert ann", "snapshot make",
-		"authority propose --out $D/proposal --add @$D/ann.vkey", "prove a --out $D/proof", "backup $D/backup --with-keys",
-		"restore $D/backup --store $D/restored", "cluster new $D/cluster --node n=127.0.0.1:1",
+		"authority propose --out $D/proposal --add @$D/ann.vkey", "prove a --out $D/proof", "backup $D/backup --recovery-key " + recoveryPub,
+		"restore $D/backup --store $D/restored --recovery-key " + recoveryKey, "cluster new $D/cluster --node n=127.0.0.1:1",
 	} {
 		do(line)
 	}
@@ -69,7 +69,7 @@ func newFlagFixture(t *testing.T) flagFixture {
 	kept := scratchStore{t, filepath.Join(dir, "kept")}
 	for _, line := range []string{
 		"retention set people --encrypt", "retention set accounts --keep 1d --from-event", "hold place case --prefix tree/ --reason r",
-		"put p $D/value --class people --data-subject ann", "keyring backup $D/keyring",
+		"put p $D/value --class people --data-subject ann", "keyring backup $D/keyring --recovery-key " + recoveryPub,
 		"retention bind people --prefix bound/", "retention bind people --prefix bound/inner/",
 	} {
 		kept.ok("", strings.Fields(strings.ReplaceAll(line, "$D", dir))...)

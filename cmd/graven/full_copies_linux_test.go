@@ -134,14 +134,14 @@ func TestDiskFullOfCopies(t *testing.T) {
 	at := func(name string) string { return filepath.Join(disk, name) }
 	mustRun(t, source, "init")
 	mustRun(t, source, "import", first, "--prefix", "first/")
-	mustRun(t, source, "backup", at("backup"), "--with-keys")
+	mustRun(t, source, "backup", at("backup"), "--ledger-only")
 	mustRun(t, source, "sync", source, at("mirror"))
 	mustRun(t, at("store"), "init", "--vault", "other")
 	mustRun(t, at("store"), "import", first, "--prefix", "other/", "--vault", "other")
 	mustRun(t, source, "import", second, "--prefix", "second/")
-	mustRun(t, source, "backup", newest)
+	mustRun(t, source, "backup", "--ledger-only", newest)
 	packed := newest + ".tar.zst"
-	if err := os.WriteFile(packed, []byte(mustRun(t, source, "backup", "-")), 0o666); err != nil {
+	if err := os.WriteFile(packed, []byte(mustRun(t, source, "backup", "--ledger-only", "-")), 0o666); err != nil {
 		t.Fatal(err)
 	}
 
@@ -154,7 +154,7 @@ func TestDiskFullOfCopies(t *testing.T) {
 	restored := func(t *testing.T, backup string) string {
 		t.Helper()
 		to := filepath.Join(t.TempDir(), "store")
-		mustRun(t, to, "restore", backup)
+		mustRun(t, to, "restore", "--ledger-only", backup)
 		mustCheck(t, to)
 		return to
 	}
@@ -170,17 +170,19 @@ func TestDiskFullOfCopies(t *testing.T) {
 	later := []int64{0, 24 * kib, 450 * kib, 900 * kib, 1350 * kib, 1800 * kib}
 	for i, c := range []copying{
 		{
-			name: "a backup", store: source, args: []string{"backup", at("backup")}, target: at("backup"), room: copied,
+			name: "a backup", store: source, args: []string{"backup", "--ledger-only", at("backup")}, target: at("backup"), room: copied,
 			stands: func(t *testing.T) { sameExport(t, restored(t, at("backup")), first, "first/") },
 			whole:  func(t *testing.T) { both(t, restored(t, at("backup"))) },
 		},
 		{
-			name: "a new backup", store: source, args: []string{"backup", at("new-backup")}, target: at("new-backup"), room: copied,
-			stands: func(t *testing.T) { refused(t, filepath.Join(t.TempDir(), "store"), "restore", at("new-backup")) },
-			whole:  func(t *testing.T) { both(t, restored(t, at("new-backup"))) },
+			name: "a new backup", store: source, args: []string{"backup", "--ledger-only", at("new-backup")}, target: at("new-backup"), room: copied,
+			stands: func(t *testing.T) {
+				refused(t, filepath.Join(t.TempDir(), "store"), "restore", "--ledger-only", at("new-backup"))
+			},
+			whole: func(t *testing.T) { both(t, restored(t, at("new-backup"))) },
 		},
 		{
-			name: "a restore", store: at("store"), args: []string{"restore", newest}, target: at("store"), room: copied,
+			name: "a restore", store: at("store"), args: []string{"restore", "--ledger-only", newest}, target: at("store"), room: copied,
 			stands: func(t *testing.T) {
 				sameExport(t, at("store"), first, "other/", "--vault", "other")
 				refused(t, at("store"), "list")
@@ -192,7 +194,7 @@ func TestDiskFullOfCopies(t *testing.T) {
 			},
 		},
 		{
-			name: "a restore into a new store", store: at("new-store"), args: []string{"restore", packed}, target: at("new-store"), room: copied,
+			name: "a restore into a new store", store: at("new-store"), args: []string{"restore", "--ledger-only", packed}, target: at("new-store"), room: copied,
 			stands: func(t *testing.T) { refused(t, at("new-store"), "list") },
 			whole:  func(t *testing.T) { both(t, at("new-store")) },
 		},

@@ -15,7 +15,7 @@ func hintCases(tsa, root string) []hintCase {
 		restored = lost + "g restore copy --recovery-key recovery.key; "
 		keyFiles = "DIR copy PRIVATE_KEY_FILE recovery.key PUBLIC_KEY_FILE recovery.pub"
 		damage   = "sed -i s/hello/jello/ 'my store'/vaults/hr/blocks/open/*.blk"
-		damaged  = "graven backup copy --store 'my store'; " + damage
+		damaged  = "graven backup copy --ledger-only --store 'my store'; " + damage
 	)
 	authority := "URL " + tsa + " FILE " + root
 	one := func(begins ...string) []string { return begins }
@@ -45,15 +45,15 @@ func hintCases(tsa, root string) []hintCase {
 		{first: "g events set app --class people", follow: one("graven retention set"), fill: "PERIOD 1y"},
 		{first: "graven --store 'my store' --vault sales put a a.txt", follow: one("graven vault create")},
 		{setup: damaged, first: "g check", follow: one("graven repair"), fill: "BACKUP copy"},
-		{setup: damaged, first: "g backup second", follow: one("graven repair"), fill: "BACKUP copy"},
-		{setup: person + "g keyring backup copy; rm -r 'my store/vaults/hr/meta/keys/data'", first: "g check", follow: one("graven keyring restore"), fill: keyFiles},
+		{setup: damaged, first: "g backup second --ledger-only", follow: one("graven repair"), fill: "BACKUP copy"},
+		{setup: keygen + person + "g keyring backup copy --recovery-key recovery.pub; rm -r 'my store/vaults/hr/meta/keys/data'", first: "g check", follow: one("graven keyring restore"), fill: keyFiles},
 		{setup: person, first: "g keyring rotate --new-master-key-file 'new key'", follow: one("(set -C")},
-		{setup: person + "g keyring backup keys", first: "g status --check", follow: one("graven keygen", "graven backup"), fill: keyFiles},
+		{setup: person, first: "graven backup copy --store 'my store'", follow: one("graven keygen", "graven backup"), shows: "keys: the signing keys"},
 		{setup: keygen + person, first: "g status --check", follow: one("graven backup"), fill: keyFiles},
 		{setup: saved + "g put q a.txt --class staff --data-subject bob", first: "g status --check", follow: one("graven backup")},
 		{setup: saved + "echo x >'my store/recovery-key.json'", first: "graven backup copy --store 'my store'", follow: one("graven backup"), fill: keyFiles},
 		{setup: keygen, first: "graven backup copy --take-over --store 'my store'", follow: one("graven backup"), fill: keyFiles},
-		{setup: lost + "g restore copy", first: "g get p", follow: one("graven keyring restore"), fill: keyFiles},
+		{setup: lost + "g restore copy --ledger-only", first: "g get p", follow: one("graven keyring restore"), fill: keyFiles},
 		{setup: restored, first: "g put b a.txt", follow: one("graven adopt")},
 		{setup: restored, first: "g hold place suit --key a --reason court", follow: one("graven adopt")},
 		{
@@ -112,9 +112,9 @@ func hintCases(tsa, root string) []hintCase {
 		{setup: "graven vault close hr --store 'my store'", first: "g put b a.txt", follow: one("graven policy"), shows: "closed"},
 		{setup: "g sql 'CREATE TABLE orders (id int PRIMARY KEY)'", first: "g log --table order", follow: one("graven log"), shows: "orders"},
 		{first: "g export out --prefix b", follow: one("graven list"), shows: "a\n"},
-		{setup: person + "g keyring backup keys", first: "g keyring forget key", follow: one("graven keyring status"), shows: "keys"},
+		{setup: keygen + person + "g keyring backup keys --recovery-key recovery.pub", first: "g keyring forget key", follow: one("graven keyring status"), shows: "keys"},
 		{first: "g reads", follow: one("graven policy set"), then: "g policy", shows: "strict"},
-		{setup: "g backup copy", first: "graven --store copy --vault hr get a", follow: one("graven restore"), fill: "NEWDIR new", then: "graven --store new --vault hr get a", shows: "hello"},
+		{setup: "g backup copy --ledger-only", first: "graven --store copy --vault hr get a", follow: one("graven restore"), more: " --ledger-only", fill: "NEWDIR new", then: "graven --store new --vault hr get a", shows: "hello"},
 		{setup: "echo '#' >>'my store/vaults/hr/rescue.sh'", first: "g check", follow: one("graven rebuild"), then: "g check 2>&1 | wc -l", shows: "1"},
 	}
 }

@@ -102,7 +102,7 @@ func TestPlaintextInAStoreIsNamed(t *testing.T) {
 	mustRun(t, store, "init")
 	mustRun(t, store, "put", "a", filepath.Join(vault, "README.txt"))
 	mustRun(t, store, "snapshot", "make")
-	mustRun(t, store, "backup", filepath.Join(dir, "copy"))
+	mustRun(t, store, "backup", "--ledger-only", filepath.Join(dir, "copy"))
 	if out, code := tryRun(t, store, "check"); code != cli.ExitOK || strings.Contains(out, "note") {
 		t.Fatalf("a store without strangers: exit code %d\n%s", code, out)
 	}

@@ -82,15 +82,15 @@ func TestExFAT(t *testing.T) {
 	deltas := "files:" + filepath.Join(usb, "deltas")
 
 	mustRun(t, store, "init")
-	mustRun(t, store, "backup", backup)
+	mustRun(t, store, "backup", "--ledger-only", backup)
 	mustRun(t, store, "put", "large", file)
 	mustRun(t, store, "snapshot", "make")
-	mustRun(t, store, "backup", backup)
+	mustRun(t, store, "backup", "--ledger-only", backup)
 	mustRun(t, "", "sync", store, mirror)
 	mustRun(t, "", "sync", store, deltas)
 
 	restored, far := filepath.Join(home, "restored"), filepath.Join(home, "far")
-	mustRun(t, restored, "restore", backup)
+	mustRun(t, restored, "restore", "--ledger-only", backup)
 	mustRun(t, "", "sync", deltas, far)
 	for _, damaged := range []string{store, mirror} {
 		blocks, _ := filepath.Glob(filepath.Join(damaged, "vaults/main/blocks/sealed/*/*.blk"))

@@ -13,13 +13,13 @@ import (
 
 func TestInterruptedCommandsSayWhatIsLeft(t *testing.T) {
 	s, saved, fresh := newScratchStore(t), t.TempDir(), filepath.Join(t.TempDir(), "new")
-	s.ok("", "backup", saved)
+	s.ok("", "backup", "--ledger-only", saved)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(cli.SignalError{Signal: syscall.SIGINT})
 	for want, words := range map[string][]string{
 		"there is no verdict":    {"check", "--store", s.dir},
 		"No package was written": {"export", fresh, "--audit-package", "--store", s.dir},
-		"Nothing was restored":   {"restore", saved, "--store", fresh},
+		"Nothing was restored":   {"restore", "--ledger-only", saved, "--store", fresh},
 	} {
 		var out, said strings.Builder
 		code := runFor(ctx, t, words, strings.NewReader(""), &out, &said)

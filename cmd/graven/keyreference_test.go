@@ -23,7 +23,7 @@ func TestKeyReferences(t *testing.T) {
 		}
 	}
 	mustRun(t, store, "init")
-	mustRun(t, store, "backup", dir+"/backup")
+	mustRun(t, store, "backup", "--ledger-only", dir+"/backup")
 	vkey := mustRun(t, store, "keygen", "ann", "--out", file, "--from", ref.Transit,
 		"--transit-token-file", ref.TokenFile, "--transit-ca", ref.CAFile, "--transit-namespace", ref.Namespace)
 	mustRun(t, store, "policy", "set", "--key", "ann="+strings.TrimSpace(vkey))

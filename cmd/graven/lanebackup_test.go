@@ -19,11 +19,12 @@ func TestLaneBackupAndRestore(t *testing.T) {
 	s.do("1", "L put x", 0, "")
 	s.do("", "lane merge $D/laptop --vkey $D/laptop$K", 0, "")
 	s.do("2", "L put x", 0, "")
-	s.do("", "backup $D/backup --with-keys", 0, "The signing keys are in this backup")
-	s.do("", home+"restore $D/backup", 0, "restored as mirrors")
+	s.do("", "backup $D/backup --recovery-key "+recoveryPub, 0, "keys: the signing keys")
+	s.do("", home+"restore $D/backup --recovery-key "+recoveryKey, 0, "restored as mirrors")
 	cli.Must(os.RemoveAll(filepath.Join(s.dir, "home2/vaults/main"))) // as if the restore was interrupted
-	s.do("", home+"restore $D/backup", 0, "an earlier run restored the vault")
-	s.do(s.do("", "L backup - --with-keys", 0, ""), device+"restore -", 0, "ok: vault main.home")
+	s.do("", home+"restore $D/backup --recovery-key "+recoveryKey, 0, "an earlier run restored the vault")
+	s.do("", "L keyring backup $D/keys --recovery-key "+recoveryPub, 0, "")
+	s.do(s.do("", "L backup -", 0, ""), device+"restore - --key-backup $D/keys --recovery-key "+recoveryKey, 0, "ok: vault main.home")
 	s.want(device+"list", "k x")
 	for _, store := range []string{home, device} {
 		s.do("", store+"adopt --nothing-newer", 0, "")

@@ -62,6 +62,8 @@ func runScripts(t *testing.T, slow bool) {
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("HOME", filepath.Join(e.Getenv("TMPDIR"), "home")) // clients remember servers there
 			e.Setenv("NO_COLOR", "1")
+			e.Setenv("RECOVERY_PUB", recoveryPub)
+			e.Setenv("RECOVERY_KEY", recoveryKey)
 			e.Setenv("GOGC", os.Getenv("GOGC"))
 			return startWorker(e)
 		},

@@ -37,7 +37,7 @@ func newFuture(t *testing.T) future {
 	f.must("put old $/value")
 	f.must("put hidden $/value --class secret --data-subject alice")
 	f.must("sql create~table~t~(id~int~primary~key);insert~into~t~values~(1)")
-	f.must("backup $/backup")
+	f.must("backup --ledger-only $/backup")
 	f.must("sync $/store $/mirror")
 	return f
 }
@@ -85,7 +85,7 @@ func (f future) rehash(name string) {
 
 func (f future) nextList() {
 	f.must("vault create other")
-	f.must("backup $/backup")
+	f.must("backup --ledger-only $/backup")
 	f.replace("backup/vaults.txt", " 1\n", " 2\n")
 }
 
@@ -188,9 +188,9 @@ func TestDataOfANewerRelease(t *testing.T) {
 	t.Parallel()
 	const (
 		audit, transitions = "audit URL/log/main --once --dir $/a --values all", "audit URL/log/main --once --dir $/b --depth transitions"
-		repair, backup     = "repair --from $/backup", "backup $/backup"
-		sync, restore      = "sync $/store $/mirror", "restore $/backup --store $/restored"
-		drill              = "restore $/backup --drill"
+		repair, backup     = "repair --from $/backup", "backup --ledger-only $/backup"
+		sync, restore      = "sync $/store $/mirror", "restore --ledger-only $/backup --store $/restored"
+		drill              = "restore --ledger-only $/backup --drill"
 		keys               = futureVault + "meta/keys/data/"
 	)
 	type codes = map[string]int
@@ -264,9 +264,9 @@ func TestDataOfANewerRelease(t *testing.T) {
 			f.write(futureVault+"meta/host/clean", "open\n")
 		}, "", codes{"check": 1, "put k $/value": 1}},
 		{"a master key", func(f future) {
-			f.must("keyring backup $/keys")
+			f.must("keyring backup $/keys --recovery-key " + recoveryPub)
 			f.write(keys+"master", "graven-master-key 2 new\n")
-		}, "graven-master-key 2", codes{"check": 7, "get hidden": 7, "get old": 0, "keyring restore $/keys": 7}},
+		}, "graven-master-key 2", codes{"check": 7, "get hidden": 7, "get old": 0, "keyring restore $/keys --recovery-key " + recoveryKey: 7}},
 		{"data keys", func(f future) { f.write(keys+"??/*", "graven-keyring 2 new\n") }, "graven-keyring 2", codes{"check": 7}},
 		{"a changed master key", func(f future) { f.replace(keys+"master", "key 1 ", "key 3 ") }, "", codes{"check": 1, "get hidden": 1}},
 		{"settings of time stamps", func(f future) {

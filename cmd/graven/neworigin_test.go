@@ -16,9 +16,9 @@ func TestStampFromAnEarlierOrigin(t *testing.T) {
 	saved, store, file := filepath.Join(dir, "backup"), filepath.Join(dir, "store"), filepath.Join(dir, "a.proof")
 	s.ok("", "timestamp", "now")
 	when := cli.FormatTime(stampStatusOf(s).Newest.Time)
-	s.ok("", "backup", saved, "--with-keys")
+	s.ok("", "backup", saved, "--recovery-key", recoveryPub)
 	run := func(args ...string) string { return expectRun(t, cli.ExitOK, "", append(args, "--store", store)...) }
-	run("restore", saved)
+	run("restore", "--recovery-key", recoveryKey, saved)
 	run("adopt", "--new-origin", "--reason", "fire")
 	run("timestamp", "now")
 	run("timestamp", "renew", "--hash", "sha512")

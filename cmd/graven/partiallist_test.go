@@ -29,7 +29,7 @@ func TestPartialListOfVaultsFailsAfterTheRest(t *testing.T) {
 
 	l.global = nil
 	for flags, expected := range map[string]bool{current: false, lagging.URL + " --consistency eventual": true, lagging.URL + " --vault main": false} {
-		for _, command := range []string{"check", "backup " + t.TempDir()} {
+		for _, command := range []string{"check", "backup --ledger-only " + t.TempDir()} {
 			line := command + " -o json --server " + flags
 			if said := l.ok(line); strings.Contains(said.talked, warning) != expected || strings.Contains(said.out, warning) != expected {
 				t.Errorf("graven %s: expected the warning only if %v: %+v", line, expected, said)
@@ -38,7 +38,7 @@ func TestPartialListOfVaultsFailsAfterTheRest(t *testing.T) {
 	}
 	copied := t.TempDir()
 	l.exits(cli.ExitUnavailable, "check --server "+lagging.URL, warning)
-	l.exits(cli.ExitUnavailable, "backup "+copied+" --server "+lagging.URL, warning)
-	l.ok("restore " + copied + " --store " + t.TempDir())
+	l.exits(cli.ExitUnavailable, "backup --ledger-only "+copied+" --server "+lagging.URL, warning)
+	l.ok("restore --ledger-only " + copied + " --store " + t.TempDir())
 	l.exits(cli.ExitUnavailable, "check --vault late --server "+lagging.URL, warning)
 }

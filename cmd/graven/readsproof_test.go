@@ -89,8 +89,8 @@ func TestReadsNamesUnrecordedPeriods(t *testing.T) {
 	expect(store, "not recorded between", 1, "--never")
 	expect(store, "not recorded between", 1, "k", "--prove", filepath.Join(dir, "report"))
 	expect(store, "no matching reads", 0, "--until", "2001-01-01")
-	mustRun(t, store, "backup", backup, "--with-keys")
-	mustRun(t, restored, "restore", backup)
+	mustRun(t, store, "backup", backup, "--recovery-key", recoveryPub)
+	mustRun(t, restored, "restore", "--recovery-key", recoveryKey, backup)
 	mustRun(t, restored, "adopt", "--new-origin", "--reason", "fire")
 	expect(restored, "may be missing", 2, "k")
 }

@@ -44,7 +44,7 @@ func TestKeyBackupMissesRotations(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	_, public, run := archivingSetup(t)
-	const archive, restore = "backup s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"
+	const archive, restore = "backup --ledger-only s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"
 	for _, words := range []string{
 		"init", "vault create books", "keyring backup keys --recovery-key public", archive, "put kept public", archive,
 		"key rotate", "key rotate", "put later public --vault books", archive,
@@ -64,14 +64,14 @@ func TestKeyBackupMissesRotations(t *testing.T) {
 	run("new", cli.ExitOK, "adopt --new-origin --reason fire", "records 4 to 7")
 	run("new", cli.ExitOK, "put again public", "")
 	run("new", cli.ExitConflict, archive, "a new folder or prefix")
-	run("new", cli.ExitOK, "backup s3://main/second", "")
+	run("new", cli.ExitOK, "backup --ledger-only s3://main/second", "")
 }
 
 func TestEarlierBackupGetsLaterShreds(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	dir, public, run := archivingSetup(t)
-	const archive, restore = "backup s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"
+	const archive, restore = "backup --ledger-only s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"
 	for _, words := range []string{
 		"init", "retention set people --encrypt", "put ann public --class people --data-subject ann", "put bob public --class people --data-subject bob",
 		"keyring backup keys --recovery-key public", archive,

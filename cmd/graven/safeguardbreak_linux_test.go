@@ -75,8 +75,8 @@ var breakages = map[string][]breakage{
 		}},
 	},
 	"drill": {{"the backup is incomplete", "disk", "failing", func(s *watchedSite) func() {
-		mustRun(s.t, s.path("store"), "backup", s.path("copy"))
-		drill := []string{"restore", s.path("copy"), "--drill", "--store", s.path("store")}
+		mustRun(s.t, s.path("store"), "backup", "--ledger-only", s.path("copy"))
+		drill := []string{"restore", "--ledger-only", s.path("copy"), "--drill", "--store", s.path("store")}
 		s.require(os.Rename(s.path("copy/other-vaults/"+brokenVault), s.path("lost")))
 		expectRun(s.t, cli.ExitDamage, "FAILED", drill...)
 		return func() {

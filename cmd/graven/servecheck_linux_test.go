@@ -90,14 +90,14 @@ func TestServeCheck(t *testing.T) {
 func TestServeCheckTriesArchiveFolders(t *testing.T) {
 	t.Parallel()
 	s, dir := newScratchStore(t), t.TempDir()
-	s.ok("", "backup", dir+"/ours")
-	newScratchStore(t).ok("", "backup", dir+"/theirs")
+	s.ok("", "backup", "--ledger-only", dir+"/ours")
+	newScratchStore(t).ok("", "backup", "--ledger-only", dir+"/theirs")
 	before := contentsBelow(t, dir)
 	for folder, code := range map[string]int{
 		dir + "/new": cli.ExitOK, dir + "/ours": cli.ExitOK, dir + "/theirs": cli.ExitConflict, dir: cli.ExitConflict,
 		dir + "/no/parent": cli.ExitNotFound, s.dir + "/inside": cli.ExitUsage,
 	} {
-		says(s, code, "on the file system of the store", "serve", "--check", "--listen", "127.0.0.1:0", "--archive", folder)
+		says(s, code, "on the file system of the store", "serve", "--check", "--listen", "127.0.0.1:0", "--archive", folder, "--recovery-key", recoveryPub)
 	}
 	if contentsBelow(t, dir) != before {
 		t.Error("the check changed a folder")
@@ -113,7 +113,7 @@ func TestServeCheckTriesUploads(t *testing.T) {
 	}
 	server, at := serveS3(t, bucket.dir)
 	for role, want := range map[string]string{"read": "failed     archive", "read,append": "uploads are permitted"} {
-		cmd := command(t, s.dir, "serve", "--check", "--listen", "127.0.0.1:0", "--archive", "s3://main/ledger")
+		cmd := command(t, s.dir, "serve", "--check", "--listen", "127.0.0.1:0", "--archive", "s3://main/ledger", "--key-backup", t.TempDir(), "--recovery-key", recoveryPub)
 		cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL="+at.S3, "AWS_ENDPOINT_URL_S3="+at.S3, "AWS_ENDPOINT_URL_STS="+at.S3, "AWS_EC2_METADATA_DISABLED=true",
 			"AWS_ACCESS_KEY_ID="+keys[role].id, "AWS_SECRET_ACCESS_KEY="+keys[role].secret)
 		if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), want) || (err != nil) != (role == "read") {

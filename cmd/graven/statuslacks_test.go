@@ -102,7 +102,7 @@ func TestStatusAdviceAfterABackupWithKeys(t *testing.T) {
 	f := newAdviceFollower(t, "--store", s.dir)
 	says(s, cli.ExitConflict, "", "backup", filepath.Dir(saveFile(t, "other", "a file")))
 	f.expect("backup", "key_backup", "attestation")
-	s.ok("", "backup", f.words["DIR"], "--with-keys")
+	s.ok("", "backup", f.words["DIR"], "--recovery-key", recoveryPub)
 	f.expect("attestation")
 	s.ok("", "retention", "set", "main", "--encrypt")
 	s.ok("value", "put", "a")

@@ -44,7 +44,7 @@ func TestTenantBackups(t *testing.T) {
 		setEnv(t, name, value)
 	}
 	public := []byte(mustRun(t, "unused", "keygen", "--type", "recovery", "--out", in("recovery.key")))
-	check(os.Mkdir(in("public"), 0o700), os.WriteFile(in("public/acme"), public, 0o600), os.Mkdir(in("masters"), 0o700),
+	check(os.Mkdir(in("public"), 0o700), os.WriteFile(in("public/acme"), public, 0o600), os.WriteFile(in("public/beta"), public, 0o600), os.Mkdir(in("masters"), 0o700),
 		os.WriteFile(in("masters/acme"), []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
 	m := startTenants(t, []string{"acme", "beta"}, nil, "--archive", "s3://main/all", "--archive-every", "1h", "--key-backup", in("keys"),
 		"--recovery-key", in("public"), "--master-key-command", `sh -c 'cat "$KEY_SERVICE/$GRAVEN_TENANT"'`)
@@ -73,7 +73,7 @@ func TestTenantBackups(t *testing.T) {
 	m.awaitLog(t, "--master-key-command: sh failed")
 	m.await(t, "/t/beta/readyz", http.StatusServiceUnavailable)
 	check(os.WriteFile(in("masters/beta"), []byte(strings.Repeat("fedcba9876543210", 4)), 0o600))
-	awaitPoint("beta", "has no recovery key")
+	awaitPoint("beta", "")
 	awaitPoint("acme", "")
 	for _, process := range []string{"worker acme", "gateway", "keeper"} {
 		for _, file := range []string{"environ", "cmdline"} {

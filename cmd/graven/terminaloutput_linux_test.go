@@ -74,13 +74,13 @@ func TestLogDescribesSQLOnTerminal(t *testing.T) {
 func TestDamageNamesTheKeyFirst(t *testing.T) {
 	s, saved := newScratchStore(t), t.TempDir()
 	s.ok("signed by both", "put", "contract")
-	s.ok("", "backup", saved)
+	s.ok("", "backup", "--ledger-only", saved)
 	block := filepath.Join(s.dir, "vaults/main/blocks/open/main-00000000.blk")
 	content, err := os.ReadFile(block)
 	cli.Must(errors.Join(err, os.WriteFile(block, bytes.Replace(content, []byte("both"), []byte("none"), 1), 0o600)))
 	s.shows(`(?s)graven repair --from BACKUP --store '?`+regexp.QuoteMeta(s.dir), "check")
 	s.shows(`(?s)graven check --store `, "get", "contract")
-	for _, words := range [][]string{{"check"}, {"status"}, {"get", "contract"}, {"backup", t.TempDir()}, {"repair", "--from", saved}} {
+	for _, words := range [][]string{{"check"}, {"status"}, {"get", "contract"}, {"backup", "--ledger-only", t.TempDir()}, {"repair", "--from", saved}} {
 		s.shows(`(?s)key "?contract.*sha256:`, words...)
 	}
 }

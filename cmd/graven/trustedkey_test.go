@@ -32,7 +32,7 @@ var keySamples = map[string][]string{
 	"check":  {"", "--server $URL"},
 	"repair": {"--from $D/backup"}, "backup": {"$D/new"},
 	"log":     {"", "--follow=true"},
-	"restore": {"$D/backup --store $D/new", "$D/backup --drill"},
+	"restore": {"$D/backup --store $D/new --ledger-only", "$D/backup --drill --ledger-only"},
 	"sync":    {"$D/store $D/new", "$D/store $D/new --vault main", "$URL $D/new", "$D/store files:$D/tree"},
 }
 
@@ -98,7 +98,7 @@ func newKeyedStores(t *testing.T) keyedStores {
 	s.write("value", "owed 900")
 	s.must("put debt $/value")
 	s.must("snapshot make")
-	s.must("backup $/backup")
+	s.must("backup --ledger-only $/backup")
 	return s
 }
 
@@ -134,15 +134,15 @@ func TestAKeyCoversOneVault(t *testing.T) {
 	s.expect(own+"put k $/value --vault other", 1, "GRAVEN_LOG_KEY is neither")
 	s.expect(own+"get debt", 0, "^owed 900$")
 	s.expect(own+"sync $/store $/mirror", 0, "does not cover vault other\n")
-	s.expect(own+"backup $/second", 0, "")
-	s.expect(own+"restore $/backup --store $/restored --ledger-only", 0, "ok: vault other")
-	s.expect(own+"restore $/backup --store $/part --vault other --ledger-only", 1, "not signed by the key")
+	s.expect(own+"backup --ledger-only $/second", 0, "")
+	s.expect(own+"restore --ledger-only $/backup --store $/restored --ledger-only", 0, "ok: vault other")
+	s.expect(own+"restore --ledger-only $/backup --store $/part --vault other --ledger-only", 1, "not signed by the key")
 	s.expect(own+"vault create third", 0, "")
 
 	// A variable that is for another log, or cannot be read, stops every command.
 	for _, line := range []string{
-		"put k $/value", "backup $/third", "check", "snapshot verify", "vault list", "serve --check --listen 127.0.0.1:0",
-		"restore $/backup --drill --ledger-only", "restore $/backup --store $/unverified --ledger-only", "sync $/store $/unverified",
+		"put k $/value", "backup --ledger-only $/third", "check", "snapshot verify", "vault list", "serve --check --listen 127.0.0.1:0",
+		"restore --ledger-only $/backup --drill --ledger-only", "restore $/backup --store $/unverified --ledger-only", "sync $/store $/unverified",
 	} {
 		s.expect(far+line, 1, "verifier key|not signed by the key")
 		s.expect(absent+line, 3, "GRAVEN_LOG_KEY: .*absent")
@@ -158,8 +158,8 @@ func TestAKeyCoversOneVault(t *testing.T) {
 	s.expect(own+"get debt", 0, "^owed 900$")
 	s.expect(own+"sync $/store $/mirror --vault main", 0, "moved")
 	s.write("new.vkey", s.must("key"))
-	s.expect("GRAVEN_LOG_KEY=@$/new.vkey restore $/backup --drill --vault main", 1, "not signed by the key")
-	s.expect("GRAVEN_LOG_KEY=@$/new.vkey restore $/backup --store $/earlier --vkey @$/main.vkey", 0, "ok: vault main")
+	s.expect("GRAVEN_LOG_KEY=@$/new.vkey restore --ledger-only $/backup --drill --vault main", 1, "not signed by the key")
+	s.expect("GRAVEN_LOG_KEY=@$/new.vkey restore --ledger-only $/backup --store $/earlier --vkey @$/main.vkey", 0, "ok: vault main")
 	s.expect("GRAVEN_LOG_KEY=@$/new.vkey check --store $/earlier", 1, "UNVERIFIED")
 	s.expect("GRAVEN_LOG_KEY=@$/new.vkey check --store $/earlier --vkey @$/main.vkey", 0, "\nok: ")
 }
@@ -204,11 +204,11 @@ func TestAReplacedStoreCannotVouchForItself(t *testing.T) {
 	s.expect("sync $/store $/forged --vault main --as old", 0, "")
 	s.expect("check --store $/forged --vkey @$/main.vkey", 1, "UNVERIFIED")
 	s.expect(trusted+"check --store $/forged", 1, "UNVERIFIED")
-	s.expect(trusted+"backup $/refused --store $/forged", 1, "is neither")
+	s.expect(trusted+"backup --ledger-only $/refused --store $/forged", 1, "is neither")
 	s.expect("check --store $/forged --vault old --vkey @$/main.vkey", 0, "^ok")
-	s.expect("backup $/copy --store $/forged", 0, "")
-	s.expect("restore $/copy --store $/refused --vkey @$/main.vkey", 1, "Nothing was restored")
-	s.expect(trusted+"restore $/copy --store $/restored", 1, "Nothing was restored")
+	s.expect("backup --ledger-only $/copy --store $/forged", 0, "")
+	s.expect("restore --ledger-only $/copy --store $/refused --vkey @$/main.vkey", 1, "Nothing was restored")
+	s.expect(trusted+"restore --ledger-only $/copy --store $/restored", 1, "Nothing was restored")
 }
 
 func TestSeveralTrustedKeys(t *testing.T) {
@@ -223,7 +223,7 @@ func TestSeveralTrustedKeys(t *testing.T) {
 	s.expect(all+"get debt", 0, "^owed 900$")
 	s.expect("get debt --config $/list.toml", 0, "^owed 900$")
 	s.expect(all+"check -o json", 0, `"key_verified":true.*"key_verified":true`)
-	s.expect(all+"restore $/backup --drill --ledger-only -o json", 0, `"key_verified":true.*"key_verified":true`)
+	s.expect(all+"restore --ledger-only $/backup --drill --ledger-only -o json", 0, `"key_verified":true.*"key_verified":true`)
 	s.expect(all+"sync $/store $/mirror", 0, "")
 
 	// A vault without a listed key passes, unless a listed key is left over.
@@ -234,8 +234,8 @@ func TestSeveralTrustedKeys(t *testing.T) {
 	cli.Must(os.RemoveAll(s.path("store/vaults/other")))
 	mustRun(t, s.path("forged"), "init", "--vault", "other")
 	cli.Must(os.Rename(s.path("forged/vaults/other"), s.path("store/vaults/other")))
-	s.must("backup $/replaced --vault other --ledger-only")
-	for _, line := range []string{"check", "vault list", "list --vault other", "restore $/replaced --drill --ledger-only"} {
+	s.must("backup --ledger-only $/replaced --vault other --ledger-only")
+	for _, line := range []string{"check", "vault list", "list --vault other", "restore --ledger-only $/replaced --drill --ledger-only"} {
 		s.expect(both+line, 1, `vault "other"`)
 	}
 	s.expect(both+"get debt", 0, "^owed 900$")

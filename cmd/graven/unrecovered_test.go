@@ -17,7 +17,7 @@ func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
 	s.must(os.Rename("s/vaults/main/meta/keys/priv", "keys"))
 	copies := func(when string, want bool) {
 		t.Helper()
-		for _, line := range []string{"backup --vault main b-" + when, "backup --vault main -", "sync s m-" + when + " --vault main"} {
+		for _, line := range []string{"backup --ledger-only --vault main b-" + when, "backup --ledger-only --vault main -", "sync s m-" + when + " --vault main"} {
 			if s.do(0, line); strings.Contains(s.err, "may lack acknowledged writes") != want {
 				t.Errorf("%s, %s: expected a warning: %v\n%s", when, line, want, s.err)
 			}
@@ -27,7 +27,7 @@ func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
 
 	s.must(os.WriteFile("s/vaults/main/meta/host/clean", []byte("open\n"), 0o644))
 	copies("crashed", true)
-	s.do(0, "backup --vault main json -o json")
+	s.do(0, "backup --ledger-only --vault main json -o json")
 	s.matches(s.out, `"warnings":\["the vault was not closed cleanly`)
 
 	s.must(os.Rename("keys", "s/vaults/main/meta/keys/priv"))

@@ -736,12 +736,12 @@ story('tenants share an origin and nothing else', async ({ page, login, visit, c
 });
 
 story('a new origin is followed only with its key', async ({ page, resume, visit, idle, sees }) => {
-  sh('graven --store burned init --origin ledger.example/burned; graven --store burned backup burned-backup --with-keys');
+  sh('graven --store burned init --origin ledger.example/burned; graven keygen --type recovery --out burned.key >burned.pub; graven --store burned backup burned-backup --recovery-key burned.pub');
   const first = await serve('burned');
   await resume(first);
   await visit('overview');
   await first.stop();
-  sh('graven --store continued restore burned-backup');
+  sh('graven --store continued restore burned-backup --recovery-key burned.key');
   const { log } = JSON.parse(sh('graven --store continued adopt --new-origin --reason "a fire" --origin ledger.example/continued -o json'));
   const second = await serve('continued', first.port);
   await visit('overview', idle);

@@ -12,7 +12,8 @@ writeFileSync('firm-policy', `log ${vkey}\nwitness w1 ${witness.vkeys[0]} ${witn
 graven('witnesses set firm-policy --wait=60s');
 graven('put contracts/1 -', 'signed');
 const [auditor, reader] = ['audit', 'read'].map((role) => JSON.parse(graven(`grant ${role}er --role ${role} -o json`)).token);
-graven('backup firm-backup --with-keys');
+graven('keygen --type recovery --out firm.key >firm.pub');
+graven('backup firm-backup --recovery-key firm.pub');
 graven('vault create scans --origin ledger.example/scans');
 graven('--vault scans put page -', 'a scanned page');
 graven('vault create new --origin ledger.example/new');

@@ -32,15 +32,15 @@ async function serveGuarded() {
   const notary = await start('witness', '--dir', 'guarded-witness', '--logs', 'guarded-logs', '--name', 'witness.example/notary', '--listen', '127.0.0.1:0');
   const [witness, authority] = await Promise.all([notary.url, process.env.TSA_URL].map(wayTo));
   writeFileSync('guarded-policy', `log ${vkey}\nwitness w1 ${notary.vkeys[0]} ${witness.url}\nquorum w1\n`);
-  sh(`graven --store unguarded backup guarded-copy --with-keys
+  sh(`graven keygen --type recovery --out guarded.key >guarded.pub
+    graven --store unguarded backup guarded-copy --recovery-key guarded.pub
     export GRAVEN_STORE=guarded
-    graven restore guarded-copy
+    graven restore guarded-copy --recovery-key guarded.key
     graven adopt --nothing-newer
     echo 'dose: 5 mg' | graven put dose -
     graven retention set brief --encrypt --keep 1y
     graven timestamp set --tsa ${authority.url} --tsa-root tsa-root.pem --every 1s
     graven witnesses set guarded-policy
-    graven keygen --type recovery --out guarded.key >guarded.pub
     mkdir -p guarded-disks/archive guarded-disks/keys
     ln -s guarded-disks guarded-backup; ln -s guarded-disks guarded-key_backup`);
   const server = await start('serve', '--store', 'guarded', '--listen', '127.0.0.1:0', '--debug-listen', '127.0.0.1:0', '--token-file', 'token', '--drain', '0s',

@@ -60,9 +60,9 @@ func testSnapshots(c *cell) {
 func testBackup(c *cell) {
 	for _, n := range c.nodes { // each node adds to the backup of the one before
 		c.put(c.entry, n.name, "saved by "+n.name)
-		c.at(n, "backup", c.file("backup"))
+		c.at(n, "backup", "--ledger-only", c.file("backup"))
 		restored := c.file("restored-" + n.name)
-		c.local(c.t, "--store", restored, "--vault", c.vault, "restore", c.file("backup"), "--vkey", c.vkey)
+		c.local(c.t, "--store", restored, "--vault", c.vault, "restore", "--ledger-only", c.file("backup"), "--vkey", c.vkey)
 		c.contains(c.local(c.t, "--store", restored, "--vault", c.vault, "get", n.name), "saved by "+n.name)
 	}
 }

@@ -123,7 +123,8 @@ func startEvicting(t *testing.T, d deployment, size evictionSize) *evicting {
 
 // equip gives a node its flags and its disk.
 func (e *evicting) equip(n *node) {
-	n.flags = append(n.flags, "--archive", "s3://main/ledger", "--archive-every", "200ms", "--evict-above", fmt.Sprint(e.above>>10, "KiB"))
+	n.flags = append(n.flags, "--archive", "s3://main/ledger", "--archive-every", "200ms", "--evict-above", fmt.Sprint(e.above>>10, "KiB"),
+		"--key-backup", e.path("saved-keys"), "--recovery-key", recoveryFile(e.t, "test.pub"))
 	if e.disk == 0 {
 		return
 	}
@@ -280,8 +281,8 @@ func (e *evicting) readBack() {
 			e.contains(e.readAll(e.through(n, "token", []string{"check"})...), "ok: ")
 		}
 	}
-	e.readAll(e.through(e.entry, "token", []string{"backup", "copy"})...)
-	e.readAll("restore", "copy", "--store", "restored") // without stubs, so it has verified every block
+	e.readAll(e.through(e.entry, "token", []string{"backup", "--ledger-only", "copy"})...)
+	e.readAll("restore", "--ledger-only", "copy", "--store", "restored") // without stubs, so it has verified every block
 	must(e.t, e.entry.server.stop())
 	e.contains(e.local(e.t, "--store", e.entry.store, "--vault", e.vault, "status"), " to "+place)
 }

@@ -94,7 +94,7 @@ func (r *trial) download() []object {
 
 // checkArchive brings the archive up to date. Each part must then be in a protected object, and the control in none.
 func (r *trial) checkArchive(control *sample, protected func(http.Header) bool) {
-	r.admin("backup", r.archiveURL())
+	r.admin("backup", "--ledger-only", r.archiveURL())
 	objects := slices.DeleteFunc(r.download(), func(o object) bool { return !protected(o.header) })
 	slices.SortFunc(objects, func(a, b object) int { return len(a.body) - len(b.body) }) // most parts are in the small ones
 	has := func(p part) bool {
@@ -122,10 +122,10 @@ func promiseLocked(r *trial) {
 // restore makes a store from the archive, and from a backup of the keyring that it brings up to date.
 func (r *trial) restore(name string) *graven.View {
 	store := r.path(r.file(name))
-	r.local(r.t, "--store", store, "--vault", r.vault, "restore", r.archiveURL(), "--vkey", r.vkey)
+	r.local(r.t, "--store", store, "--vault", r.vault, "restore", "--ledger-only", r.archiveURL(), "--vkey", r.vkey)
 	if r.encrypted {
-		r.local(r.t, "--store", r.entry.store, "--vault", r.vault, "keyring", "backup", r.file("keys"))
-		r.local(r.t, "--store", store, "--vault", r.vault, "keyring", "restore", r.file("keys"))
+		r.local(r.t, "--store", r.entry.store, "--vault", r.vault, "keyring", "backup", r.file("keys"), "--recovery-key", recoveryFile(r.t, "test.pub"))
+		r.local(r.t, "--store", store, "--vault", r.vault, "keyring", "restore", r.file("keys"), "--recovery-key", recoveryFile(r.t, "test.key"))
 	}
 	return r.open(store)
 }
@@ -299,4 +299,13 @@ func promiseVerified(r *trial) {
 		r.contains(r.at(n, "check"), "ok")
 	}
 	r.local(r.t, "audit", r.entry.url+"/log/"+r.vault, "--dir", r.file("audit"), "--vkey", r.vkey, "--token-file", "token", "--once", "--values", "all")
+}
+
+// recoveryFile returns the path of a half of the recovery key that the command's tests use.
+func recoveryFile(t testing.TB, name string) string {
+	path, err := filepath.Abs("../../cmd/graven/testdata/recovery/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

@@ -182,7 +182,7 @@ func (s *soak) chores(cycle int) {
 		must(s.t, s.witness.stop())
 		s.startWitness(vkey, strings.TrimPrefix(s.witness.URL, "http://"))
 	case 4:
-		s.at(n, "backup", "copy")
+		s.at(n, "backup", "--ledger-only", "copy")
 	}
 }
 

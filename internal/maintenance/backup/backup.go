@@ -55,7 +55,7 @@ type Stream interface {
 // Run copies a vault into a folder, on its own or going on from an earlier
 // backup there, as docs/decisions/0017 describes. It stands at the published
 // checkpoint, which it publishes first if this process may write. Everything is
-// verified while it is read, and what an earlier backup has is only sampled (see [SampleIsDamaged]): a damaged source ends it with [base.ErrDamaged]. Until it
+// verified while it is read, and what an earlier backup has is only sampled (see [Options.Verify]): a damaged source ends it with [base.ErrDamaged]. Until it
 // ends well the earlier backup is what the folder holds, and can be restored; the
 // next Backup goes on from what was written.
 //
@@ -72,19 +72,19 @@ func Run(ctx context.Context, s Store, name string, target fsx.Disk, o Options) 
 // RunWith is [Run] with a step between the last file and the manifest, while the folder is locked. The step is told the
 // number of records that the backup will have. If it fails, the earlier backup stays in force.
 func RunWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, beforeCommit func(size uint64) error) (*Report, error) {
-	o.Verify = o.Verify || SampleIsDamaged(ctx, target)
-	return runWith(ctx, s, name, target, o, resumeFrom, beforeCommit)
+	return runWith(ctx, s, name, target, o, resumeFrom, sampleBudget, beforeCommit)
 }
 
 func run(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64) (*Report, error) {
-	return runWith(ctx, s, name, target, o, resumeFrom, nil)
+	return runWith(ctx, s, name, target, o, resumeFrom, nil, nil)
 }
 
-func runWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64, beforeCommit func(size uint64) error) (*Report, error) {
+func runWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64, budget budgetFunc, beforeCommit func(size uint64) error) (*Report, error) {
 	t, err := openBackup(target, s.Host().Owner)
 	if err != nil {
 		return nil, base.MarkFull(err)
 	}
+	o.Verify = o.Verify || sampleIsDamaged(ctx, target, t.earlier, budget)
 	t.verify, t.resumeFrom, t.beforeCommit = o.Verify, resumeFrom, beforeCommit
 	report, err := backup(ctx, s, name, t, o)
 	if t.plan != nil && (errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrUnavailable)) {

@@ -8,5 +8,5 @@ import (
 
 // ReceiveResuming is Receive for a vault of any size that reads only what is new.
 func ReceiveResuming(ctx context.Context, from Source, target fsx.Disk, o Options) (*Report, error) {
-	return receiveInto(ctx, from, target, "a test", o, 0)
+	return receiveWith(ctx, from, target, "a test", o, 0, nil)
 }

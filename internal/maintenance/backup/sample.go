@@ -31,19 +31,19 @@ type samplePosition struct {
 	State  []byte `json:"state"` // of the hash at that offset
 }
 
-// SampleIsDamaged hashes the next share of those files of a backup that an update would not read. If it reports true,
-// the update must have [Options.Verify], which finds and repairs the damage. The update also reports any other fault.
-func SampleIsDamaged(ctx context.Context, target fsx.Disk) bool {
-	return sampleIsDamaged(ctx, target, func(total int64) int64 { return min(max(total/sampleShare, minSample), maxSample) })
-}
+// budgetFunc returns how many of a backup's bytes one run verifies. nil stands for none.
+type budgetFunc func(total int64) int64
 
-func sampleIsDamaged(ctx context.Context, target fsx.Disk, budgetOf func(total int64) int64) bool {
-	dir := fsx.NewDir(target, fsx.Rules{{Pattern: sampleFile, Verbs: fsx.Replace | fsx.Discard}})
-	m, err := ManifestIn(dir)
-	if err != nil {
+func sampleBudget(total int64) int64 { return min(max(total/sampleShare, minSample), maxSample) }
+
+// sampleIsDamaged hashes the next share of those files of a backup that an update would not read. If it reports true,
+// the update must have [Options.Verify], which finds and repairs the damage. m may be nil.
+func sampleIsDamaged(ctx context.Context, target fsx.Disk, m *Manifest, budgetOf budgetFunc) bool {
+	if m == nil || budgetOf == nil {
 		return false
 	}
-	files := slices.DeleteFunc(m.Files, func(f backedUp) bool { return f.Name != "" && !isAppended(f.Name) && !isStub(f.Name) })
+	dir := fsx.NewDir(target, fsx.Rules{{Pattern: sampleFile, Verbs: fsx.Replace | fsx.Discard}})
+	files := slices.DeleteFunc(slices.Clone(m.Files), func(f backedUp) bool { return f.Name != "" && !isAppended(f.Name) && !isStub(f.Name) })
 	var total int64
 	for _, f := range files {
 		total += f.Size
@@ -62,7 +62,7 @@ func sampleIsDamaged(ctx context.Context, target fsx.Disk, budgetOf func(total i
 		}
 		length := min(f.Size-at.Offset, budget)
 		sum, err := at.advance(ctx, dir, length)
-		if errors.Is(err, fs.ErrNotExist) { // the update copies it again
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF) { // the update finds a missing or short file by itself
 			continue
 		}
 		if err != nil || at.Offset == f.Size && sum != f.Hash {

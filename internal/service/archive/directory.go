@@ -215,11 +215,12 @@ func (d *directory) Backup(ctx context.Context, from graven.BackupSource) (*grav
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	var o graven.BackupOptions
+	receive := backup.ReceiveUnsampled
 	if time.Since(d.sampled[from.Name]) >= idleEvery {
-		d.sampled[from.Name], o.Verify = time.Now(), backup.SampleIsDamaged(ctx, disk)
+		d.sampled[from.Name], receive = time.Now(), backup.Receive
 	}
-	report, err := from.Backup(ctx, disk, o)
+	received, err := receive(ctx, backup.Source(from), disk, "graven serve", backup.Options{})
+	report := (*graven.BackupReport)(received)
 	if err := errors.Join(err, disk.Close()); err != nil {
 		if b := d.written[from.Name]; b != nil && b.lacksFile {
 			return report, fmt.Errorf("%s %w in full: %w", dir, ErrGone, err)

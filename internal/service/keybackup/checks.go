@@ -87,7 +87,7 @@ func CheckSuccessor(ctx context.Context, v *graven.Vault, place Place, backedUp 
 		return err
 	}
 	elsewhere := o.Seat.Folder != "" && o.Seat.Folder != me.Seat.Folder && !(me.Is(o.Writer) && me.Inode == o.Inode)
-	if elsewhere && !o.Passive && holdsVault(o.Seat.Folder, s.vault) {
+	if elsewhere && !o.Passive && HoldsVault(o.Seat.Folder, s.vault) {
 		return fmt.Errorf("%w, in %s", ErrTestCopy, o.Seat.Folder)
 	}
 	adopted := backedUp > 0 && me.Epoch > 0 && me.Epochs[me.Epoch].Start >= backedUp
@@ -97,13 +97,21 @@ func CheckSuccessor(ctx context.Context, v *graven.Vault, place Place, backedUp 
 	return nil
 }
 
-func holdsVault(dir, id string) bool {
+// OwnersFolder returns the folder of the copy that owns a vault's keys in a place, or "" if that is unknown.
+func OwnersFolder(ctx context.Context, place Place, id string) string {
+	f, _ := vaultFiles{place, id}.read(ctx, datakeys.OwnerFile) // the backup reports a place that cannot be read
+	return ownerOf(f).Seat.Folder
+}
+
+// HoldsVault reports whether a directory has the vault with an id, and may write to it.
+func HoldsVault(dir, id string) bool {
 	disk, err := osfs.Open(dir)
 	if err != nil {
 		return false
 	}
 	defer disk.Close()
-	return vaultdir.IdentifyVault(disk).ID == id
+	info := vaultdir.IdentifyVault(disk)
+	return id != "" && info.ID == id && !info.Mirror && !info.Restored
 }
 
 // CheckDestroyed refuses with [graven.ErrConflict] a backup that a vault knows under a name, and that still has its data

@@ -31,9 +31,9 @@ func TestARestoreLearnsOnlyItsOwnRecoveryKeys(t *testing.T) {
 	f.to = must(ParseRecipients([]byte(f.key.Recipient().String() + "\n" + second.Recipient().String())))
 	f.save()
 	ids := Identities{f.key, unused}
-	to, others, err := RecipientsOf(f.ctx, f.place, ids, must(Vaults(f.ctx, f.place, ids)))
-	if want := []string{f.key.Recipient().String()}; err != nil || others != 1 || !slices.Equal(to.PublicKeys(), want) {
-		t.Errorf("got %q and %d others, %v; expected %q and 1", to.PublicKeys(), others, err, want)
+	to, err := RecipientsOf(f.ctx, f.place, ids, must(Vaults(f.ctx, f.place, ids)))
+	if want := []string{f.key.Recipient().String()}; err != nil || !slices.Equal(to.PublicKeys(), want) {
+		t.Errorf("got %q, %v; expected %q", to.PublicKeys(), err, want)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestOneKeyOpensTheBackupAtEveryPointOfAReplacement(t *testing.T) {
 	key, to := newRecoveryKey()
 	var points []*memory
 	f.place.beforeReplace = func(string) { points = append(points, &memory{files: maps.Clone(f.place.files)}) }
-	if !must(Save(f.ctx, f.Vault, f.place, to)).DroppedRecoveryKey || len(points) < 8 || len(recovery.Unfinished(f.Vault)) > 0 {
+	if to = to.Replacing(); !must(Save(f.ctx, f.Vault, f.place, to)).DroppedRecoveryKey || len(points) < 8 || len(recovery.Unfinished(f.Vault)) > 0 {
 		t.Fatalf("the replacement is not complete after %d writes", len(points))
 	}
 	for i, place := range append(points, f.place) {
@@ -56,7 +56,7 @@ func TestAReplacementThatCannotReadAKeyChangesNone(t *testing.T) {
 			f.Options.ReadOnly = true
 			f.Reopen()
 			_, to := newRecoveryKey()
-			saved, err := Save(f.ctx, f.Vault, f.place, to)
+			saved, err := Save(f.ctx, f.Vault, f.place, to.Replacing())
 			if err == nil || saved.DroppedRecoveryKey || len(recovery.Unfinished(f.Vault)) != 1 || f.place.marks() != 1 {
 				t.Errorf("it gives %v, and leaves %d marks", err, f.place.marks())
 			}

@@ -146,7 +146,7 @@ func (r *Run) judgeTaken(name string, taken *keybackup.Restored, f *Findings) {
 		taken.CheckProtection(r.Passphrase, external)
 	}
 	f.Taken = taken
-	for _, problem := range taken.Problems {
+	for _, problem := range slices.Concat(taken.Unprotected, taken.Problems) {
 		f.shortfall("vault %s: %s", name, problem)
 	}
 	continued := len(taken.Successors) > 0 && taken.RecoveryPoint > 0
@@ -156,7 +156,7 @@ func (r *Run) judgeTaken(name string, taken *keybackup.Restored, f *Findings) {
 	bareDataKeys := taken.Added > 0 && !external
 	f.Installed = bareDataKeys || f.LogKey() == keybackup.KeyInstalled
 	rest := *taken
-	rest.Problems = nil
+	rest.Problems, rest.Unprotected = nil, nil
 	if r.Drill != nil {
 		rest.SigningKeys = nil // a drill describes its own test of them
 	}

@@ -24,23 +24,16 @@ func (s *site) backUp() *backup {
 	return b
 }
 
-func (l *life) backupArgs(dir string) []string {
-	if l.sealedKeys {
-		return []string{"backup", dir}
-	}
-	return []string{"backup", dir, "--with-keys"}
+// backupArgs leaves the keys to the separate key backup.
+func (l *life) backupArgs(dir string) []string { return []string{"backup", dir, "--ledger-only"} }
+
+func (l *life) readingKeys(args ...string) []string {
+	return append(args, "--recovery-key", l.path("recovery.key"))
 }
 
-func (l *life) withRecoveryKey(file string, args []string) []string {
-	if l.sealedKeys {
-		return append(args, "--recovery-key", l.path(file))
-	}
-	return args
+func (l *life) savingKeys(args ...string) []string {
+	return append(args, "--recovery-key", l.path("recovery.pub"))
 }
-
-func (l *life) readingKeys(args ...string) []string { return l.withRecoveryKey("recovery.key", args) }
-
-func (l *life) savingKeys(args ...string) []string { return l.withRecoveryKey("recovery.pub", args) }
 
 // updateBackups backs up the ledger and the keys. Only damage may prevent that.
 func (s *site) updateBackups() {

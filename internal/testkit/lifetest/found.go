@@ -52,9 +52,7 @@ func (l *life) found() {
 	s.createStore()
 	s.readVKey()
 	l.must(os.Mkdir(l.path("drills"), 0o700))
-	if l.sealedKeys {
-		l.writeFile(l.path("recovery.pub"), l.command("keygen", "--type", "recovery", "--out", l.path("recovery.key")).exits(0).out)
-	}
+	l.writeFile(l.path("recovery.pub"), l.command("keygen", "--type", "recovery", "--out", l.path("recovery.key")).exits(0).out)
 	s.setClass("main", model.Class{Prune: l.short})
 	s.setClass("inbox", model.Class{Prune: l.short})
 	s.setClass("people", model.Class{Prune: l.short, Encrypt: true})

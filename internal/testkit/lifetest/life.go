@@ -54,7 +54,6 @@ type life struct {
 	clock       *retentiontest.Clock // nil for the real one
 	clockWrong  bool
 	short, long time.Duration // the periods
-	sealedKeys  bool          // key backups have a recovery key
 
 	live   *site
 	backup *backup // an earlier one of the live site
@@ -105,9 +104,9 @@ func Run(t *testing.T, o Options) Counts {
 
 func newLife(t *testing.T, o Options) *life {
 	l := &life{Options: o, t: t, ctx: t.Context(), dir: tempDir(t, o.TempDir), random: rand.New(rand.NewPCG(o.Seed, 0)), counts: Counts{}}
-	l.short, l.long, l.sealedKeys = time.Second, 20*day, true
+	l.short, l.long = time.Second, 20*day
 	if o.Serve == nil {
-		l.clock, l.short, l.sealedKeys = retentiontest.NewClock(), 2*day, l.oneIn(2)
+		l.clock, l.short = retentiontest.NewClock(), 2*day
 		l.clock.Pass(70 * 365 * day) // S3 compares the end of a lock with the real date
 		l.ctx = machine.With(l.ctx, &machine.Machine{Now: l.clock.Now, Uptime: l.clock.Uptime})
 	}

@@ -133,9 +133,9 @@ func TestArchiveRestoresADeletedStore(t *testing.T) {
 	u.put("t/1", "first", "--class", "trades")
 	u.put("scan", string(large), "--class", "trades")
 	u.put("invoice", "paid", "--vault", "finance")
-	u.run(2, "backup", archivePlace, "--with-keys")
+	u.run(2, "backup", archivePlace, "--recovery-key", "recovery.pub")
 	u.run(3, "backup", archivePlace, "--vault", "typo")
-	u.run(0, "backup", archivePlace)
+	u.run(0, "backup", "--ledger-only", archivePlace)
 	if mode, years, held := u.lockOf("blocks/sealed/"); mode != "GOVERNANCE" || years != 2 || held {
 		t.Errorf("the block is locked in mode %q for %d years, held: %v", mode, years, held)
 	}
@@ -143,14 +143,14 @@ func TestArchiveRestoresADeletedStore(t *testing.T) {
 	u.run(0, "retention", "set", "trades", "--keep", "6y", "--mode", "compliance")
 	u.run(0, "hold", "place", "case-17", "--key", "scan", "--reason", "subpoena")
 	u.put("t/2", "second", "--class", "trades")
-	if out := u.run(0, "backup", archivePlace); !strings.Contains(out, "KiB written after the backup of size") {
+	if out := u.run(0, "backup", "--ledger-only", archivePlace); !strings.Contains(out, "KiB written after the backup of size") {
 		t.Errorf("the second backup says: %s", out)
 	}
 	if mode, years, held := u.lockOf("blocks/sealed/"); mode != "COMPLIANCE" || years != 6 || !held {
 		t.Errorf("the block is locked in mode %q for %d years, held: %v", mode, years, held)
 	}
 	u.run(0, "hold", "release", "case-17", "--reason", "settled")
-	u.run(0, "backup", archivePlace, "--verify")
+	u.run(0, "backup", "--ledger-only", archivePlace, "--verify")
 	if _, _, held := u.lockOf("blocks/sealed/"); held {
 		t.Error("the hold was not released")
 	}
@@ -162,12 +162,12 @@ func TestArchiveRestoresADeletedStore(t *testing.T) {
 		t.Errorf("only %d versions were locked", refused)
 	}
 	u.bucket.stop()
-	if said := u.run(5, "restore", archivePlace); !strings.Contains(said, "unavailable") || strings.Contains(said, "damaged") {
+	if said := u.run(5, "restore", "--ledger-only", archivePlace); !strings.Contains(said, "unavailable") || strings.Contains(said, "damaged") {
 		t.Errorf("in an outage: %s", said)
 	}
 	u.bucket.start(t)
-	u.run(3, "restore", archivePlace, "--uploaded-before", "2020-01-01")
-	u.run(0, "restore", archivePlace, "--vkey", "@log.vkey")
+	u.run(3, "restore", "--ledger-only", archivePlace, "--uploaded-before", "2020-01-01")
+	u.run(0, "restore", "--ledger-only", archivePlace, "--vkey", "@log.vkey")
 	u.expectValue("t/1", "first")
 	u.expectValue("t/2", "second")
 	u.expectValue("scan", string(large))
@@ -178,8 +178,8 @@ func TestArchiveRestoresADeletedStore(t *testing.T) {
 	// The restored store continues the same archive.
 	u.run(0, "adopt", "--vault", "main", "--newest", "newest", "--key", "keys/log.skey", "--key", "keys/cosigner.skey")
 	u.put("t/3", "third", "--class", "trades")
-	u.run(0, "backup", archivePlace)
-	u.run(0, "restore", archivePlace, "--store", "again", "--vault", "main")
+	u.run(0, "backup", "--ledger-only", archivePlace)
+	u.run(0, "restore", "--ledger-only", archivePlace, "--store", "again", "--vault", "main")
 	u.expectValue("t/3", "third", "--store", "again")
 }
 
@@ -209,13 +209,13 @@ func (u *archiveUser) awaitMetric(debug, name string, zero bool) {
 func TestArchiveOfAnUnrecoveredVault(t *testing.T) {
 	u := newArchiveUser(t)
 	u.put("k", "v")
-	if out := u.run(0, "backup", archivePlace, "-o", "json"); strings.Contains(out, "warnings") {
+	if out := u.run(0, "backup", "--ledger-only", archivePlace, "-o", "json"); strings.Contains(out, "warnings") {
 		t.Errorf("the backup of a closed vault says: %s", out)
 	}
 	meta := "graven-data/vaults/main/meta/"
 	sure(0, os.Rename(filepath.Join(u.dir, meta, "keys/priv"), filepath.Join(u.dir, "keys")))
 	u.write(meta+"host/clean", "open\n")
-	if out := u.run(0, "backup", archivePlace, "-o", "json"); !strings.Contains(out, "may lack acknowledged writes") {
+	if out := u.run(0, "backup", "--ledger-only", archivePlace, "-o", "json"); !strings.Contains(out, "may lack acknowledged writes") {
 		t.Errorf("the backup of a crashed vault says: %s", out)
 	}
 }
@@ -225,7 +225,7 @@ func TestArchiveFromAServer(t *testing.T) {
 	u.run(0, "retention", "set", "main", "--keep", "6y", "--mode", "compliance")
 	u.run(2, "serve", "--listen", "127.0.0.1:0", "--tenants", "tenants", "--evict-above", "0")
 	u.bucket.stop()
-	said, kill := u.serve("--archive", archivePlace, "--archive-every", "50ms")
+	said, kill := u.serve(append(keyBackupFlags(), "--archive", archivePlace, "--archive-every", "50ms")...)
 	remote := []string{"--server", said["url"], "--token-file", "token", "--log-key", "@log.vkey"}
 	u.put("a", "written in an outage", remote...)
 	u.awaitMetric(said["debug"], "failures_total", false)
@@ -235,15 +235,20 @@ func TestArchiveFromAServer(t *testing.T) {
 	u.put("b", "written later", remote...)
 	u.awaitMetric(said["debug"], "lag_records", true)
 
-	u.run(0, append([]string{"backup", "s3://records/fetched"}, remote...)...)
+	u.run(0, append([]string{"backup", "--ledger-only", "s3://records/fetched"}, remote...)...)
 	if mode, years, _ := u.lockOf("fetched/pieces/log/"); mode != "COMPLIANCE" || years != 6 {
 		t.Errorf("a backup through the server is locked in mode %q for %d years", mode, years)
 	}
 	kill()
 	u.raid()
 	for store, place := range map[string]string{"continuous": archivePlace, "fetched": "s3://records/fetched"} {
-		u.run(0, "restore", place, "--store", store, "--vkey", "@log.vkey")
+		u.run(0, "restore", "--ledger-only", place, "--store", store, "--vkey", "@log.vkey")
 		u.expectValue("a", "written in an outage", "--store", store)
 		u.expectValue("b", "written later", "--store", store)
 	}
+}
+
+// keyBackupFlags are those without which a server refuses an archive in a bucket.
+func keyBackupFlags() []string {
+	return []string{"--key-backup", "saved-keys", "--recovery-key", sure(filepath.Abs("../../../cmd/graven/testdata/recovery/test.pub"))}
 }

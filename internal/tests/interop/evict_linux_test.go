@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -148,7 +149,7 @@ func TestVaultFourTimesItsDisk(t *testing.T) {
 	s.run(0, "import", "small", "--prefix", "small/")
 	s.run(0, "snapshot", "make") // seals their block
 
-	stop := s.serve("--archive", evictPlace, "--archive-every", "100ms", "--evict-above", "4MiB")
+	stop := s.serve(append(keyBackupFlags(), "--archive", evictPlace, "--archive-every", "100ms", "--evict-above", "4MiB")...)
 	large := 0
 	next := func() string { return fmt.Sprint("large/", large) }
 	writeUpTo := func(size int) {
@@ -220,11 +221,11 @@ func TestEvictAndRecallCommands(t *testing.T) {
 	}
 	s.expect(0, string(value), "get", "large")
 	s.run(0, "sync", s.store, "mirror")
-	s.run(0, "backup", "backup")
+	s.run(0, "backup", "--ledger-only", "backup")
 
 	s.expect(0, "recalled=1", "recall")
 	s.bucket.stop()
-	s.run(0, "restore", "backup", "--store", "restored")
+	s.run(0, "restore", "--ledger-only", "backup", "--store", "restored")
 	for _, store := range []string{s.store, "mirror", "restored"} {
 		s.expect(0, string(value), "get", "large", "--store", store)
 	}

@@ -24,7 +24,7 @@ func TestKeyBackupInABucket(t *testing.T) {
 	for _, name := range []string{"ann", "bob"} {
 		u.put(name, name, "--class", "people", "--data-subject", name)
 	}
-	u.run(0, "backup", archivePlace)
+	u.run(0, "backup", "--ledger-only", archivePlace)
 	expect(2, "has versioning", "keyring", "backup", "s3://records/keys", "--recovery-key", "recovery.pub")
 	u.run(0, "keyring", "backup", keys, "--recovery-key", "recovery.pub")
 	u.run(0, "shred", "--data-subject", "ann") // only the key backup learns of it

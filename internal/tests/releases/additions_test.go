@@ -62,7 +62,7 @@ func testStoredRulesApply(t *testing.T, f fixture) {
 func testRestoreWithKeyring(t *testing.T, f fixture) {
 	for backup, keyring := range map[string]string{"backup": "keyring", "backup.tar.zst": "keyring-early"} {
 		store := "with-" + keyring
-		f.run(t, 0, "--store", store, "restore", backup)
+		f.run(t, 0, "--store", store, "restore", "--ledger-only", backup)
 		f.run(t, 0, "--store", store, "keyring", "restore", keyring)
 		f.checkAnswers(t, store, "main-encrypted")
 		f.checkAnswers(t, store, "main-object")
@@ -88,7 +88,7 @@ func testArchiveAndEviction(t *testing.T, f fixture) {
 	bucket := start("--store bucket serve --listen 127.0.0.1:0 --s3-listen 127.0.0.1:0 --token-file keys/admin.token --drain 1ms")
 	env = append(env, "AWS_ENDPOINT_URL="+bucket.Fields(t, "s3")["s3"])
 	env = append(env, strings.Fields(f.read(t, "keys/bucket.env"))...)
-	must(t, start("--store from-archive restore s3://main/archive --vkey @keys/evicted.vkey").Wait())
+	must(t, start("--store from-archive restore --ledger-only s3://main/archive --vkey @keys/evicted.vkey").Wait())
 	must(t, start("--store evicted recall").Wait())
 	must(t, bucket.Stop())
 	for _, store := range []string{"from-archive", "evicted"} {

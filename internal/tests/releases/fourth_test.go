@@ -112,14 +112,13 @@ func testRestoreOfFolderArchive(t *testing.T, f fixture) {
 	f.run(t, 0, "--store", "restored", "restore", "archive", "--key-backup", "key-backup", "--recovery-key", "keys/recovery.key", "--vkey", "@keys/main.vkey")
 	f.checkMovedValues(t, "restored")
 	f.checkAnswers(t, "restored", "main-events-visits")
-	f.checkPrints(t, "removed", "--store", "back", "restore", "archive", "--vault", "spent")
+	f.checkPrints(t, "removed", "--store", "back", "restore", "--ledger-only", "archive", "--vault", "spent")
 }
 
 func testKeyBackupKnowsItsOwner(t *testing.T, f fixture) {
-	for _, backup := range []string{"heir-keys --recovery-key keys/recovery.pub", "heir-keyring"} {
-		f.run(t, exitConflict, strings.Fields("--store replaced keyring backup "+backup)...)
-		f.run(t, 0, strings.Fields("--store heir keyring backup --take-over "+backup)...) // unpacking has moved the owner
-	}
+	const backup = "heir-keys --recovery-key keys/recovery.pub"
+	f.run(t, exitConflict, strings.Fields("--store replaced keyring backup "+backup)...)
+	f.run(t, 0, strings.Fields("--store heir keyring backup --take-over "+backup)...) // unpacking has moved the owner
 }
 
 // testArchiveKnowsItsEvictor relies on the unpacked vault being a copy of the one that evicted.

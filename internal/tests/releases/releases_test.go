@@ -72,7 +72,7 @@ func testNewProofs(t *testing.T, f fixture) {
 func testRestore(t *testing.T, f fixture) {
 	f.run(t, 0, "restore", "backup", "--store", "restored")
 	f.checkAnswers(t, "restored", "main-")
-	f.run(t, 0, "restore", "backup.tar.zst", "--store", "streamed")
+	f.run(t, 0, "restore", "--ledger-only", "backup.tar.zst", "--store", "streamed")
 	f.checkAnswers(t, "streamed", "main-l")
 	f.run(t, 0, "sync", "files:stick", "carried", "--vault", "main")
 	f.checkAnswers(t, "carried", "main-l")
@@ -112,8 +112,8 @@ func testWrite(t *testing.T, f fixture) {
 	f.run(t, 0, "prove", "--consistency", oldSize, "--out", "grown.proof")
 	f.run(t, 0, "verify", "grown.proof", "--vkey", "@keys/main-2.vkey", "--old", "keys/main.checkpoint")
 
-	f.run(t, 0, "backup", "backup")
-	f.run(t, 0, "restore", "backup", "--store", "restored")
+	f.run(t, 0, "backup", "--ledger-only", "backup")
+	f.run(t, 0, "restore", "--ledger-only", "backup", "--store", "restored")
 	f.run(t, 0, "sync", "store", "mirror", "--vault", "main")
 	for _, store := range []string{"store", "mirror", "restored"} {
 		f.checkValue(t, store, "doc/a", "input/big.txt")

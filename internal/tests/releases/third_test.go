@@ -76,7 +76,7 @@ func testArchiveWithLayers(t *testing.T, f fixture) {
 	}
 	bucket := start("--store bucket serve --listen 127.0.0.1:0 --s3-listen 127.0.0.1:0 --token-file keys/admin.token --drain 1ms")
 	env = append(env, "AWS_ENDPOINT_URL="+bucket.Fields(t, "s3")["s3"])
-	must(t, start("--store many restore s3://main/archive --vkey @keys/many.vkey").Wait())
+	must(t, start("--store many restore --ledger-only s3://main/archive --vkey @keys/many.vkey").Wait())
 	must(t, bucket.Stop())
 	f.checkValue(t, "many", "last", "input/v3.txt")
 }

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kballard/go-shellquote"
-
 	"graven/internal/format/formatgate"
 	"graven/internal/testkit/proctest"
 )
@@ -113,7 +111,7 @@ func (s shell) command(ctx context.Context, args ...string) *exec.Cmd {
 	if args[0] == "--store" {
 		s.node = nil
 	}
-	cmd := exec.CommandContext(ctx, program(s.t, s.release), args...)
+	cmd := exec.CommandContext(ctx, program(s.t, s.release), s.withUpgradeSteps(args)...)
 	cmd.Dir, cmd.Env = s.dir, s.environment()
 	if args[0] == "sync" { // it takes a server only as an argument
 		cmd.Env = append(cmd.Env, "GRAVEN_SERVER=")

@@ -157,8 +157,8 @@ func (s site) server(t *testing.T) {
 	c.linux.run(t, 0, "put later contract.txt")
 	s.windows.run(t, 0, "audit "+c.url+"/log/main --dir audit --vkey @log.vkey --token-file token --once")
 
-	c.run(t, 0, "backup backup")
-	s.linux.run(t, 0, "restore backup --store restored")
+	c.run(t, 0, "backup --ledger-only backup")
+	s.linux.run(t, 0, "restore --ledger-only backup --store restored")
 	s.linux.run(t, 0, "get later --store restored", contract)
 
 	// Wine accepts a colon in a name, and Windows does not.
@@ -205,8 +205,8 @@ func (s site) copiedStore(t *testing.T) {
 	s.windows.run(t, 0, "prove docs/contract --store copy --out copy.proof")
 	s.linux.run(t, 0, "verify copy.proof --vkey @log.vkey --subject docs/contract --value contract.txt")
 
-	s.windows.run(t, 0, `backup new\folder\backup --store copy`)
-	s.windows.run(t, 0, `restore new\folder\backup --store restored`)
+	s.windows.run(t, 0, `backup --ledger-only new\folder\backup --store copy`)
+	s.windows.run(t, 0, `restore --ledger-only new\folder\backup --store restored`)
 	s.linux.run(t, 0, "check --store restored")
 	s.windows.run(t, 0, "sync copy mirror --vault main --vkey @log.vkey")
 	s.linux.run(t, 0, "get docs/contract --store mirror", contract)

@@ -29,6 +29,12 @@ secrets:
   passphrase: ""
   # Optional, key "master-key": protects the keyrings of encrypted values.
   masterKey: ""
+  # Key "recovery.pub": the public recovery key, to which the backup job, settings.archive and
+  # settings.key-backup encrypt the keys. Without it, the job copies the ledger and fails.
+  recoveryKey: ""
+
+# An existing service account for all pods, such as one that may use the bucket of an archive.
+serviceAccountName: ""
 
 ports:
   api: 7410
@@ -50,8 +56,8 @@ service:
   annotations: {}
 
 store:
-  # For a single server: create a store if the volume has none. Turn this off after the first start,
-  # so that a lost volume is an error instead of a new, empty ledger.
+  # For a single server: a Job creates the store when the release is installed. It never runs again,
+  # so a lost volume is an error instead of a new, empty ledger.
   create: true
   # The public name of the first vault's log, such as ledger.example.com/main.
   origin: ""
@@ -69,21 +75,19 @@ backup:
   existingClaim: ""
   size: 20Gi
   storageClass: ""
-  # Optional, key "token": a token with the role audit, used instead of the server's own.
+  # Keys never leave through the server, so the job reads the volume of pod 0, and runs on that
+  # pod's machine. With either of the next two values, it fetches the ledger from the server instead.
+  # Save no keys.
+  ledgerOnly: false
+  # Key "token": a token with the role audit. Requires ledgerOnly or settings.key-backup.
   tokenSecret: ""
-  # Keys never leave through the server. With either of the next two values, the job reads the
-  # volume of pod 0 instead, and runs on that pod's machine.
-  # Include the signing keys. Protect the backup volume as well as the keys.
-  withKeys: false
-  # An existing claim for the keyrings of encrypted values. It is mounted at /keyring.
-  keyringClaim: ""
   resources: {}
 
 # While commands is not empty, all servers are stopped, and a Job runs these graven commands in
 # order on the store of one pod. The ledger's backup is at /backup/ledger.
 maintenance:
   commands: []
-  # - [restore, /backup/ledger]
+  # - [check]
   pod: 0
   # Create that pod's claim, to restore into a release that has never run.
   createClaim: false
@@ -140,6 +144,7 @@ podLabels: {}
 # Settings of the servers, as under [serve] in graven.toml. Use absolute paths.
 settings: {}
 #  archive: s3://records/ledger
+#  key-backup: s3://keys/ledger
 #  allow-origin: [https://app.example.com]
 
 # More flags for graven serve, such as --rate=100.

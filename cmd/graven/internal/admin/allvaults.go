@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/lanes"
 	"graven/internal/util/oserr"
 	"graven/reads"
@@ -26,10 +27,11 @@ type coverage struct {
 	names []string // to work on: the default vault first, the others by name, copies for lanes last
 	info  map[string]graven.VaultInfo
 
-	warning string // why a vault may be missing from all
-	gap     error  // ends the command, if such a vault may be one to work on
-	listed  target.VaultList
-	lost    error // some vaults have vanished from the local store
+	warning  string // why a vault may be missing from all
+	gap      error  // ends the command, if such a vault may be one to work on
+	listed   target.VaultList
+	backedUp recovery.BackedUp // zero for a server
+	lost     error             // some vaults have vanished from the local store
 }
 
 // take adopts a list of vaults. What it may lack does not concern a command about one vault that it has.
@@ -81,8 +83,9 @@ func coverStore(ctx context.Context, a *cli.App, s *graven.Store) (c coverage, e
 		noteStrays(a, c.all)
 	}
 	c.choose(a, s.Describe)
+	c.backedUp, _ = recovery.ReadBackedUp(s) // a user who may not read it can still work on the vaults
 	if !a.Conf.VaultGiven && list.Warning == "" {
-		c.lost = findLostVaults(s, c.all)
+		c.lost = findLostVaults(s, c.backedUp.Vaults, c.all)
 	}
 	return c, nil
 }

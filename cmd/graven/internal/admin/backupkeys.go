@@ -111,7 +111,7 @@ func (b *backupRun) prepareFolder(ctx context.Context, source *storeSource, dir 
 		takeOver: b.keyFlags.takeOver, existed: existed, results: map[string]keyOutcome{},
 	}
 	if !k.takeOver {
-		if err := cmp.Or(refuseEmptyMount(ctx, b.a, dir), b.refuseTestCopy(ctx, k, dir)); err != nil {
+		if err := b.admitFolder(ctx, k, dir); err != nil {
 			return err
 		}
 	}

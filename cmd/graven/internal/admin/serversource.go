@@ -15,7 +15,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/fsx/osfs"
 	"graven/internal/fsx/owner"
-	ledgerbackup "graven/internal/maintenance/backup"
 	"graven/internal/service/backupset"
 	"graven/internal/service/inspect"
 	"graven/internal/service/keybackup"
@@ -127,7 +126,6 @@ func (s *serverSource) backup(ctx context.Context, name, dir string, o graven.Ba
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	o.Verify = o.Verify || ledgerbackup.SampleIsDamaged(ctx, disk)
 	r, err := from.Backup(ctx, disk, o)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", dir, err)

@@ -200,6 +200,8 @@ func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored, inv *ret
 		failure = fmt.Errorf("%w: %s of the key backup could not be used", graven.ErrDamaged, cli.CountOf(len(r.Problems), "file"))
 	case len(r.SigningKeys) > 0 && r.SigningKeys[0].State == keybackup.KeyMissing:
 		failure = fmt.Errorf("the log's signing key: %w; try a newer key backup", graven.ErrNotFound)
+	case len(r.Unprotected) > 0:
+		failure = fmt.Errorf("%w: %s", graven.ErrConflict, r.Unprotected[0])
 	case inv != nil && inv.Incomplete():
 		failure = errLacksKeys
 	default:

@@ -23,7 +23,8 @@ type BackedUp struct {
 
 // Folder is a directory that has held a backup.
 type Folder struct {
-	Path   string `json:"path"` // absolute
+	Path   string `json:"path"`  // absolute
+	Store  string `json:"store"` // the absolute path of the store that wrote it
 	Device uint64 `json:"device,string"`
 }
 

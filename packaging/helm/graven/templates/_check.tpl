@@ -13,13 +13,12 @@
 {{- if and (gt $replicas 1) .Values.store.origin -}}
 {{- fail "store.origin applies only to a single server; in a cluster, use graven vault create --origin" -}}
 {{- end -}}
-{{- with .Values.backup -}}
-{{- if and .tokenSecret (or .withKeys .keyringClaim) -}}
-{{- fail "backup.tokenSecret has no effect with backup.withKeys or backup.keyringClaim, where the job reads the volume instead of the server" -}}
+{{- $settings := .Values.settings | default dict -}}
+{{- if and .Values.backup.tokenSecret (not .Values.backup.ledgerOnly) (not (hasKey $settings "key-backup")) -}}
+{{- fail "with backup.tokenSecret the job saves no keys; set settings.key-backup, or backup.ledgerOnly" -}}
 {{- end -}}
-{{- if eq .keyringClaim (include "graven.backupClaim" $) -}}
-{{- fail "backup.keyringClaim must not be the claim of the ledger's backup, or copies of that volume would keep shredded keys" -}}
-{{- end -}}
+{{- if and (hasPrefix "s3://" (toString $settings.archive)) (not (hasKey $settings "key-backup")) -}}
+{{- fail "an archive in a bucket holds no keys; set settings.key-backup and secrets.recoveryKey" -}}
 {{- end -}}
 {{- $own := list "store" "listen" "public-url" "tls-cert" "tls-key" "token-file" "drain" "cluster" "cluster-listen" "sql-listen" "debug-listen" "passphrase-file" "master-key-file" -}}
 {{- range $setting, $_ := .Values.settings -}}

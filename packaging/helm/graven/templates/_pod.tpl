@@ -5,7 +5,7 @@ automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
   {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
 {{- with get $.Values $field }}
 {{ dict $field . | toYaml }}
 {{- end }}
@@ -53,21 +53,21 @@ securityContext:
 {{- define "graven.storeMounts" -}}
 - name: store
   mountPath: /store
-{{- if or .Values.secrets.passphrase .Values.secrets.masterKey }}
+{{- if or .Values.secrets.passphrase .Values.secrets.masterKey .Values.secrets.recoveryKey }}
 - name: keys
   mountPath: /etc/graven/keys
   readOnly: true
 {{- end }}
 {{- end }}
 
-{{/* The volume for graven.storeMounts with the passphrase and the master key. It may be empty. */}}
+{{/* The volume for graven.storeMounts with the passphrase, the master key and the recovery key. It may be empty. */}}
 {{- define "graven.keysVolume" -}}
-{{- if or .Values.secrets.passphrase .Values.secrets.masterKey -}}
+{{- if or .Values.secrets.passphrase .Values.secrets.masterKey .Values.secrets.recoveryKey -}}
 - name: keys
   projected:
     defaultMode: 256 # 0400, to which fsGroup adds 0040
     sources:
-      {{- range $key, $secret := dict "passphrase" .Values.secrets.passphrase "master-key" .Values.secrets.masterKey }}
+      {{- range $key, $secret := dict "passphrase" .Values.secrets.passphrase "master-key" .Values.secrets.masterKey "recovery.pub" .Values.secrets.recoveryKey }}
       {{- if $secret }}
       - secret:
           name: {{ $secret | quote }}
@@ -87,4 +87,22 @@ storageClassName: {{ . | quote }}
 resources:
   requests:
     storage: {{ .size }}
+{{- end }}
+
+{{/* The flag that names the public recovery key, as an item of args. It may be empty. */}}
+{{- define "graven.recoveryKeyArg" -}}
+{{- if .Values.secrets.recoveryKey -}}
+- --recovery-key=/etc/graven/keys/recovery.pub
+{{- end }}
+{{- end }}
+
+{{/* A ReadWriteOnce volume can be shared only by pods on one machine. */}}
+{{- define "graven.besidePod0" -}}
+affinity:
+  podAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      - topologyKey: kubernetes.io/hostname
+        labelSelector:
+          matchLabels:
+            statefulset.kubernetes.io/pod-name: {{ include "graven.name" . }}-0
 {{- end }}

@@ -1,7 +1,7 @@
 {{- if .Values.backup.enabled }}
 {{- $name := include "graven.name" . }}
 {{- $backup := .Values.backup }}
-{{- $fromVolume := or $backup.withKeys $backup.keyringClaim }}
+{{- $fromVolume := not (or $backup.ledgerOnly $backup.tokenSecret) }}
 {{- if not $backup.existingClaim }}
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -36,17 +36,9 @@ spec:
           {{- include "graven.pod" . | nindent 10 }}
           restartPolicy: Never
           {{- if $fromVolume }}
-          # A ReadWriteOnce volume can be shared only by pods on one machine.
-          affinity:
-            podAffinity:
-              requiredDuringSchedulingIgnoredDuringExecution:
-                - topologyKey: kubernetes.io/hostname
-                  labelSelector:
-                    matchLabels:
-                      statefulset.kubernetes.io/pod-name: {{ $name }}-0
+          {{- include "graven.besidePod0" . | nindent 10 }}
           {{- end }}
-          {{- /* The keyring is copied last, so that it has every key that the ledger's backup uses. */}}
-          {{ empty $backup.keyringClaim | ternary "containers" "initContainers" }}:
+          containers:
             - name: ledger
               {{- include "graven.container" . | nindent 14 }}
               args:
@@ -55,10 +47,12 @@ spec:
                 {{- if $backup.verify }}
                 - --verify
                 {{- end }}
-                {{- if $backup.withKeys }}
-                - --with-keys
+                {{- if $backup.ledgerOnly }}
+                - --ledger-only
                 {{- end }}
-                {{- if not $fromVolume }}
+                {{- if $fromVolume }}
+                {{- include "graven.recoveryKeyArg" . | nindent 16 }}
+                {{- else }}
                 - {{ printf "--server=%s" (include "graven.url" .) | quote }}
                 - --token-file=/etc/graven/client/token
                 {{- if .Values.secrets.tlsCAKey }}
@@ -86,29 +80,10 @@ spec:
                   mountPath: /etc/graven/client
                   readOnly: true
                 {{- end }}
-          {{- if $backup.keyringClaim }}
-          containers:
-            - name: keyring
-              {{- include "graven.container" . | nindent 14 }}
-              args: [keyring, backup, /keyring/data]
-              env:
-                {{- include "graven.storeEnv" . | nindent 16 }}
-              resources:
-                {{- toYaml $backup.resources | nindent 16 }}
-              volumeMounts:
-                - name: keyring
-                  mountPath: /keyring
-                {{- include "graven.storeMounts" . | nindent 16 }}
-          {{- end }}
           volumes:
             - name: backup
               persistentVolumeClaim:
                 claimName: {{ include "graven.backupClaim" . | quote }}
-            {{- with $backup.keyringClaim }}
-            - name: keyring
-              persistentVolumeClaim:
-                claimName: {{ quote . }}
-            {{- end }}
             {{- if $fromVolume }}
             - name: store
               persistentVolumeClaim:

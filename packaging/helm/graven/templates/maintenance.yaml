@@ -6,9 +6,6 @@
 {{- if or .Values.backup.enabled .Values.backup.existingClaim }}
 {{- $_ := set $backups "backup" (include "graven.backupClaim" .) }}
 {{- end }}
-{{- with .Values.backup.keyringClaim }}
-{{- $_ := set $backups "keyring" . }}
-{{- end }}
 {{- if .Values.maintenance.createClaim }}
 # The StatefulSet uses this claim later, because it has the name that the StatefulSet would choose.
 apiVersion: v1

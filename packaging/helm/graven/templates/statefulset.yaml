@@ -52,29 +52,6 @@ spec:
       topologySpreadConstraints:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- if and (not $clustered) .Values.store.create }}
-      initContainers:
-        - name: init
-          {{- include "graven.container" . | nindent 10 }}
-          args:
-            - init
-            - --if-missing
-            {{- with .Values.store.origin }}
-            - {{ printf "--origin=%s" . | quote }}
-            {{- end }}
-          env:
-            {{- include "graven.storeEnv" . | nindent 12 }}
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-          resources:
-            {{- toYaml .Values.resources | nindent 12 }}
-          volumeMounts:
-            {{- include "graven.storeMounts" . | nindent 12 }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-      {{- end }}
       containers:
         - name: graven
           {{- include "graven.container" . | nindent 10 }}
@@ -95,6 +72,10 @@ spec:
             {{- end }}
             {{- if .Values.debug.enabled }}
             - --debug-listen=127.0.0.1:{{ int .Values.ports.debug }}
+            {{- end }}
+            {{- $settings := .Values.settings | default dict }}
+            {{- if or (hasKey $settings "archive") (hasKey $settings "key-backup") }}
+            {{- include "graven.recoveryKeyArg" . | nindent 12 }}
             {{- end }}
             {{- /* As flags, a change restarts the pods. toJson writes large numbers without an exponent. */}}
             {{- range $setting, $value := .Values.settings }}
