@@ -125,8 +125,7 @@ func TestCheckAndRepairCoverEveryVault(t *testing.T) {
 	s.do(0, "check")
 	s.matches(s.out, `\Aok: .*\(vault main\)\nok: .*\(vault finance\)\nok: .*\(vault finance.reads\)\nok: .*\(vault hr\)\n\z`)
 	s.do(0, "check --vault finance")
-	s.matches(s.out, `\Aok: .*; root \S+\n\z`)
-	s.matches(s.err, `read ledger finance.reads were not checked`)
+	s.matches(s.out, `\Aok: .*\(vault finance\)\nok: .*\(vault finance.reads\)\n\z`)
 	s.do(0, "backup --ledger-only b")
 
 	s.damage("s/vaults/finance.reads", `"GET"`)
@@ -165,11 +164,10 @@ func TestBackupAndRestoreCoverEveryVault(t *testing.T) {
 		s.must(os.MkdirAll(filepath.Join("b", name), 0o755))
 	}
 	s.do(0, "backup --ledger-only b --vault hr") // as release 0.1.0 wrote it
-	s.matches(s.err, `signing keys are not in this backup`)
 	s.do(0, "backup b --ledger-only")
 	s.matches(s.out, `\Aok: vault hr, .* after the backup of size`)
 	s.do(0, "backup --ledger-only b --vault finance")
-	s.matches(s.err, `read ledger finance.reads was not backed up`)
+	s.matches(s.out, `^ok: vault finance.reads`)
 	s.do(3, "list --store b") // a backup is not a store
 	s.do(0, "key --vault main")
 	s.do(1, "restore --ledger-only b --store r --vkey "+strings.Fields(s.out)[0])

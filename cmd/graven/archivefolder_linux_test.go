@@ -111,3 +111,47 @@ func TestTenantArchiveFolder(t *testing.T) {
 		t.Errorf("the drill says: %s", out)
 	}
 }
+
+func TestArchiveFolderHasTheKeys(t *testing.T) {
+	t.Parallel()
+	s, folder := newScratchStore(t), filepath.Join(t.TempDir(), "ledger")
+	s.ok("", "retention", "set", "main", "--encrypt")
+	s.ok("buy 100", "put", "trade")
+	status := func() string { return s.ok("", "status", "-o", "json") }
+	serve := []string{"serve", "--store", s.dir, "--listen", "127.0.0.1:0", "--drain", "0s", "--archive", folder}
+	server, _ := startServer(t, s.dir, append(serve, "--recovery-key", recoveryPub)...)
+	awaitRecoveryPoint(t, server, "", status)
+	cli.Must(server.Stop())
+	if out := s.ok("", "restore", folder, "--recovery-key", recoveryKey, "--drill"); !strings.Contains(out, "decrypted 1 value") {
+		t.Errorf("the drill says: %s", out)
+	}
+
+	// The store has remembered the key. No keys go below the mount point of a missing disk.
+	cli.Must(os.RemoveAll(folder))
+	server, _ = startServer(t, s.dir, serve...)
+	awaitRecoveryPoint(t, server, "mount its disk", status)
+	cli.Must(server.Stop())
+	if _, err := os.Stat(folder); err == nil {
+		t.Error("the server has written below the mount point")
+	}
+}
+
+func TestTenantArchiveFolderHasTheKeys(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	dir := t.TempDir()
+	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
+	m := startTenants(t, []string{"acme"}, nil, "--archive", dir+"/ledger", "--archive-every", "1h", "--recovery-key", recoveryPub)
+	remote := []string{"--server", m.URL + "/t/acme", "--log-key", m.vkeys["acme"]}
+	m.await(t, "/t/acme/readyz", http.StatusOK)
+	awaitRecoveryPoint(t, m.cmd, "", func() string { return mustRun(t, "", append(remote, "status", "-o", "json")...) })
+	mustRun(t, "", append(remote, "retention", "set", "main", "--encrypt")...)
+	mustRun(t, "", append(remote, "put", "trade", saveFile(t, "value", "buy 100"))...)
+	m.end(t)
+	if out := mustRun(t, "unused", "restore", dir+"/ledger/acme", "--recovery-key", recoveryKey, "--drill"); !strings.Contains(out, "decrypted 1 value") {
+		t.Errorf("the drill says: %s", out)
+	}
+	check := []string{"serve", "--check", "--listen", "127.0.0.1:0", "--tenants", m.folder, "--token-file", saveFile(t, "token", tenantsToken), "--archive", dir + "/ledger"}
+	expectRun(t, cli.ExitUsage, "requires a recovery key", check...)
+	expectRun(t, cli.ExitUsage, "the tenant acme has no recovery key", append(check, "--recovery-key", t.TempDir())...)
+}

@@ -35,17 +35,16 @@ func TestRootLeavesFilesOfTheStoresOwner(t *testing.T) {
 		retention set people --encrypt
 		put ann DIR/recovery.pub --class people --data-subject ann
 		put bob DIR/recovery.pub --class people --data-subject bob
-		keyring backup HOME/copies/keyring
 		keyring backup HOME/keys --recovery-key DIR/recovery.pub
-		backup HOME/copies/ledger --ledger-only
-		backup FOREIGN/ledger --ledger-only
+		backup HOME/copies/ledger --recovery-key DIR/recovery.pub
+		backup FOREIGN/ledger
 		shred --data-subject ann
 		dispose
 		keyring rotate
 		check
 		rebuild
 		sync HOME/store HOME/mirror
-		restore HOME/copies/ledger --store HOME/new`) {
+		restore HOME/copies/ledger --store HOME/new --ledger-only`) {
 		mustRun(t, filepath.Join(home, "store"), strings.Fields(places.Replace(line))...)
 		for top, user := range map[string]int{home: service, foreign: 0} {
 			err := filepath.Walk(top, func(path string, info fs.FileInfo, err error) error {

@@ -63,14 +63,14 @@ func TestKillBackup(t *testing.T) {
 		if round > 0 {
 			at = strings.Replace(at, "log/*1.jsonl", ".new-*-backup.txt", 1)
 		}
-		if killAt(t, command(t, store, "backup", target, "--recovery-key", recoveryPub), filepath.Join(target, at)) {
+		if killAt(t, command(t, store, "backup", target, "--ledger-only"), filepath.Join(target, at)) {
 			kills++
 		}
 		if round%2 == 1 {
 			continue // the next round goes on from what was killed
 		}
-		mustRun(t, store, "backup", target, "--recovery-key", recoveryPub)
-		mustRun(t, twin, "restore", "--recovery-key", recoveryKey, target)
+		mustRun(t, store, "backup", target, "--ledger-only")
+		mustRun(t, twin, "restore", "--ledger-only", target)
 		if out := mustRun(t, twin, "check"); !strings.HasPrefix(out, "ok: ") {
 			t.Errorf("round %d: check of what was restored says %s", round, out)
 		}
@@ -103,7 +103,7 @@ func TestKillBackup(t *testing.T) {
 	if entries, err := os.ReadDir(filepath.Join(twin, "vaults")); err != nil || len(entries) != 1 {
 		t.Errorf("%v in the store, %v", entries, err)
 	}
-	mustRun(t, twin, "adopt", "--nothing-newer")
+	mustRun(t, twin, "adopt", "--nothing-newer", "--key", filepath.Join(store, "vaults/main/meta/keys/priv/log.skey"))
 	log := filepath.Join(twin, "vaults", "main", "log", "log-0000000000000000.jsonl")
 	text := readFile(t, log)
 	text[len(text)/2] ^= 4

@@ -47,7 +47,7 @@ func (f *adviceFollower) expect(kinds ...string) []target.Lack {
 	return status.Lacks
 }
 
-func (f *adviceFollower) follow(lack target.Lack) {
+func (f *adviceFollower) follow(lack target.Lack, code int) {
 	f.t.Helper()
 	for _, command := range lack.Commands {
 		command, output, redirected := strings.Cut(command, " >")
@@ -57,7 +57,7 @@ func (f *adviceFollower) follow(lack target.Lack) {
 				words[i] = value
 			}
 		}
-		if stdout := expectRun(f.t, cli.ExitOK, "", words...); redirected {
+		if stdout := expectRun(f.t, code, "", words...); redirected {
 			f.words[output] = saveFile(f.t, output, stdout)
 			f.words["PUBLIC_KEY_FILE"] = f.words[output]
 		}
@@ -68,7 +68,11 @@ func (f *adviceFollower) follow(lack target.Lack) {
 func (f *adviceFollower) followAll(kinds ...string) {
 	f.t.Helper()
 	for i := range kinds {
-		f.follow(f.expect(kinds[i:]...)[0])
+		code := cli.ExitOK
+		if kinds[i] == "backup" && slices.Contains(kinds, "key_backup") { // it copies the ledger, and asks for a recovery key
+			code = cli.ExitDenied
+		}
+		f.follow(f.expect(kinds[i:]...)[0], code)
 	}
 	f.expect()
 }
@@ -125,9 +129,9 @@ func TestStatusAdviceThroughAServer(t *testing.T) {
 		t.Errorf("while a server has the store, the advice is %q", got)
 	}
 	lacks := remote.expect("backup", "key_backup", "attestation")
-	remote.follow(lacks[0])
+	remote.follow(lacks[0], cli.ExitDenied)
 	local.expect("key_backup", "attestation")
-	remote.follow(lacks[2])
+	remote.follow(lacks[2], cli.ExitOK)
 	if got := remote.expect("key_backup")[0].Commands[1]; !strings.HasPrefix(got, "graven serve ... --key-backup ") {
 		t.Errorf("the advice for a server's keys is %q", got)
 	}

@@ -59,7 +59,9 @@ func newFollowed(v *graven.Vault, o *FollowOptions, leads bool) *followed {
 func (t *followed) step(ctx context.Context, size uint64, archived archiveResult) {
 	switch {
 	case t.options.InArchive && size == 0 && archived.size == 0: // the folder may be missing, or that of another store
-		t.point.HeldBack = archived.failure
+		if t.point.HeldBack = archived.failure; archived.damaged {
+			t.point.Size = 0
+		}
 	case t.leads:
 		if t.isDue() || size > t.state.Keys.Size {
 			t.record(ctx, t.saveIfMounted(ctx))

@@ -43,7 +43,7 @@ var ErrDropsKey = fmt.Errorf("%w: a recovery key would be dropped", graven.ErrCo
 
 // Unfinished is the error of a command that ends with [Saved.Waiting].
 func Unfinished(place Place) error {
-	return fmt.Errorf("%w: %s", graven.ErrConflict, recovery.UnfinishedWarning(place.String()))
+	return errors.New(recovery.UnfinishedWarning(place.String()))
 }
 
 // checkDrop refuses to drop a recovery key of a state, unless the user has asked for that: now, in an unfinished

@@ -190,7 +190,9 @@ func (s *saver) noted() datakeys.Copy { return s.keys.Copy(s.place.String()) }
 // noteCopy changes that. It creates no keyring folder for a vault that needs none.
 func (s *saver) noteCopy(id string, change func(*datakeys.Copy)) error {
 	if _, err := s.keys.PseudonymKey(); errors.Is(err, graven.ErrNotFound) {
-		return nil
+		if batches, err := s.keys.Batches(); len(batches) == 0 { // beside a writer, the keyring can be ahead of the view
+			return err
+		}
 	}
 	return s.keys.NoteCopy(s.place.String(), func(c *datakeys.Copy) {
 		if c.ID != id {

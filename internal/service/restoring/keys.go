@@ -56,7 +56,7 @@ func (r *Run) Complete(ctx context.Context, v *graven.Vault) (*Findings, error) 
 }
 
 // ErrNoKeys refuses a restore that would have no keys.
-var ErrNoKeys = fmt.Errorf("%w: nothing was restored, because the vault could not be written without its keys, nor its encrypted values read", graven.ErrNoKey)
+var ErrNoKeys = fmt.Errorf("%w: nothing was restored, because the keys would be missing, which encrypted values and new writes need", graven.ErrDenied)
 
 // Admit refuses a vault before it is restored: with [ErrNoKeys], or with [ErrRemoved] unless the user has named it. name is
 // the vault's name in its store.
