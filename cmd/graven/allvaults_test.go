@@ -146,9 +146,7 @@ func TestCheckAndRepairCoverEveryVault(t *testing.T) {
 	if report.Vault != "main" || report.OK || len(report.Vaults) != 4 || !report.Vaults[0].OK || report.Findings[0].Vault != "finance.reads" {
 		t.Errorf("unexpected report %s", s.out)
 	}
-	t.Setenv("GRAVEN_VAULT", "main")
-	s.do(0, "check")
-	t.Setenv("GRAVEN_VAULT", "")
+	s.do(0, "check --vault main")
 
 	s.do(0, "repair --from b/other-vaults/hr")
 	s.matches(s.err, `not examined: main, finance, finance.reads;`)
@@ -164,7 +162,7 @@ func TestBackupAndRestoreCoverEveryVault(t *testing.T) {
 		s.must(os.MkdirAll(filepath.Join("b", name), 0o755))
 	}
 	s.do(0, "backup --ledger-only b --vault hr") // as release 0.1.0 wrote it
-	s.do(0, "backup b --ledger-only")
+	s.do(0, "backup b --recovery-key "+recoveryPub)
 	s.matches(s.out, `\Aok: vault hr, .* after the backup of size`)
 	s.do(0, "backup --ledger-only b --vault finance")
 	s.matches(s.out, `^ok: vault finance.reads`)
@@ -173,11 +171,11 @@ func TestBackupAndRestoreCoverEveryVault(t *testing.T) {
 	s.do(1, "restore --ledger-only b --store r --vkey "+strings.Fields(s.out)[0])
 
 	// The printed advice makes every vault writable, and reads can be recorded again.
-	s.do(0, "restore --ledger-only b --store r")
+	s.do(0, "restore b --store r --recovery-key "+recoveryKey)
 	advice := regexp.MustCompile(`(?m)^  graven (adopt .*)$`).FindAllStringSubmatch(s.err, -1)
 	s.do(6, "restore --ledger-only b --store r")
 	s.must(os.RemoveAll("r/vaults/finance.reads")) // as if the restore had been interrupted
-	s.do(0, "restore --ledger-only b --store r")
+	s.do(0, "restore b --store r --recovery-key "+recoveryKey)
 	s.do(0, "check --store r")
 	for i, line := range advice {
 		if s.do(0, line[1]); strings.Count(s.err, "  graven adopt") != len(advice)-1-i {

@@ -45,10 +45,13 @@ func TestArchiveFolder(t *testing.T) {
 	mustRun(t, store, "init")
 	public := saveFile(t, "recovery.pub", mustRun(t, store, "keygen", "--type", "recovery", "--out", dir+"/recovery.key"))
 	serve := func(more ...string) []string {
-		return append([]string{
-			"serve", "--store", store, "--listen", "127.0.0.1:0", "--drain", "0s",
-			"--archive", folder, "--key-backup", dir + "/keys", "--recovery-key", public,
-		}, more...)
+		words := []string{"serve", "--store", store, "--listen", "127.0.0.1:0", "--drain", "0s", "--recovery-key", public}
+		for flag, value := range map[string]string{"--archive=": folder, "--key-backup=": dir + "/keys"} {
+			if len(more) == 0 || !strings.HasPrefix(more[0], flag) {
+				words = append(words, flag+value)
+			}
+		}
+		return append(words, more...)
 	}
 	if err := os.Symlink(store, dir+"/link"); err != nil {
 		t.Fatal(err)

@@ -34,12 +34,12 @@ func TestImportLeavesOutSigningKeys(t *testing.T) {
 	l := newTreeLab(t)
 	l.create("d/plain")
 	l.omits("import d", "warning")
-	l.ok("backup d/bk --with-keys")
 	l.ok("keygen alice --out d/alice.txt")
 	for _, line := range []string{"import d --dry-run", "import d"} {
-		l.exits(7, line, "log.skey: it holds a private key", "d/alice.txt: it holds a private key")
+		l.exits(7, line, "d/alice.txt: it holds a private key")
 	}
-	l.omits("import d --exclude *.skey --exclude alice.txt", "warning")
+	l.omits("list", "alice.txt")
+	l.omits("import d --exclude alice.txt", "warning")
 }
 
 func TestImportNotesStaleMetadata(t *testing.T) {
