@@ -31,7 +31,7 @@ func TestAProtectionIsAppliedOrRefused(t *testing.T) {
 	}
 	s.expect("GRAVEN_CLASS=people get debt", 0, "^owed 900$")
 	s.expect("get debt --master-key-file $/secret", 0, "^owed 900$")
-	s.expect("init --store $/new --signer-socket $/nobody", cli., "Nothing was created")
+	s.expect("init --store $/new --signer-socket $/nobody", cli.ExitUnavailable, "Nothing was created")
 	if _, err := os.Stat(s.path("new")); err == nil || s.must("checkpoint") != before {
 		t.Error("a refused command has changed something")
 	}
