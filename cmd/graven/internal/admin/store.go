@@ -92,14 +92,15 @@ func initCommand(a *cli.App) *cobra.Command {
 
 const giveRecoveryKey = "Give it the recovery key with: graven backup DIR --recovery-key PUBLIC_KEY_FILE"
 
-// compareRecoveryKey warns if a store that exists does not know the recovery keys that were given, if any.
+// compareRecoveryKey fails if a store that exists does not know the recovery keys that were given, if any.
 func compareRecoveryKey(ctx context.Context, a *cli.App, given keybackup.Recipients) error {
 	if len(given.PublicKeys()) == 0 {
 		return nil
 	}
 	return target.WithStoreNotes(ctx, a, func(s *graven.Store) error {
-		if known, err := keybackup.Known(s); err != nil || !slices.Equal(known.PublicKeys(), given.PublicKeys()) {
-			a.Talk("warning: the store does not use this --recovery-key. %s", giveRecoveryKey)
+		known, err := keybackup.Known(s)
+		if err != nil || slices.ContainsFunc(given.PublicKeys(), func(key string) bool { return !slices.Contains(known.PublicKeys(), key) }) {
+			return cli.WithHint(fmt.Errorf("%w: the store does not use this --recovery-key", graven.ErrConflict), giveRecoveryKey)
 		}
 		return nil
 	})

@@ -120,6 +120,9 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 			err = errors.Join(err, s.close())
 		}
 	}()
+	if err := o.archive.admit(ctx, a, s.store); err != nil {
+		return nil, err
+	}
 	if err := o.site.opened(ctx, s.store, &options); err != nil {
 		return nil, err
 	}
