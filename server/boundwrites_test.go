@@ -60,8 +60,9 @@ func TestBoundKeysOverHTTP(t *testing.T) {
 	expect(410, "GET", reasons[1], "")
 
 	f.Put("free", []byte("v"), "people", "")
-	if h, text := expect(200, "PUT", "/values/main/free", "v"); !strings.Contains(h.Get("Graven-Warning"), "less protection") || !strings.Contains(text, `"warnings":["key`) {
-		t.Errorf("no warning in %v, %s", h, text)
+	expect(200, "PUT", "/values/main/free", "v")
+	if e, err := f.Vault.View().Get([]byte("free")); err != nil || e.Size == 1 {
+		t.Errorf("the next version is not encrypted: %+v, %v", e, err)
 	}
 }
 

@@ -29,7 +29,6 @@ func TestSlipsReachTheCaller(t *testing.T) {
 		{rules + "PlaceHold", `{"vault":"main","matter":"m","reason":"r","scope":{"kind":"prefix"}}`, "every key"},
 		{bind, `{"class":"people","scope":{"kind":"table","value":"staf"}}`, "does not exist"},
 		{bind, `{"class":"people","scope":{"kind":"prefix","value":"staff/"}}`, ""},
-		{"PUT /values/main/Staff/1", "v", "narrowly misses"},
 		{"PUT /values/main/staff/1", "v", ""},
 		{grant, `{"vault":"main","grant":{"credential":"cert:dns:ann","actor":"ann","roles":["read"]}}`, ""},
 		{grant, `{"vault":"main","grant":{"credential":"cert:dns:ann","actor":"ann","roles":["append"]}}`, "replaces"},

@@ -115,7 +115,7 @@ func (d *definer) setClass(t *tables.Table, name string) error {
 	case !note.Class.Encrypt:
 		return d.declareClearText(t, note.Class)
 	}
-	t.Class, t.Options = name, tables.ResetOptions(t.Options, []syntax.Option{{Name: classOption}})
+	t.SetClass(name)
 	return nil
 }
 

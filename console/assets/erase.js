@@ -28,8 +28,9 @@ start(async () => {
     const { shredded = [], blocked = [] } = (seen = preview)?.report ?? {};
     fill($('preview'), seen && [reportView(seen.report, 'Would be erased'), shredded.length === 0 && h('p', { class: 'doubt' }, 'Nothing of this person can be erased now.')]);
     field('erase').hidden = shredded.length === 0;
-    field('only').hidden = blocked.length === 0;
-    field('partial').required = blocked.length > 0;
+    const isPartial = blocked.length > 0 || Number(seen?.report.readable) > 0;
+    field('only').hidden = !isPartial;
+    field('partial').required = isPartial;
     field('partial').checked = false;
     field('again').value = '';
   }

@@ -2,8 +2,8 @@
 import { ProofError, idOf } from '../verifier/index.js';
 import { change, headerValue } from './lib/api.js';
 import { field, offer, rightsIn, tell } from './lib/manage.js';
-import { ifAllowed, isLie, query, start } from './lib/page.js';
-import { bindingOf, protectionOf, rulesOf } from './lib/protection.js';
+import { isLie, query, start } from './lib/page.js';
+import { protectionOf, rulesOf } from './lib/protection.js';
 import { $, fill, h, hex, keyLink, number, size, utf8, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
@@ -26,33 +26,6 @@ async function isStored(vault, key, seq, bytes) {
     return false;
   }
   throw new ProofError('proof', `Record ${seq} has other bytes than the file that you uploaded.`);
-}
-
-/**
- * Gives a new version the class of the previous one, and refuses one that could be erased less well. The ledger would
- * only warn, after a write that cannot be taken back.
- * @param {import('./lib/manage.js').Vault} vault
- * @param {Uint8Array} key
- * @param {import('./lib/protection.js').Binding | undefined} binding
- */
-async function keepProtection(vault, key, binding) {
-  const [className, person] = [field('class'), field('person')];
-  /** @param {HTMLInputElement} input @param {string} why */
-  const refuse = (input, why) => {
-    input.closest('details')?.setAttribute('open', '');
-    input.focus();
-    throw new Error(`Nothing was stored. ${why}`);
-  };
-  /** @type {{ seq: string, class: string, dataKey?: string, pseudonym?: string, rules?: { kind: string }[] }[] | undefined} */
-  const versions = await ifAllowed(vault.saidKept(key, 1)).catch((/** @type {{ code?: string }} */ error) => (error.code === 'not_found' ? [] : Promise.reject(error)));
-  if (!versions && !className.value.trim()) refuse(className, 'Your role cannot see how the existing version is protected, so name the retention class of the new one.');
-  const previous = versions?.[0];
-  if (!previous?.dataKey && !previous?.rules?.some((rule) => rule.kind === 'period')) return;
-  className.value = className.value.trim() || previous.class;
-  if (previous.dataKey && className.value !== previous.class) refuse(className, `The existing version is encrypted in the class ${previous.class}. To change its class, use the command graven put.`);
-  // A version from before the binding may belong to another person than the one in its name.
-  const isNamedByFolder = binding?.subjectSegment && binding.seq < Number(previous.seq);
-  if (previous.pseudonym && !isNamedByFolder && !person.value.trim()) refuse(person, 'The existing version belongs to a person. Name that person, so that erasing them also erases the new version.');
 }
 
 /** @param {File} file */
@@ -81,7 +54,7 @@ start(async () => {
   const sayProtection = () => {
     const inherits = field('replace').checked && !field('class').value.trim();
     fill($('protection'), protectionOf(rules, field('name').value, field('class').value.trim(), field('person').value.trim()),
-      inherits && h('p', {}, 'If the existing version is encrypted or has a retention period, the new one gets its class instead.'));
+      inherits && h('p', {}, 'If the existing version is encrypted or has a retention period, the new one gets its class and its person instead.'));
   };
   field('form').addEventListener('input', sayProtection);
   field('file').addEventListener('change', sayProtection);
@@ -91,7 +64,6 @@ start(async () => {
     if (file.size > maxBytes) throw new Error(`${file.name} is ${size(file.size)}, and this page takes at most ${size(maxBytes)}. Use the command graven put.`);
     if (field('name').value.endsWith('/')) throw new Error('The name ends with a slash. Add the name of the file.');
     const [key, bytes] = [utf8(field('name').value), new Uint8Array(await file.arrayBuffer())];
-    if (field('replace').checked) await keepProtection(vault, key, bindingOf(rules, field('name').value)).finally(sayProtection);
     const said = await change('PUT', `/values/${vault.name}?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}`, bytes, headersFor(file)).catch((error) => {
       throw error.kind === 'conflict' ? new Error('Nothing was stored, because this name exists. Choose another name, or allow a new version.') : error;
     });
@@ -101,6 +73,6 @@ start(async () => {
       ? h('p', { class: 'good' }, stored, 'This browser has verified that the ledger has exactly your file.')
       : h('p', { class: 'doubt' }, stored, word(), ' This browser could not read it back to check that.'));
     field('file').value = '';
-    fill($('protection')); // the outcome has the server's own warning
+    fill($('protection'));
   });
 });

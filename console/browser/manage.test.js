@@ -267,7 +267,7 @@ story('an upload is verified, and replaces nothing by accident', async (kit) => 
   await page.fill('#name', './Staff/e-7/');
   assert.match(await text('#protection'), /in clear text. Its class main .*narrowly misses the encrypted folder staff\//);
   await upload('misfiled');
-  assert.match(await text('#done .problem'), /is stored in clear text, because it narrowly misses/);
+  assert.match(await text('#problem'), /would be stored in clear text, because it narrowly misses/);
   await visit('upload?vault=main&prefix=reports/');
   await page.fill('#reason', 'geprüft');
   await upload('first');
@@ -286,14 +286,8 @@ story('an upload is verified, and replaces nothing by accident', async (kit) => 
 
   await visit(`upload?vault=main&key=${encodeURIComponent('reports/Prüfung 1.txt')}`);
   await upload('without its person');
-  assert.match(await text('#problem'), /Nothing was stored. The existing version belongs to a person/);
-  assert.equal(await page.inputValue('#class'), 'people');
-  await page.fill('#person', 'c-9');
-  await page.fill('#class', 'invoices');
-  await press('Upload');
-  assert.match(await text('#problem'), /Nothing was stored. The existing version is encrypted/);
-  assert.equal(remote('get "reports/Prüfung 1.txt"'), 'second');
-  await page.fill('#class', '');
+  assert.match(await text('#done .good'), /exactly your file/);
+  assert.equal(remote('retention show "reports/Prüfung 1.txt"').match(/^subject +pseudonym/gm).length, 2);
 
   await page.route('**/values/main?*', (route) => route.continue(route.request().method() === 'PUT' ? { postData: 'forge' } : {}));
   await upload('third');

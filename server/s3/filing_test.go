@@ -117,5 +117,5 @@ func TestBoundAndUnboundValuesOfOneRecord(t *testing.T) {
 	c.Must(err)
 	c.equal("the sizes", c.want("200", "GET /main", "").text("Size"), "7 4")
 	c.Put("free", nil, "people", "")
-	c.equal("it warns", strings.Contains(c.want("200", "PUT /main/free", "v").header("Graven-Warning"), "less protection"), true)
+	c.equal("the next version's encryption", c.want("200", "PUT /main/free", "v").header("X-Amz-Server-Side-Encryption"), "AES256")
 }

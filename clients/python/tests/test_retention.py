@@ -55,7 +55,7 @@ class RetentionTest(ServerTest):
         self.assertRaisesRegex(graven.ServerError, "requires a data subject", self.ledger.put, "bound/small", "v")
         self.assertEqual(self.ledger.ops(self.ledger.delete("free/0", reason="old").seq)[1].id, graven.id_of(b"old"))
         self.ledger.put("free/1", "v", retention_class="secret")
-        self.assertIn("less protection", self.ledger.put("free/1", "v").warnings[0])
+        self.assertTrue(self.ledger.ops(self.ledger.put("free/1", "v").seq)[0].enc)
         self.assertRaises(ValueError, Tx, reason=" ")
 
     def test_history_has_time_actor_and_reason(self):

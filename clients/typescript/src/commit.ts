@@ -31,7 +31,7 @@ export interface Receipt {
   checkpoint: Checkpoint;
   /** The proof file that shows the record to others. */
   proof: string;
-  /** The server's claims that a value has less protection than its previous version, or than the default class gives. */
+  /** The server's remarks on the write, which are not verified. */
   warnings: string[];
 }
 

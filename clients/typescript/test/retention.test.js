@@ -77,7 +77,7 @@ test("bindings, reasons and warnings", served, async () => {
   await assert.rejects(ledger.put("bound/small", "v"), /requires a data subject/);
   assert.equal((await opsOf((await ledger.delete("free/0", { reason: "old" })).seq))[1].value, idOf("old"));
   await ledger.put("free/1", "v", { class: "secret" });
-  assert.match((await ledger.put("free/1", "v")).warnings[0], /less protection/);
+  assert.ok((await opsOf((await ledger.put("free/1", "v")).seq))[0].enc);
   assert.throws(() => new Transaction({ reason: " " }), TypeError);
 });
 

@@ -53,10 +53,10 @@ function periodOf({ keep = 'none', fromEvent, fromOwnDate }) {
 }
 
 /** The binding that decides for a name. @param {Rules | null} rules @param {string} name */
-export const bindingOf = (rules, name) => rules?.bindings.find(({ prefix }) => name.startsWith(prefix));
+const bindingOf = (rules, name) => rules?.bindings.find(({ prefix }) => name.normalize().startsWith(prefix.normalize()));
 
 /**
- * Describes the protection of a file, and warns if its name narrowly misses an encrypted binding.
+ * Describes the protection of a file, and says if its name narrowly misses an encrypted binding.
  * @param {Rules | null} rules
  * @param {string} name
  * @param {string} chosenClass
@@ -76,6 +76,6 @@ export function protectionOf(rules, name, chosenClass, person) {
   return [
     h('p', {}, 'The file will be stored ', h('strong', {}, form), '. Its class ', foreign(className), ' has ', foreign(periodOf(got)), '.'),
     own?.requireSubject && !hasPerson && h('p', { class: 'problem' }, 'This folder requires a person. Name them under “Retention class and person”.'),
-    missed && getsLess && h('p', { class: 'problem' }, 'Warning: this name narrowly misses the encrypted folder ', foreign(missed.prefix), '. Check its spelling.'),
+    missed && getsLess && !chosenClass && h('p', { class: 'problem' }, 'This name narrowly misses the encrypted folder ', foreign(missed.prefix), ', so the upload will be refused. Check its spelling.'),
   ];
 }

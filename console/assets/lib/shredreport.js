@@ -4,7 +4,7 @@ import { placesView } from './places.js';
 import { foreign, h, number, quiet, size, table, word } from './show.js';
 
 /** @typedef {{ class: string, values?: string, bytes?: string, current?: string, keys?: string[], rules?: { text: string }[], seq?: string }} DataKey */
-/** @typedef {{ pseudonym?: string, shredded?: DataKey[], blocked?: DataKey[], earlier?: DataKey[], pending?: string[], warnings?: string[], places?: import('./places.js').Place[] }} Report */
+/** @typedef {{ pseudonym?: string, shredded?: DataKey[], blocked?: DataKey[], earlier?: DataKey[], pending?: string[], warnings?: string[], readable?: string, places?: import('./places.js').Place[] }} Report */
 
 /** @param {DataKey[]} keys */
 export function countValues(keys = []) {

@@ -90,8 +90,12 @@ func impliedClass(classes retain.Classes, tx *Tx, list []filing, recorded string
 	if tx.FixedClass {
 		return "", &base.OpError{Op: i, Err: errNeedsClass(key, "belongs to class %q, and a signed or verified write must name that class, or the one that it asks for", class)}
 	}
+	standalone := []retain.Kind{retain.KeyVersion, retain.Appended, retain.Row}
+	if classes.Encrypts(class) {
+		standalone = append(standalone, retain.LaneOrigin) // a device reads it without the keyring
+	}
 	for other, f := range list {
-		if op := &tx.ops[other]; f.class != class && op.HasValue() && (retain.KindOf(op) == retain.KeyVersion || retain.KindOf(op) == retain.Appended || retain.KindOf(op) == retain.Row) {
+		if op := &tx.ops[other]; f.class != class && op.HasValue() && slices.Contains(standalone, retain.KindOf(op)) {
 			return "", &base.OpError{Op: i, Err: errNeedsClass(key, "belongs to class %q, but op %d does not; write them separately, or name a class for both", class, other)}
 		}
 	}

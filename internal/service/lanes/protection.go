@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"graven"
@@ -47,7 +48,18 @@ func (l *Lane) CheckValue(ctx context.Context, class string, key []byte) error {
 	case b.Class != "" && class != "" && class != b.Class && class != record.DefaultGenesis().Class:
 		return errreason.Binding.Errorf("%w: at home, %v, so the write cannot have class %q; name no class", graven.ErrDenied, b.Binding, class)
 	}
-	return l.CheckClass(ctx, cmp.Or(b.Class, class))
+	if err := l.CheckClass(ctx, cmp.Or(b.Class, class)); err != nil || class != "" || len(key) == 0 || !rules.HasClasses() {
+		return err
+	}
+	unnamed := &graven.Tx{}
+	unnamed.Put(key, graven.Content{}, graven.PutOptions{})
+	switch encrypted, err := l.Mirror.CheckFiling(unnamed); {
+	case errors.Is(err, errreason.NeedsClass):
+		return fmt.Errorf("at home: %w", err)
+	case encrypted:
+		return errreason.HomeOnly.Errorf("%w: at home, key %.200q is encrypted, and a lane does not have home's data keys; make this write at home", graven.ErrDenied, key)
+	}
+	return nil
 }
 
 // checkFiling is [Lane.CheckValue] for a transaction. A reason is protected as the keys that it explains, also deleted ones.

@@ -21,7 +21,6 @@ import (
 	"graven/record/encryption"
 	"graven/record/retention"
 	"graven/sql"
-	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
 
@@ -58,7 +57,7 @@ func TestReportsTellTheTruth(t *testing.T) {
 			ran++
 		})
 	}
-	required := []string{"refused", "warned", "shredded", "blocked", "waiting", "earlier", "readable key", "readable row", "disposed"}
+	required := []string{"refused", "inherited", "incomplete", "shredded", "blocked", "waiting", "earlier", "readable key", "readable row", "disposed"}
 	required = append(required, "insert", "copy", "create table as", "deleted row", "deleted key", "appended", "under the vault's binding", encryptedMain)
 	for _, w := range ways {
 		required = append(required, w.name)
@@ -101,10 +100,11 @@ func (h *history) run(encryptsDefault bool) {
 	erasing := slices.Concat(times(4, h.placeHold), times(2, h.releaseHold), times(2, h.wait), times(5, h.shred), times(2, h.dispose), times(1, h.reopen))
 	for i := range 130 {
 		if encryptsDefault && i == 15 {
+			h.Class("plain", "none", retention.Governance, false)
 			h.setClass(encryptedMain)
 			h.defaultClass = encryptedMain
 		}
-		if i == 65 { // not earlier, because nothing warns under this binding
+		if i == 65 { // not earlier, because no class is inherited under this binding
 			writing = append(writing, times(4, h.bindVault)...)
 		}
 		h.step(pick(h, slices.Concat(writing, erasing)...))
@@ -165,22 +165,29 @@ func (h *history) write(by way, w write) {
 	default:
 		w.class = pick(h, "", h.anyClass(), h.anyClass())
 	}
-	if f, _ := h.file(w.key, w.filing); by.name != "lane" && (f.encrypted() || h.oneIn(10)) {
+	if f, _, _ := h.inherit(w.key, w.filing); by.name != "lane" && (f.encrypted() || h.oneIn(10)) {
 		own := strings.Split(cmp.Or(w.key, h.anyKey()), "/")[1]
 		w.subject = pick(h, "", "", own, own, pick(h, people...))
 	}
-	f, refusal := h.file(w.key, w.filing)
-	if by.name == "lane" && f.encrypted() {
+	f, implied, refusal := h.inherit(w.key, w.filing)
+	onDevice, _ := h.file(w.key, w.filing)
+	large := h.oneIn(6)
+	switch stagesBlindly := slices.Contains([]string{"api", "client", "upload"}, by.name); {
+	case by.name == "lane" && (onDevice.encrypted() || f.encrypted()):
 		refusal = "encrypt"
+	case refusal == "" && implied && by.name == "client" && (!f.encrypted() || !h.everBound):
+		refusal = "must name that class"
+	case implied && stagesBlindly:
+		large = false
 	}
 	secret := h.newSecret(value{filing: f, key: w.key})
-	if w.text = []byte(secret); h.oneIn(6) {
+	if w.text = []byte(secret); large {
 		w.text = append(w.text, make([]byte, record.DefaultGenesis().ValueLimit)...)
 	}
 	w.reason = pick(h, "", "because of "+secret)
 	h.T.Logf("write %q by %s as %q, with %d bytes of %s and the reason %q", w.key, by.name, w.filing, len(w.text), secret, w.reason)
 
-	warns, before := h.warns(w.key, f), len(h.versions(w.key))
+	before := len(h.versions(w.key))
 	warnings, err := by.write(h, w)
 	h.readLog()
 	switch added := len(h.versions(w.key)) - before; {
@@ -190,10 +197,10 @@ func (h *history) write(by way, w write) {
 		h.events["refused"]++
 	case err != nil || added != 1 || !bytes.Equal(h.versions(w.key)[0].text, w.text):
 		h.T.Fatalf("the value is not stored: %v", err)
-	case (warns || h.isStranded(w.key)) != (len(warnings) > 0):
+	case h.isStranded(w.key) != (len(warnings) > 0):
 		h.T.Fatalf("the warnings are %q, but the versions are %v", warnings, h.versions(w.key))
-	case warns:
-		h.events["warned"]++
+	case implied:
+		h.events["inherited"]++
 	default:
 		h.events[by.name]++
 	}
@@ -234,18 +241,15 @@ func (h *history) writeRow() {
 	if !t.exists && t == h.tables[0] {
 		by = "create table as"
 	} else if !t.exists {
-		h.sql("CREATE TABLE %s (id int PRIMARY KEY, person text NOT NULL, note text, n int)", t.name())
+		h.sql("CREATE TABLE %s (id int PRIMARY KEY, person text NOT NULL, note text, n int) %s", t.name(), h.clearTextOf(t, "WITH"))
 	}
+	h.declareClearText(t)
 	if t.exists = true; by == "copy" {
 		row = 4 + len(h.secrets) // it replaces no row
 	}
 	h.fitTables()
 	secret := h.newSecret(value{table: t, row: row})
 	h.T.Logf("write %s to row %d of %s by %s", secret, row, t.name(), by)
-	warned := false
-	h.session.Notify = func(_ string, what *sqlstate.Error) {
-		warned = warned || strings.Contains(what.Message, "default class")
-	}
 	switch h.events[by]++; by {
 	case "insert":
 		h.sql("INSERT INTO %s VALUES (%d, '%s', '%s', 0) ON CONFLICT (id) DO UPDATE SET note = excluded.note", t.name(), row, personOf(row), secret)
@@ -258,12 +262,23 @@ func (h *history) writeRow() {
 		h.Must(errors.Join(err, in.Close()))
 	default:
 		h.sql("BEGIN")
-		h.sql("CREATE TABLE %s AS SELECT %d AS id, '%s' AS person, '%s' AS note, 0 AS n", t.name(), row, personOf(row), secret)
+		h.sql("CREATE TABLE %s %s AS SELECT %d AS id, '%s' AS person, '%s' AS note, 0 AS n", t.name(), h.clearTextOf(t, "WITH"), row, personOf(row), secret)
 		h.sql("ALTER TABLE %s ADD PRIMARY KEY (id)", t.name())
 		h.sql("COMMIT")
 	}
-	if warns := h.defaultClass == encryptedMain && h.fileRow(t, row).class == "main"; warned != warns {
-		h.T.Fatalf("a warning about the default class: %t, expected %t", warned, warns)
+}
+
+// clearTextOf returns the clause that exempts a table without a binding from an encrypted default class, or "".
+func (h *history) clearTextOf(t *table, keyword string) string {
+	if h.defaultClass != encryptedMain || t.encrypted != "" || h.tableBinding(t).Class != "" {
+		return ""
+	}
+	return keyword + " (class = 'plain')"
+}
+
+func (h *history) declareClearText(t *table) {
+	if clause := h.clearTextOf(t, "SET"); t.exists && clause != "" {
+		h.sql("ALTER TABLE %s %s", t.name(), clause)
 	}
 }
 
@@ -275,7 +290,8 @@ func (h *history) deleteRow() {
 }
 
 func (h *history) alterTable() {
-	switch t := pick(h, h.tables...); {
+	t := pick(h, h.tables...)
+	switch h.declareClearText(t); {
 	case !t.exists:
 	case h.oneIn(2):
 		h.T.Logf("rewrite %s", t.name())
@@ -297,6 +313,7 @@ func (h *history) unbind(s retention.Scope) {
 func (h *history) bind(b retention.Binding) error {
 	h.T.Log(b)
 	_, _, err := sql.Bind(h.T.Context(), h.Vault, b, override)
+	h.everBound = h.everBound || err == nil
 	return err
 }
 

@@ -70,7 +70,7 @@ func (m *model) tableBinding(t *table) retention.Binding {
 	return m.bindings[""]
 }
 
-// fileRow returns how a row's next version is stored. The default class encrypts no row.
+// fileRow returns how a row's next version is stored. Without a binding, a table declares clear text.
 func (m *model) fileRow(t *table, row int) filing {
 	if t.personal {
 		return filing{t.encrypted, personOf(row)}
@@ -124,7 +124,8 @@ type model struct {
 	tables       []*table
 	holds        []hold
 	values       []*value // from the oldest to the newest
-	closed       bool     // the class "books" is
+	everBound    bool
+	closed       bool // the class "books" is
 }
 
 func (m *model) binding(key string) (b retention.Binding, found bool) {
@@ -134,7 +135,33 @@ func (m *model) binding(key string) (b retention.Binding, found bool) {
 	return b, found
 }
 
-// file returns how a key's next value is stored, or a pattern for the reasons for which it is refused.
+// inherit is [model.file] with what the key's previous version adds. implied says that the class comes from there.
+func (m *model) inherit(key string, asked filing) (f filing, implied bool, refusal string) {
+	f, refusal = m.file(key, asked)
+	_, bound := m.binding(key)
+	versions := m.versions(key)
+	if key == "" || len(versions) == 0 || strings.HasPrefix(refusal, "is bound") {
+		return f, false, refusal
+	}
+	was := versions[0]
+	switch {
+	case asked.class != "", was.className() == f.className():
+	case bound && was.encrypted() && !f.encrypted():
+		return f, false, "its binding would store|not encrypted"
+	case bound, was.class == "main":
+	case f.encrypted() && !was.encrypted():
+		return f, false, "name one of them"
+	default:
+		f.class, implied = was.class, true
+	}
+	if !f.encrypted() {
+		return f, implied, refusal
+	}
+	f.subject = cmp.Or(f.subject, was.subject)
+	return f, implied, ""
+}
+
+// file returns how the rules store a key's next value, or a pattern for the reasons for which it is refused.
 func (m *model) file(key string, asked filing) (f filing, refusal string) {
 	b, bound := m.binding(key)
 	f = filing{cmp.Or(b.Class, asked.class, m.defaultClass), asked.subject}
@@ -168,19 +195,6 @@ func (m *model) versions(key string) (list []*value) {
 		}
 	}
 	return list
-}
-
-// warns reports whether a key's next value has less protection than its previous one or the default class, and no binding.
-func (m *model) warns(key string, f filing) bool {
-	versions := m.versions(key)
-	if _, bound := m.binding(key); bound {
-		return false
-	}
-	if belowDefault := m.defaultClass == encryptedMain && !f.encrypted(); belowDefault || key == "" || len(versions) == 0 {
-		return belowDefault
-	}
-	was := versions[0]
-	return classes[f.class].keep < classes[was.class].keep || was.encrypted() && !f.encrypted() || was.subject != "" && was.subject != f.subject
 }
 
 // findOwners follows a change of a prefix's binding. A delete has no subject, even if its reason has.
@@ -254,12 +268,21 @@ func (m *model) fates(r retention.ShredRequest) (fates map[string]string, blocke
 			fates[key] = "shredded"
 		}
 	}
+	blocked = blocked || m.leavesData(r)
 	for key, fate := range fates {
 		if blocked && fate == "shredded" {
 			fates[key] = "waiting"
 		}
 	}
 	return fates, blocked
+}
+
+// leavesData reports whether a request is for all of a subject, some of whose own values stay readable.
+func (m *model) leavesData(r retention.ShredRequest) bool {
+	isTheirs := func(v *value) bool { return v.subject == r.DataSubject }
+	return !r.Expired && !r.Partial && slices.ContainsFunc(m.leftReadable(r.DataSubject), func(v *value) bool {
+		return !v.companion && (v.subject == "" || v.table == nil && !slices.ContainsFunc(m.versions(v.key), isTheirs))
+	})
 }
 
 // leftReadable returns the versions of a subject's keys and rows that no erasure reaches, and their reasons. A key is theirs

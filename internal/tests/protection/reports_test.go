@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
 	"graven/sql"
@@ -91,10 +92,15 @@ func (h *history) shred() {
 	}
 	h.T.Logf("shred %q, expired %t, partial %t, dry run %t", r.DataSubject, r.Expired, r.Partial, r.DryRun)
 	var want error
-	if fates, blocked := h.fates(r); blocked && !r.DryRun {
-		want = retention.ErrRetained
-	} else if len(fates) == 0 && !r.Expired {
+	switch fates, blocked := h.fates(r); {
+	case len(fates) == 0 && !r.Expired:
 		want = graven.ErrNotFound
+	case !blocked || r.DryRun:
+	case slices.Contains(slices.Collect(maps.Values(fates)), "blocked"):
+		want = retention.ErrRetained
+	default:
+		want = errreason.StaysReadable
+		h.events["incomplete"]++
 	}
 	report, err := sql.Shred(h.T.Context(), h.Vault, r)
 	if !errors.Is(err, want) {

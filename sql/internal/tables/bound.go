@@ -33,7 +33,7 @@ func BindingOf(w View, t *Table) (graven.Bound, error) {
 // Bind gives t the class and the subject column of a binding. It leaves what a statement has changed since was.
 func (t *Table) Bind(was *Table, b graven.Bound) {
 	if b.Encrypted && t.Class == was.Class {
-		t.Class = b.Class
+		t.SetClass(b.Class)
 	}
 	if c := t.Column(b.SubjectColumn); c != nil && t.Subject == was.Subject && t.Subject != c.Number {
 		t.Subject, c.NotNull = c.Number, true

@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/record/retention"
 	"graven/sql/sqlstate"
+	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
@@ -23,6 +24,11 @@ func (t *Table) Encrypted() bool { return t.Class != "" }
 // DeclaresClearText reports whether a statement has named a class without encryption for the table.
 func (t *Table) DeclaresClearText() bool {
 	return !t.Encrypted() && slices.ContainsFunc(t.Options, func(option string) bool { return strings.HasPrefix(option, "class=") })
+}
+
+// SetClass gives the table an encrypted class, which ends a declaration of clear text.
+func (t *Table) SetClass(name string) {
+	t.Class, t.Options = name, ResetOptions(t.Options, []syntax.Option{{Name: "class"}})
 }
 
 // SubjectText returns the data subject that a value names. Equal numbers name the same one, whatever their scale.

@@ -71,7 +71,7 @@ class Receipt:
     """It is proven that record `seq` is the transaction. `proof` is the file that shows it to others.
 
     `replayed` is the server's claim that the idempotency id was committed before, and that this is its first receipt.
-    `warnings` are its claims that a value has less protection than its previous version, or than the default class.
+    `warnings` are its remarks on the write, which are not verified.
     """
 
     seq: int

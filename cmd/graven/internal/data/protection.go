@@ -4,7 +4,6 @@ package data
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -138,24 +137,8 @@ func (t *treeVault) announce(tree *filetree.Tree, dir string, options filetree.I
 	for _, p := range slices.SortedFunc(maps.Keys(counts), byText) {
 		t.a.Talk("protection of %s: %s", cli.CountOf(counts[p], "file"), cli.OneLine(o.describe(p)))
 	}
-	return refuseMisses(slices.Sorted(maps.Values(misses))...)
-}
-
-// refuseMissInLane refuses a key that narrowly misses a binding of home. The lane's own vault has no bindings.
-func refuseMissInLane(ctx context.Context, v target.Ledger, key []byte, f target.Filing) error {
-	if len(key) == 0 || !target.InLane(v) {
-		return nil
+	if len(misses) > 0 {
+		return errreason.NeedsClass.Errorf("%w: nothing was stored: %s", graven.ErrDenied, strings.Join(slices.Sorted(maps.Values(misses)), "; "))
 	}
-	rules, err := target.Rules(ctx, v)
-	if miss := outlookOf(v, rules, f).miss(key, rules.NearMiss(key)); miss != "" {
-		return refuseMisses(miss)
-	}
-	return err
-}
-
-func refuseMisses(misses ...string) error {
-	if len(misses) == 0 {
-		return nil
-	}
-	return errreason.NeedsClass.Errorf("%w: nothing was stored: %s", graven.ErrDenied, strings.Join(misses, "; "))
+	return nil
 }

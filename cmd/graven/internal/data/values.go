@@ -65,9 +65,6 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 		if err := askFiling(v, id, key, f); err != nil {
 			return err
 		}
-		if err := refuseMissInLane(ctx, v, key, f); err != nil {
-			return err
-		}
 		if err := in.open(ctx, a); err != nil {
 			return err
 		}
