@@ -73,7 +73,7 @@ func (l *Lane) checkFiling(ctx context.Context, tx *Tx) error {
 	for i, op := range tx.Ops {
 		switch b := rules.Binding(op.Key); {
 		case op.Kind == record.OpIf, isReason(op):
-		case b.Class == "":
+		case b.Class == "" && op.Kind != record.OpPut:
 			unbound = true
 		case op.Kind != record.OpDelete || explained && b.Encrypted:
 			if err := l.CheckValue(ctx, tx.Class, op.Key); err != nil {

@@ -89,8 +89,7 @@ func newHistory(t *testing.T, seed uint64, events map[string]int) *history {
 func (h *history) setClass(name string) {
 	c := retention.Class{Name: filing{class: name}.className(), Mode: retention.Governance, Encrypt: classes[name].encrypt, Closed: h.closed}
 	c.Keep.Seconds = int64(classes[name].keep / time.Second)
-	_, err := h.Vault.Retention().SetClass(h.T.Context(), c, retentiontest.By)
-	h.Must(err)
+	h.SetClass(c)
 }
 
 func (h *history) run(encryptsDefault bool) {
@@ -177,7 +176,7 @@ func (h *history) write(by way, w write) {
 		refusal = "encrypt"
 	case refusal == "" && implied && by.name == "client" && (!f.encrypted() || !h.everBound):
 		refusal = "must name that class"
-	case implied && stagesBlindly:
+	case stagesBlindly && (implied || w.class == "" && h.defaultClass == encryptedMain && !f.encrypted()): // it must name the class
 		large = false
 	}
 	secret := h.newSecret(value{filing: f, key: w.key})

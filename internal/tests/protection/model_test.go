@@ -280,9 +280,13 @@ func (m *model) fates(r retention.ShredRequest) (fates map[string]string, blocke
 // leavesData reports whether a request is for all of a subject, some of whose own values stay readable.
 func (m *model) leavesData(r retention.ShredRequest) bool {
 	isTheirs := func(v *value) bool { return v.subject == r.DataSubject }
-	return !r.Expired && !r.Partial && slices.ContainsFunc(m.leftReadable(r.DataSubject), func(v *value) bool {
+	hasRows := slices.ContainsFunc(m.values, func(v *value) bool { return v.table != nil && isTheirs(v) })
+	looksLikeCopy := func(v *value) bool { // both tables have the same columns
+		return hasRows && v.table != nil && !v.table.personal && !v.gone && personOf(v.row) == r.DataSubject
+	}
+	return !r.Expired && !r.Partial && (slices.ContainsFunc(m.values, looksLikeCopy) || slices.ContainsFunc(m.leftReadable(r.DataSubject), func(v *value) bool {
 		return !v.companion && (v.subject == "" || v.table == nil && !slices.ContainsFunc(m.versions(v.key), isTheirs))
-	})
+	}))
 }
 
 // leftReadable returns the versions of a subject's keys and rows that no erasure reaches, and their reasons. A key is theirs
