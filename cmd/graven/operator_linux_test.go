@@ -188,11 +188,14 @@ func (o *operator) addTexts(readable map[string]bool, w *graven.View, key []byte
 		if o.check(err); !e.Live {
 			continue
 		}
-		value, err := w.Bytes(e)
-		if !errors.Is(err, graven.ErrErased) {
-			o.check(err)
+		value, err := w.Value(e)
+		if errors.Is(err, graven.ErrErased) {
+			continue
 		}
-		for _, text := range operatorText.FindAll(value, -1) {
+		o.check(err)
+		content, err := value.Bytes()
+		o.check(err)
+		for _, text := range operatorText.FindAll(content, -1) {
 			readable[string(text)] = true
 		}
 	}
