@@ -20,13 +20,14 @@ const everyOption = `
 fullnameOverride: a234567890123456789012345678901234567890
 image: {digest: "sha256:0000000000000000000000000000000000000000000000000000000000000000"}
 imagePullSecrets: [{name: pull}]
-secrets: {token: "1", tls: "true", tlsCAKey: tls.crt, passphrase: p, masterKey: m}
+secrets: {token: "1", tls: "true", tlsCAKey: tls.crt, passphrase: p, masterKey: m, recoveryKey: r}
+serviceAccountName: ledger
 sql: {enabled: true}
 debug: {enabled: true}
 url: https://ledger.example.com
 service: {type: LoadBalancer, annotations: {a: b}}
 store: {storageClass: fast}
-backup: {verify: true, withKeys: true, keyringClaim: keyring, storageClass: slow, deadlineSeconds: 2000000}
+backup: {verify: true, storageClass: slow, deadlineSeconds: 2000000}
 antiAffinity: preferred
 podSecurityContext: {fsGroup: 1000650000}
 nodeSelector: {disk: ssd}
@@ -50,7 +51,7 @@ func TestManifests(t *testing.T) {
 		"one, all set":    {everyOption, "store: {origin: example.com/main}"},
 		"five, all set":   {everyOption, "{replicas: 5, podDisruptionBudget: {maxUnavailable: 2}}"},
 		"maintenance":     {everyOption, "{replicas: 3, maintenance: {pod: 2, createClaim: true, commands: [[check], [status], [key]]}}"},
-		"public CA":       {"{secrets: {tlsCAKey: ''}, backup: {existingClaim: b, tokenSecret: auditor}}"},
+		"public CA":       {"{secrets: {tlsCAKey: ''}, backup: {existingClaim: b, tokenSecret: auditor, ledgerOnly: true}}"},
 		"only the server": {"{backup: {enabled: false}, podDisruptionBudget: {enabled: false}, store: {create: false}}"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -65,6 +66,9 @@ func TestManifests(t *testing.T) {
 			pods := []core.PodTemplateSpec{r.servers.Spec.Template}
 			if r.backup != nil {
 				pods = append(pods, r.backup.Spec.JobTemplate.Spec.Template)
+			}
+			if r.creation != nil {
+				pods = append(pods, r.creation.Spec.Template)
 			}
 			if r.maintenance != nil {
 				pods = append(pods, r.maintenance.Spec.Template)
@@ -144,10 +148,25 @@ func TestClusterCanFormAndGrow(t *testing.T) {
 	}
 }
 
+func TestOnlyTheFirstInstallCreatesAStore(t *testing.T) {
+	t.Parallel()
+	first := render(t, "serviceAccountName: ledger")
+	if pod := first.servers.Spec.Template.Spec; first.creation == nil || len(pod.InitContainers) > 0 || pod.ServiceAccountName != "ledger" {
+		t.Errorf("the first install has the Job %v and the pod %v", first.creation, pod)
+	}
+	for name, r := range map[string]*release{
+		"an upgrade": renderAs(t, true), "a cluster": render(t, "replicas: 3"), "a restore": render(t, "maintenance: {commands: [[check]]}"),
+	} {
+		if r.creation != nil {
+			t.Errorf("%s creates a store", name)
+		}
+	}
+}
+
 func TestSettings(t *testing.T) {
 	t.Parallel()
-	r := render(t, "settings: {archive: 's3://records/a b', console: false, queue: 20000000, rate: 0.5, recovery-key: [/a, /b]}")
-	want := []string{"--archive=s3://records/a b", "--console=false", "--queue=20000000", "--rate=0.5", "--recovery-key=/a", "--recovery-key=/b"}
+	r := render(t, "settings: {archive: 's3://records/a b', console: false, key-backup: /k, queue: 20000000, rate: 0.5, recovery-key: [/a, /b]}")
+	want := []string{"--archive=s3://records/a b", "--console=false", "--key-backup=/k", "--queue=20000000", "--rate=0.5", "--recovery-key=/a", "--recovery-key=/b"}
 	args := r.servers.Spec.Template.Spec.Containers[0].Args
 	if !slices.Equal(args[len(args)-len(want):], want) {
 		t.Errorf("the arguments are %q", args)
@@ -169,10 +188,10 @@ func TestBadValues(t *testing.T) {
 		"podSecurityContext: {fsGroup: null}":     "fsGroup",
 		"maintenance: {commands: [check]}":        "commands",
 		"maintenance: {pod: 1}":                   "numbered 0 to 0",
-		"backup: {keyringClaim: graven-backup}":   "shredded keys",
+		"settings: {archive: 's3://records'}":     "holds no keys",
 		"podLabels: {app.kubernetes.io/name: db}": "podLabels must not set",
 
-		"backup: {withKeys: true, tokenSecret: t}":                "has no effect",
+		"backup: {tokenSecret: t}":                                "saves no keys",
 		"{replicas: 3, store: {origin: o}}":                       "only to a single server",
 		"{replicas: 4, podDisruptionBudget: {maxUnavailable: 2}}": "at most 1 are down",
 	} {

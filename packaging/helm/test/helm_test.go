@@ -30,6 +30,7 @@ type release struct {
 	client, headless *core.Service
 	budget           *policy.PodDisruptionBudget
 	backup           *batch.CronJob
+	creation         *batch.Job
 	maintenance      *batch.Job
 	claims           []*core.PersistentVolumeClaim
 	notes            string
@@ -68,12 +69,18 @@ func helm(t *testing.T, values []string, args ...string) (string, error) {
 // repeated and wrongly typed fields.
 func render(t *testing.T, values ...string) *release {
 	t.Helper()
+	return renderAs(t, false, values...)
+}
+
+// renderAs is render for the first install, or for an upgrade.
+func renderAs(t *testing.T, upgrade bool, values ...string) *release {
+	t.Helper()
 	// helm template leaves out the notes, so a copy of the chart has them in a ConfigMap.
 	dir := t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS(chart)))
 	const notes = `{apiVersion: v1, kind: ConfigMap, metadata: {name: notes}, data: {text: {{ include "graven/templates/NOTES.txt" . | toJson }} }}`
 	must(t, os.WriteFile(filepath.Join(dir, "templates", "notes.yaml"), []byte(notes), 0o600))
-	out, err := helm(t, values, "template", "graven", dir)
+	out, err := helm(t, values, "template", "graven", dir, fmt.Sprint("--is-upgrade=", upgrade))
 	must(t, err)
 
 	r := &release{}
@@ -91,7 +98,11 @@ func render(t *testing.T, values ...string) *release {
 		case "batch/v1 CronJob":
 			r.backup = decode[batch.CronJob](t, document)
 		case "batch/v1 Job":
-			r.maintenance = decode[batch.Job](t, document)
+			if job := decode[batch.Job](t, document); strings.HasSuffix(job.Name, "-init") {
+				r.creation = job
+			} else {
+				r.maintenance = job
+			}
 		case "v1 PersistentVolumeClaim":
 			r.claims = append(r.claims, decode[core.PersistentVolumeClaim](t, document))
 		case "v1 ConfigMap":

@@ -132,9 +132,8 @@ func TestOneNode(t *testing.T) {
 	}
 
 	s.loseVolume(0)
-	s.install("store: {create: false}")
 	s.start(0).expectFailure("graven init")
-	s.maintain("maintenance: {commands: [[restore, /backup/ledger]]}")
+	s.maintain("maintenance: {commands: [[restore, /backup/ledger, --ledger-only]]}")
 	s.install()
 	s.startAll()
 	c.expect("first", "second")
@@ -145,8 +144,7 @@ func TestOneNode(t *testing.T) {
 func TestRestoreWithKeysAndGrow(t *testing.T) {
 	s := newSite(t)
 	s.secrets["keys"] = map[string][]byte{"passphrase": []byte("correct horse\n"), "master-key": []byte(strings.Repeat("ab", 32))}
-	s.provision("keyring")
-	const values = "{secrets: {passphrase: keys, masterKey: keys}, backup: {withKeys: true, keyringClaim: keyring}}"
+	const values = "{secrets: {passphrase: keys, masterKey: keys}}"
 	s.install(values)
 	s.startAll()
 	c := s.newClient()
@@ -167,7 +165,7 @@ func TestRestoreWithKeysAndGrow(t *testing.T) {
 
 func TestThreeNodes(t *testing.T) {
 	s := newSite(t)
-	s.install("replicas: 3")
+	s.install("{replicas: 3, backup: {ledgerOnly: true}}")
 	s.createTickets()
 	s.startAll()
 	for _, p := range s.pods {
@@ -219,7 +217,7 @@ func TestThreeNodes(t *testing.T) {
 	for i := range 3 {
 		s.loseVolume(i)
 	}
-	s.maintain("maintenance: {createClaim: true, commands: [[restore, /backup/ledger], [check]]}")
+	s.maintain("maintenance: {createClaim: true, commands: [[restore, /backup/ledger, --ledger-only], [check]]}")
 	s.install()
 	s.startAll()
 	c.expect("without 1", "without 2")

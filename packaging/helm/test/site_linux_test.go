@@ -76,6 +76,7 @@ func newSite(t *testing.T) *site {
 	s := &site{t: t, dir: dir, pods: map[int]*server{}, secrets: map[string]map[string][]byte{
 		"graven-token": {"token": []byte(rand.Text() + "\n")},
 		"graven-tls":   certificate(t),
+		"recovery":     recoveryFile(t, "pub"), "private-recovery-key": recoveryFile(t, "key"),
 	}}
 	// Holding a port on 127.0.0.1 keeps other tests from choosing it for their pods.
 	var ports []any
@@ -94,8 +95,15 @@ func newSite(t *testing.T) *site {
 	if os.Geteuid() != 0 {
 		group = os.Getegid()
 	}
-	s.values = fmt.Sprintf("{ports: {api: %d, peer: %d, sql: %d, debug: 1024}, podSecurityContext: {fsGroup: %d}, drainSeconds: 0}", append(ports, group)...)
+	s.values = fmt.Sprintf("{ports: {api: %d, peer: %d, sql: %d, debug: 1024}, podSecurityContext: {fsGroup: %d}, drainSeconds: 0, secrets: {recoveryKey: recovery}}", append(ports, group)...)
 	return s
+}
+
+// recoveryFile returns a Secret with one half of the recovery key that the command's tests use.
+func recoveryFile(t *testing.T, half string) map[string][]byte {
+	text, err := os.ReadFile(repository + "/cmd/graven/testdata/recovery/test." + half)
+	must(t, err)
+	return map[string][]byte{"recovery." + half: text}
 }
 
 func (s *site) newDir() string {
@@ -108,9 +116,13 @@ func (s *site) newDir() string {
 // install renders the chart and provisions its claims. Running pods are left as they are.
 func (s *site) install(values ...string) {
 	s.t.Helper()
-	s.release = render(s.t, append([]string{s.values}, values...)...)
+	s.release = renderAs(s.t, s.release != nil, append([]string{s.values}, values...)...)
 	for _, claim := range s.release.claims {
 		s.provision(claim.Name)
+	}
+	if job := s.release.creation; job != nil {
+		s.provision("store-graven-0")
+		s.runJob(job.Spec.Template)
 	}
 }
 

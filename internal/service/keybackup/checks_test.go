@@ -1,0 +1,129 @@
+package keybackup
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
+	"graven/record/retention"
+)
+
+func TestARotationDirectlyAfterTheCopiedLedger(t *testing.T) {
+	f := newFixture(t)
+	copied := f.Vault.View().Size()
+	must(f.Vault.Rotate(f.ctx))
+	at := (*vault.Vault)(f.Vault).View().Authority().Seq
+	if at != copied {
+		t.Fatalf("the rotation is record %d, expected %d", at, copied)
+	}
+	for size, want := range map[uint64]error{at: ErrRotated, at + 1: nil} {
+		if _, err := SaveInBackup(f.ctx, f.Vault, f.place, f.to, size); !errors.Is(err, want) {
+			t.Errorf("a ledger of size %d: got %v, expected %v", size, err, want)
+		}
+	}
+}
+
+func TestUnsavedKeys(t *testing.T) {
+	f := newFixture(t)
+	expect := func(signingCopied bool, want string) {
+		t.Helper()
+		if got := must(Unsaved(f.Vault, signingCopied)); got != want {
+			t.Errorf("the unsaved keys are %q, expected %q", got, want)
+		}
+	}
+	expect(false, "data keys and signing keys")
+	expect(true, "data keys")
+	f.save()
+	expect(false, "")
+	must(f.Vault.Rotate(f.ctx))
+	expect(false, "signing keys")
+	f.save()
+	f.Reopen() // a run of the process begins a file of its own
+	f.add("dan")
+	expect(false, "data keys")
+
+	// A vault without its keyring has nothing unsaved to count, but its values are lost.
+	if got := must(Unsaved(f.ledgerCopy(graven.Options{}).Vault, true)); got != "data keys" {
+		t.Errorf("without a keyring, the unsaved keys are %q", got)
+	}
+}
+
+func TestARecoveryKeyIsDroppedOnlyOnRequest(t *testing.T) {
+	f := newFixture(t)
+	f.save()
+	key, other := newRecoveryKey()
+	both := must(ParseRecipients([]byte(strings.Join(slices.Concat(f.to.PublicKeys(), other.PublicKeys()), "\n"))))
+	if _, err := Save(f.ctx, f.Vault, f.place, other); !errors.Is(err, ErrDropsKey) || !f.opens(f.place, f.key) || f.opens(f.place, key) {
+		t.Errorf("another key: %v", err)
+	}
+	must(Save(f.ctx, f.Vault, f.place, both))
+	_, _, err := Remember(f.Store, other)
+	f.Must(err)
+	if err := CheckRecipients(f.ctx, f.Vault, f.place, must(Known(f.Store))); !errors.Is(err, ErrDropsKey) {
+		t.Errorf("the store's key, for a separate place with two: %v", err)
+	}
+	if must(Save(f.ctx, f.Vault, f.place, other.Replacing())); f.opens(f.place, f.key) || !f.opens(f.place, key) {
+		t.Error("the requested replacement did not happen")
+	}
+}
+
+func TestDropRemoved(t *testing.T) {
+	f := newFixture(t)
+	f.save()
+	before := string((*vault.Vault)(f.Vault).View().Note())
+	f.add("cy")
+	f.save()
+	end := retention.End{Vault: "main", ID: f.Vault.ID().String(), Removed: f.Vault.View().Size(), Checkpoint: string((*vault.Vault)(f.Vault).View().Note())}
+	shorter, mirror := end, end
+	shorter.Checkpoint, mirror.Removed = before, 0
+	for name, c := range map[string]struct {
+		end     retention.End
+		claim   Claim
+		guest   bool
+		dropped bool
+		want    error
+	}{
+		"the owner":                 {end: end, claim: Claim{Sole: true}, dropped: true},
+		"a copy":                    {end: end, want: graven.ErrConflict},
+		"a shared place":            {end: end, claim: Claim{Sole: true}, guest: true, want: graven.ErrConflict},
+		"a shorter history":         {end: shorter, claim: Claim{Sole: true}, want: graven.ErrConflict},
+		"a take-over":               {end: shorter, claim: Claim{TakeOver: true}, guest: true, dropped: true},
+		"a mirror without a record": {end: mirror, claim: Claim{Sole: true}},
+	} {
+		place := f.place.clone()
+		if c.guest {
+			f.Must(vaultFiles{place, end.ID}.update(f.ctx, datakeys.OwnerFile, func(file *file) error {
+				o := ownerOf(*file)
+				o.Guests = []datakeys.Guest{{Shared: 2}}
+				return putOwner(file, o)
+			}))
+		}
+		err := DropRemoved(f.ctx, place, &c.end, c.claim)
+		hasKeys := slices.ContainsFunc(slices.Collect(maps.Values(place.files)), func(text string) bool { return strings.Contains(text, "\nage ") })
+		if !errors.Is(err, c.want) || hasKeys == c.dropped {
+			t.Errorf("%s: got %v, and keys are left: %v", name, err, hasKeys)
+		}
+	}
+}
+
+func TestALaggingNodeAdvisesNoWriteOff(t *testing.T) {
+	f := newFixture(t)
+	for _, id := range must((*vault.Vault)(f.Vault).Ledger().DataKeys.Batches()) {
+		f.Must(f.dir().Discard(id.Path()))
+	}
+	for _, want := range []error{errNoBatch, errBatchLags} {
+		f.Options.ReadOnly = true
+		f.Reopen()
+		_, err := Save(f.ctx, f.Vault, f.place.clone(), f.to)
+		if !errors.Is(err, want) || strings.Contains(err.Error(), "write-off") != errors.Is(want, graven.ErrNoKey) {
+			t.Errorf("got %v, expected %v", err, want)
+		}
+		_ = f.Disk.Mkdir(vaultdir.ClusterName, false) // it exists in the second round
+	}
+}
