@@ -112,6 +112,7 @@ func (b shared) adopted() *fixture {
 	other := b.restored()
 	b.Clock.Pass(time.Second)
 	other.Adopt()
+	must(other.Vault.Retention().ConfirmHolds(b.ctx, retentiontest.By))
 	return other
 }
 

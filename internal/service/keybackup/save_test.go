@@ -177,6 +177,7 @@ func TestChangingTheRecoveryKey(t *testing.T) {
 	f.save()
 	a, b := must(age.GenerateX25519Identity()), must(age.GenerateX25519Identity())
 	f.to = must(ParseRecipients(fmt.Appendf(nil, "\ufeff# two keys\r\n %v \r\nPublic key: %v", a.Recipient(), b.Recipient())))
+	f.to = f.to.Replacing()
 	f.save()
 	if _, err := Vaults(f.ctx, f.place, Identities{f.key}); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("the old key gives %v", err)
