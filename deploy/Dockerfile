@@ -28,8 +28,6 @@ ENV GRAVEN_STORE=/store
 # files have no names, so they vanish when the process ends. A subdirectory would not
 # work, because it would be missing from existing volumes and from bind mounts.
 ENV TMPDIR=/store
-# A cluster node that is cut off stops trusting its grants after this time. A single server ignores it.
-ENV GRAVEN_MAX_GRANT_AGE=1m
 VOLUME /store
 EXPOSE 7410
 ENTRYPOINT ["/graven"]

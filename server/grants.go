@@ -248,9 +248,11 @@ func (g Grant) PutAs(ctx context.Context, v *graven.Vault, by retention.Change) 
 func (g Grant) checkTablesMatter() error {
 	everywhere := g.RoleActions()
 	for _, t := range g.Tables {
-		if !slices.ContainsFunc(t.Actions, func(action string) bool { return !slices.Contains(everywhere, action) }) {
-			return invalid("table %q: the roles already allow %s on every table, so naming this one limits nothing; leave out the roles, or the table",
-				t.Table, strings.Join(t.Actions, ", "))
+		if len(t.Actions) == len(TableActions()) && len(everywhere) < len(t.Actions) { // "all" asks for more than the roles give
+			continue
+		}
+		if i := slices.IndexFunc(t.Actions, func(action string) bool { return slices.Contains(everywhere, action) }); i >= 0 {
+			return invalid("table %q: the roles already allow %s on every table, so naming it here limits nothing; leave out the role, or that action", t.Table, t.Actions[i])
 		}
 	}
 	return nil

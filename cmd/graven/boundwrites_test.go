@@ -196,7 +196,7 @@ func TestLaneMergeWithoutRetentionService(t *testing.T) {
 		}
 		return missing
 	})
-	code, out, said := runWords(t, "lane", "merge", lane.dir, "--server", home.listening.URL, "--log-key", home.key, "--token-file", home.tokenFile)
+	code, out, said := runWords(t, "lane", "merge", lane.dir, "--vkey", logKeyOf(lane), "--server", home.listening.URL, "--log-key", home.key, "--token-file", home.tokenFile)
 	if code != cli.ExitOK || !strings.Contains(out, "1 conflict") {
 		t.Errorf("exit code %d: %s%s", code, out, said)
 	}

@@ -164,7 +164,7 @@ func wantLinks(t *testing.T, want string, words ...string) {
 // forkEvidence returns the name of the saved evidence, without its extension.
 func forkEvidence(t *testing.T) string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(envOf(t).Get("XDG_STATE_HOME"), "graven/*/main/checkpoint.fork-*.known"))
+	names, err := filepath.Glob(filepath.Join(envOf(t).Get("XDG_STATE_HOME"), "graven/logs/*/checkpoint.fork-*.known"))
 	if err != nil || len(names) != 1 {
 		t.Fatalf("evidence: %q, %v", names, err)
 	}

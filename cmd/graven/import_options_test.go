@@ -23,13 +23,13 @@ func TestImportUsage(t *testing.T) {
 	l.ok("put precious")
 	for line, says := range map[string]string{
 		"import d --exclude [a":                             "unclosed",
-		"import d --exclude=":                               "expected a name",
+		"import d --exclude=":                               "--exclude is empty",
 		"import d --exclude !keep":                          "negation",
 		"import d --type=":                                  "--type",
 		"import d --type " + strings.Repeat("x", 256):       "255 bytes",
 		"import d --type application/vnd.graven.tree+jsonl": "reserved",
 		"import d --delete --prefix pre":                    "ends with /",
-		"import d --delete --prefix=":                       "entire vault",
+		"import d --delete --prefix=":                       "--prefix is empty",
 		"import d --delete":                                 "all of them would be deleted",
 		"export out --tlog --no-metadata":                   "--no-metadata",
 		"get precious --op 0":                               "--record",

@@ -175,7 +175,7 @@ func TestSettingRules(t *testing.T) {
 		{"serve --config", "", "check = true", "", "unknown setting"},
 
 		{"serve", "", "max-grant-age = 60000000000\nsql-read-committed = 1\nshred-every = 0\nsigner-socket = 's'", "max-grant-age=1m0s", ""},
-		{"get", "", "server = 'https://ledger.example'", "", "sends this command to"},
+		{"get", "", "server = 'https://ledger.example'", "", "would send this command"},
 		{"serve", "", "listen = ':7410'", "", "not a loopback address"},
 		{"serve", "", "[serve]\npassphrase-command = ['x']", "", "would run it"},
 		{"ingest", "", "[ingest]\nserver = 'https://ledger.example'", "", "cannot set"},

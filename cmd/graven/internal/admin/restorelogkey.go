@@ -24,7 +24,7 @@ func (r *restoreRun) applyKey(o *graven.RestoreOptions) {
 }
 
 // noteCoverage records whether a key has vouched for the vault that was restored last.
-func (r *restoreRun) noteCoverage(v *graven.RestoreReport, _ graven.RestoreOptions) {
+func (r *restoreRun) noteCoverage(v *graven.RestoreReport) {
 	if r.key == nil {
 		return
 	}
@@ -37,7 +37,11 @@ func (r *restoreRun) noteCoverage(v *graven.RestoreReport, _ graven.RestoreOptio
 
 // concludeKey returns an error if a trusted log is missing, and another has its place.
 func (r *restoreRun) concludeKey() error {
-	if len(r.uncovered) == 0 || len(r.errs) > 0 || len(r.key.Keys) == 1 { // the first vault has used a single key
+	if len(r.uncovered) == 0 {
+		return nil
+	}
+	r.key.NoteUncovered(r.uncovered...)
+	if len(r.errs) > 0 || len(r.key.Keys) == 1 { // the first vault has used a single key
 		return nil
 	}
 	return r.key.Conclude(slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return slices.Contains(r.uncovered, name) }), r.uncovered)

@@ -91,6 +91,26 @@ func (c *Config) UnreadFile() string {
 	return own
 }
 
+// UnreadProtection returns a setting of [Config.UnreadFile] that protects keys or names the trusted one, if no flag or
+// other setting takes its place, and otherwise "".
+func (c *Config) UnreadProtection(ctx context.Context) string {
+	file := c.UnreadFile()
+	if file == "" {
+		return ""
+	}
+	values, _ := parseSettings(ctx, file) // a file that cannot be parsed has never protected anything
+	given := map[string]bool{
+		"passphrase-file": c.Passphrase().Given(), "master-key-file": c.MasterKey().Given(),
+		"signer-socket": c.SignerSocket != "", "log-key": c.LogKey != "",
+	}
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if values[name] != nil && !given[name] {
+			return name
+		}
+	}
+	return ""
+}
+
 // readSettings returns the levels of a file by their scope. It checks the names in the tables of all services.
 func readSettings(cmd *cobra.Command, name string, inStore bool) (map[string]settingSource, error) {
 	values, err := parseSettings(cmd.Context(), name)

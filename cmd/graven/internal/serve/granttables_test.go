@@ -182,9 +182,9 @@ func TestGrantChangesUnderAConnection(t *testing.T) {
 		{"read", "a=delete", "yyyy"},
 		{"read", "b=all", "ynyy"},
 		{"", "public.*=delete", "nynn"},
-		{"admin", "b=select", "yyyy"},
+		{"admin", "", "yyyy"},
 	} {
-		grant(step.roles, step.table)
+		grant(step.roles, strings.Fields(step.table)...)
 		for i, text := range statements {
 			if err := c.ExecPrepared(t.Context(), text, nil, nil, nil).Read().Err; (err == nil) != (step.allowed[i] == 'y') {
 				t.Errorf("roles %q and %s: %s: %v", step.roles, step.table, text, err)

@@ -24,7 +24,7 @@ func (o *serveOptions) idleFlags(f *pflag.FlagSet, conf *cli.Config) []string {
 		return nil // the supervisor has printed them
 	}
 	tenants := o.tenants != ""
-	// The units and the image have this setting for every server.
+	// A setting may be shared by all servers.
 	limitsGrants := f.Changed("max-grant-age") && conf.Origin("max-grant-age") == ""
 	return notesWhere(map[string]bool{
 		"--s3-domain has no effect without --s3-listen":                                       f.Changed("s3-domain") && o.s3Listen == "",

@@ -37,8 +37,12 @@ func proveCustody(ctx context.Context, a *cli.App, v target.Ledger, w target.Vie
 	if err != nil {
 		return target.Answered(err)
 	}
-	file, demands := chain.Encode(), ""
+	file, demands, write := chain.Encode(), "", cli.WriteFile
 	if custody.NeedsValue(holdings) {
+		write = cli.WritePrivateFile
+		if o.out == "" {
+			a.KeepOutputPrivate()
+		}
 		a.Talk("note: a vault in the chain encrypts the value, so a verifier needs the value too. The file has the key of each encrypted copy.")
 		demands = " --value DATA"
 	}
@@ -46,7 +50,7 @@ func proveCustody(ctx context.Context, a *cli.App, v target.Ledger, w target.Vie
 		file = saved.Armor(file)
 	}
 	if o.out != "" {
-		if err := cli.WriteFile(ctx, o.out, cli.BytesTo(file)); err != nil {
+		if err := write(ctx, o.out, cli.BytesTo(file)); err != nil {
 			return err
 		}
 		a.Talk("%s: %d bytes, %s; verify it with the key of %s: graven verify %s --vkey @FILE --subject %s%s", cli.OneLine(o.out), len(file),

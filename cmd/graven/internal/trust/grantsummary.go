@@ -14,9 +14,6 @@ import (
 func describeGrant(a *cli.App, g server.Grant, earlier []server.Grant, expires string) {
 	a.Talk("Record %d grants access to %s.", g.Seq, cli.OneLine(g.Credential))
 	a.Talk("  %s", cli.OneLine(grantSummary(g)))
-	if len(g.Tables) > 0 && len(g.RoleActions()) > 0 {
-		a.Talk("note: %s; --table does not narrow them", rolesInSQL(g))
-	}
 	if strings.TrimLeft(expires, "0123456789") == "m" {
 		a.Talk("note: m stands for minutes; for months, write --expires %so", expires)
 	}

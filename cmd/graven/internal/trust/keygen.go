@@ -104,8 +104,8 @@ func (o *keygenOptions) check(a *cli.App, cmd *cobra.Command) error {
 		return cli.Usage("the flags --transit-… require --from with the URL of a Transit key")
 	}
 	for _, name := range []string{"passphrase-file", "passphrase-command"} {
-		if value, _ := cmd.Flags().GetString(name); value != "" && !o.encrypt {
-			a.Talk("note: --%s has no effect on graven keygen without --encrypt", name)
+		if cmd.Flags().Changed(name) && !o.encrypt {
+			return cli.Usage("--%s would not protect the new key; add --encrypt for a signing key, or leave it out", name)
 		}
 	}
 	return cli.RefuseEmpty(cmd, "from")

@@ -182,7 +182,7 @@ func proveReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) err
 	}
 	keys = slices.Concat(keys, reads.GapKeys(), failed)
 	return withReads(ctx, a, func(w readView) error {
-		if err := errors.Join(cli.Outside("--prove", filepath.Dir(o.proofs)), os.Mkdir(o.proofs, 0o777)); err != nil {
+		if err := errors.Join(cli.Outside("--prove", filepath.Dir(o.proofs)), os.Mkdir(o.proofs, 0o700)); err != nil {
 			return err
 		}
 		events := map[uint64]bool{} // by record, because equal events share a file
