@@ -47,7 +47,7 @@ func (c *coverage) take(a *cli.App, list target.VaultList) {
 
 // compareWithKey compares the vaults to work on with the user's verifier key.
 func (c *coverage) compareWithKey(ctx context.Context, a *cli.App) error {
-	if a.Conf.LogKeySetting == "" && slices.Contains(c.names, a.Conf.Vault) { // a flag is about the chosen vault
+	if slices.Contains(c.names, a.Conf.Vault) && len(c.names) > 1 { // a key is required for the chosen vault
 		if err := target.CompareStore(ctx, a); err != nil {
 			return err
 		}

@@ -37,8 +37,8 @@ func checkCommand(a *cli.App) *cobra.Command {
 			"GRAVEN_VAULT and the vault setting do not narrow a check. A vault that was backed up, and has vanished\n" +
 			"without a removal, is damage.\n\n" +
 			"Without --vkey, GRAVEN_LOG_KEY or the setting log-key, a check shows only that each vault agrees with\n" +
-			"itself. A key must have signed the log whose origin it names, and --vkey also requires that this log\n" +
-			"is there. A warning names the vaults of other logs.\n\n" +
+			"itself. With one key or a list, it fails if a trusted log is missing and another has its place. A\n" +
+			"note names the vaults that have no key in the list.\n\n" +
 			"The exit code is 0 if everything is intact or was rebuilt, and 1 if damage remains. See\n" +
 			"\"graven help exit-codes\" for the other codes." +
 			cli.Details +

@@ -73,8 +73,8 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"Each vault is verified before it appears in the store: file hashes, log lines, root hashes, blocks,\n" +
 			"values, states and the checkpoint's signature. A vault that is damaged, incomplete or missing from\n" +
 			"the backup is reported and not restored; the others are.\n\n" +
-			"With --vkey, the vault that --vault names, or else the backup's first vault, must belong to the log\n" +
-			"with that verifier key. GRAVEN_LOG_KEY and the setting log-key apply to the vault whose log they name.\n\n" +
+			"With --vkey, GRAVEN_LOG_KEY or the setting log-key, the vault that --vault names, or else the backup's\n" +
+			"first vault, must have one of the given keys. Each other key applies to the vault whose log it names.\n\n" +
 			"If the keys are in another place than SOURCE, such as a server's key backup, name it with --key-backup.\n" +
 			"The passphrase or master key that you give protects the keys in the new store. The command says\n" +
 			"which encrypted values are readable, erased or without a key.\n\n" +

@@ -145,6 +145,9 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	r.progress.Begin(name)
 	var backup graven.BackupInfo
 	o := r.selected.Options(name, r.demandedKey(), &backup)
+	if slices.Index(r.selected.Names, name) == len(r.removed) { // all before it were removed, so it is the first
+		o.VKey = r.demandedKey()
+	}
 	err := r.vault(ctx, restore, o)
 	switch {
 	case err == nil && backup.Vault != name && o.StoredAs == "":
@@ -152,8 +155,6 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	case err == nil:
 	case endsCommand(ctx, err), errors.Is(err, restoring.ErrNoKeys) && len(r.restored) == 0:
 		return err
-	case errors.Is(err, restoring.ErrRemoved) && o.VKey != "":
-		return cli.WithHint(err, fmt.Sprintf("Nothing was restored, because --vkey applies to vault %s. Give the key of another vault in GRAVEN_LOG_KEY.", name))
 	case errors.Is(err, restoring.ErrRemoved):
 		r.removed = append(r.removed, name)
 		r.a.Talk("note: vault %s was removed from its store, and is left out", name)
@@ -232,7 +233,7 @@ func (r *restoreRun) vault(ctx context.Context, restore restoreFunc, o graven.Re
 		"vault": v.Vault, "id": v.ID, "origin": v.Origin, "size": v.Size, "root": v.Root.String(), "files": v.Files, "bytes": v.Bytes,
 		"vkeys": v.VKeys, "keys": v.Keys, "writable": false,
 	}, fmt.Sprintf("ok: vault %s, size %d, root %v; log key %s", v.Vault, v.Size, v.Root, v.VKeys[0]))
-	r.noteCoverage(v, o)
+	r.noteCoverage(v)
 	r.partial.report(r, v)
 	return nil
 }
@@ -265,12 +266,6 @@ func (r *restoreRun) finish(ctx context.Context) error {
 			if !r.a.Conf.VaultGiven {
 				r.shortfall(restoring.MissingLedgers([]string{name}, slices.Concat(r.failed, r.removed))...)
 			}
-		}
-	}
-	if r.demandedKey() != "" && r.several {
-		others := slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return name == r.selected.Names[0] })
-		if len(others) > 0 {
-			r.a.Talk("note: --vkey applies to vault %s only. Compare the log key of each other vault with your own copy: %s", r.selected.Names[0], strings.Join(others, ", "))
 		}
 	}
 	if len(r.mirrors) > 0 {
