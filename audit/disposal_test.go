@@ -7,6 +7,7 @@ import (
 
 	"graven"
 	"graven/audit"
+	"graven/internal/format/retain"
 	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/record/retention"
@@ -18,10 +19,10 @@ func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
 	l, ctx := newLedger(t), t.Context()
 	admin := l.vault.Retention()
 	brief := retention.Class{Name: "brief", Keep: retention.Period{Seconds: 1}, Mode: retention.Compliance}
-	must(admin.SetClass(ctx, brief, officer))
+	must(admin.SetClass(retain.DecliningFreeing(ctx), brief, officer))
 	later := brief
 	later.Name = "later"
-	must(admin.SetClass(ctx, later, officer))
+	must(admin.SetClass(retain.DecliningFreeing(ctx), later, officer))
 	l.setClass("people", "none")
 	l.putIn("brief", "", "a")
 	l.put("a") // the same bytes in a class that stays do not keep the first version
@@ -39,13 +40,14 @@ func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
 	expired := time.Now().Add(time.Second)
 	l.putIn("people", "dave", "c")
 	brief.Closed = true
-	must(admin.SetClass(ctx, brief, officer))
+	override := retention.Change{Actor: officer.Actor, Reason: "it may have expired", Override: true}
+	must(admin.SetClass(retain.DecliningFreeing(ctx), brief, override))
 	must(admin.Shred(ctx, retention.ShredRequest{DataSubject: "dave", Change: officer}))
 
 	time.Sleep(time.Until(expired))
 	disposal := must(admin.Dispose(ctx, retention.DisposeRequest{Change: officer})).Disposed[0].Seq
 	later.Closed = true // so another record disposes of the same bytes in another class
-	must(admin.SetClass(ctx, later, officer))
+	must(admin.SetClass(retain.DecliningFreeing(ctx), later, override))
 	must(admin.Dispose(ctx, retention.DisposeRequest{Change: officer}))
 	if r := passes(t, o); r.Disposed != 2 || r.Withheld != 0 {
 		t.Errorf("%d values are disposed of and %d withheld, expected 2 and none", r.Disposed, r.Withheld)

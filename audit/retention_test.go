@@ -27,7 +27,7 @@ import (
 
 const auditorToken = "the-token-of-an-auditor"
 
-var officer = retention.Change{Actor: "officer", Reason: "a test"}
+var officer = retention.Change{Actor: "officer", Reason: "a test", Future: true}
 
 // keeping is a ledger with an honest history of retention.
 type keeping struct {

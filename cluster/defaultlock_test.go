@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"crypto/rand"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,7 +13,7 @@ import (
 	"graven/record"
 )
 
-func TestEveryNodeWarnsOfAMissingDefaultLock(t *testing.T) {
+func TestEveryNodeRefusesAPutWithoutItsDefaultLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 83, oneShard, "", "", "")
 		leader := l.replica(l.leader())
@@ -33,10 +34,11 @@ func TestEveryNodeWarnsOfAMissingDefaultLock(t *testing.T) {
 			for i, m := range l.machines {
 				tx := &graven.Tx{Actor: "ann", ID: rand.Text(), Sign: signer.SignRequest}
 				tx.Put([]byte("a"), graven.Bytes(nil), graven.PutOptions{})
-				r, err := l.replica(m).Commit(t.Context(), tx)
-				l.must(err)
-				if strings.Contains(strings.Join(r.Warnings, ""), "NOT locked") != refuse {
-					t.Errorf("node %d, others refused %v: the warnings are %q", i, refuse, r.Warnings)
+				_, err := l.replica(m).Commit(t.Context(), tx)
+				if !refuse {
+					l.must(err)
+				} else if !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "cannot lock this write") {
+					t.Errorf("node %d gives %v", i, err)
 				}
 			}
 		}

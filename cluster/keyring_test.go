@@ -323,6 +323,8 @@ func TestKeyringFromTakeInToRecovery(t *testing.T) {
 		if got, err := read(v.View(), "new"); err != nil || got != "after the move" {
 			t.Errorf("the recovered vault reads %q, %v", got, err)
 		}
+		_, err = v.Retention().ConfirmHolds(t.Context(), officer)
+		l.must(err)
 		report, err := v.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "someone", Change: officer})
 		l.must(err)
 		if got := pending(report, "has left the cluster"); len(got) != 2 || len(pending(report, "node2")) != 0 {

@@ -13,7 +13,7 @@ import (
 	"graven/record/retention"
 )
 
-var officer = retention.Change{Actor: "officer", Reason: "a test"}
+var officer = retention.Change{Actor: "officer", Reason: "a test", Future: true}
 
 func oneShard(o *Options, _ *graven.Options) { o.Shards = 1 }
 

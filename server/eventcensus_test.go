@@ -31,7 +31,7 @@ func TestCensusOfStreams(t *testing.T) {
 		}
 	}
 
-	const hold = `{"vault":"main","matter":"m","reason":"r","scope":{"kind":"prefix","value":"events/app/2001-03"}}`
+	const hold = `{"vault":"main","future":true,"matter":"m","reason":"r","scope":{"kind":"prefix","value":"events/app/2001-03"}}`
 	a, said := r.do(t, http.MethodPost, "/graven.v1.RetentionService/PlaceHold", strings.NewReader(hold), "Content-Type", "application/json")
 	for _, text := range []string{said, strings.Join(a.Header.Values("Graven-Warning"), " ")} {
 		if !strings.Contains(text, "without a time of their own") {

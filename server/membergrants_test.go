@@ -239,7 +239,7 @@ func TestApprovalsCountPeople(t *testing.T) {
 	ann := "ann@" + o.provider.URL
 	approval := fmt.Sprintf(`{"kind":"release","target":"hold/m","until":%q,"reason":"r"}`, time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
 	const release = `{"vault":"main","matter":"m","reason":"r"}`
-	if _, err := o.vault.Retention().PlaceHold(t.Context(), "m", retention.Scope{Kind: retention.OfPrefix, Value: "a/"}, retention.Change{Actor: "a test", Reason: "r"}); err != nil {
+	if _, err := o.vault.Retention().PlaceHold(t.Context(), "m", retention.Scope{Kind: retention.OfPrefix, Value: "a/"}, retention.Change{Actor: "a test", Reason: "r", Future: true}); err != nil {
 		t.Fatal(err)
 	}
 	try("bob", "PUT", "/retention/main/approvers", `{"actions":["release"],"actors":["admins"]}`, false)

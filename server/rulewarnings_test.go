@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -14,19 +15,17 @@ func TestSlipsReachTheCaller(t *testing.T) {
 	const rules, bind = "POST /graven.v1.RetentionService/", "PUT /retention/main/bindings"
 	const grant = "POST " + adminAPI + "CreateGrant"
 	policy, _ := r.vault.Policy()
-	policy.AddOnce("invoices/*")
+	policy.AddOnce("café/")
 	once, err := policy.Append(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ request, body, warning string }{
-		{"PUT /policy/main?after=0", string(once), "no wildcards"},
+		{"PUT /policy/main?after=0", string(once), "Unicode spelling"},
 		{"PUT /values/main/k?reason=late", "v", "header Graven-Reason"},
 		{"DELETE /values/main/k?Reason=late", "", "header Graven-Reason"},
 		{"PUT /values/main/k?_=1", "v", ""},
-		{rules + "SetClass", `{"vault":"main","class":{"name":"people","keep":"1y6m","mode":"governance","encrypt":true}}`, "1y6mo"},
-		{rules + "PlaceHold", `{"vault":"main","matter":"m","reason":"r","scope":{"kind":"prefix","value":"ä/*"}}`, `exactly "\u00e4/*"`},
-		{rules + "PlaceHold", `{"vault":"main","matter":"m","reason":"r","scope":{"kind":"prefix"}}`, "every key"},
+		{rules + "SetClass", `{"vault":"main","class":{"name":"people","keep":"1y6mo","mode":"governance","encrypt":true}}`, ""},
 		{bind, `{"class":"people","scope":{"kind":"table","value":"staf"}}`, "does not exist"},
 		{bind, `{"class":"people","scope":{"kind":"prefix","value":"staff/"}}`, ""},
 		{"PUT /values/main/staff/1", "v", ""},
@@ -43,6 +42,29 @@ func TestSlipsReachTheCaller(t *testing.T) {
 		}
 		if strings.HasPrefix(path, "/values/") && !strings.Contains(body, c.warning) {
 			t.Errorf("%s: the receipt lacks the warning: %s", c.request, body)
+		}
+	}
+}
+
+func TestMistakenRulesAreRefused(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	const hold = `{"vault":"main","matter":"m","reason":"r","scope":{"kind":"prefix","value":%q},"future":%t}`
+	for _, c := range []struct {
+		method, body, says string
+		status             int
+	}{
+		{"SetClass", `{"vault":"main","class":{"name":"c","keep":"18m","mode":"governance"}}`, "18mo", http.StatusBadRequest},
+		{"SetClass", `{"vault":"main","class":{"name":"c","keep":"none","pruneAfter":"6m","mode":"governance"}}`, "6mo", http.StatusBadRequest},
+		{"SetClass", `{"vault":"main","class":{"name":"c","keep":"18 minutes","mode":"governance"}}`, "seq", http.StatusOK},
+		{"GetRetention", `{"vault":"main"}`, `"freeExpired":true`, http.StatusOK},
+		{"PlaceHold", fmt.Sprintf(hold, "a/*", true), "no wildcards", http.StatusBadRequest},
+		{"PlaceHold", fmt.Sprintf(hold, "a/", false), "future", http.StatusNotFound},
+		{"PlaceHold", fmt.Sprintf(hold, "a/", true), "seq", http.StatusOK},
+	} {
+		answer, body := r.do(t, http.MethodPost, "/graven.v1.RetentionService/"+c.method, strings.NewReader(c.body), "Content-Type", "application/json")
+		if answer.StatusCode != c.status || !strings.Contains(strings.ReplaceAll(body, `": `, `":`), c.says) {
+			t.Errorf("%s %s: status %d, expected %d and %q: %s", c.method, c.body, answer.StatusCode, c.status, c.says, body)
 		}
 	}
 }

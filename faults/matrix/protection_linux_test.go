@@ -22,7 +22,7 @@ import (
 const boundClass = "records"
 
 var (
-	forTheTest  = retention.Change{Reason: "a test"}
+	forTheTest  = retention.Change{Reason: "a test", Future: true}
 	bucketOwner = login{s3: aws.Credentials{AccessKeyID: "admin", SecretAccessKey: token}}
 )
 

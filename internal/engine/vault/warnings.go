@@ -15,26 +15,14 @@ func (e *encrypter) warnings() []string {
 	return slices.DeleteFunc([]string{e.startedPeriod(), e.strandedClearText()}, func(text string) bool { return text == "" })
 }
 
-// startedPeriod warns of the first value whose class waits for an event that has been recorded already, or that has expired
-// by its own date. The write has succeeded, so an error only costs the warning.
+// startedPeriod warns of the first value that has expired by its own date.
 func (e *encrypter) startedPeriod() string {
-	var reader *retain.Reader
 	for i := range e.tx.ops {
-		op, f := &e.tx.ops[i], e.filings[i]
-		if c := e.classes.Get(f.class); c == nil || !c.FromEvent && !c.FromOwnDate || !op.HasValue() {
+		op, class := &e.tx.ops[i], e.filings[i].class
+		if c := e.classes.Get(class); c == nil || !c.FromOwnDate || !op.HasValue() || !retain.IsUsers(op) {
 			continue
 		}
-		if _, isRow := retain.TableOf(op); !isRow && !retain.IsUsers(op) {
-			continue
-		}
-		pseudonym, err := e.pseudonym(f)
-		if err == nil && reader == nil {
-			reader, err = e.newestReader()
-		}
-		if err != nil {
-			return ""
-		}
-		if text, _ := reader.StartedWarning(retain.Use{Time: e.vault.View().CommitTime(), Op: op, Class: f.class, Pseudonym: pseudonym}); text != "" {
+		if text := e.classes.ExpiredWarning(retain.Use{Time: e.vault.View().CommitTime(), Op: op, Class: class}); text != "" {
 			return text
 		}
 	}
@@ -54,13 +42,4 @@ func (e *encrypter) strandedClearText() string {
 		}
 	}
 	return ""
-}
-
-func (e *encrypter) newestReader() (*retain.Reader, error) {
-	w := e.vault.View()
-	facts, err := w.Retention()
-	if err != nil {
-		return nil, err
-	}
-	return retain.NewReader(w.Facts(), facts.Classes)
 }

@@ -5,6 +5,7 @@ package retain
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"time"
 
@@ -85,4 +86,18 @@ func Slack(c *retention.Class) time.Duration {
 		seconds = min(max(1, (c.Keep.Months*longest+c.Keep.Seconds)/32), longest)
 	}
 	return time.Duration(seconds) * time.Second
+}
+
+// ExpiredWarning says if a new value has expired by its own date. Otherwise it returns "". u has the time of the write.
+func (s Classes) ExpiredWarning(u Use) string {
+	c := s.Get(u.Class)
+	if c == nil || !c.Expires() {
+		return ""
+	}
+	own, counts := ownStart(c, &u)
+	if !counts || u.Time.Before(c.Keep.End(own)) {
+		return ""
+	}
+	return fmt.Sprintf("class %q counts %s from a record's own date, so key %.80q of %s has expired already, and the next disposal may destroy it; "+
+		"if that date is wrong, place a hold or extend it", c.Name, c.Keep.Words(), u.Op.Key, own.Format(time.DateOnly))
 }

@@ -59,3 +59,8 @@ func CheckOnce(prefix string, keys keyprefix.Keys, covered func(string) bool) er
 	}
 	return keyprefix.CheckRule(prefix, keys, covered)
 }
+
+// NothingSelected returns the error for a hold or an extension that selects nothing. It matches notFound.
+func NothingSelected(s retention.Scope, notFound error) error {
+	return fmt.Errorf("a value of %v: %w; check the spelling, or add --future (in the API, future) if this is only for later values", s, notFound)
+}

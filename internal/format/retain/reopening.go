@@ -4,9 +4,7 @@ package retain
 // (docs/format.md §56.3). A writer keeps more than a verifier demands: it lets every value wait for an event that follows it.
 
 import (
-	"fmt"
 	"slices"
-	"time"
 
 	"graven/internal/format/errreason"
 	"graven/record"
@@ -119,17 +117,4 @@ func MayBeClosed(log Log, s retention.Scope) (bool, error) {
 		}
 	}
 	return false, nil
-}
-
-// StartedWarning says if a new value has expired by its own date. Otherwise it returns "". u has the time of the write.
-func (r *Reader) StartedWarning(u Use) (string, error) {
-	c := r.classes.Get(u.Class)
-	if c == nil || c.Keep.Unlimited {
-		return "", nil
-	}
-	if own, counts := ownStart(c, &u); counts && c.Expires() && !u.Time.Before(c.Keep.End(own)) {
-		return fmt.Sprintf("class %q counts %s from a record's own date, so key %.80q of %s has expired already, and the next disposal may destroy it; "+
-			"if that date is wrong, place a hold or extend it", c.Name, c.Keep.Words(), u.Op.Key, own.Format(time.DateOnly)), nil
-	}
-	return "", nil
 }

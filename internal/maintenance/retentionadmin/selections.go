@@ -4,7 +4,6 @@ package retentionadmin
 
 import (
 	"context"
-	"fmt"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
@@ -48,10 +47,5 @@ func (a *Admin) checkKept(ctx context.Context, s retention.Scope, by retention.C
 	if err != nil || !empty {
 		return err
 	}
-	return NothingSelected(s)
-}
-
-// NothingSelected returns the error for a hold or an extension that selects nothing.
-func NothingSelected(s retention.Scope) error {
-	return fmt.Errorf("a value of %v: %w; check the spelling, or add --future (in the API, future) if this is only for later values", s, base.ErrNotFound)
+	return retain.NothingSelected(s, base.ErrNotFound)
 }

@@ -25,6 +25,7 @@ func TestOnlyTheEvictorDestroysOnlyCopies(t *testing.T) {
 		t.Fatalf("%d blocks were evicted: %v", n, err)
 	}
 	other.Adopt()
+	other.changed(other.Vault.Retention().ConfirmHolds(ctx, by))
 	other.changed(other.Vault.Retention().ReleaseHold(ctx, "case", nil, by))
 	other.Put("scan", []byte("replaced"), "", "")
 	f.Clock.Pass(day)

@@ -166,7 +166,7 @@ func TestWriteOnceHome(t *testing.T) {
 	d.commit(put("a", "2"), put("b", "2"))
 	d.commit(put("c", "3"))
 	policy, number := h.vault.Policy()
-	policy.Once = []string{""}
+	policy.Once = []string{"a", "b", "c"}
 	must(h.vault.SetPolicy(t.Context(), policy, number))
 	c := h.mustMerge(d, 2, 1).Conflicts[0]
 	if !strings.Contains(c.Reason, "write-once") || h.get("a")+h.get("b")+h.get("c") != "1absent3" {

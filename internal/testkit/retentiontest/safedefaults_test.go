@@ -7,10 +7,10 @@ import (
 
 	"graven"
 	"graven/internal/engine/vault"
-	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/retain"
+	"graven/local"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -72,8 +72,13 @@ func TestAnAdoptedVaultDestroysNothingUntilItsHoldsAreConfirmed(t *testing.T) {
 				subject = "ann"
 			}
 			f.Put("k", []byte("evidence"), c.class.Name, subject)
-			l := (*vault.Vault)(f.Vault).Ledger()
-			f.Must(l.Dir.Replace(vaultdir.RestoredFile, vaultdir.RestoredMark(f.Vault.View().Size())))
+			keys := t.TempDir()
+			if c.class.Encrypt {
+				f.Must(errOf(local.BackupKeyring(ctx, f.Vault, keys)))
+			}
+			if f = f.Restored(f.Backup()); c.class.Encrypt {
+				f.Must(errOf(local.RestoreKeyring(ctx, f.Vault, keys)))
+			}
 			f.Adopt()
 			f.Clock.Pass(time.Hour)
 			f.refuses(name, errreason.HoldsUnconfirmed, func() error { return c.destroy(f.Vault) })

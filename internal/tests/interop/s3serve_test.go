@@ -63,6 +63,7 @@ func (g *s3Graven) start(t *testing.T, key string) {
 	g.write("token", []byte(s3Token))
 	d := deploy.Start(t, deploy.Options{
 		Program: program, Store: filepath.Join(g.dir, "graven-data"), Token: s3Token, S3: true, Cert: g.cert, Key: key, Env: g.clientEnv(g.s3Endpoint),
+		Flags: []string{"--dispose-every", "1d"}, // for lifecycle rules
 	})
 	g.api, g.s3Endpoint = d.URL, s3Endpoint{d.S3, "admin", s3Token}
 	if deploy.Chosen() == deploy.Tenant {

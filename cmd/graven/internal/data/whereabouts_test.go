@@ -135,9 +135,8 @@ func TestErasedVersionDoesNotLookPresent(t *testing.T) {
 			s.Errorf("reading the op gives %v", err)
 		}
 		dir := s.folder(map[string][]byte{"a": content, "b": content})
-		s.says("would import 1 file, 1 unchanged", "import", dir, "--dry-run", "--delete")
-		s.says("imported 1 file, 1 unchanged", "import", dir)
-		s.says("imported 0 files, 2 unchanged", "import", dir)
+		s.says("would import 0 files, 1 unchanged, 1 skipped", "import", dir, "--dry-run", "--delete")
+		s.says("imported 0 files, 1 unchanged, 1 skipped", "import", dir)
 		s.lists(",erased", "history", "b")
 	})
 }

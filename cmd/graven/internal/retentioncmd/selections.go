@@ -14,7 +14,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/retain"
-	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/service/ruleadvice"
 	"graven/record/retention"
 )
@@ -116,7 +115,7 @@ func checkKept(ctx context.Context, a *cli.App, s retention.Scope, future bool) 
 			return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 		}
 		if err == nil && empty && !future {
-			return notFound(retentionadmin.NothingSelected(s), "")
+			return notFound(retain.NothingSelected(s, graven.ErrNotFound), "")
 		}
 		return nil
 	})

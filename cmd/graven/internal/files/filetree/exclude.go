@@ -69,6 +69,12 @@ func (p Pattern) isRelative() bool {
 	return p.anchored && !strings.HasPrefix(p.text, "/") && !strings.HasPrefix(p.text, "./")
 }
 
+// mayBeBelow reports whether a name at the top fits the first folder of the pattern, if that has one.
+func (p Pattern) mayBeBelow(name string) bool {
+	first, _, hasFolder := strings.Cut(p.glob, "/")
+	return !hasFolder || Pattern{glob: first}.match(name, true)
+}
+
 func (p Pattern) atAnyDepth() Pattern {
 	p.glob = "**/" + p.glob
 	return p

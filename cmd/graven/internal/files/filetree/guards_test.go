@@ -71,7 +71,8 @@ func TestExcludesThatMissAreRefused(t *testing.T) {
 	dir := treeOf(t, map[string]string{"a.pem": "", "x,y": "", "app/config/secret": ""})
 	for text, want := range map[string]string{
 		"*.pem,.env": "one pattern", "*.pem .env": "one pattern", "config/secret": `write "**/config/secret"`,
-		"x,y": "", `a\,b`: "", "*.tmp": "", "/config/secret": "", "app/config": "", "other/secret": "",
+		"x,y": "", `a\,b`: "", "*.tmp": "", "/secret": "", "app/config": "", "app/other": "", "**/other": "",
+		"/config/secret": "first folder", "other/secret": "first folder",
 	} {
 		p, err := ParsePattern(text)
 		if err == nil {

@@ -68,11 +68,13 @@ func (t *Tree) Close() error { return t.root.Close() }
 func (t *Tree) CheckExcludes() error {
 	for i, p := range t.o.Exclude {
 		switch {
-		case t.used[i]:
+		case t.used[i], len(t.top.children) == 0:
 		case p.looksLikeList():
 			return fmt.Errorf(`--exclude %q matches nothing, and takes one pattern; repeat the flag for more, or put \ before a separator that is part of a name`, p.text)
 		case t.deeper[i] != "":
 			return fmt.Errorf("--exclude %q does not match %q, because a pattern with a / is relative to the imported folder; write %q", p.text, t.deeper[i], p.atAnyDepth().glob)
+		case !slices.ContainsFunc(t.top.children, func(n node) bool { return p.mayBeBelow(n.Name) }):
+			return fmt.Errorf("--exclude %q matches nothing, and its first folder does not exist; a pattern with a / is relative to the imported folder", p.text)
 		}
 	}
 	return nil
