@@ -158,3 +158,17 @@ func TestTenantArchiveFolderHasTheKeys(t *testing.T) {
 	expectRun(t, cli.ExitUsage, "requires a recovery key", check...)
 	expectRun(t, cli.ExitUsage, "the tenant acme has no recovery key", append(check, "--recovery-key", t.TempDir())...)
 }
+
+func TestAServerSavesItsKeysForABackup(t *testing.T) {
+	t.Parallel()
+	s, dir := newScratchStore(t), t.TempDir()
+	s.ok("", "retention", "set", "main", "--encrypt")
+	token := saveFile(t, "token", fixtureToken)
+	_, at := startServer(t, s.dir, "serve", "--listen", "127.0.0.1:0", "--drain", "0s", "--token-file", token,
+		"--key-backup", dir+"/keys", "--recovery-key", recoveryPub, "--archive-every", "1h")
+	remote := []string{"--server", at.URL, "--token-file", token, "--log-key", logKeyOf(s)}
+	mustRun(t, "", append(remote, "backup", dir+"/ledger")...) // so the first round of the keys is over
+	mustRun(t, "", append(remote, "put", "trade", saveFile(t, "value", "buy 100"))...)
+	mustRun(t, "", append(remote, "backup", dir+"/ledger")...)
+	s.ok("", "restore", dir+"/ledger", "--key-backup", dir+"/keys", "--recovery-key", recoveryKey, "--drill")
+}

@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 
 	"graven/internal/engine/base"
@@ -31,6 +32,9 @@ func (k *DataKeys) Key(id encryption.KeyID) (*encryption.DataKey, error) {
 			err = cmp.Or(k.Losses().JudgeMark(id), err)
 		}
 	} else if errors.Is(err, retention.ErrNoKey) && !errors.Is(err, base.ErrReadOnly) && !errors.Is(err, base.ErrDamaged) {
+		if k.ledger.inCluster() && !k.ledger.owner.Replica() { // it reads a node's files, and has asked no other node
+			return nil, fmt.Errorf("%w (this node may not have received it yet; ask its cluster with --server)", err)
+		}
 		err = errreason.KeyringIncomplete.Errorf(`%w ("graven keyring restore DIR", or "graven keyring write-off --reason TEXT" if no backup has the key)`, err)
 	}
 	return key, err

@@ -43,6 +43,7 @@ type Round struct {
 type FolderState struct {
 	Current  map[string]bool // the vaults whose last backups seem intact
 	SameDisk bool            // the folder is on the file system of the store
+	Lost     []string        // the vaults of the folder that the store neither has nor has removed
 }
 
 // ErrGone means that a [Folder] has lost its backup, or files of it. Its text follows the folder's name.
@@ -98,14 +99,22 @@ func (d *directory) Begin(_ context.Context, r Round) (state FolderState, err er
 			state.Current[name] = true
 		}
 	}
-	changed := len(state.Current) < len(r.Names) || len(r.Names) != len(before.Names) || len(r.Removed) != len(before.Removed) || d.lacksList()
+	changed := len(state.Current) < len(r.Names) || len(r.Names) != len(before.Names) || len(r.Removed) != len(before.Removed) || d.lacksList() || len(d.lost(r)) > 0
 	if changed && len(r.Names) > 0 {
 		if err := d.updateList(r); err != nil {
 			return state, err
 		}
 	}
-	d.round = r
+	d.round, state.Lost = r, d.lost(r)
 	return state, nil
+}
+
+func (d *directory) lost(r Round) []string {
+	return slices.DeleteFunc(slices.Clone(d.list), func(name string) bool {
+		_, present := r.IDs[name]
+		_, removed := r.Removed[name]
+		return present || removed
+	})
 }
 
 // reach creates the folder unless it has held a backup. A new backup below an empty mount point would look like success.

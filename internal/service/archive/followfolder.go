@@ -3,9 +3,11 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -85,6 +87,14 @@ func (t *toFolder) findRemovals() error {
 }
 
 func (t *toFolder) archiveVault(ctx context.Context, v *followed, _ bool) error {
+	if err := t.update(ctx, v); err != nil || len(t.state.Lost) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: vault %s is in the archive, but has vanished from the store without a removal; restore it, or archive to a new folder",
+		graven.ErrDamaged, strings.Join(t.state.Lost, ", "))
+}
+
+func (t *toFolder) update(ctx context.Context, v *followed) error {
 	now := t.follower.now()
 	if v.isIdle(now) {
 		if t.state.Current[v.vault.Name()] {

@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/internal/fsx"
 	"graven/internal/service/archive"
+	"graven/internal/service/backupset"
 	"graven/local"
 	"graven/record/retention"
 )
@@ -178,4 +179,21 @@ func TestUnfitFolders(t *testing.T) {
 			t.Errorf("%s counts as a backup of size %d", name, w.size)
 		}
 	}
+}
+
+func TestAVanishedVaultFailsTheRounds(t *testing.T) {
+	f := newFixture(t)
+	dir := filepath.Join(t.TempDir(), "ledger")
+	folder, id := archive.NewFolder(dir, "", t.TempDir()), f.Vault.ID().String()
+	_, err := folder.Begin(ctx, archive.Round{Names: []string{"main", "gone"}, IDs: map[string]string{"main": id, "gone": ""}})
+	f.Must(errors.Join(err, os.WriteFile(filepath.Join(dir, "other-vaults/gone/backup.txt"), nil, 0o600)))
+	state, err := folder.Begin(ctx, archive.Round{Names: []string{"main"}, IDs: map[string]string{"main": id}, Removed: map[string]backupset.Removal{"gone": {ID: "1", Seq: 4}}})
+	if err != nil || len(state.Lost) > 0 {
+		t.Errorf("a removed vault gives %q, %v", state.Lost, err)
+	}
+	w := f.followFolder(dir, false)
+	defer w.Close()
+	w.expect(graven.ErrDamaged)
+	f.Must(os.RemoveAll(filepath.Join(dir, "other-vaults/gone")))
+	w.expect(nil)
 }

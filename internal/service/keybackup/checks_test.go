@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
 )
 
@@ -123,6 +124,9 @@ func TestALaggingNodeAdvisesNoWriteOff(t *testing.T) {
 		_, err := Save(f.ctx, f.Vault, f.place.clone(), f.to)
 		if !errors.Is(err, want) || strings.Contains(err.Error(), "write-off") != errors.Is(want, graven.ErrNoKey) {
 			t.Errorf("got %v, expected %v", err, want)
+		}
+		if _, err := retentiontest.Get(f.Vault.View(), "ann"); !errors.Is(err, graven.ErrNoKey) || strings.Contains(err.Error(), "write-off") != errors.Is(want, graven.ErrNoKey) {
+			t.Errorf("a read gives %v", err)
 		}
 		_ = f.Disk.Mkdir(vaultdir.ClusterName, false) // it exists in the second round
 	}

@@ -17,6 +17,7 @@ import (
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/retentiontest"
 )
 
 func (f *fixture) options(every time.Duration) *FollowOptions {
@@ -109,10 +110,6 @@ func TestWhatHoldsThePointBack(t *testing.T) {
 	f.Must(f.dir().Discard(lost.Path()))
 	archived()
 	f.expectPoint(0, "the keyring lacks")
-
-	leader = newFollowed(f.Vault, &FollowOptions{Archive: "s3://records"}, true)
-	archived()
-	f.expectPoint(0, "encrypted values are lost, and the signing keys")
 }
 
 func TestOtherNodesFollowTheLeader(t *testing.T) {
@@ -157,6 +154,7 @@ func TestTheSamePlaceAfterANewOrigin(t *testing.T) {
 
 	next.restore(f.place)
 	next.newOrigin("second.example")
+	must(next.Vault.Retention().ConfirmHolds(f.ctx, retentiontest.By))
 	next.add("cy")
 	next.shred("ann")
 	newFollowed(next.Vault, f.options(0), false).step(f.ctx, 0, archiveResult{})

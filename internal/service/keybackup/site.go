@@ -98,7 +98,7 @@ func (t *followed) checkMounted(ctx context.Context) error {
 	}
 	t.unmounted = site.looksUnmounted(t.report) || t.othersMissDisk(ctx, site)
 	if t.unmounted {
-		return errors.New(`the directory no longer holds the keys; mount its disk, or start a new backup there with "graven keyring backup DIR --recovery-key FILE"`)
+		return errors.New(`the directory no longer holds the keys; mount its disk, or start a new backup there with "graven keyring backup DIR --recovery-key FILE --take-over"`)
 	}
 	return nil
 }

@@ -30,13 +30,13 @@ type coverage struct {
 	warning  string // why a vault may be missing from all
 	gap      error  // ends the command, if such a vault may be one to work on
 	listed   target.VaultList
-	backedUp recovery.BackedUp // zero for a server
-	lost     error             // some vaults have vanished from the local store
+	backedUp recovery.BackedUp
+	lost     error // some vaults have vanished from the local store
 }
 
 // take adopts a list of vaults. What it may lack does not concern a command about one vault that it has.
 func (c *coverage) take(a *cli.App, list target.VaultList) {
-	c.all, c.listed = list.Names, list
+	c.all, c.listed, c.backedUp = list.Names, list, target.BackedUp(a)
 	mayBeStale := list.Warning != "" && list.Gap == nil // so no later request waits for the node either
 	if a.Conf.VaultGiven && slices.Contains(c.all, a.Conf.Vault) && !mayBeStale {
 		return
@@ -83,7 +83,6 @@ func coverStore(ctx context.Context, a *cli.App, s *graven.Store) (c coverage, e
 		noteStrays(a, c.all)
 	}
 	c.choose(a, s.Describe)
-	c.backedUp, _ = recovery.ReadBackedUp(s) // a user who may not read it can still work on the vaults
 	if !a.Conf.VaultGiven && list.Warning == "" {
 		c.lost = findLostVaults(s, c.backedUp.Vaults, c.all)
 	}

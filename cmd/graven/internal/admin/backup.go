@@ -145,6 +145,9 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 		a.Out = a.Err // standard output has the archive
 		defer func() { a.Out = out }()
 	} else {
+		if err := b.refuseEmptyMount(target); err != nil {
+			return err
+		}
 		if store, is := b.source.(*storeSource); is {
 			if err := b.prepareFolder(ctx, store, target); err != nil {
 				return err
@@ -160,8 +163,8 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 	if err != nil {
 		return errors.Join(b.gap, err) // the gap may be why the target seems to belong to another store
 	}
-	if !remote && len(b.copied) > 0 {
-		b.noteInStore(ctx, target)
+	if len(b.copied) > 0 {
+		b.noteBackedUp(target)
 	}
 	return errors.Join(b.print(b.summary), b.err("backup"), b.gap, b.missingKeys(ctx, target))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,12 +11,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/engine/vaultdir"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
-	"graven/internal/util/platform"
 )
 
 // This file refuses targets at which a backup would only seem to succeed, and finds vaults that have vanished.
@@ -33,40 +29,19 @@ func refuseArchiveName(where string) error {
 	return nil
 }
 
-// admitFolder refuses to begin again where the store has had a backup, unless that was evidently deleted. It also refuses
-// a test copy.
+// admitFolder refuses a copy of the store that has backed up to a folder. The note of that was copied with it.
 func (b *backupRun) admitFolder(ctx context.Context, k *keySaver, dir string) error {
-	path, err := filepath.Abs(dir)
-	if err != nil {
-		return err
+	noted, familiar := b.backedUp.Find(dir)
+	first := b.names[0]
+	if familiar && !cli.Same(noted.Store, b.a.Conf.Store) && keybackup.HoldsVault(filepath.Join(noted.Store, "vaults", first), b.info[first].ID) {
+		return testCopyError(dir, fmt.Errorf("%w, in %s", keybackup.ErrTestCopy, noted.Store))
 	}
-	i := slices.IndexFunc(b.backedUp.Folders, func(f recovery.Folder) bool { return f.Path == path })
-	if i >= 0 && s3archive.IsVacant(path) && !wasDeleted(b.backedUp.Folders[i]) {
-		return cli.WithHint(fmt.Errorf("%w: %s %w", graven.ErrUnavailable, dir, s3archive.ErrGone),
-			"Mount its disk. To start a new backup there, run: graven backup "+cli.Quote(cli.OneLine(dir))+" --take-over")
-	}
-	if i >= 0 { // the note may have been copied with the store
-		original := b.backedUp.Folders[i].Store
-		if !cli.Same(original, b.a.Conf.Store) && keybackup.HoldsVault(filepath.Join(original, "vaults", b.names[0]), b.info[b.names[0]].ID) {
-			return testCopyError(dir, fmt.Errorf("%w, in %s", keybackup.ErrTestCopy, original))
-		}
-	}
-	return b.refuseTestCopy(ctx, k, dir, i >= 0)
+	return b.refuseTestCopy(ctx, k, dir, familiar)
 }
 
 func testCopyError(dir string, err error) error {
 	return cli.WithHint(fmt.Errorf("%s: %w", dir, err), "Nothing was changed. A test copy needs a backup folder of its own. "+
 		"Only if this is the store in service, run: graven backup "+cli.Quote(cli.OneLine(dir))+" --take-over")
-}
-
-// wasDeleted reports whether a folder is gone from a parent that has other entries, and is still on the same disk.
-func wasDeleted(f recovery.Folder) bool {
-	if _, err := os.Lstat(f.Path); err == nil {
-		return false
-	}
-	entries, _ := os.ReadDir(filepath.Dir(f.Path)) // a missing parent has none
-	device, err := platform.Device(filepath.Dir(f.Path))
-	return err == nil && device == f.Device && slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !vaultdir.IsDriveEntry(e.Name()) })
 }
 
 // refuseTestCopy refuses a store that would take a folder's backup away from its original. familiar says that
@@ -94,15 +69,20 @@ func (b *backupRun) refuseTestCopy(ctx context.Context, k *keySaver, dir string,
 	return nil
 }
 
-// noteInStore records the vaults and the folder of this backup. A read-only store has no such note.
-func (b *backupRun) noteInStore(ctx context.Context, where string) {
-	var folder recovery.Folder
-	if where != "-" && b.archive == nil {
-		folder.Path, _ = filepath.Abs(where)
-		folder.Store, _ = filepath.Abs(b.a.Conf.Store)
-		folder.Device, _ = platform.Device(where)
+// refuseEmptyMount is [target.RefuseEmptyMount] for the folder of a ledger.
+func (b *backupRun) refuseEmptyMount(dir string) error {
+	if b.keyFlags.takeOver || !s3archive.IsVacant(dir) {
+		return nil
 	}
-	_ = target.WithStoreNotes(ctx, b.a, func(s *graven.Store) error { return recovery.NoteBackedUp(s, b.all, folder, b.keyFlags.takeOver) })
+	return target.RefuseEmptyMount(b.backedUp, "graven backup", dir)
+}
+
+// noteBackedUp records the vaults and the folder of this backup.
+func (b *backupRun) noteBackedUp(where string) {
+	if where == "-" || b.archive != nil {
+		where = ""
+	}
+	target.NoteBackedUp(b.a, b.all, where, b.keyFlags.takeOver)
 }
 
 // findLostVaults returns an error if vaults that were backed up are neither present nor removed.

@@ -30,8 +30,8 @@ func (f *keyFlags) check(a *cli.App, where string) error {
 	switch saves := len(f.files) > 0; {
 	case saves && f.ledgerOnly:
 		return cli.Usage("--ledger-only and --recovery-key cannot be used together")
-	case a.Conf.Server != "" && (f.forget || f.takeOver):
-		return cli.Usage("--forget-recovery-key and --take-over change a store on this machine, so they cannot be used with --server")
+	case a.Conf.Server != "" && f.forget:
+		return cli.Usage("--forget-recovery-key changes a store on this machine, so it cannot be used with --server")
 	case a.Conf.Server != "" && saves:
 		return cli.WithHint(cli.Usage("--recovery-key cannot be used with --server, because a server never sends its keys"), onServersMachine)
 	case (saves || f.forget || f.takeOver) && (where == "-" || s3archive.IsURL(where)):

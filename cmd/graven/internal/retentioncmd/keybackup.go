@@ -78,6 +78,11 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 	if err != nil {
 		return err
 	}
+	if !f.takeOver && keybackup.SiteOf(place, k.a.Conf.Store, "").Empty {
+		if err := target.RefuseEmptyMount(target.BackedUp(k.a), "graven keyring backup", where); err != nil {
+			return err
+		}
+	}
 	if k.a.Conf.VaultGiven {
 		to = to.ForOneVault()
 	}
@@ -129,6 +134,9 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 	}
 	if errors.Is(err, graven.ErrConflict) {
 		return err
+	}
+	if err == nil && !archive.IsURL(where) {
+		target.NoteBackedUp(k.a, nil, where, false)
 	}
 	return errors.Join(err, target.DropRemovedKeys(ctx, k.a, place, claim))
 }

@@ -91,6 +91,9 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 		}
 		if encrypts(o) {
 			inv, advice := inventoryOf(ctx, v)
+			if inv != nil && len(advice) > 0 && a.Conf.Server == "" && target.OfNoCluster(a.Conf.Store) != nil {
+				advice = []string{"this node may not have received the newest keys yet; ask its cluster with --server"}
+			}
 			out.Inventory, out.Warnings = inv, append(out.Warnings, advice...)
 		}
 		return a.PrintReport(out, func(w io.Writer) {

@@ -2,14 +2,15 @@ package recovery
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"slices"
 
-	"graven"
+	"graven/internal/fsx"
 )
 
 // This file notes what "graven backup" has saved of a store, and where, so that a vanished vault or disk is noticed.
 
-// BackedUpFile is the name of the note, at the top of a store.
+// BackedUpFile is the name of the note, at the top of a store, or in the state folder of a client that backs up a server.
 const BackedUpFile = "backed-up.json"
 
 // maxFolders bounds [BackedUp.Folders], for jobs that use a new folder each time.
@@ -28,15 +29,24 @@ type Folder struct {
 	Device uint64 `json:"device,string"`
 }
 
-// ReadBackedUp returns the note of a store.
-func ReadBackedUp(s *graven.Store) (BackedUp, error) {
-	note, err := load[BackedUp](storeTop(s), BackedUpFile)
+// Find returns what the note has of a directory.
+func (b BackedUp) Find(dir string) (_ Folder, found bool) {
+	path, _ := filepath.Abs(dir) // no entry has the empty path
+	if i := slices.IndexFunc(b.Folders, func(f Folder) bool { return f.Path == path }); i >= 0 {
+		return b.Folders[i], true
+	}
+	return Folder{}, false
+}
+
+// ReadBackedUp returns the note at the top of a disk.
+func ReadBackedUp(disk fsx.Disk) (BackedUp, error) {
+	note, err := load[BackedUp](topOf(disk), BackedUpFile)
 	return note, exceptGarbled(err)
 }
 
 // NoteBackedUp adds vaults to the note, and a folder unless its path is empty. With anew, it forgets all other vaults.
-func NoteBackedUp(s *graven.Store, vaults []string, folder Folder, anew bool) error {
-	before, err := ReadBackedUp(s)
+func NoteBackedUp(disk fsx.Disk, vaults []string, folder Folder, anew bool) error {
+	before, err := ReadBackedUp(disk)
 	if err != nil {
 		return err
 	}
@@ -55,5 +65,5 @@ func NoteBackedUp(s *graven.Store, vaults []string, folder Folder, anew bool) er
 	if err != nil {
 		return err
 	}
-	return storeTop(s).Replace(BackedUpFile, append(text, '\n'))
+	return topOf(disk).Replace(BackedUpFile, append(text, '\n'))
 }
