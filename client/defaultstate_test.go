@@ -59,6 +59,36 @@ func TestTheDefaultStateRefusesAnOlderCopyAtAnyAddress(t *testing.T) {
 	}
 }
 
+func TestTheDefaultStateInheritsACheckpointAcrossAChangeOfKey(t *testing.T) {
+	dir, home := filepath.Join(t.TempDir(), "store"), t.TempDir()
+	t.Setenv("XDG_STATE_HOME", home)
+	s, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := s.Vault(t.Context(), "main")
+	if err != nil {
+		t.Fatal(err)
+	}
+	oldKey := v.VKeys()[0]
+	_, err = v.Rotate(t.Context())
+	byURL := filepath.Join(home, "graven", "url", "main", "checkpoint")
+	if err := errors.Join(err, s.Close(), os.MkdirAll(filepath.Dir(byURL), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	url, newKey := serve(t, dir)
+	size := mustCommit(t, dial(t, url, oldKey, byURL), put("a", "1")).Checkpoint.Size
+	for _, key := range []string{oldKey, newKey} {
+		c, err := client.New(client.Options{URL: url, Vault: "main", VKey: key})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if head, _ := c.Checkpoint(); head.Size != size || c.VKey() != newKey {
+			t.Errorf("a client with %s starts at size %d of %d, under %s", key, head.Size, size, c.VKey())
+		}
+	}
+}
+
 // unsent counts requests, and sends none.
 type unsent int
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"graven"
@@ -59,6 +60,12 @@ func TestAwaitPublishedWaitsForEveryAcknowledgedWrite(t *testing.T) {
 	}
 	if size := writtenSize(os.DirFS(dir), "vaults/main"); size != v.View().Size() {
 		t.Errorf("it waits for %d of %d records", size, v.View().Size())
+	}
+	log, err := os.ReadFile(filepath.Join(dir, "vaults/main/log/log-0000000000000000.jsonl"))
+	must(t, err)
+	torn := fstest.MapFS{"v/log/log-0.jsonl": {Data: log[:len(log)-1]}, "v/log/log-1.jsonl": {}} // the last group has no commit line yet
+	if size := writtenSize(torn, "v"); size != v.View().Size()-2 {
+		t.Errorf("it waits for %d of %d records, although the last two are not acknowledged", size, v.View().Size())
 	}
 	mark := filepath.Join(dir, "vaults/main/meta/host/mirror")
 	must(t, os.WriteFile(mark, nil, 0o600))
