@@ -92,6 +92,7 @@ func TestOperatorOfExitCodes(t *testing.T) {
 				o.step()
 			}
 			o.loseStore()
+			t.Log(strings.Join(o.commands, "\n"))
 		})
 	}
 	t.Log(counts)

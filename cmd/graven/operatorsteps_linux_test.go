@@ -54,9 +54,9 @@ func (o *operator) begin(withRecoveryKey bool) {
 func (o *operator) step() {
 	steps := []func(){
 		o.put, o.put, o.put, o.put, o.put, o.importFolder, o.writeRows, o.serve,
-		o.bind, o.hold, o.hold, o.release, o.shred, o.shred, o.shred, o.dispose, o.dispose, o.dispose, o.backUp, o.backUp,
+		o.bind, o.hold, o.hold, o.release, o.release, o.release, o.shred, o.shred, o.shred, o.dispose, o.dispose, o.dispose, o.backUp, o.backUp,
 	}
-	if o.IntN(16) == 0 {
+	if o.IntN(25) == 0 {
 		o.loseStore()
 	} else {
 		steps[o.IntN(len(steps))]()
