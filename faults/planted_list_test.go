@@ -13,7 +13,7 @@ var subsystems = []subsystem{
 	clusterBugs, gateBugs,
 	retentionBugs, disposalBugs, archiveBugs,
 	moveBugs, expirationBugs, headroomBugs,
-	serverBugs, s3Bugs, sqlBugs, eventBugs, consoleBugs, commandBugs,
+	serverBugs, s3Bugs, sqlBugs, eventBugs, consoleBugs, commandBugs, exitCodeBugs,
 	ingestBugs, laneBugs,
 	signerBugs, envelopeBugs,
 }

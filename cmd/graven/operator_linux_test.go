@@ -65,6 +65,7 @@ type operator struct {
 	savedBelief belief
 	savedTexts  map[string]bool
 	unconfirmed bool
+	wantsKey    bool // a backup was refused, so the operator adds the recovery key
 }
 
 var (
@@ -92,7 +93,6 @@ func TestOperatorOfExitCodes(t *testing.T) {
 				o.step()
 			}
 			o.loseStore()
-			t.Log(strings.Join(o.commands, "\n"))
 		})
 	}
 	t.Log(counts)

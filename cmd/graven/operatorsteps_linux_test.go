@@ -249,10 +249,10 @@ func (o *operator) dispose() {
 func (o *operator) backUp() {
 	folder := o.path(fmt.Sprint("backup", o.lives))
 	args := []string{"backup", folder}
-	if o.IntN(6) == 0 {
+	if o.wantsKey {
 		args = append(args, "--recovery-key", o.path("r.pub"))
 	}
-	if o.run("", args...) {
+	if o.wantsKey = !o.run("", args...); !o.wantsKey {
 		o.backedUp(folder)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/retain"
@@ -23,8 +24,8 @@ func releaseCommand(a *cli.App) *cobra.Command {
 		Use:   "release MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] [--all-vaults] (--reason TEXT | --dry-run)",
 		Short: "Release a legal hold",
 		Long: "Release every hold of MATTER. With a selection, release only the hold that was placed with the same\n" +
-			"selection and dates. Periods and the holds of other matters still apply. A hold on a data subject is\n" +
-			"released in every vault, as it was placed, unless you type --vault.\n\n" +
+			"selection and dates. Periods and the holds of other matters still apply. If the matter holds a data\n" +
+			"subject in other vaults too, you must type --all-vaults or --vault.\n\n" +
 			"The command says what data the release makes due for destruction. Add --dry-run to see that first.",
 		Example: "  graven hold release case-17 --dry-run\n  graven hold release case-17 --reason settled\n" +
 			"  graven hold release case-17 --prefix t/ --reason 'out of scope'",
@@ -55,16 +56,15 @@ func releaseCommand(a *cli.App) *cobra.Command {
 				return withScope(ctx, a, s, func(v target.Ledger) error { return releaseHold(ctx, a, v, argv[0], reason, s) })
 			}
 		}
-		if len(scopes) > 0 {
-			return eachScope(ctx, a, scopes, nil, func(s retention.Scope) error { return inVaultsOfPerson(cmd, a, release(&s)) })
-		}
-		everywhere := coversAllVaults(cmd)
-		if !everywhere && !a.Conf.VaultFlag {
-			if everywhere, err = holdsPersonElsewhere(ctx, a, argv[0]); err != nil {
+		if !a.Conf.VaultFlag && !coversAllVaults(cmd) && (len(scopes) == 0 || namesPersonOnly(cmd, a)) {
+			if err := refusePersonElsewhere(ctx, a, argv[0]); err != nil {
 				return err
 			}
 		}
-		if everywhere {
+		switch {
+		case len(scopes) > 0:
+			return eachScope(ctx, a, scopes, nil, func(s retention.Scope) error { return inChosenVaults(cmd, a, release(&s)) })
+		case coversAllVaults(cmd):
 			return target.InEachVault(ctx, a, release(nil))
 		}
 		return release(nil)(a)
@@ -72,22 +72,21 @@ func releaseCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// holdsPersonElsewhere reports whether a matter holds data subjects in other vaults, as one command places them. If it holds
-// more there, the user must choose.
-func holdsPersonElsewhere(ctx context.Context, a *cli.App, matter string) (bool, error) {
+// refusePersonElsewhere makes the user choose if a matter holds data subjects in other vaults. One command may have placed
+// them all, but a release lets data be destroyed, so it is never widened unasked.
+func refusePersonElsewhere(ctx context.Context, a *cli.App, matter string) error {
 	elsewhere, _ := target.OtherHolds(ctx, a, matter) // what cannot be found stays held
-	var person, more bool
-	for _, holds := range elsewhere {
-		for _, h := range holds {
+	maps.DeleteFunc(elsewhere, func(_ string, holds []retention.Hold) bool {
+		return !slices.ContainsFunc(holds, func(h retention.Hold) bool {
 			s, _ := h.Scope.Dates()
-			person, more = person || s.Kind == retention.OfPseudonym, more || s.Kind != retention.OfPseudonym
-		}
+			return s.Kind == retention.OfPseudonym
+		})
+	})
+	if len(elsewhere) == 0 {
+		return nil
 	}
-	if person && more {
-		return false, cli.Usage("the matter %q also has holds in the vaults %q; to release all of it, add --all-vaults, or for this vault only, --vault %s",
-			matter, slices.Sorted(maps.Keys(elsewhere)), a.Conf.Vault)
-	}
-	return person, nil
+	return cli.WithHint(fmt.Errorf("%w: the matter %q also holds data subjects in the vaults %q", graven.ErrDenied, matter, slices.Sorted(maps.Keys(elsewhere))),
+		"Nothing was released. For every vault, add --all-vaults. For this vault alone, add --vault "+cli.Quote(a.Conf.Vault)+".")
 }
 
 const releaseHint = "See the holds that are in force with: graven hold list. To release all of a matter, give no selection."

@@ -47,27 +47,21 @@ func namesPersonOnly(cmd *cobra.Command, a *cli.App) bool {
 	return cmd.Flags().Changed(string(retention.OfDataSubject)) && !a.Conf.VaultFlag && !coversAllVaults(cmd)
 }
 
-// inVaultsOfPerson is [inChosenVaults], except that only a typed --vault narrows a data subject to one vault.
-func inVaultsOfPerson(cmd *cobra.Command, a *cli.App, run func(in *cli.App) error) error {
-	if namesPersonOnly(cmd, a) && target.HasOtherVaults(cmd.Context(), a) {
-		return target.InEachVault(cmd.Context(), a, run)
-	}
-	return inChosenVaults(cmd, a, run)
-}
-
-// whereKept is [inVaultsOfPerson] for a hold or an extension. It does not open other vaults if none of them has the subject,
-// and refuses if only vaults that the caller cannot list may have it.
+// whereKept is [inChosenVaults] for a hold or an extension, where only a typed --vault narrows a data subject to one vault. It
+// does not open other vaults if none of them has the subject, and refuses if only vaults that the caller cannot list may have it.
 func whereKept(cmd *cobra.Command, a *cli.App, s retention.Scope, run func(in *cli.App) error) error {
 	if s, _ = s.Dates(); namesPersonOnly(cmd, a) {
 		switch plan, _ := target.PlanErasure(cmd.Context(), a, s.Value); { // without a plan, each vault is asked
 		case plan != nil && !plan.Elsewhere:
 			return run(a)
-		case plan != nil && !target.HasOtherVaults(cmd.Context(), a):
+		case target.HasOtherVaults(cmd.Context(), a):
+			return target.InEachVault(cmd.Context(), a, run)
+		case plan != nil:
 			return cli.WithHint(fmt.Errorf("%w: vaults that you do not administer may have %v too", graven.ErrDenied, s),
 				"Nothing was written. For this vault alone, add --vault "+cli.Quote(a.Conf.Vault)+".")
 		}
 	}
-	return inVaultsOfPerson(cmd, a, run)
+	return inChosenVaults(cmd, a, run)
 }
 
 // keepEach places a hold or an extension on each scope.
