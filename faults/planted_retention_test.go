@@ -50,9 +50,9 @@ var retentionBugs = subsystem{name: "retention", fromCI: []row{
 		`case value.Pseudonym == "": if BUG { return "", nil }`,
 	},
 	{
-		"a correction drops its subject without a warning", "internal/tests/protection TestReportsTellTheTruth", "internal/engine/vault/warnings.go",
-		`case f.subject == "":`,
-		`case f.subject == "": if BUG { break }`,
+		"a correction drops its subject", "internal/tests/protection TestReportsTellTheTruth", "internal/engine/vault/inherit.go",
+		`f.pseudonym, f.bound = was.Pseudonym, true`,
+		`if !BUG { f.pseudonym, f.bound = was.Pseudonym, true }`,
 	},
 	{
 		"an approval is used twice", "internal/format/retain TestApprovalVectors", "internal/format/retain/approvals.go",
