@@ -167,6 +167,10 @@ func TestANearMissIsRefusedUnlessAClassIsNamed(t *testing.T) {
 	f.Put("Staff/8/a", []byte("v"), "main", "")
 	f.Put("Staff/9/a", []byte("v"), "people", "9")
 	f.Put("Staff/9/a", []byte("w"), "", "") // it inherits all that the binding would give
+	f.Put("Staff/10/a", []byte("v"), "people", "")
+	if _, err := f.TryPut("Staff/10/a", []byte("w"), "", ""); !errors.Is(err, errreason.NeedsClass) {
+		t.Errorf("after a version without a subject: %v", err)
+	}
 }
 
 func TestABindingCoversOtherSpellings(t *testing.T) {

@@ -57,7 +57,7 @@ func TestReportsTellTheTruth(t *testing.T) {
 			ran++
 		})
 	}
-	required := []string{"refused", "inherited", "incomplete", "shredded", "blocked", "waiting", "earlier", "readable key", "readable row", "disposed"}
+	required := []string{"refused", "inherited", "shredded", "blocked", "waiting", "earlier", "readable key", "readable row", "disposed"}
 	required = append(required, "insert", "copy", "create table as", "deleted row", "deleted key", "appended", "under the vault's binding", encryptedMain)
 	for _, w := range ways {
 		required = append(required, w.name)

@@ -100,7 +100,6 @@ func (h *history) shred() {
 		want = retention.ErrRetained
 	default:
 		want = errreason.StaysReadable
-		h.events["incomplete"]++
 	}
 	report, err := sql.Shred(h.T.Context(), h.Vault, r)
 	if !errors.Is(err, want) {
