@@ -65,13 +65,14 @@ func TestACopyIntoClearTextIsRefused(t *testing.T) {
 	t.Parallel()
 	k := newSecretKit(t).withPeople()
 	k.must(`CREATE VIEW v AS SELECT id, name AS town FROM people; CREATE TABLE t (a int PRIMARY KEY, b text); INSERT INTO t VALUES (1, '');
-		CREATE TEMP TABLE tmp AS SELECT name FROM people`)
+		CREATE TEMP TABLE tmp AS SELECT name FROM people; CREATE TABLE guesses (name text)`)
 	for _, text := range []string{
 		`INSERT INTO t SELECT id + 1, name FROM people`,
 		`INSERT INTO t SELECT id + 1, p::text FROM people p`,
 		`INSERT INTO t SELECT id + 1, town::text FROM people town`,
 		`INSERT INTO t SELECT id + 1, code FROM people p (id, town, code, x, y)`,
 		`INSERT INTO t SELECT id + 1, town FROM v`,
+		`INSERT INTO t SELECT id + 1, town FROM people NATURAL JOIN guesses`,
 		`INSERT INTO t SELECT 9, min(name) FROM tmp`,
 		`INSERT INTO t SELECT seq + id, name FROM people_history`,
 		`WITH p AS (TABLE people) INSERT INTO t SELECT id + 1, town FROM p`,

@@ -71,7 +71,7 @@ func TestImportDelete(t *testing.T) {
 		for _, key := range []string{"a", "ab/x", "a//no-file"} {
 			l.ok("put " + key)
 		}
-		l.remove("d/goes", "d/sub/goes", "d/old.tmp", "d/build", "d/moved")
+		l.remove("d/goes", "d/sub", "d/old.tmp", "d/build", "d/moved")
 		l.create("d/new", "d/new.tmp", "d/moved -> elsewhere")
 		const line = "import d --prefix a/ --delete --exclude *.tmp --exclude build/"
 		before := l.ok("checkpoint").out
@@ -80,7 +80,8 @@ func TestImportDelete(t *testing.T) {
 		if after := l.ok("checkpoint").out; after != before {
 			l.Errorf("a dry run changed the vault:\n%s%s", before, after)
 		}
-		l.ok(line+" --exclude e/stays", "1 excluded, 2 deleted", `"e/stays" matches nothing`)
+		l.exits(cli.ExitUsage, line+" --exclude e/stays", `"e/stays" matches nothing`)
+		l.ok(line, "1 excluded, 2 deleted")
 		l.prints("list", "a a//no-file a/build/x a/moved/x a/new a/old.tmp a/stays ab/x")
 		l.prints(line, "")
 	})

@@ -95,7 +95,14 @@ func TestAnObjectStoreThatIgnoresRequests(t *testing.T) {
 		}
 	}
 	mustRun(t, store, "put", "a", filepath.Join(dir, "small"))
-	if out, code := tryRun(t, store, "backup", "s3://locked/ledger", "--ledger-only"); code != cli.ExitDenied || !strings.Contains(out, "does not show it") {
-		t.Errorf("the backup exits with %d:\n%s", code, out)
+	held := filepath.Join(dir, "held") // it has no period
+	mustRun(t, held, "init")
+	mustRun(t, held, "put", "a", filepath.Join(dir, "small"))
+	mustRun(t, held, "hold", "place", "case", "--all", "--reason", "a subpoena")
+	for _, store := range []string{store, held} {
+		out, code := tryRun(t, store, "backup", "s3://locked/"+filepath.Base(store), "--ledger-only")
+		if code != cli.ExitDenied || !strings.Contains(out, "does not show it") {
+			t.Errorf("the backup of %s exits with %d:\n%s", store, code, out)
+		}
 	}
 }

@@ -32,6 +32,15 @@ func (o *operator) newValue() storedText {
 	return storedText{vault: o.pick("main", "main", "calls"), key: key}
 }
 
+// storedValue picks one that is readable and has a key, or else a new one.
+func (o *operator) storedValue() storedText {
+	texts := slices.DeleteFunc(slices.Sorted(maps.Keys(o.now.readable)), func(text string) bool { return o.values[text].key == text })
+	if len(texts) == 0 {
+		return o.newValue()
+	}
+	return o.values[o.pick(texts...)]
+}
+
 func (o *operator) begin(withRecoveryKey bool) {
 	var public strings.Builder
 	o.exec(o.Context(), "", &public, "keygen", "--type", "recovery", "--out", o.path("r.key"))
@@ -165,8 +174,9 @@ func (o *operator) bind() {
 
 // hold places a hold or an extension, on a person in all vaults or on two prefixes as they were meant.
 func (o *operator) hold() {
-	matter, vault, person := o.pick("case-1", "case-2"), o.pick(operatorVaults...), o.person()
-	prefixes := []string{o.pick("mail/", "mail/", "mail/*", "Mail/", "cv"), o.pick("fax/", "note", "staff/")}
+	first := o.storedValue()
+	matter, vault, person := o.pick("case-1", "case-2"), first.vault, o.person()
+	prefixes := []string{o.pick(first.key, first.key, first.key, first.key, "mail/*", "Mail/"), o.storedValue().key}
 	args := []string{"hold", "place", matter, "--reason", "a subpoena"}
 	if o.IntN(8) == 0 && !o.unconfirmed {
 		matter, args = "extended", []string{"retention", "extend", "--until", "1y"}
@@ -177,7 +187,9 @@ func (o *operator) hold() {
 	} else {
 		args = append(args, "--vault", vault, "--prefix", prefixes[0], "--prefix", prefixes[1])
 		selects = func(v storedText) bool {
-			return v.vault == vault && slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(v.key, strings.ToLower(strings.TrimSuffix(p, "*"))) })
+			return v.vault == vault && slices.ContainsFunc(prefixes, func(p string) bool {
+				return strings.HasPrefix(v.key, strings.NewReplacer("*", "", "Mail", "mail").Replace(p))
+			})
 		}
 	}
 	if !o.run("", args...) {
@@ -238,11 +250,11 @@ func (o *operator) shred() {
 }
 
 func (o *operator) dispose() {
-	v := o.newValue()
-	if o.IntN(2) == 0 {
+	v := o.storedValue()
+	if o.IntN(3) == 0 {
 		o.run("", "dispose", "--vault", v.vault)
 	} else {
-		o.run("", "dispose", "--vault", v.vault, "--version", fmt.Sprint(v.key, "@", 1+o.IntN(2)), "--reason", "a mistake")
+		o.run("", "dispose", "--vault", v.vault, "--version", fmt.Sprint(v.key, "@", 1+o.IntN(4)/3), "--reason", "a mistake")
 	}
 }
 
