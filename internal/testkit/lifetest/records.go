@@ -50,7 +50,7 @@ func (l *life) destroyVersions() {
 	}
 }
 
-// reopenAccount writes before a closing, after it, and after an optional reopening. Only the first may go before the next closing.
+// reopenAccount writes before a closing, and after it. Only the first may go before the next closing.
 func (l *life) reopenAccount() {
 	s, person := l.live, l.unique("customer")
 	accounts := place{l.unique("accounts") + "/", l.unique("accounts"), true}
@@ -68,10 +68,6 @@ func (l *life) reopenAccount() {
 	}
 	write()
 	closeAccount()
-	write()
-	if pick(l, false, true) {
-		s.run("retention", "event", "--data-subject", person, "--reopen", "--reason", "a new contract")
-	}
 	write()
 	l.wait(l.short)
 	s.destroy(disposal)

@@ -222,7 +222,7 @@ var matrix = map[string]matrixRow{
 		script: `
 			retention set accounts --keep 1y --from-event
 			retention event --prefix account/ --reason closed
-			retention event --prefix account/ --reopen --reason back
+			put account/1 token --class accounts
 			retention event --prefix account/ --reason 'closed again'
 			retention set migrated --keep 20y --from-own-date
 			put old two --class migrated --type 'text/plain; graven-date=20160301T120000Z'

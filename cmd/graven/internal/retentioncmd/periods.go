@@ -171,14 +171,13 @@ func parseEnd(text string, now time.Time) (time.Time, error) {
 
 func eventCommand(a *cli.App) *cobra.Command {
 	var reason string
-	var dryRun, reopen bool
+	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "event (" + scopeSynopsis + ") [--reopen] [--all-vaults] [--reason TEXT | --dry-run]",
+		Use:   "event (" + scopeSynopsis + ") [--all-vaults] [--reason TEXT | --dry-run]",
 		Short: "Start the periods that wait for an event",
 		Long: "Record the event, such as the closing of an account, that starts the period of the selected values. It\n" +
 			"concerns only classes that were set with --from-event. An event cannot be withdrawn. Values that are\n" +
 			"written to the selection later wait for its next event. The periods of earlier values keep running.\n\n" +
-			"--reopen records that the account has opened again. It is optional, because a later value does the same.\n\n" +
 			"A prefix such as accounts/1 is refused if it also selects accounts/17. --dry-run shows the selection.",
 		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'\n" +
 			"  graven retention event --prefix accounts/1/ --prefix accounts/17/ --dry-run",
@@ -187,28 +186,17 @@ func eventCommand(a *cli.App) *cobra.Command {
 	scope := addScopeFlags(cmd)
 	reasonFlag(cmd, &reason)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what is selected and what becomes due, and write nothing")
-	cmd.Flags().BoolVar(&reopen, "reopen", false, "record that the selection is open again, and waits for its next event")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		scopes, err := scope.required()
 		if err != nil {
 			return err
 		}
-		if reopen && dryRun {
-			return cli.Usage("--reopen only keeps values longer, so it has no --dry-run")
-		}
-		check := retain.CheckEvent
-		if reopen {
-			check = nil
-		}
-		return eachScope(cmd.Context(), a, scopes, check, func(s retention.Scope) error {
+		return eachScope(cmd.Context(), a, scopes, retain.CheckEvent, func(s retention.Scope) error {
 			return inChosenVaults(cmd, a, func(a *cli.App) error {
 				if coversAllVaults(cmd) {
 					if err := refuseIdleEvent(cmd.Context(), a, s); err != nil {
 						return err
 					}
-				}
-				if reopen {
-					return recordReopening(cmd.Context(), a, s, reason)
 				}
 				if dryRun {
 					return previewEvent(cmd.Context(), a, s)
@@ -230,17 +218,6 @@ func recordEvent(ctx context.Context, a *cli.App, s retention.Scope, reason stri
 			a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))
 		}
 		return seq, err
-	})
-}
-
-func recordReopening(ctx context.Context, a *cli.App, s retention.Scope, reason string) error {
-	return change(ctx, a, reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-		seq, err := m.(retention.Reopener).Reopen(namingOtherVaults(ctx, a, &s), s, by)
-		if err == nil {
-			a.Talk("For %s, what was written since the last event now waits for the next one, and so do later values.\n"+
-				"The periods of earlier values keep running. To keep those too, place a hold or extend them.", cli.OneLine(s.String()))
-		}
-		return seq, notFound(ifOldServer(a, err), "Nothing was written. Find the event with: graven log")
 	})
 }
 

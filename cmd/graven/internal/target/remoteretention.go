@@ -108,10 +108,6 @@ func (r remoteRetention) Event(ctx context.Context, s retention.Scope, by retent
 	return answeredResult(r.remote.Event(ctx, s, by))
 }
 
-func (r remoteRetention) Reopen(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
-	return answeredResult(r.remote.Reopen(ctx, s, by))
-}
-
 func (r remoteRetention) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
 	return answeredResult(r.remote.PlaceHold(ctx, matter, s, by))
 }
