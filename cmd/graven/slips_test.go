@@ -50,7 +50,7 @@ func TestSlipsInWrites(t *testing.T) {
 		v.warns("import $STAFF --prefix public/", "")
 		v.as("admin", cli.ExitOK, "import $STAFF --prefix public/", "protection of 1 file: clear text")
 		v.as("admin", cli.ExitOK, "import $STAFF --prefix staff/", "protection of 1 file: encrypted, with a data subject; class people")
-		v.as("admin", cli.ExitOK, "import $STAFF --prefix public/ --exclude e-7,a", `"e-7,a" matches nothing`, "repeat the flag")
+		v.as("admin", cli.ExitUsage, "import $STAFF --prefix public/ --exclude e-7,a", `"e-7,a" matches nothing`, "repeat the flag")
 		v.warns("import $STAFF --prefix public/ --class people --dry-run", `"public/e-7/letter", stay readable`)
 		v.warns("import $STAFF --prefix public/ --class people", `"public/e-7/letter", stay readable`)
 		v.warns("import $STAFF --prefix staff/ --type text/other", "")

@@ -246,7 +246,7 @@ func (a *App) Hint(err error) string {
 		return "A disk write failed, so the vault stopped accepting writes. Correct the cause that is named above, and repeat the command: the vault recovers when it is opened."
 	case errors.Is(err, graven.ErrPassphrase):
 		return "Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write."
-	case deniedFor(err, errreason.AppendOnly):
+	case deniedFor(err, errreason.AppendOnly), deniedFor(err, errreason.HoldsUnconfirmed):
 		return "" // no signature or right helps, and the message has its own advice
 	case errors.Is(err, graven.ErrDenied):
 		return "See who may write with: graven policy. Actors listed there must sign their writes: --actor NAME --sign FILE."

@@ -63,6 +63,16 @@ func (im *importer) keepErased(stored, plain record.ID) error {
 	return errErased
 }
 
+// holdErasedFolders leaves out the folders whose files were all erased, because their metadata would be new data of the erased
+// person. It reports whether n is or has an erased file.
+func (n *node) holdErasedFolders() (erased bool) {
+	for i := range n.children {
+		erased = n.children[i].holdErasedFolders() || erased
+	}
+	n.held = n.held || erased && !n.hasFiles()
+	return erased || n.erased
+}
+
 func (im *importer) prefixIsUsed() bool {
 	for range im.vault.List(graven.Query{Prefix: []byte(im.o.Prefix), Deleted: true, Limit: 1}) {
 		return true // after an error too

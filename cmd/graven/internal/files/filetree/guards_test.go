@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -190,6 +191,24 @@ func TestAnErasedFileIsSkippedUntilItChanges(t *testing.T) {
 			if r, _ := importInto(t, v, dir, o); r.Skipped != 1 {
 				t.Errorf("%s, and then touched: %+v", name, r)
 			}
+		}
+	}
+}
+
+func TestAMailIsStoredAgainOnlyIfItArrivedMuchLater(t *testing.T) {
+	sent := time.Date(2020, time.March, 1, 0, 0, 0, 0, time.UTC)
+	im := &importer{Tree: &Tree{o: ImportOptions{
+		Metadata: true, Now: sent.AddDate(1, 0, 0),
+		RulesOf: func([]byte) retention.Class { return retention.Class{FromOwnDate: true} },
+	}}}
+	old := &version{mediaType: retain.WithDate("message/rfc822", sent)}
+	for _, c := range []struct {
+		delay         time.Duration
+		mailed, again bool
+	}{{24 * time.Hour, true, false}, {24*time.Hour + time.Second, true, true}, {time.Second, false, true}} {
+		n := &node{mailed: c.mailed}
+		if n.Time = sent.Add(c.delay); im.isDatedLater(n, old) != c.again {
+			t.Errorf("%+v: expected the opposite", c)
 		}
 	}
 }

@@ -174,6 +174,7 @@ func (im *importer) run() (err error) {
 		err = im.batch.flush(im.ctx)
 	}
 	im.warn(im.deletions.warnings()...)
+	im.top.holdErasedFolders()
 	if err == nil && im.known != nil && !im.knowsMetadata() {
 		err = im.recordMetadata()
 	}
@@ -227,9 +228,11 @@ func (im *importer) file(n *node, path string) error {
 	case im.ctx.Err() != nil:
 		return im.ctx.Err()
 	case errors.Is(err, errErased):
+		n.erased = true
 		im.skip(n, path, err.Error())
 		return nil
 	case err != nil:
+		n.erased = errors.Is(err, errMayBeErased)
 	case same:
 		im.result.Unchanged++
 		return nil

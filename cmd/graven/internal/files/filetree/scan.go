@@ -38,6 +38,7 @@ type node struct {
 	held    bool
 	stored  bool // this import wrote the file's value
 	undated bool // it is a mail whose header has no usable date
+	erased  bool // it is a file that is left out because its value was erased
 	mailed  bool // its time is from its header
 }
 
