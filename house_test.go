@@ -82,6 +82,7 @@ var hosts = []string{
 	"graven/internal/keeper",
 	"graven/internal/service/archive", "graven/internal/service/archive/s3bucket", "graven/internal/service/ingest", "graven/internal/service/ingest/immudb",
 	"graven/internal/service/ingest/postgres", "graven/internal/service/retentionwire", "graven/internal/service/errkind", "graven/internal/service/signedwire",
+	"graven/internal/service/logstate",
 	"graven/internal/service/storesocket",
 	"graven/internal/service/keybackup", "graven/internal/service/eventlog", "graven/internal/service/eventlog/eventfiling", "graven/internal/service/restoring",
 	"graven/internal/service/eventlog/eventcalls", "graven/internal/service/eventlog/eventwriter",

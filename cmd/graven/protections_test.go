@@ -24,7 +24,7 @@ func TestAProtectionIsAppliedOrRefused(t *testing.T) {
 		"keygen ann --out $/ann.skey --passphrase-file $/secret":   "would not protect the new key",
 		"GRAVEN_CLASS=people put k $/value":                        "GRAVEN_CLASS has no effect",
 		"GRAVEN_EXPIRES=1d grant ci --role read":                   "GRAVEN_EXPIRES has no effect",
-		"GRAVEN_LOGKEY=@$/far.vkey get debt":                       "did you mean GRAVEN_LOG_KEY",
+		"GRAVEN_LOGKEY=@$/far.vkey get debt":                       "GRAVEN_LOGKEY has no effect on graven get; pass --vkey",
 		"serve --tenants $/tenants --vkey $/main.vkey --listen :x": "--vkey cannot be used with --tenants",
 	} {
 		s.expect(line, cli.ExitUsage, says)

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
 )
@@ -48,23 +49,21 @@ func checkUnusedSettings(a *cli.App, cmd *cobra.Command) error {
 		if warning == "" {
 			continue
 		}
-		if dropsProtection(cmd, s) {
-			_, cause, _ := strings.Cut(warning, ": ")
-			return cli.Usage("%s", cli.OneLine(cause))
+		if f := droppedProtection(cmd, s); f != nil {
+			return cli.Usage("%s has no effect on %s; pass --%s, or unset it", cli.OneLine(s.Origin), cmd.CommandPath(), cli.Resolve(f).Name)
 		}
 		a.Talk("%s", cli.OneLine(warning))
 	}
 	return nil
 }
 
-// dropsProtection reports whether an unused setting names, or misspells, a protection that cmd has.
-func dropsProtection(cmd *cobra.Command, s cli.GivenSetting) bool {
-	name := cli.Similar(s.Name, strings.Fields(protections))
-	if name == "" || s.InFile {
-		return false
+// droppedProtection returns the protective flag of cmd that an unused variable names or misspells, or nil.
+func droppedProtection(cmd *cobra.Command, s cli.GivenSetting) *pflag.Flag {
+	f := cmd.Flag(cli.Similar(s.Name, strings.Fields(protections)))
+	if f == nil || s.InFile || f.Changed || !affects(cli.Resolve(f), cmd) {
+		return nil
 	}
-	f := cmd.Flag(name)
-	return f != nil && !f.Changed && affects(cli.Resolve(f), cmd)
+	return f
 }
 
 // unusedSetting returns the warning for a setting, or "".

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"graven/internal/engine/vaultdir"
 	"graven/proof"
 	"graven/record"
 )
@@ -24,10 +23,10 @@ const maxTail = 64 << 10
 // acknowledged write. It also returns when hasWriter is false, because a reader then sees the whole log.
 func AwaitPublished(ctx context.Context, store string, hasWriter func() bool) error {
 	dir := os.DirFS(store)
-	vaults, _ := fs.Glob(dir, vaultdir.VaultsName+"/[^.]*") // the pattern is valid
+	vaults, _ := fs.Glob(dir, "vaults/[^.]*") // the pattern is valid
 	written := make([]uint64, len(vaults))
 	for i, vault := range vaults {
-		if _, err := fs.Stat(dir, path.Join(vault, vaultdir.MirrorFile)); err != nil { // a mirror acknowledges only what it has published
+		if _, err := fs.Stat(dir, path.Join(vault, "meta/host/mirror")); err != nil { // a mirror acknowledges only what it has published
 			written[i] = writtenSize(dir, vault)
 		}
 	}
