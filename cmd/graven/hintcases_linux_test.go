@@ -57,7 +57,7 @@ func hintCases(tsa, root string) []hintCase {
 		{setup: restored, first: "g put b a.txt", follow: one("graven adopt")},
 		{setup: restored, first: "g hold place suit --key a --reason court", follow: one("graven adopt")},
 		{
-			setup: restored + "g adopt --nothing-newer; g shred --data-subject ann --reason asked; cp -R 'my store' moved",
+			setup: restored + "g adopt --nothing-newer; g hold confirm; g shred --data-subject ann --reason asked; cp -R 'my store' moved",
 			first: "graven backup copy --store moved", follow: one("graven backup"),
 		},
 		{

@@ -51,7 +51,7 @@ func (c *checker) checkKeyring(log retain.Log) error {
 		case errors.Is(err, fs.ErrNotExist) && c.keysMayLag:
 			lagging++
 		case errors.Is(err, fs.ErrNotExist):
-			c.findBenign(id.Path(), `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR", or "graven keyring write-off" if no backup has it`)
+			c.findBenign(id.Path(), `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE", or "graven keyring write-off" if no backup has it`)
 		case errors.Is(err, base.ErrDamaged):
 			c.find(id.Path(), -1, "%v", err)
 		case errors.Is(err, base.ErrUnsupported):
@@ -90,9 +90,9 @@ func (c *checker) checkNoKeyring(losses *ledger.KeyLosses) {
 	case err != nil:
 		c.note("the keyring was not checked: %v", err)
 	case lost && c.now != nil && !c.keysMayLag:
-		c.findBenign(datakeys.Folder, `the vault has no keyring any more, so its encrypted values are missing; run "graven keyring restore DIR", or "graven keyring write-off" if there is no backup`)
+		c.findBenign(datakeys.Folder, `the vault has no keyring any more, so its encrypted values are missing; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE", or "graven keyring write-off" if there is no backup`)
 	default:
-		c.note(`this copy has no keyring, so its encrypted values cannot be read; unless that is intended, run "graven keyring restore DIR"`)
+		c.note(`this copy has no keyring, so its encrypted values cannot be read; unless that is intended, run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"`)
 	}
 }
 

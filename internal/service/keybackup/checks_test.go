@@ -3,6 +3,8 @@ package keybackup
 import (
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -81,7 +83,8 @@ func TestDropRemoved(t *testing.T) {
 	f.add("cy")
 	f.save()
 	end := retention.End{Vault: "main", ID: f.Vault.ID().String(), Removed: f.Vault.View().Size(), Checkpoint: string((*vault.Vault)(f.Vault).View().Note())}
-	shorter, mirror := end, end
+	shorter, mirror, other := end, end, end
+	other.Checkpoint = "another.example/" + end.Checkpoint
 	shorter.Checkpoint, mirror.Removed = before, 0
 	for name, c := range map[string]struct {
 		end     retention.End
@@ -94,6 +97,7 @@ func TestDropRemoved(t *testing.T) {
 		"a copy":                    {end: end, want: graven.ErrConflict},
 		"a shared place":            {end: end, claim: Claim{Sole: true}, guest: true, want: graven.ErrConflict},
 		"a shorter history":         {end: shorter, claim: Claim{Sole: true}, want: graven.ErrConflict},
+		"another origin":            {end: other, claim: Claim{Sole: true}, want: graven.ErrConflict},
 		"a take-over":               {end: shorter, claim: Claim{TakeOver: true}, guest: true, dropped: true},
 		"a mirror without a record": {end: mirror, claim: Claim{Sole: true}},
 	} {
@@ -109,6 +113,9 @@ func TestDropRemoved(t *testing.T) {
 		hasKeys := slices.ContainsFunc(slices.Collect(maps.Values(place.files)), func(text string) bool { return strings.Contains(text, "\nage ") })
 		if !errors.Is(err, c.want) || hasKeys == c.dropped {
 			t.Errorf("%s: got %v, and keys are left: %v", name, err, hasKeys)
+		}
+		if c.dropped { // later backups need no claim
+			f.Must(DropRemoved(f.ctx, place, &c.end, Claim{}))
 		}
 	}
 }
@@ -130,4 +137,17 @@ func TestALaggingNodeAdvisesNoWriteOff(t *testing.T) {
 		}
 		_ = f.Disk.Mkdir(vaultdir.ClusterName, false) // it exists in the second round
 	}
+}
+
+func TestOnlyTheStoresKeyReplacesThatOfItsFolder(t *testing.T) {
+	f, dir := newFixture(t), t.TempDir()
+	place := InFolder(dir)
+	f.Must(os.WriteFile(filepath.Join(dir, "backup.txt"), nil, 0o600))
+	must(Save(f.ctx, f.Vault, place, f.to))
+	_, other := newRecoveryKey()
+	if err := CheckRecipients(f.ctx, f.Vault, place, other); !errors.Is(err, ErrDropsKey) {
+		t.Errorf("a key that the store does not know gives %v", err)
+	}
+	_, _, err := Remember(f.Store, other)
+	f.Must(errors.Join(err, CheckRecipients(f.ctx, f.Vault, place, must(Known(f.Store)))))
 }

@@ -3,9 +3,12 @@ package restoring
 import (
 	"cmp"
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"graven"
+	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
 )
 
@@ -34,6 +37,19 @@ func TestAdmit(t *testing.T) {
 	} {
 		if err := c.run.Admit(t.Context(), cmp.Or(c.storedAs, "v"), c.info, c.named); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, expected %v", name, err, c.want)
+		}
+	}
+}
+
+func TestAdmitReadsTheNoteOfARemoval(t *testing.T) {
+	run := Run{Source: t.TempDir(), List: backupset.List{"main", "v"}, LedgerOnly: true}
+	if err := os.Mkdir(filepath.Join(run.Source, backupset.Others), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for note, want := range map[backupset.Removal]error{{ID: "1", Seq: 8}: ErrRemoved, {ID: "1"}: ErrRemoved, {ID: "1", Seq: 7}: nil, {ID: "2", Seq: 8}: nil} {
+		err := os.WriteFile(filepath.Join(run.Source, backupset.RemovalPrefix+"v"), note.Text(), 0o600)
+		if err = cmp.Or(err, run.Admit(t.Context(), "v", graven.BackupInfo{Vault: "v", ID: "1", Size: 8}, false)); !errors.Is(err, want) {
+			t.Errorf("%+v: got %v, expected %v", note, err, want)
 		}
 	}
 }

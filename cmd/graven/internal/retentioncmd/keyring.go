@@ -84,7 +84,7 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 			Inventory *retention.Inventory `json:"inventory,omitempty"`
 		}{a.Conf.Vault, k, o.Warnings, nil}
 		if k.Files == 0 && encrypts(o) {
-			out.Warnings = append(out.Warnings, `the vault has encrypted classes, but no keyring here; run "graven keyring restore DIR"`)
+			out.Warnings = append(out.Warnings, `the vault has encrypted classes, but no keyring here; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"`)
 		}
 		if k.Master != "" && k.Master != byExternal && a.Conf.MasterKey().Given() && a.Conf.Server == "" {
 			out.Warnings = append(out.Warnings, fmt.Sprintf("--%s does not protect this keyring yet; run %q", a.Conf.MasterKey().Flag(), target.RotateToMasterKey(a)))
