@@ -62,7 +62,8 @@ func TestSlipsInGrants(t *testing.T) {
 	inStoreAndServer(t, setup, func(v adminVault, _ bool) {
 		v.warns("grant ann --table s.t=select --table s.*=insert --table w=select --table n=update --table *=select --expires 1y", "")
 		v.warns("grant bob --table t=select", `table "t" does not exist`)
-		v.warns("grant bob --role read --prefix=", "every key")
+		v.as("admin", cli.ExitUsage, "grant bob --role read --prefix=", "--prefix is empty")
+		v.warns("grant bob --role read", "")
 		v.warns("grant bob --role read --prefix b64:YS8=", "stored as text")
 		v.warns("grant ann --role read --cert ann", "")
 		v.warns("grant ann --role append --cert ann", `("ann": read)`)
