@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kballard/go-shellquote"
+
 	"graven/internal/format/formatgate"
 	"graven/internal/testkit/proctest"
 )
