@@ -325,14 +325,6 @@ func CoversAllVaults(cmd *cobra.Command) bool {
 	return cmd.Parent() == cmd.Root() && slices.Contains([]string{"check", "rebuild", "backup", "restore", "repair"}, cmd.Name())
 }
 
-// HowToCoverAll says what makes the command work on every vault.
-func (c *Config) HowToCoverAll() string {
-	if c.VaultSetting != "" {
-		return "pass --vault ''"
-	}
-	return "leave out --vault"
-}
-
 // Must is for what only a mistake in this program can fail.
 func Must(err error) {
 	if err != nil {
