@@ -70,7 +70,7 @@ class RetentionTest(ServerTest):
             self.ledger.delete("h/0", reason="left"),
         ]
         self.assertEqual(self.ledger.history("h/0")[1].reason, "private")
-        self.store.run("shred", "--data-subject", "hal", "--reason", "asked")
+        self.store.run("shred", "--data-subject", "hal", "--partial", "--reason", "asked")
         versions = self.ledger.history("h/0")[::-1]
         self.assertEqual([v.time for v in versions], [self.ledger.record(r.seq).time for r in receipts])
         self.assertEqual(

@@ -52,7 +52,7 @@ test("history has time, actor and reason", served, async () => {
   const { seq } = await ledger.delete("h/0", { reason: "left" });
   const detailed = (client) => client.history("h/0", { details: true });
   assert.equal((await detailed(ledger))[1].reason, "private");
-  await server.command("shred", "--data-subject", "hal", "--reason", "asked");
+  await server.command("shred", "--data-subject", "hal", "--partial", "--reason", "asked");
   const versions = await detailed(ledger);
   assert.equal(versions[0].time, JSON.parse((await ledger.record(seq)).line).time);
   assert.deepEqual(versions.map((v) => `${v.actor}|${v.reason}|${v.reasonMissing}`), ["admin|left|", "admin||erased", "Jürgen||", "admin|für die Akte|"]);
