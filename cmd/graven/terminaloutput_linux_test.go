@@ -40,7 +40,7 @@ func TestTablesOnTerminal(t *testing.T) {
 	s.ok("", "delete", "cv")
 	s.ok("private", "put", "cv", "--class", "people", "--data-subject", "ann")
 	s.shows(`WHEN 79 B cv encrypted\n$`, "list", "--long")
-	s.ok("", "shred", "--data-subject", "ann", "--reason", "asked")
+	s.ok("", "shred", "--data-subject", "ann", "--partial", "--reason", "asked")
 	s.ok("", "grant", "clerk", "--role", "read")
 	s.shows(`^RECORD VERSION TIME \(UTC\) SIZE SHA-256 STATE ACTOR REASON\n`+
 		` \d+ 3 WHEN 79 B encrypted, erased by record \d+.*\n \d+ 2 WHEN deleted.*\n \d+ 1 WHEN 2.0 KiB \w{12}… hr "hired"\n$`, "history", "cv")

@@ -18,12 +18,14 @@ func (f factLog) Moves() bool {
 	return f.ledger.Tip.Policy.Moves()
 }
 
-// noteCopy keeps [Replayer.copies] up to date, after a record is applied.
-func (r *Replayer) noteCopy(body record.Body) {
-	if b, is := body.(*record.Block); is && block.IsSmallCopy(*b) {
-		r.copies = append(r.copies, *b)
+// notePreamble keeps [Replayer.copies] and [Replayer.preamble] up to date, after a record is applied.
+func (r *Replayer) notePreamble(rec *record.Record) {
+	if b, is := rec.Body.(*record.Block); is && block.IsSmallCopy(*b) {
+		r.copies, r.preamble = append(r.copies, *b), r.preamble+1
+	} else if r.copies = nil; rec.Kind == record.KindPolicy {
+		r.preamble++
 	} else {
-		r.copies = nil
+		r.preamble = 0
 	}
 }
 

@@ -41,6 +41,7 @@ type Replayer struct {
 	trusting bool // the ledger of the live vault has applied these records, and has no need of their state
 
 	copies    []record.Block // the small copies that the last records have admitted
+	preamble  uint64         // how many of the last records are such copies or policies
 	unapplied *record.Record // the first record that only a newer release can apply; see Blame
 }
 
@@ -183,7 +184,7 @@ func (r *Replayer) Apply(p *Prepared) (err error) {
 		_, err := record.Parse(line)
 		return logscan.LineError(seq, r.at(seq), "%v", err)
 	}
-	defer r.noteCopy(rec.Body)
+	defer r.notePreamble(rec)
 	if seq >= r.based && r.Edit == nil {
 		r.Edit = r.base.Edit()
 	}

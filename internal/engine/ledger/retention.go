@@ -247,8 +247,8 @@ func (r *Replayer) replayRetention(seq uint64, at time.Time, tx *record.Tx, ops 
 		return nil, fmt.Errorf("%w: record %d needs the feature %s, which its policy does not list", base.ErrDamaged, seq, retain.FeatureFor(ops))
 	}
 	log := l.FactsBefore(seq)
-	if p.Moves() && retain.Destroys(ops) { // the writer judged it before its copies, and a follower cannot read those yet
-		log = l.FactsBefore(seq - uint64(len(r.copies)))
+	if retain.Destroys(ops) { // the writer judged it before its copies and a new policy, which a follower cannot read yet
+		log = l.FactsBefore(seq - r.preamble)
 	}
 	next, err := ReadRetention(log, known)
 	if err == nil {

@@ -256,7 +256,18 @@ func TestMetadataIsDestroyedWithItsVersion(t *testing.T) {
 		_, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
 	}
+	mirror := f.on(graven.Options{})
+	var err error
+	mirror.Store, err = graven.OpenForSync(t.Context(), mirror.Host(), graven.Options{})
+	f.Must(err)
+	sync := func() { // a follower must judge a disposal whose group begins with a new policy
+		f.Must(f.Vault.Publish())
+		_, err := graven.Sync(t.Context(), f.Vault, mirror.Store.Mirror("main", graven.SyncOptions{}))
+		f.Must(err)
+	}
 	destroy := func(key string) string {
+		sync()
+		defer sync()
 		r, err := f.Vault.Retention().Dispose(t.Context(), retention.DisposeRequest{Versions: []retention.KeyVersion{{Key: []byte(key), N: 1}}, Change: By})
 		f.Must(err)
 		return fmt.Sprint(r.Shred.Pending)

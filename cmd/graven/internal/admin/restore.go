@@ -94,7 +94,6 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			if err := f.check(a, cmd, argv[0]); err != nil {
 				return err
 			}
-			target.WidenToStore(a)
 			f.storeGiven = cmd.Flags().Changed("store")
 			archived, err := findArchive(argv[0], f.before)
 			if err != nil {

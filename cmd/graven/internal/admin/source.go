@@ -36,7 +36,6 @@ type source interface {
 
 // openSource looks at the vaults of the store or the server, without opening any.
 func openSource(ctx context.Context, a *cli.App) (source, coverage, error) {
-	target.WidenToStore(a)
 	if a.Conf.Server != "" {
 		return openServer(ctx, a)
 	}

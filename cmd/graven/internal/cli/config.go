@@ -193,7 +193,7 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	}
 	c.loadGlobals(k, cmd)
 	c.VaultFlag = cmd.Flags().Changed("vault")
-	c.VaultGiven = k.Exists("vault") || c.VaultFlag
+	c.VaultGiven = k.Exists("vault") && !ignoresVaultSetting(cmd) || c.VaultFlag
 	c.ActorGiven = k.Exists("actor") || cmd.Flags().Changed("actor")
 	// Neither the default of the flag counts, nor the flag of prove, which means something else.
 	consistency := k.String("consistency")
@@ -323,6 +323,11 @@ func CoversAllVaults(cmd *cobra.Command) bool {
 		return cmd.Name() != "status"
 	}
 	return cmd.Parent() == cmd.Root() && slices.Contains([]string{"check", "rebuild", "backup", "restore", "repair"}, cmd.Name())
+}
+
+// ignoresVaultSetting reports whether a command saves, checks or restores every vault, unless --vault was typed.
+func ignoresVaultSetting(cmd *cobra.Command) bool {
+	return CoversAllVaults(cmd) && slices.Contains([]string{"check", "rebuild", "backup", "restore"}, cmd.Name())
 }
 
 // Must is for what only a mistake in this program can fail.

@@ -22,7 +22,6 @@ import (
 func withRecoveryKey(a *cli.App, cmd *cobra.Command, usage string, run func(k *keyrings, ctx context.Context, place string, keyFiles []string) error) *cobra.Command {
 	files, plain := cmd.Flags().StringArray("recovery-key", nil, usage+"; may be repeated"), cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
-		target.WidenToStore(a)
 		if len(*files) == 0 && archive.IsURL(argv[0]) {
 			return cli.Usage("a key backup in a bucket requires --recovery-key FILE")
 		} else if len(*files) == 0 {

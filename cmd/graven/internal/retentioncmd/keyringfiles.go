@@ -156,7 +156,6 @@ func keyringBackupCommand(a *cli.App) *cobra.Command {
 		Example: "  graven keyring backup /mnt/keys/ledger --recovery-key recovery.pub",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			target.WidenToStore(a)
 			k, err := newKeyrings(cmd.Context(), a)
 			if err != nil {
 				return err
