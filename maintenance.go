@@ -143,6 +143,8 @@ type BackupOptions struct {
 	// Verify reads again what an earlier backup in the folder has, and replaces the files that are damaged there. It also
 	// verifies the vault's whole log. Without it, a backup reads what is new and a bounded share of the rest.
 	Verify bool
+	// SkipSample verifies none of the earlier backup's files. It is for a backup that is updated every minute.
+	SkipSample bool
 }
 
 // BackupReport describes a backup that was made.

@@ -46,8 +46,9 @@ func TestLargeValuesInAVaultWithBindings(t *testing.T) {
 		t.Errorf("the ops are %+v", ops)
 	}
 	s.Put("k/1", nil, "people", "")
-	if r := mustCommit(t, writer, put("k/1", "v")); len(r.Warnings) != 1 {
-		t.Errorf("warnings: %q", r.Warnings)
+	ops, err = s.Vault.View().Ops(mustCommit(t, writer, put("k/1", "v")).Seq)
+	if s.Must(err); ops[0].Enc == "" {
+		t.Errorf("the next version of an encrypted key is %+v", ops[0])
 	}
 }
 

@@ -378,7 +378,7 @@ func TestLiesAboutEncryption(t *testing.T) {
 		{"a disposal that never was", "/values/", nil, erased(shred.Seq, ""), download},
 		{"other plaintext is written", "/Commit$", inRequest(func(m *ledgerpb.CommitRequest) { m.Ops[0].GetPut().GetBytes()[0]++ }), nil, commit},
 		{"another class", "/Commit$", inRequest(func(m *ledgerpb.CommitRequest) { m.Class = "other" }), nil, commit},
-		{"clear text", "/Commit$", inRequest(func(m *ledgerpb.CommitRequest) { m.Class, m.DataSubject = "", "" }), nil, commit},
+		{"clear text", "/Commit$", inRequest(func(m *ledgerpb.CommitRequest) { m.Class, m.DataSubject = "main", "" }), nil, commit},
 		{"no keys in the receipt", "/Commit$", nil, inAnswer(func(m *ledgerpb.CommitResponse) { m.Encrypted = nil }), commit},
 		{"a narrower hold", "/PlaceHold$", inRequest(func(m *ledgerpb.PlaceHoldRequest) { m.Scope.Value = "x" }), nil, hold},
 		{

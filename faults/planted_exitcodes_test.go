@@ -15,13 +15,13 @@ var exitCodeBugs = subsystem{name: "exit codes", fromCI: []row{
 		`if !BUG || i == len(scopes)-1 { err = apply(scopes[i]) }`,
 	},
 	{
-		"a shred leaves a person's clear text", operatorTest, "internal/maintenance/retentionadmin/shred.go",
+		"a shred leaves a person's clear text", operatorTest, "internal/format/retain/incomplete.go",
 		`if report.Readable == 0 || r.Partial || r.Class != "" {`,
 		`if BUG || report.Readable == 0 || r.Partial || r.Class != "" {`,
 	},
 	{
 		"a refused shred has destroyed keys", operatorTest, "internal/maintenance/retentionadmin/plan.go",
-		`if len(p.report.Blocked) > 0 && !r.Partial || Incomplete(r, p.report) != nil {`,
-		`if !BUG && (len(p.report.Blocked) > 0 && !r.Partial || Incomplete(r, p.report) != nil) {`,
+		`if len(p.report.Blocked) > 0 && !r.Partial || retain.Incomplete(base.ErrDenied, r, p.report) != nil {`,
+		`if !BUG && (len(p.report.Blocked) > 0 && !r.Partial || retain.Incomplete(base.ErrDenied, r, p.report) != nil) {`,
 	},
 }}

@@ -88,7 +88,7 @@ func testConsistency(t *testing.T) {
 	statement := func(ctx context.Context, _ *server.Guest, _ []byte) (any, error) {
 		return "", h.CatchUp(ctx, "main", 0)
 	}
-	h, err = server.New(n, server.Options{Token: token, Cluster: n, SQL: statement})
+	h, err = server.New(n, server.Options{Token: token, Cluster: n, SQL: statement, MaxGrantAge: server.NoGrantAge})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -173,8 +173,13 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 // verifiesBindings reports whether the record may get a bound class that a verifying client has not asked for. That costs
 // the client a read, so it is only for clear text, which nothing but the disposal of its blocks can remove.
 func (b *builder) verifiesBindings(ctx context.Context) bool {
-	if !b.clear || b.encrypted || b.unbound || !routes.Prefers(bodyOf(ctx).request.Header, routes.PreferBoundClass) {
+	if !b.clear || b.encrypted || !routes.Prefers(bodyOf(ctx).request.Header, routes.PreferBoundClass) {
 		return false
+	}
+	if b.unbound { // its class could only be inherited, unless this is a retry from the time of a binding
+		if _, retried, _ := b.vault.Used(b.tx.Actor, b.tx.ID); !retried { // the commit reports an error
+			return false
+		}
 	}
 	_, refused := b.desk.May(read, nil)
 	_, needsPurpose := b.vault.Reads()

@@ -12,7 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
-	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -28,7 +28,7 @@ func refuseRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, r
 		plan.Shredded = append(plan.Shredded, retention.KeyReport{DataKey: id.String()})
 	}
 	findRemainingRows(ctx, v, w, request.DataSubject, plan)
-	return retentionadmin.Incomplete(request, plan)
+	return retain.Incomplete(graven.ErrDenied, request, plan)
 }
 
 func findRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) {
@@ -49,7 +49,7 @@ func addRemainingRows(ctx context.Context, v *graven.Vault, request retention.Sh
 	}
 	into := cmp.Or(report, &retention.Report{})
 	findRemainingRows(ctx, v, v.View(), request.DataSubject, into)
-	switch refusal := retentionadmin.Incomplete(request, into); {
+	switch refusal := retain.Incomplete(graven.ErrDenied, request, into); {
 	case report != nil && request.DryRun && refusal != nil:
 		report.Waiting, report.Shredded = append(report.Waiting, report.Shredded...), []retention.KeyReport{}
 		return result

@@ -35,24 +35,21 @@ func TestSlipsInWrites(t *testing.T) {
 	inStoreAndServer(t, setup, func(v adminVault, served bool) {
 		v.vars["STAFF"], v.vars["SQL"] = staffFolder(v.t), `CREATE TABLE "Staff" (id int PRIMARY KEY)`
 		for _, key := range []string{"Staff/1", "./staff/1", "/staff/1", `staff\1`} {
-			v.warns("put "+key+" $FILE", "in clear text, because it narrowly misses")
+			v.as("admin", cli.ExitDenied, "put "+key+" $FILE", "in clear text, because it narrowly misses")
 		}
-		for _, key := range []string{"staff/1", "STAFF/1", "staffing/1", "old/staff/1", "Staff/2 --class people --data-subject 2"} {
+		for _, key := range []string{"staff/1", "STAFF/1", "staffing/1", "old/staff/1", "Staff/2 --class people --data-subject 2", "Staff/3 --class main"} {
 			v.warns("put "+key+" $FILE", "")
 		}
-		v.warns("put Staff/3 $FILE --class people", "without a data subject")
 		if !served { // this server has no SQL sessions
-			v.warns("sql $SQL", `table "Staff" narrowly misses`)
+			v.as("admin", cli.ExitDenied, "sql $SQL", `table "Staff" narrowly misses`)
 		}
-		v.warns("import $STAFF", "--prefix staff/?")
-		v.warns("import $STAFF/e-7 --dry-run", "--prefix staff/e-7/?")
-		v.warns("import $STAFF --prefix staff --dry-run", "--prefix staff/?")
+		v.as("admin", cli.ExitDenied, "import $STAFF", "--prefix staff/?")
+		v.as("admin", cli.ExitDenied, "import $STAFF/e-7 --dry-run", "--prefix staff/e-7/?")
+		v.as("admin", cli.ExitDenied, "import $STAFF --prefix staff --dry-run", "--prefix staff/?")
 		v.warns("import $STAFF --prefix public/", "")
 		v.as("admin", cli.ExitOK, "import $STAFF --prefix public/", "protection of 1 file: clear text")
 		v.as("admin", cli.ExitOK, "import $STAFF --prefix staff/", "protection of 1 file: encrypted, with a data subject; class people")
 		v.as("admin", cli.ExitUsage, "import $STAFF --prefix public/ --exclude e-7,a", `"e-7,a" matches nothing`, "repeat the flag")
-		v.warns("import $STAFF --prefix public/ --class people --dry-run", `"public/e-7/letter", stay readable`)
-		v.warns("import $STAFF --prefix public/ --class people", `"public/e-7/letter", stay readable`)
 		v.warns("import $STAFF --prefix staff/ --type text/other", "")
 	})
 }

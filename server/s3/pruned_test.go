@@ -41,7 +41,7 @@ func TestExpiredVersionsStayListedBesidePrunedOnes(t *testing.T) {
 	_, err := c.Vault.Retention().SetClass(t.Context(), books, retentiontest.By)
 	c.Must(err)
 	c.Put("book", []byte("expires"), "books", "")
-	c.Put("book", []byte("stays"), "", "")
+	c.Put("book", []byte("stays"), "main", "")
 	books.Closed = true
 	_, err = c.Vault.Retention().SetClass(t.Context(), books, retentiontest.By)
 	c.Must(err)

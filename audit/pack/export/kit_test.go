@@ -163,7 +163,7 @@ func (f *fixture) hold(matter string, kind retention.ScopeKind, value string) {
 
 func (f *fixture) shred(subject string) uint64 {
 	f.T.Helper()
-	r, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
+	r, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, Partial: true, Change: retentiontest.By})
 	f.Must(err)
 	return r.Shredded[0].Seq
 }

@@ -24,6 +24,8 @@ type Options struct {
 	Progress func(done, total int64) // told how many bytes are copied, of those that an earlier backup lacks or that must be read again; may be nil
 	// Verify reads again what the earlier backup has: all its files, and the vault's log and open blocks.
 	Verify bool
+	// SkipSample verifies none of the earlier backup's files. It is for a backup that is updated every minute.
+	SkipSample bool
 }
 
 // Report says what a backup holds.
@@ -84,7 +86,7 @@ func runWith(ctx context.Context, s Store, name string, target fsx.Disk, o Optio
 	if err != nil {
 		return nil, base.MarkFull(err)
 	}
-	o.Verify = o.Verify || sampleIsDamaged(ctx, target, t.earlier, budget)
+	o.Verify = o.Verify || !o.SkipSample && sampleIsDamaged(ctx, target, t.earlier, budget)
 	t.verify, t.resumeFrom, t.beforeCommit = o.Verify, resumeFrom, beforeCommit
 	report, err := backup(ctx, s, name, t, o)
 	if t.plan != nil && (errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrUnavailable)) {

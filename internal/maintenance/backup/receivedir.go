@@ -27,18 +27,13 @@ func Receive(ctx context.Context, from Source, target fsx.Disk, owner string, o 
 	return receiveWith(ctx, from, target, owner, o, resumeFrom, sampleBudget)
 }
 
-// ReceiveUnsampled is [Receive] without the verification of old files, for a backup that is updated every minute.
-func ReceiveUnsampled(ctx context.Context, from Source, target fsx.Disk, owner string, o Options) (*Report, error) {
-	return receiveWith(ctx, from, target, owner, o, resumeFrom, nil)
-}
-
 func receiveWith(ctx context.Context, from Source, target fsx.Disk, owner string, o Options, resumeFrom int64, budget budgetFunc) (report *Report, err error) {
 	dir, err := openBackup(target, owner)
 	if err != nil {
 		return nil, base.MarkFull(err)
 	}
 	defer func() { err = base.MarkFull(errors.Join(err, dir.close())) }()
-	o.Verify = o.Verify || sampleIsDamaged(ctx, target, dir.earlier, budget)
+	o.Verify = o.Verify || !o.SkipSample && sampleIsDamaged(ctx, target, dir.earlier, budget)
 	dir.verify, dir.resumeFrom = o.Verify, resumeFrom
 	t := &receivingDir{backupDir: dir, ctx: ctx}
 	if err := t.survey(); err != nil {

@@ -188,7 +188,7 @@ func (h *history) write(key string) {
 	case strings.HasPrefix(class, "bound"):
 		h.commit(func(_ *object.Bucket, tx *graven.Tx) error {
 			tx.Put([]byte("bound/"+key), graven.Bytes(value[:1000]), graven.PutOptions{})
-			tx.Put([]byte(key), graven.Bytes(nil), graven.PutOptions{})
+			tx.Put([]byte("unbound/"+key), graven.Bytes(nil), graven.PutOptions{})
 			return nil
 		})
 	case class == "people":

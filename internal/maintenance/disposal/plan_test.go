@@ -104,11 +104,11 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 		f.Class("long", "6y", retention.Compliance, false)
 		f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
 		erasedBy := map[uint64]uint64{f.Put("k", value, "long", ""): 0}
-		pruned := f.Put("k", value, "", "")
+		pruned := f.Put("k", value, "main", "")
 		erasedBy[f.Put("k", text("other", 3000), "long", "")] = 0
 		f.Clock.Pass(2 * day)
 		erasedBy[pruned] = f.dispose(false).Disposed[0].Seq
-		erasedBy[f.Put("k", value, "", "")] = 0
+		erasedBy[f.Put("k", value, "main", "")] = 0
 		for range 2 {
 			for e, err := range f.Vault.View().History([]byte("k")) {
 				f.Must(err)

@@ -74,7 +74,7 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 	if len(p.report.Shredded)+len(p.report.Blocked)+len(p.report.Earlier) == 0 {
 		return nil, p.unknownSubject(r.DataSubject)
 	}
-	if len(p.report.Blocked) > 0 && !r.Partial || Incomplete(r, p.report) != nil {
+	if len(p.report.Blocked) > 0 && !r.Partial || retain.Incomplete(base.ErrDenied, r, p.report) != nil {
 		p.report.Waiting, p.report.Shredded, p.free = p.report.Shredded, []retention.KeyReport{}, nil
 	}
 	return p, nil

@@ -12,7 +12,6 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -62,7 +61,7 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.saveMemo()
 		}
 		if err == nil && !r.DryRun && !r.Expired && !r.Partial {
-			err = cmp.Or(refusal(r.DataSubject, p.report.Blocked), Incomplete(r, p.report))
+			err = cmp.Or(refusal(r.DataSubject, p.report.Blocked), retain.Incomplete(base.ErrDenied, r, p.report))
 		}
 		if !r.DryRun {
 			p.report.Waiting = append(p.report.Waiting, p.report.Shredded[done:]...)
@@ -91,14 +90,6 @@ func refusal(subject string, blocked []retention.KeyReport) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %w; nothing was shredded", base.ErrDenied, retain.Retained(fmt.Sprintf("the values of data subject %q", subject), rules))
-}
-
-// Incomplete returns the refusal of a request for all of a subject's data, if its report says that some would stay readable.
-func Incomplete(r retention.ShredRequest, report *retention.Report) error {
-	if report.Readable == 0 || r.Partial || r.Class != "" {
-		return nil
-	}
-	return errreason.StaysReadable.Errorf("%w: data subject %q has data that no shred reaches, which the report names; nothing was shredded", base.ErrDenied, r.DataSubject)
 }
 
 // carryOut commits the shreds of a plan, and returns how many keys they have destroyed.

@@ -14,7 +14,6 @@ import (
 	"graven"
 	"graven/internal/fsx/osfs"
 	"graven/internal/fsx/owner"
-	"graven/internal/maintenance/backup"
 	"graven/internal/service/backupset"
 	"graven/internal/util/platform"
 	"graven/record/retention"
@@ -224,12 +223,11 @@ func (d *directory) Backup(ctx context.Context, from graven.BackupSource) (*grav
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	receive := backup.ReceiveUnsampled
-	if time.Since(d.sampled[from.Name]) >= idleEvery {
-		d.sampled[from.Name], receive = time.Now(), backup.Receive
+	options := graven.BackupOptions{SkipSample: time.Since(d.sampled[from.Name]) < idleEvery}
+	if !options.SkipSample {
+		d.sampled[from.Name] = time.Now()
 	}
-	received, err := receive(ctx, backup.Source(from), disk, "graven serve", backup.Options{})
-	report := (*graven.BackupReport)(received)
+	report, err := from.Backup(ctx, disk, options)
 	if err := errors.Join(err, disk.Close()); err != nil {
 		if b := d.written[from.Name]; b != nil && b.lacksFile {
 			return report, fmt.Errorf("%s %w in full: %w", dir, ErrGone, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"slices"
 
@@ -112,6 +113,12 @@ func HoldsVault(dir, id string) bool {
 	defer disk.Close()
 	info := vaultdir.IdentifyVault(disk)
 	return id != "" && info.ID == id && !info.Mirror && !info.Restored
+}
+
+// HasUsersFiles reports whether a folder has more than an empty drive or mount point has.
+func HasUsersFiles(dir string) bool {
+	entries, _ := os.ReadDir(dir) // a missing folder has none
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !vaultdir.IsDriveEntry(e.Name()) })
 }
 
 // CheckDestroyed refuses with [graven.ErrConflict] a backup that a vault knows under a name, and that still has its data

@@ -206,10 +206,11 @@ func (r *Run) compareRecoveryPoint(v *graven.Vault, f *Findings) {
 	}
 }
 
-// AbsentVaults returns a shortfall for each vault of which there are only keys, unless its restore has failed.
-func (r *Run) AbsentVaults(ctx context.Context, store *graven.Store, failed []string) (shortfalls []string) {
+// AbsentVaults names each vault of which there are only keys, unless its restore has failed. That is a shortfall if the
+// keys were saved with this backup. A separate key backup may have vaults that an older or a partial backup never had.
+func (r *Run) AbsentVaults(ctx context.Context, store *graven.Store, failed []string) (shortfalls, warnings []string) {
 	if r.Keys == nil || r.Earlier {
-		return nil
+		return nil, nil
 	}
 	present, _ := store.Vaults(ctx) // a new store has no folder of vaults
 	ids := map[string]bool{}
@@ -225,7 +226,12 @@ func (r *Run) AbsentVaults(ctx context.Context, store *graven.Store, failed []st
 		if v.Name != "" {
 			which += " (" + v.Name + ")"
 		}
-		shortfalls = append(shortfalls, fmt.Sprintf("the key backup has keys of %s, which was not restored from %s; if that vault was removed, delete its folder %s in the key backup", which, r.Source, v.ID))
+		text := fmt.Sprintf("the key backup has keys of %s, which was not restored from %s; look for a backup that has it", which, r.Source)
+		if r.HasKeys || r.isArchive(v.Archive) {
+			shortfalls = append(shortfalls, text+", or name each other vault with --vault")
+		} else {
+			warnings = append(warnings, text)
+		}
 	}
-	return shortfalls
+	return shortfalls, warnings
 }

@@ -27,7 +27,7 @@ func (r *Run) findRemoval(ctx context.Context, v *graven.Vault, f *Findings) {
 	var warning string
 	switch {
 	case v.Removed(), saved.Removed != 0 && mayEndAt(v, saved.Removed), noted != nil && noted.ID == id && mayEndAt(v, noted.Seq):
-		f.Removed, warning = true, "the vault was REMOVED from its store, and this restore has brought it back"
+		f.Removed, warning = true, "the vault was REMOVED from its store, and this restore has brought it back; unless that is intended, remove it again"
 	case err != nil:
 		warning = "it is unknown whether the vault was removed: " + err.Error()
 	case policy.Closed():

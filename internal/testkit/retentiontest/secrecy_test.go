@@ -151,7 +151,7 @@ func TestCiphertextIsNoPlainValue(t *testing.T) {
 		f.Must(err)
 		stored, err := v.Bytes()
 		f.Must(err)
-		if _, err := f.TryPut("copy", stored, "", ""); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "ciphertext") {
+		if _, err := f.TryPut("copy", stored, "main", ""); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "ciphertext") {
 			t.Errorf("storing the ciphertext of a %s value gives %v", key, err)
 		}
 		f.Put("copy", stored, "people", "")

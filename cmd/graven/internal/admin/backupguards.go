@@ -101,6 +101,6 @@ func lostVaults(names ...string) error {
 		return nil
 	}
 	return cli.WithHint(fmt.Errorf("%w: vault %s was backed up, but has vanished without a removal", cli.ErrDamage, strings.Join(names, ", ")),
-		"Restore it with: graven restore BACKUP --vault "+names[0]+" --recovery-key PRIVATE_KEY_FILE\n"+
+		"Restore it with: graven restore BACKUP --vault "+cli.Quote(names[0])+" --recovery-key PRIVATE_KEY_FILE\n"+
 			"To do without it, start a new backup with: graven backup NEW_DIR --take-over")
 }

@@ -127,7 +127,9 @@ func (r *restoreRun) restoreKeys(ctx context.Context) error {
 		}
 	}
 	if !r.a.Conf.VaultGiven {
-		r.shortfall(r.AbsentVaults(ctx, r.store, slices.Concat(r.failed, r.removed))...)
+		shortfalls, warnings := r.AbsentVaults(ctx, r.store, slices.Concat(r.failed, r.removed))
+		r.shortfall(shortfalls...)
+		r.warnings = append(r.warnings, warnings...)
 	}
 	return nil
 }

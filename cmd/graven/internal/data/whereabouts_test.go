@@ -137,7 +137,7 @@ func TestErasedVersionDoesNotLookPresent(t *testing.T) {
 		dir := s.folder(map[string][]byte{"a": content, "b": content})
 		s.says("would import 0 files, 1 unchanged, 1 skipped", "import", dir, "--dry-run", "--delete")
 		s.says("imported 0 files, 1 unchanged, 1 skipped", "import", dir)
-		s.lists(",erased", "history", "b")
+		s.lists("erased", "history", "b")
 	})
 }
 

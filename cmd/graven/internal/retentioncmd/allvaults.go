@@ -15,7 +15,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
-	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/service/retentionwire"
 	"graven/record/retention"
 )
@@ -92,7 +91,7 @@ func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredReques
 			case err != nil:
 				return err
 			case len(report.Blocked) == 0:
-				return retentionadmin.Incomplete(r, report)
+				return retain.Incomplete(graven.ErrDenied, r, report)
 			}
 			return fmt.Errorf("%w: %w", graven.ErrDenied, retain.Retained(countValues(report.Blocked)+" of the subject", report.Blocked[0].Rules))
 		})

@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/internal/fsx/private"
 	"graven/internal/service/archive"
+	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/logstate"
 	"graven/internal/util/platform"
@@ -78,7 +77,6 @@ func wasDeleted(f recovery.Folder) bool {
 	if _, err := os.Lstat(f.Path); err == nil {
 		return false
 	}
-	entries, _ := os.ReadDir(filepath.Dir(f.Path)) // a missing parent has none
 	device, err := platform.Device(filepath.Dir(f.Path))
-	return err == nil && device == f.Device && slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !vaultdir.IsDriveEntry(e.Name()) })
+	return err == nil && device == f.Device && keybackup.HasUsersFiles(filepath.Dir(f.Path))
 }
