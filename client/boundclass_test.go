@@ -46,7 +46,8 @@ func TestLargeValuesInAVaultWithBindings(t *testing.T) {
 		t.Errorf("the ops are %+v", ops)
 	}
 	s.Put("k/1", nil, "people", "")
-	ops, err = s.Vault.View().Ops(mustCommit(t, writer, put("k/1", "v")).Seq)
+	seq = mustCommit(t, writer, put("k/1", "v")).Seq
+	ops, err = s.Vault.View().Ops(seq)
 	if s.Must(err); ops[0].Enc == "" {
 		t.Errorf("the next version of an encrypted key is %+v", ops[0])
 	}

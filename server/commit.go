@@ -176,7 +176,7 @@ func (b *builder) verifiesBindings(ctx context.Context) bool {
 	if !b.clear || b.encrypted || !routes.Prefers(bodyOf(ctx).request.Header, routes.PreferBoundClass) {
 		return false
 	}
-	if b.unbound { // its class could only be inherited, unless this is a retry from the time of a binding
+	if b.unbound && b.tx.Class == "" { // its class could only be inherited, unless this is a retry from the time of a binding
 		if _, retried, _ := b.vault.Used(b.tx.Actor, b.tx.ID); !retried { // the commit reports an error
 			return false
 		}

@@ -41,7 +41,7 @@ func TestSlipsInWrites(t *testing.T) {
 			v.warns("put "+key+" $FILE", "")
 		}
 		if !served { // this server has no SQL sessions
-			v.as("admin", cli.ExitDenied, "sql $SQL", `table "Staff" narrowly misses`)
+			v.as("admin", cli.ExitDenied, "sql $SQL", `table "Staff" would be in clear text, because it narrowly misses`)
 		}
 		v.as("admin", cli.ExitDenied, "import $STAFF", "--prefix staff/?")
 		v.as("admin", cli.ExitDenied, "import $STAFF/e-7 --dry-run", "--prefix staff/e-7/?")

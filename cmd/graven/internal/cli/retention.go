@@ -39,7 +39,7 @@ func retentionHint(err error) (hint string, is bool) {
 	case deniedFor(err, errreason.LeftOut):
 		return "Export that data by its prefix or table. See what it is with: graven shred --data-subject SUBJECT --dry-run\nTo export the rest, add: --partial", true
 	case deniedFor(err, errreason.NeedsClass):
-		return "Name the class with: --class CLASS", true
+		return "In SQL, the class is an option of the table. For a key, name it with: --class CLASS", true
 	case deniedFor(err, errreason.NeedsSubject):
 		return "Name the person whom the data is about with: --data-subject SUBJECT", true
 	case deniedFor(err, errreason.NeedsOverride):
