@@ -142,7 +142,7 @@ func TestEveryRouteIgnoresHarmlessExtras(t *testing.T) {
 		}
 		sum := sha1.Sum([]byte(s.body))
 		got := s.send(t, extra, "Digest", "SHA="+base64.StdEncoding.EncodeToString(sum[:]), "Repr-Digest", "new=:AAAA:", "Content-MD5", "",
-			"Graven-Trace", "1", "Graven-Tenant", "acme", "Graven-After", "0", "Graven-After", "0", "Graven-Consistency", "", "Graven-Class", "",
+			"Graven-Trace", "1", "Graven-Tenant", "acme", "Graven-After", "0", "Graven-After", "0", "Graven-Consistency", "",
 			"Idempotency-Key", "", "Grpc-Timeout", "1H", "Tus-Resumable", "1.0.0", "Content-Encoding", "", "If-Range", `"x"`, "X-HTTP-Method-Override", s.method)
 		if got.Code != expected.Code || strings.Contains(got.Body.String(), `"error":`) != strings.Contains(expected.Body.String(), `"error":`) {
 			t.Errorf("%s: got %d %.200q, expected %d %.200q", s.name, got.Code, got.Body, expected.Code, expected.Body)

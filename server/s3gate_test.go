@@ -306,7 +306,7 @@ func TestS3IsLinearizable(t *testing.T) {
 	f := startS3(t, server.Options{})
 	n := &node{Store: f.store}
 	var err error
-	if f.handler, err = server.New(n, server.Options{Token: token, Cluster: n}); err != nil {
+	if f.handler, err = server.New(n, server.Options{Token: token, Cluster: n, MaxGrantAge: server.NoGrantAge}); err != nil {
 		t.Fatal(err)
 	}
 	for _, method := range []string{"PUT", "GET", "DELETE"} {

@@ -129,7 +129,7 @@ func serveLate(t *testing.T, n *lateNode) *s3Front {
 		t.Fatal(err)
 	}
 	n.node = &node{Store: store}
-	h, err := server.New(n, server.Options{Token: token, Cluster: n})
+	h, err := server.New(n, server.Options{Token: token, Cluster: n, MaxGrantAge: server.NoGrantAge})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,7 @@ func TestSearchByStatus(t *testing.T) {
 func TestExplainerAgreesWithExplain(t *testing.T) {
 	_, f := startRetaining(t)
 	f.Class("month", "30d", retention.Compliance, false)
-	for step, class := range []string{"month", "people", ""} {
+	for step, class := range []string{"month", "people", "main"} {
 		tx := &graven.Tx{Class: class}
 		for i := 0; i < 120; i += 3*step + 1 {
 			tx.Put(fmt.Appendf(nil, "k/%03d", i), graven.Bytes([]byte("v")), graven.PutOptions{})

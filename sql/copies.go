@@ -18,9 +18,9 @@ import (
 	"graven/sql/syntax"
 )
 
-// exposes reports whether values lose their encryption or their data subject when they are copied.
+// exposes reports whether values lose their encryption when they are copied, or may lose their data subject.
 func exposes(from, into *tables.Table) bool {
-	return !into.Encrypted() || from.Subject != 0 && into.Subject == 0
+	return !into.Encrypted() || from.Subject != 0 && (into.Subject == 0 || into.ByNumber(into.Subject).Name != from.ByNumber(from.Subject).Name)
 }
 
 // markCopies follows a statement that has written values from some encrypted tables.

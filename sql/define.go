@@ -220,7 +220,7 @@ const maxColumns = 1600
 
 func (d *definer) createTable(st *syntax.CreateTable) error {
 	if err := d.free(st.Name.Name); err != nil {
-		return d.session.unless(st.IfNotExists, err)
+		return cmp.Or(d.session.unless(st.IfNotExists, err), refuseLostOptions(d.catalog.Tables.Get(st.Name.Name), st.Options))
 	}
 	if err := d.warnOfFormerHolder(st.Name.Name, 0); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"graven/internal/format/subjects"
 	"graven/record/retention"
 )
 
@@ -199,7 +200,9 @@ func (e *Event) Subject(field string) (subject string) {
 	e.visit(field, func(value []byte) bool {
 		text := textOf(value)
 		if scalar := value[0] == '"' || value[0] == '-' || value[0]-'0' < 10; scalar && len(text) <= retention.MaxScope && utf8.Valid(text) {
-			subject = string(text)
+			if subject = string(text); value[0] != '"' {
+				subject = subjects.Number(subject)
+			}
 		}
 		return subject != ""
 	})

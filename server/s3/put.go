@@ -28,6 +28,9 @@ func (q *request) newObject() (v *graven.Vault, actor string, p *object.Put, err
 	if p.DataSubject, err = q.ownHeader(routes.SubjectHeader); err != nil {
 		return nil, "", nil, err
 	}
+	if class, _ := q.ownHeader(routes.ClassHeader); class != "" { // several values name no class either
+		return nil, "", nil, invalidArgument("an S3 request cannot name a class; bind the key's prefix to it with graven retention bind")
+	}
 	if p.Meta.Headers, err = storedHeaders(q.r.Header); err != nil {
 		return nil, "", nil, err
 	}

@@ -2,6 +2,7 @@
 package subjects
 
 import (
+	"math/big"
 	"regexp"
 	"strings"
 
@@ -21,3 +22,16 @@ func Canonical(subject string) string {
 	}
 	return norm.NFC.String(subject)
 }
+
+// Number returns a JSON number without an exponent, and without zeros at the end of its fraction, so that 18.0 is 18.
+// Any other text, and a number that is too large or small to name a person, stays as it is.
+func Number(text string) string {
+	if !decimalText.MatchString(text) {
+		return text
+	}
+	n, _ := new(big.Rat).SetString(text) // the pattern has checked it
+	digits, _ := n.FloatPrec()
+	return n.FloatString(digits)
+}
+
+var decimalText = regexp.MustCompile(`^-?\d{1,40}(\.\d{1,40}|(\.\d{1,40})?[eE][-+]?\d{1,2})$`)

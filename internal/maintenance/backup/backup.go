@@ -72,8 +72,9 @@ func Run(ctx context.Context, s Store, name string, target fsx.Disk, o Options) 
 }
 
 // RunWith is [Run] with a step between the last file and the manifest, while the folder is locked. The step is told the
-// number of records that the backup will have. If it fails, the earlier backup stays in force.
-func RunWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, beforeCommit func(size uint64) error) (*Report, error) {
+// number of records that the backup will have. If it fails, the earlier backup stays in force. If it has saved the signing
+// keys, the backup drops the unprotected copies that an earlier one has made.
+func RunWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, beforeCommit func(size uint64) (keysSaved bool, err error)) (*Report, error) {
 	return runWith(ctx, s, name, target, o, resumeFrom, sampleBudget, beforeCommit)
 }
 
@@ -81,7 +82,7 @@ func run(ctx context.Context, s Store, name string, target fsx.Disk, o Options, 
 	return runWith(ctx, s, name, target, o, resumeFrom, nil, nil)
 }
 
-func runWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64, budget budgetFunc, beforeCommit func(size uint64) error) (*Report, error) {
+func runWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64, budget budgetFunc, beforeCommit func(size uint64) (keysSaved bool, err error)) (*Report, error) {
 	t, err := openBackup(target, s.Host().Owner)
 	if err != nil {
 		return nil, base.MarkFull(err)
@@ -172,7 +173,8 @@ func backup(ctx context.Context, s Store, name string, t backupTarget, o Options
 		pass.End()
 	}
 	if dir, is := t.(*backupDir); is && dir.beforeCommit != nil {
-		if err := dir.beforeCommit(m.head.Size); err != nil {
+		var err error
+		if dir.keysSaved, err = dir.beforeCommit(m.head.Size); err != nil {
 			return report, err
 		}
 		report.Warnings = p.warnAgain() // the step may have saved the keys that they were about

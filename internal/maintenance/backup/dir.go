@@ -40,8 +40,9 @@ type backupDir struct {
 	verify  bool        // see [Options.Verify]
 	notes   []string    // about files of the earlier backup that were lost or damaged
 
-	resumeFrom   int64                   // see the constant
-	beforeCommit func(size uint64) error // see [RunWith]; may be nil
+	resumeFrom   int64                                         // see the constant
+	beforeCommit func(size uint64) (keysSaved bool, err error) // see [RunWith]; may be nil
+	keysSaved    bool                                          // under a recovery key, so unprotected copies of the signing keys can go
 
 	lenient *Held            // nil unless the backup is a partial one
 	faults  map[string]error // the blocks that it lacks
@@ -380,7 +381,7 @@ func (t *backupDir) keepKeys(m *Manifest) (notes []string, err error) {
 	for _, name := range []string{vaultdir.CosignerKey, vaultdir.LogKey} {
 		had, listed := t.earlier.File(name)
 		i, ok := m.find(name)
-		if ok || !listed {
+		if ok || !listed || t.keysSaved && t.hasSame(name) {
 			continue
 		}
 		got, _, err := vaultdir.HashFile(context.Background(), t.dir, name)

@@ -87,7 +87,7 @@ func CheckSuccessor(ctx context.Context, v *graven.Vault, place Place, backedUp 
 	if err != nil || me.Passive { // which adds no records of its own
 		return err
 	}
-	elsewhere := o.Seat.Folder != "" && o.Seat.Folder != me.Seat.Folder && !(me.Is(o.Writer) && me.Inode == o.Inode)
+	elsewhere := o.Seat.Folder != "" && me.Seat.Folder != "" && o.Seat.Folder != me.Seat.Folder && !(me.Is(o.Writer) && me.Inode == o.Inode)
 	if elsewhere && !o.Passive && HoldsVault(o.Seat.Folder, s.vault) {
 		return fmt.Errorf("%w, in %s", ErrTestCopy, o.Seat.Folder)
 	}

@@ -90,7 +90,7 @@ func (d vaultFiles) update(ctx context.Context, name string, change func(*file) 
 func (d vaultFiles) list(ctx context.Context) (batches map[datakeys.BatchID]bool, exists bool, err error) {
 	names, err := d.place.List(ctx, d.vault)
 	if slices.Contains(names, d.vault+"/master") {
-		return nil, true, fmt.Errorf("%w: it holds a keyring backup that uses no recovery key; use it without --recovery-key, or choose another place", graven.ErrInvalid)
+		return nil, true, fmt.Errorf("%w: it holds a keyring backup that uses no recovery key; restore it without --recovery-key, and save new keys in another place", graven.ErrInvalid)
 	}
 	batches = map[datakeys.BatchID]bool{}
 	for _, name := range names {

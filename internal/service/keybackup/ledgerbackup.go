@@ -13,7 +13,7 @@ import (
 
 // BackUpLedger is [graven.Store.Backup] to an existing directory, with the step of [backup.RunWith], in which the caller
 // runs [SaveInBackup].
-func BackUpLedger(ctx context.Context, s *graven.Store, name, dir string, o graven.BackupOptions, beforeCommit func(size uint64) error) (*graven.BackupReport, error) {
+func BackUpLedger(ctx context.Context, s *graven.Store, name, dir string, o graven.BackupOptions, beforeCommit func(size uint64) (keysSaved bool, err error)) (*graven.BackupReport, error) {
 	disk, err := osfs.Open(dir)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)

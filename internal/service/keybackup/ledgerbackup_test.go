@@ -28,9 +28,9 @@ func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 		return text
 	}
 	var told uint64
-	first, err := BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) error {
+	first, err := BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) (bool, error) {
 		told = size
-		return nil
+		return false, nil
 	})
 	if err != nil || told != first.Size {
 		t.Fatalf("the step was told %d records, and the backup is %+v, %v", told, first, err)
@@ -47,14 +47,31 @@ func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	crash := errors.New("crash")
-	_, err = BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) error {
+	_, err = BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) (bool, error) {
 		told = size
-		return crash
+		return false, crash
 	})
 	if !errors.Is(err, crash) || told <= first.Size {
 		t.Fatalf("the step was told %d records after %d, and the error is %v", told, first.Size, err)
 	}
 	if !bytes.Equal(manifest(), earlier) {
 		t.Error("the backup lists records whose step has failed")
+	}
+}
+
+func TestUnprotectedSigningKeysGoOnceTheyAreSaved(t *testing.T) {
+	t.Parallel()
+	ctx, dir := t.Context(), t.TempDir()
+	s, err := local.Create(ctx, t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	for i, saved := range []bool{false, false, true} {
+		r, err := BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{WithKeys: i == 0}, func(uint64) (bool, error) { return saved, nil })
+		files, _ := filepath.Glob(filepath.Join(dir, "meta", "keys", "priv", "*.skey"))
+		if err != nil || r.Keys == saved || (len(files) == 0) != saved {
+			t.Fatalf("backup %d leaves %q: %+v, %v", i+1, files, r, err)
+		}
 	}
 }

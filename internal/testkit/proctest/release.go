@@ -17,6 +17,7 @@ var releaseCommits = map[string]string{
 	"0.2.0": "046d5e4d18ecfe1267b4a39b3399b6c76e3f2079",
 	"0.3.0": "2f9acc6b078179d330624956afe65545dcfcbbf8",
 	"0.4.0": "05c132346d90d0073fe37c405fc8b14bb05a6b87",
+	"0.5.0": "5e02791fe2f7e3fd3db4934d3007c8acab65703e",
 }
 
 // ErrNoHistory is the error of [BuildRelease] in a source archive or a shallow clone. A test should skip.

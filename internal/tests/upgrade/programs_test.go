@@ -23,7 +23,7 @@ import (
 const current = formatgate.Current
 
 // released lists the releases before the current one, oldest first.
-var released = []formatgate.Release{formatgate.V010, formatgate.V020, formatgate.V030, formatgate.V040}
+var released = []formatgate.Release{formatgate.V010, formatgate.V020, formatgate.V030, formatgate.V040, formatgate.V050}
 
 // previous returns the release before r, or "" for the first.
 func previous(r formatgate.Release) (before formatgate.Release) {

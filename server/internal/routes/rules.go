@@ -128,7 +128,8 @@ func (route *Rules) TidyHeaders(r *http.Request) {
 		case "Content-Encoding": // some clients name their character set here
 			drop = drop || strings.EqualFold(text, "identity") || strings.EqualFold(text, "utf-8")
 		case ClassHeader, SubjectHeader:
-			drop = drop || r.Method == http.MethodDelete && r.Header.Get(ReasonHeader) == "" // a reason is a value
+			asksForNothing := route.effect == storing && r.Method == http.MethodPut && slices.Contains(route.headers, name) // which is refused
+			drop = drop && !asksForNothing || r.Method == http.MethodDelete && r.Header.Get(ReasonHeader) == ""             // a reason is a value
 		}
 		if drop && (name != SubjectHeader || route.Name != packages) { // an empty subject must not select everyone
 			delete(r.Header, name)
@@ -145,6 +146,8 @@ func (route *Rules) checkHeaders(r *http.Request) error {
 			}
 		} else if len(values) > 1 && !strings.HasPrefix(name, "If-") && name != "Range" && name != "Prefer" { // those are lists
 			return invalid("header %s has several values; send it once", name)
+		} else if (name == ClassHeader || name == SubjectHeader) && r.Method == http.MethodPut && values[0] == "" {
+			return invalid("header %s is empty; give it a value, or leave it out", name)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"graven"
@@ -130,10 +131,11 @@ func (k *keySaver) backup(ctx context.Context, s *graven.Store, name, dir string
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	return keybackup.BackUpLedger(ctx, s, name, dir, o, func(size uint64) error {
+	return keybackup.BackUpLedger(ctx, s, name, dir, o, func(size uint64) (bool, error) {
 		saved, err := k.save(ctx, name, size)
 		k.results[name] = keyOutcome{saved, size, err}
-		return ctx.Err()
+		unsaved := func(key keybackup.SigningKey) bool { return key.State != keybackup.KeySaved }
+		return err == nil && len(saved.SigningKeys) > 0 && !slices.ContainsFunc(saved.SigningKeys, unsaved), ctx.Err()
 	})
 }
 

@@ -85,6 +85,9 @@ func (s scopeFlags) dated(a *cli.App) ([]retention.Scope, error) {
 	if err != nil {
 		return nil, err
 	}
+	if until := s.cmd.Flag("until").Value.String(); isAge(until) && s.cmd.Name() == "place" {
+		return nil, cli.Usage("--until %s would hold only what is older than that; a hold lasts until its release, so leave --until out, or give a date", cli.Quote(until))
+	}
 	if len(scopes) == 0 {
 		scopes = []retention.Scope{{Kind: retention.OfPrefix}}
 	}
@@ -95,6 +98,11 @@ func (s scopeFlags) dated(a *cli.App) ([]retention.Scope, error) {
 		}
 	}
 	return scopes, nil
+}
+
+func isAge(text string) bool {
+	_, err := retention.ParsePeriod(text)
+	return err == nil
 }
 
 func (s scopeFlags) missing() error { return cli.Usage("select the values with %s or --all", s.names) }

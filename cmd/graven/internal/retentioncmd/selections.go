@@ -67,7 +67,7 @@ func whereKept(cmd *cobra.Command, a *cli.App, s retention.Scope, run func(in *c
 // keepEach places a hold or an extension on each scope.
 func keepEach(cmd *cobra.Command, a *cli.App, scopes []retention.Scope, keep func(in *cli.App, s retention.Scope, future bool) error) error {
 	future, _ := cmd.Flags().GetBool("future")
-	if len(scopes) > 1 || coversAllVaults(cmd) && !future {
+	if len(scopes) > 1 || coversAllVaults(cmd) && !future || a.Conf.Server != "" && namesPersonOnly(cmd, a) { // a vault's key may be unknown
 		for _, s := range scopes {
 			if err := whereKept(cmd, a, s, func(in *cli.App) error { return checkKept(cmd.Context(), in, s, future) }); err != nil {
 				return err

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"graven/internal/format/subjects"
 	"graven/record/encryption"
 	"graven/record/events"
 )
@@ -200,7 +201,7 @@ func namesOthers(e *events.Event, field, subject string) bool {
 
 func hasOtherValue(e *events.Event, field, subject string) bool {
 	for value := range e.ValuesSeq(field) {
-		if string(value) != subject {
+		if string(value) != subject && subjects.Number(string(value)) != subject {
 			return true
 		}
 	}
