@@ -27,7 +27,7 @@ var knownToNode = []string{
 var missedByNode = map[string][]string{
 	"main": {
 		"retention set recent --encrypt", "retention bind recent --prefix bound/", "put a $D/new --class early", "put bound/b $D/old",
-		"sql $INSERT", "events add app $D/new", "events set recent", "hold place recent --key a --reason r",
+		"sql $INSERT", "events add app $D/new", "events set recent", "hold place recent --key a --future --reason r",
 		"policy set --once once/", "snapshot make",
 	},
 	"late": {
@@ -35,9 +35,9 @@ var missedByNode = map[string][]string{
 	},
 	"kept": {
 		"retention set days --keep 1d", "retention set event --keep 1d --from-event", "put a $D/old --class days", "put b $D/old --class event",
-		"retention bind days --prefix p/", "retention bind days --prefix p/q/", "hold place case --key a --reason r",
+		"retention bind days --prefix p/", "retention bind days --prefix p/q/", "hold place case --key a --future --reason r",
 	},
-	"approved": {"retention approvers admin", "hold place case --prefix a --reason r"},
+	"approved": {"retention approvers admin", "hold place case --prefix a --future --reason r"},
 	"governed": {"authority propose --out $D/proposal --add @$D/ann.vkey"},
 	"stamped":  {"put a $D/old", "key rotate", "timestamp set --tsa $TSA --tsa-root $ROOT --every 1d", "timestamp now", "anchor set --log $LOG --anchor-key $KEY", "anchor now"},
 	"watched":  {"put a $D/old", "policy set --reads strict", "get a"},
@@ -143,7 +143,7 @@ var behindRows = []behindRow{
 	{command: "retention confirm-clock", vault: "kept", writes: true},
 	{command: "retention approvers", args: "admin", vault: "empty", writes: true},
 	{command: "retention approve", args: "release hold/case", vault: "approved", writes: true},
-	{command: "hold place", args: "other --key b --reason r", vault: "kept", writes: true},
+	{command: "hold place", args: "other --key b --future --reason r", vault: "kept", writes: true},
 	{command: "hold release", args: "case --reason r", vault: "kept", writes: true},
 	{command: "hold confirm", vault: "kept", writes: true},
 	{command: "shred", args: "--expired", vault: "kept", writes: true},

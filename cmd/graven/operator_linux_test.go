@@ -33,7 +33,9 @@ type storedText struct {
 	holds         []string // the matters that were placed over it; "extended" stands for an extension
 }
 
-func (v storedText) mustBeKept() bool { return len(v.holds) > 0 || v.class == "books" || v.class == "sealed" }
+func (v storedText) mustBeKept() bool {
+	return len(v.holds) > 0 || v.class == "books" || v.class == "sealed"
+}
 
 // belief is what the exit codes have told the operator.
 type belief struct {
@@ -42,7 +44,9 @@ type belief struct {
 	bound  map[string]bool       // by vault and prefix
 }
 
-func (b belief) clone() belief { return belief{maps.Clone(b.values), maps.Clone(b.newest), maps.Clone(b.bound)} }
+func (b belief) clone() belief {
+	return belief{maps.Clone(b.values), maps.Clone(b.newest), maps.Clone(b.bound)}
+}
 
 // contents is what a store really has.
 type contents struct {
@@ -249,7 +253,9 @@ func (o *operator) erased(person string, vaults []string) {
 }
 
 // backedUp notes a successful backup.
-func (o *operator) backedUp(folder string) { o.saved, o.savedBelief, o.savedTexts = folder, o.clone(), o.now.readable }
+func (o *operator) backedUp(folder string) {
+	o.saved, o.savedBelief, o.savedTexts = folder, o.clone(), o.now.readable
+}
 
 // loseStore requires that the last successful backup can be restored, read and written on. The holds that were placed after
 // it still bind the operator, who cannot know that they are lost.

@@ -117,10 +117,11 @@ func TestAdminErasureNamesWhatRemains(t *testing.T) {
 		"policy set --reads strict --vault second",
 	}
 	inStoreAndServer(t, setup, func(v adminVault, served bool) {
-		if report := v.as("admin", cli.ExitOK, "shred --data-subject ann", `vault "second" has`, `"c/east/ann/old"`, `"c/west/ann"`); strings.Contains(report, "marie") {
+		v.as("admin", cli.ExitDenied, "shred --data-subject ann", "add --all-vaults")
+		if report := v.as("admin", cli.ExitOK, "shred --data-subject ann --vault main --partial", `vault "second" has`, `"c/east/ann/old"`, `"c/west/ann"`); strings.Contains(report, "marie") {
 			v.t.Errorf("the report names another subject:\n%s", report)
 		}
-		v.as("admin", cli.ExitNotFound, "shred --data-subject bob", `vault "second" has`)
+		v.as("admin", cli.ExitNotFound, "shred --data-subject bob --vault main", `vault "second" has`)
 		if said := v.as("admin", cli.ExitNotFound, "shred --data-subject ann-marie", `"c/west/ann-marie/old"`); strings.Contains(said, "second") {
 			v.t.Errorf("a vault without the subject is named:\n%s", said)
 		}
@@ -132,7 +133,7 @@ func TestAdminErasureNamesWhatRemains(t *testing.T) {
 
 func TestAdminApprovals(t *testing.T) {
 	tally.FromCI(t)
-	setup := []string{"put a $FILE --class people --data-subject ann", "retention set trades --keep 2y", "hold place m --key b --reason subpoena"}
+	setup := []string{"put a $FILE --class people --data-subject ann", "retention set trades --keep 2y", "hold place m --key b --future --reason subpoena"}
 	inStoreAndServer(t, setup, func(v adminVault, served bool) {
 		if served {
 			v.as("alice", cli.ExitUsage, "retention approvers carl", "graven grant")

@@ -281,7 +281,7 @@ func TestFilingIsCheckedBeforeTheValueIsRead(t *testing.T) {
 		if served {
 			v.serve()
 		}
-		for _, command := range []string{"put a", "append"} {
+		for _, command := range []string{"put b", "append"} {
 			v.refuses(command+" --data-subject ann", "is not encrypted")
 			v.refuses(command+" --class typo", "allows only")
 			v.refuses(command+" --class old", "is closed")

@@ -26,6 +26,7 @@ func (s scratchStore) shows(pattern string, words ...string) {
 	runFor(s.t.Context(), s.t, append([]string{"--store", s.dir}, words...), strings.NewReader(""), tty, tty)
 	err = tty.Close()
 	got := strings.ReplaceAll(string(<-screen), "\r\n", "\n")
+	got = regexp.MustCompile(`\r?\x1b\[K(?:[^\n]*\x1b\[K)?`).ReplaceAllString(got, "") // a slow command shows its progress
 	cli.Must(errors.Join(err, master.Close()))
 	pattern = strings.NewReplacer(" ", " +", "WHEN", `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`).Replace(pattern)
 	if !regexp.MustCompile(pattern).MatchString(got) {

@@ -207,7 +207,7 @@ func (r *Run) compareRecoveryPoint(v *graven.Vault, f *Findings) {
 }
 
 // AbsentVaults names each vault of which there are only keys, unless its restore has failed. That is a shortfall if the
-// keys were saved with this backup. A separate key backup may have vaults that an older or a partial backup never had.
+// keys were saved with this backup, and in a drill. A separate key backup may have vaults that an older or a partial backup never had.
 func (r *Run) AbsentVaults(ctx context.Context, store *graven.Store, failed []string) (shortfalls, warnings []string) {
 	if r.Keys == nil || r.Earlier {
 		return nil, nil
@@ -227,7 +227,7 @@ func (r *Run) AbsentVaults(ctx context.Context, store *graven.Store, failed []st
 			which += " (" + v.Name + ")"
 		}
 		text := fmt.Sprintf("the key backup has keys of %s, which was not restored from %s; look for a backup that has it", which, r.Source)
-		if r.HasKeys || r.isArchive(v.Archive) {
+		if r.Drill != nil || r.HasKeys || r.isArchive(v.Archive) {
 			shortfalls = append(shortfalls, text+", or name each other vault with --vault")
 		} else {
 			warnings = append(warnings, text)
