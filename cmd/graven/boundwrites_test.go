@@ -92,7 +92,7 @@ func TestBoundWrites(t *testing.T) {
 		s.do("", h+"log", 0, "; reason: (erased)")
 		s.do("", h+"get charts/ann/.graven-meta.00000001", cli.ExitNotFound, "erased")
 		s.do("", h+"get charts/bob/.graven-meta.00000001", 0, "early")
-		s.do("", h+"import $D/tree --metadata", 0, "warning: the value of charts/ann/a was erased")
+		s.do("", h+"import $D/tree --metadata", 0, "charts/ann/a: its value was erased, and the file has not changed")
 	})
 }
 
@@ -106,9 +106,14 @@ func TestWarningsAndReasonsOfWrites(t *testing.T) {
 			ops += fmt.Sprintf(`{"op":"put","key":"k%d","text":"x"}`+"\n", i)
 		}
 		s.do(ops, h+"apply --class people --reason wide", 0, "")
-		s.do("y", h+"put k0", 0, `warning: key "k0" has less protection`)
-		s.do("y", h+"put k1 -o json", 0, `"warnings":["key`)
-		if out := s.do("z", h+"put k1 -o json", 0, ""); strings.Contains(out, "warnings") {
+		if remote { // the command verifies its receipt, so it must know the class
+			s.do("y", h+"put k0", cli.ExitDenied, `belongs to class "people"`)
+			s.do("y", h+"put k0 --class people", 0, "")
+		} else {
+			s.do("y", h+"put k0", 0, "")
+		}
+		s.do("", h+"retention show k0", 0, "people, encrypted")
+		if out := s.do("z", h+"put k1 --class main -o json", 0, ""); strings.Contains(out, "warnings") {
 			s.t.Errorf("a receipt without warnings: %s", out)
 		}
 		s.do("", h+"delete k0 --reason ~", cli.ExitUsage, "blank")
@@ -173,7 +178,7 @@ func TestBoundLaneWrites(t *testing.T) {
 		}
 
 		kept := regexp.MustCompile(`\.graven-lanes/values/(\w+/\d+)/\w+`).FindAllStringSubmatch(conflicts, -1)
-		s.do("", h+"shred --data-subject ann --reason asked", 0, "")
+		s.do("", h+"shred --data-subject ann --partial --reason asked", 0, `"charts/ann/2" without encryption`)
 		s.do("", h+"shred --reason resolved --data-subject conflict/"+kept[3][1], 0, "")
 		for _, key := range append(kept, []string{"forms/1"}, []string{"charts/ann/1"}) {
 			s.do("", h+"get "+key[0], cli.ExitNotFound, "erased")
