@@ -44,7 +44,6 @@ func TestACopyOfAnEncryptedTableIsEncrypted(t *testing.T) {
 	k.must(`CREATE VIEW v AS SELECT who, name FROM people; CREATE TABLE staff (id int, pay text) WITH (class = 'other')`)
 	for text, options := range map[string]string{
 		`CREATE TABLE @ AS TABLE people`:                                         `{class=customers,data_subject=who}`,
-		`CREATE TABLE @ ("Person", b) AS SELECT who, name FROM people`:           `{class=customers,"data_subject=\"Person\""}`,
 		`CREATE TABLE @ (LIKE people INCLUDING ALL); INSERT INTO @ TABLE people`: `{class=customers,data_subject=who,"public_columns=town, code"}`,
 		`CREATE TABLE @ (LIKE people) WITH (class = 'other')`:                    `{class=other,data_subject=who,"public_columns=town, code"}`,
 		`CREATE TABLE @ AS SELECT pay FROM staff`:                                `{class=other}`,
@@ -59,6 +58,10 @@ func TestACopyOfAnEncryptedTableIsEncrypted(t *testing.T) {
 	k.refusesBecause(sqlstate.NotInState, "several classes", `CREATE TABLE x AS SELECT who, pay FROM people, staff`)
 	k.hasNoPlaintext("the copies")
 	k.shredded(Shred(t.Context(), k.vault, erasing("s3cr3t-ada")))
+
+	k.must(`CREATE TABLE renamed ("Person", b) AS SELECT who, name FROM people`)
+	k.hasOptions("renamed", `{class=customers,"data_subject=\"Person\""}`)
+	k.shredsOnlyPartially("s3cr3t-bob") // a subject column with another name may mean someone else
 }
 
 func TestACopyIntoClearTextIsRefused(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/duration"
 	"graven/internal/service/othervaults"
 	"graven/record/retention"
 )
@@ -85,7 +86,8 @@ func (s scopeFlags) dated(a *cli.App) ([]retention.Scope, error) {
 	if err != nil {
 		return nil, err
 	}
-	if until := s.cmd.Flag("until").Value.String(); isAge(until) && s.cmd.Name() == "place" {
+	until := s.cmd.Flag("until").Value.String()
+	if age, err := duration.Fixed(until); err == nil && age > 0 && s.cmd.Name() == "place" {
 		return nil, cli.Usage("--until %s would hold only what is older than that; a hold lasts until its release, so leave --until out, or give a date", cli.Quote(until))
 	}
 	if len(scopes) == 0 {
@@ -98,11 +100,6 @@ func (s scopeFlags) dated(a *cli.App) ([]retention.Scope, error) {
 		}
 	}
 	return scopes, nil
-}
-
-func isAge(text string) bool {
-	_, err := retention.ParsePeriod(text)
-	return err == nil
 }
 
 func (s scopeFlags) missing() error { return cli.Usage("select the values with %s or --all", s.names) }
