@@ -201,6 +201,9 @@ func (o *operator) hold() {
 			o.values[text] = v
 		}
 	}
+	if selects(first) { // a colleague does not know of the hold
+		o.run("", "dispose", "--vault", vault, "--version", first.key+"@1", "--reason", "a mistake")
+	}
 }
 
 // release ends a matter. After a restore, the operator holds each key again that must be kept, and then confirms the holds.
