@@ -45,7 +45,7 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 		return "", names.err
 	}
 	if st.IfNotExists && c.HasRelation(name.Name) {
-		return "CREATE TABLE AS", s.unless(true, exists(st.Name.Name))
+		return "CREATE TABLE AS", cmp.Or(s.unless(true, exists(st.Name.Name)), refuseLostOptions(c.Tables.Get(name.Name), st.Options))
 	}
 	b := s.planner(c, p.parsed.Text)
 	var selects []readTable

@@ -19,7 +19,8 @@ func refuseLostOptions(t *tables.Table, options []syntax.Option) error {
 		case o.Name == classOption:
 			lacks = t.Class != o.Value && !slices.Contains(t.Options, classOption+"="+o.Value)
 		case o.Name == subjectOption:
-			lacks = t.Subject == 0
+			columns, _ := optionColumns(t, o) // an unknown column is not the subject's
+			lacks = !slices.Equal(columns, []int{t.Subject})
 		case o.Name == appendOnly:
 			on, _ := types.Parse(types.Of(types.Bool), o.Value) // another value asks for nothing
 			lacks = on == true && !t.AppendOnly
