@@ -4,13 +4,13 @@
 import { chunksOf, concat, utf8 } from "./bytes.js";
 import { type Pending, stamped } from "./eventinput.js";
 import { type Stream, rulesOf, typeOf } from "./eventstream.js";
+import { subjectOf } from "./eventsubject.js";
 import { type Filed, warningsAbout } from "./eventwarnings.js";
 import { LocalClock } from "./eventzone.js";
 import { EventLine, type EventTime, MAX_BATCH, OVERHEAD, SHA256, type TimeRules, bytesOf, rawOf, readTime, spellTime, textOf } from "./verifier.js";
 
 /** Keeps a batch within the default value limit, also when it is encrypted. A longer event is a batch of its own. */
 const BATCH_SIZE = (256 << 10) - OVERHEAD;
-const MAX_SUBJECT = 850;
 /** The lines of a compressed batch are at most so many times longer than its value. */
 const MAX_RATIO = 32;
 const GZIP_HEADER = 10;
@@ -34,16 +34,6 @@ interface Draft {
   size: number;
   /** What a verifier of the batch would continue after its last line. */
   lead: EventTime["lead"];
-}
-
-/** Returns the first value of a field that is a string or a number, and can name a data subject. */
-function subjectOf(event: EventLine, field: string): string {
-  let subject = "";
-  event.some(field, (value, isString) => {
-    if ((isString || /^[-\d]/.test(value)) && value.length <= MAX_SUBJECT && textOf(value) !== null) subject = value;
-    return subject !== "";
-  });
-  return subject;
 }
 
 /** Returns the rules with the offset that the stream's zone has for an event. Any offset suits a time that is not local. */

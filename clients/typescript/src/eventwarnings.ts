@@ -1,5 +1,6 @@
 // Says where events were not filed as their writer may expect.
 import type { Stream } from "./eventstream.js";
+import { namesOthers } from "./eventsubject.js";
 import { type EventLine, type EventTime, rawOf, textOf } from "./verifier.js";
 
 /** An event with what its filer has found. */
@@ -26,7 +27,7 @@ export function warningsAbout(events: Filed[], stream: Stream): string[] {
     [({ read }) => read.unsure, "have a time that is a guess, because it lacks a year, can be read in two ways, is borrowed, or disagrees with another field; " +
       `write it as in RFC 3339, or describe it with ${set("--time-field FIELD --time-layout LAYOUT")}`],
     [({ subject }) => subjectField !== "" && subject === "", `name no data subject in the field ${named}, so erasing a person does not reach them`],
-    [({ event, subject }) => subject !== "" && event.some(subjectField, (value) => value !== subject), `name several data subjects in the field ${named}, and only erasing the first of them reaches the event`],
+    [({ event, subject }) => subject !== "" && namesOthers(event, subjectField, subject), `name several data subjects in the field ${named}, and only erasing the first of them reaches the event`],
     [({ event }) => textOf(event.line) === null, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has those letters only in line_bytes"],
     [({ event }) => isList(event), "seem to be lists of events, so a search may combine the fields of different ones; pass each element as an event of its own"],
   ];

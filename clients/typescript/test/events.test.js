@@ -85,6 +85,16 @@ test("each person's events are encrypted by themselves, and a search tells of th
   }
 });
 
+test("a number names one person, however it is written", served, async () => {
+  await server.command("retention", "set", "numbered", "--encrypt");
+  await server.command("events", "set", "numbered", "--class", "numbered", "--subject-field", "user");
+  const spellings = { 180: ["180", "180.00", "1.8e2", "1800E-1"], "-0.05": ["-0.050", "-5e-2"], 0: ["-0.0", "0e5"], other: ['"180.0"', "18"] };
+  const { warnings } = await ledger.appendEvents("numbered", Object.values(spellings).flat().map((user) => `{"user":${user}}`));
+  assert.doesNotMatch(warnings.join("\n"), /several/);
+  for (const subject of ["180", "-0.05", "0"]) await server.command("shred", `--data-subject=${subject}`, "--partial");
+  assert.equal((await all(ledger.searchEvents("numbered", {}))).length, spellings.other.length);
+});
+
 test("events are filed again after a change of the settings", served, async () => {
   const writer = server.client(await grant("changed", "append", "changed"));
   await writer.appendEvents("changed", [{ n: 1 }]);

@@ -193,6 +193,12 @@ func TestPythonAgreesWithGo(t *testing.T) {
 	berlin := &events.Stream{Name: "app", Rules: events.Rules{Version: 2, Zone: "Europe/Berlin", Compress: true}, Takes: 3}
 	changes := []string{"2026-03-29 02:30:00", "2026-03-29 03:00:00", "2026-10-25 02:30:00", "2026-10-25 02:50:00", "2026-10-25 03:00:00", strings.Repeat("x", 200_000), strings.Repeat("y", 100_000)}
 	cases = append(cases, filingCase(t, berlin, changes, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC)))
+	var numbers []string
+	for n := range strings.FieldsSeq(`18 18.0 1.80e1 180E-1 "18.0" 100 1e2 100.500 -0.0 -0 -2.50 5e-3 0e5 1e99 1e100 12345678901234567890123456789012345.10`) {
+		numbers = append(numbers, `{"a":`+n+`}`)
+	}
+	people := &events.Stream{Name: "app", Settings: events.Settings{SubjectField: "a"}, Rules: events.Rules{Version: 2}, Takes: 3}
+	cases = append(cases, filingCase(t, people, numbers, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC)))
 
 	var in bytes.Buffer
 	for _, c := range cases {

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from decimal import Decimal
 from functools import lru_cache
 
 _MAX_DEPTH = 256
@@ -12,6 +13,7 @@ _SPACE = re.compile(r"[ \t\r\n]*")
 _BETWEEN = re.compile(r"[ \t\r\n,:]*")
 _TOKEN = re.compile(r'\\.|["\[\]{}]', re.DOTALL)
 _ESCAPE = re.compile(rb"\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})|\\u(....)|\\(.)")
+_DECIMAL = re.compile(rb"-?\d{1,40}(\.\d{1,40}|(\.\d{1,40})?[eE][-+]?\d{1,2})")
 _SHORT_ESCAPES = dict(zip(b'"\\/bfnrt', b'"\\/\b\f\n\r\t'))  # noqa: B905 (strict requires Python 3.10)
 
 
@@ -128,10 +130,19 @@ def is_utf8(text: bytes) -> bool:
     return True
 
 
+def plain_number(text: bytes) -> bytes:
+    """Return a number without an exponent, and without zeros at the end of its fraction. Other text stays as it is."""
+    if not _DECIMAL.fullmatch(text):
+        return text
+    number = Decimal(text.decode())
+    whole, _, fraction = format(number or Decimal(), "f").partition(".")
+    return f"{whole}.{fraction.rstrip('0')}".rstrip(".").encode()
+
+
 def subject(members: dict[bytes, bytes] | None, field: bytes) -> bytes:
     """Return the data subject in a field, or nothing."""
     for value in values(members, field) if field else ():
         text = content(value)
         if value[0] in b'"-0123456789' and 0 < len(text) <= 850 and is_utf8(text):
-            return text
+            return text if value.startswith(b'"') else plain_number(text)
     return b""
