@@ -2,6 +2,7 @@ package graven
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"graven/internal/engine/ledger"
@@ -130,10 +131,11 @@ func (r *Retention) DisposeWith(ctx context.Context, request retention.DisposeRe
 		return publicResult(disposal.Destroy(ctx, r.engine().Vault(), request))
 	}
 	shredded, err := shred(ctx, retention.ShredRequest{Expired: true, Class: request.Class, DryRun: request.DryRun, Change: request.Change})
-	if err != nil {
+	if err != nil && !errors.Is(err, retentionadmin.ErrKeysRemain) { // the disposal may free the space that the keyring needs
 		return nil, err
 	}
-	return publicResult(disposal.Run(ctx, r.engine().Vault(), request, shredded))
+	report, failure := disposal.Run(ctx, r.engine().Vault(), request, shredded)
+	return report, errors.Join(err, public(failure))
 }
 
 var _ retention.Disposer = (*Retention)(nil)

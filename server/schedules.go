@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,10 +88,7 @@ func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
 				s.opts.Logger.Warn("the disposal has warnings", "vault", v.Name(), "warnings", strings.Join(warnings, "; "))
 			}
 		}
-		if err == nil && len(report.Pending) > 0 {
-			return fmt.Errorf("%d disposed files are still on the disk; %s: %s", len(report.Pending), report.Pending[0].File, report.Pending[0].Text)
-		}
-		return err
+		return cmp.Or(err, report.Unfinished())
 	})
 }
 

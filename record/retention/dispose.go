@@ -2,6 +2,7 @@ package retention
 
 import (
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -97,4 +98,12 @@ type BlockReport struct {
 	Rules   []Rule      `json:"rules,omitempty"`
 	// Moved is how many of the values survive the block, as copies.
 	Moved uint64 `json:"moved,omitempty"`
+}
+
+// Unfinished returns an error if files of disposed blocks are still on the disk.
+func (r *DisposeReport) Unfinished() error {
+	if r.DryRun || len(r.Pending) == 0 {
+		return nil
+	}
+	return fmt.Errorf("files with disposed values are still on the disk (%d); %s: %s", len(r.Pending), r.Pending[0].File, r.Pending[0].Text)
 }

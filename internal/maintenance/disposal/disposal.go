@@ -24,9 +24,12 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -136,4 +139,22 @@ func (d *run) finish(pending map[string]error) {
 		d.report.Pending = append(d.report.Pending, p)
 	}
 	d.report.Freed = freedBy(d.gone, pending)
+	if !d.request.DryRun {
+		d.report.Pending = append(d.report.Pending, d.setAside()...)
+	}
+}
+
+// setAside returns the damaged copies of disposed blocks that a repair has kept. Only a person may delete those.
+func (d *run) setAside() (files []retention.PendingFile) {
+	l := d.vault.Ledger()
+	kept, _ := l.Dir.ReadDir(vaultdir.CutFolder) // Vault.Remains reports a failure
+	for _, e := range kept {
+		hex, _, isBlock := strings.Cut(e.Name, ".blk-")
+		if f, err := l.FactsBefore(l.View().Size()).Fact(retain.DisposePrefix + hex); isBlock && (err != nil || f.Seq != 0) {
+			files = append(files, retention.PendingFile{
+				File: vaultdir.CutFolder + "/" + e.Name, Text: "a repair has kept this damaged copy of a disposed block; delete it from the vault's folder",
+			})
+		}
+	}
+	return files
 }

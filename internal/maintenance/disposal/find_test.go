@@ -220,7 +220,7 @@ func (h *history) changeObject(key string) {
 func (h *history) endPeriod(key string) {
 	switch admin := h.Vault.Retention(); h.classes[max(0, len(h.classes)-1-h.random.IntN(3))] {
 	case "people":
-		if _, err := admin.Shred(ctx, retention.ShredRequest{DataSubject: max(key, "k1"), Change: retentiontest.By}); !errors.Is(err, graven.ErrNotFound) && !errors.Is(err, graven.ErrRetained) {
+		if _, err := admin.Shred(ctx, retention.ShredRequest{DataSubject: max(key, "k1"), Partial: true, Change: retentiontest.By}); !errors.Is(err, graven.ErrNotFound) && !errors.Is(err, graven.ErrRetained) {
 			h.Must(err)
 		}
 	case "event":

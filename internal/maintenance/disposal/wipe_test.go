@@ -4,14 +4,20 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"path"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"graven"
+	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
 )
@@ -55,6 +61,45 @@ func TestReportNamesBytesThatWereSetAside(t *testing.T) {
 	if kept := f.files(vaultdir.CutFolder); len(kept) != 1 || len(retentiontest.Files(t, f.Disk)[kept[0]]) != 700 {
 		t.Errorf("the files that were set aside are now %q", kept)
 	}
+}
+
+func TestDamagedCopyOfADisposedBlockIsPending(t *testing.T) {
+	f := expired(t)
+	sealed := f.files("/sealed/")
+	for _, name := range sealed {
+		f.Must(vaultdir.SetAside(f.engine().Ledger().Dir, path.Base(name), []byte("damaged")))
+	}
+	if r := f.dispose(true); r.Unfinished() != nil {
+		t.Errorf("a dry run fails with %v", r.Unfinished())
+	}
+	r := f.dispose(false)
+	gone := len(slices.DeleteFunc(slices.Clone(sealed), func(name string) bool { return len(f.files(name)) > 0 }))
+	if gone == 0 || gone == len(sealed) || len(r.Pending) != gone || r.Unfinished() == nil || !strings.HasPrefix(r.Pending[0].File, vaultdir.CutFolder) {
+		t.Fatalf("%d of %d blocks are gone, and these files are pending: %v", gone, len(sealed), r.Pending)
+	}
+	if again := f.dispose(false); len(again.Pending) != gone {
+		t.Errorf("the next disposal reports %v", again.Pending)
+	}
+}
+
+func TestShredFailsWhileTheKeyringHasTheKeys(t *testing.T) {
+	f := expired(t)
+	disk := f.Disk
+	var broken atomic.Bool
+	f.Disk = fsx.Fault(disk, func(c fsx.Call) error {
+		if broken.Load() && c.Op == "rename" && strings.Contains(c.Name, datakeys.Folder) {
+			return fs.ErrPermission
+		}
+		return nil
+	})
+	f.Reopen()
+	broken.Store(true)
+	r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+	if !errors.Is(err, retentionadmin.ErrKeysRemain) || len(r.Disposed) == 0 {
+		t.Fatalf("the disposal returns %+v and %v", r, err)
+	}
+	broken.Store(false)
+	f.dispose(false)
 }
 
 // A mirror has no report, so it logs the warning, once for each disposal.

@@ -24,6 +24,9 @@ const maxShreds = 20_000
 // Companion adds ops of its own to a transaction that shreds keys. w is the view on which the shred was planned.
 type Companion func(w *ledger.View, tx *vault.Tx, keys []encryption.KeyID) error
 
+// ErrKeysRemain means that a shred is in the ledger, but its keys are still on the disk.
+var ErrKeysRemain = errors.New("the shred is recorded, but the keyring could not be rewritten")
+
 // Shred implements [retention.Manager]. with may be nil.
 func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Companion) (*retention.Report, error) {
 	if r.Expired == (r.DataSubject != "") {
@@ -38,7 +41,7 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 		if err := a.vault.Writable(); err != nil {
 			return nil, err
 		}
-		_ = a.vault.Ledger().DataKeys.FinishShreds() // after an earlier failure; the report says if it failed again
+		_ = a.vault.Ledger().DataKeys.FinishShreds() // after an earlier failure; a second one is returned below
 	}
 	const attempts = 5
 	for attempt := 1; ; attempt++ {
@@ -75,6 +78,11 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.report.Warnings = append(p.report.Warnings, "this plan assumes a new time stamp; without one, less may be destroyed")
 		}
 		p.report.Places = p.destroyed()
+		if !r.DryRun && len(p.report.Shredded)+len(p.report.Earlier) > 0 {
+			if failure := a.vault.Ledger().DataKeys.FinishShreds(); failure != nil { // a replica may still be at it
+				err = errors.Join(err, fmt.Errorf("%w: %w; fix that and run this again", ErrKeysRemain, failure))
+			}
+		}
 		p.report.Pending = a.pending(ctx, p.report)
 		return p.report, err
 	}
@@ -138,11 +146,6 @@ func (a *Admin) pending(ctx context.Context, r *retention.Report) []string {
 		return pending
 	}
 	keys := a.vault.Ledger().DataKeys
-	if !r.DryRun {
-		if err := keys.FinishShreds(); err != nil { // a replica may still be at it
-			pending = append(pending, fmt.Sprintf("the keyring could not be rewritten: %v; fix that and run this again", err))
-		}
-	}
 	ring, err := keys.Describe()
 	if err != nil {
 		return append(pending, fmt.Sprintf("the keyring cannot be read: %v", err))

@@ -82,6 +82,7 @@ func testStoredIndexAndCopyMarkApply(t *testing.T, f fixture) {
 	f.checkPrints(t, uniqueViolation, "sql", "INSERT INTO bins VALUES (4, 7, NULL)")
 	f.run(t, 0, "sql", "INSERT INTO bins VALUES (4, 9, 'b'); DELETE FROM bins WHERE id = 2; SELECT graven_check('bins')")
 	f.checkPrints(t, "mailing", "shred", "--data-subject", "s-free") // the table with a copy of the subject's row
+	f.run(t, 0, "shred", "--data-subject", "s-free", "--partial")
 	if events := f.run(t, 0, "events", "search", "visits"); events != "" {
 		t.Errorf("the events of a shredded subject can be read:\n%s", events)
 	}
@@ -112,7 +113,7 @@ func testRestoreOfFolderArchive(t *testing.T, f fixture) {
 	f.run(t, 0, "--store", "restored", "restore", "archive", "--key-backup", "key-backup", "--recovery-key", "keys/recovery.key", "--vkey", "@keys/main.vkey")
 	f.checkMovedValues(t, "restored")
 	f.checkAnswers(t, "restored", "main-events-visits")
-	f.checkPrints(t, "removed", "--store", "back", "restore", "--ledger-only", "archive", "--vault", "spent")
+	f.checkPrints(t, "REMOVED", "--store", "back", "restore", "--ledger-only", "archive", "--vault", "spent")
 }
 
 func testKeyBackupKnowsItsOwner(t *testing.T, f fixture) {

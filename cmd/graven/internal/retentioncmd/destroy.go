@@ -49,7 +49,7 @@ func destroy(ctx context.Context, a *cli.App, w target.View, disposer retention.
 	switch {
 	case report != nil:
 		warnOfNewest(a, w, r.Versions)
-		return errors.Join(err, a.PrintReport(report, func(w io.Writer) { printDestruction(w, r.Versions, report) }))
+		return errors.Join(err, a.PrintReport(report, func(w io.Writer) { printDestruction(w, r.Versions, report) }), report.Unfinished())
 	case errors.Is(err, errreason.NeedsApproval):
 		return askApprover(a, err)
 	case errors.Is(err, graven.ErrDenied):

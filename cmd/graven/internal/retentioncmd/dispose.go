@@ -68,7 +68,7 @@ func disposeCommand(a *cli.App) *cobra.Command {
 				if err = notFound(err, "Run graven retention list to see the classes."); report == nil {
 					return err
 				}
-				return errors.Join(err, a.PrintReport(report, func(w io.Writer) { printDisposal(w, report, "pending") }))
+				return errors.Join(err, a.PrintReport(report, func(w io.Writer) { printDisposal(w, report, "pending") }), report.Unfinished())
 			})
 		},
 	}
