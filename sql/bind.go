@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/util/typo"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/internal/builtin"
@@ -203,6 +205,9 @@ func (f *fitting) resolve(b *retention.Binding) (err error) {
 	}
 	t := f.catalog.Tables.Get(b.Scope.Value)
 	if t == nil {
+		if err := f.checkTypo(b.Scope.Value); err != nil {
+			return err
+		}
 		t = &tables.Table{}
 		f.warnings = append(f.warnings, fmt.Sprintf("table %q does not exist yet; the binding applies when it is created", b.Scope.Value))
 	}
@@ -212,6 +217,25 @@ func (f *fitting) resolve(b *retention.Binding) (err error) {
 	}
 	return nil
 }
+
+// checkTypo refuses the name of a future table if it is one letter from that of a table without a class. Names that differ
+// in digits, as those of two years, are no typos.
+func (f *fitting) checkTypo(name string) error {
+	letters := func(name string) string {
+		return strings.ToLower(strings.Join(strings.FieldsFunc(name, unicode.IsDigit), ""))
+	}
+	for _, t := range f.catalog.Tables.Values() {
+		near := typo.Distance(strings.ToLower(name), strings.ToLower(t.Name)) == 1 && letters(name) != letters(t.Name)
+		if t.Class == "" && len(name) > shortName && (near || strings.EqualFold(name, t.Name)) {
+			return fmt.Errorf("%w: there is no table %q, so table %q would stay unprotected; name that one, or create %[2]q before you bind it",
+				graven.ErrInvalid, name, t.Name)
+		}
+	}
+	return nil
+}
+
+// shortName is the length up to which different names are often one letter apart.
+const shortName = 3
 
 // plan adds the statement that makes a table fit, unless that would fail.
 func (f *fitting) plan(ctx context.Context, was *tables.Table, b graven.Bound) error {

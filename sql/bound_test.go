@@ -191,3 +191,21 @@ func TestReasons(t *testing.T) {
 	k.hasNoPlaintext("a reason")
 	k.passesCheck()
 }
+
+func TestBindingOfAMistypedTable(t *testing.T) {
+	t.Parallel()
+	k := newSecretKit(t)
+	k.must(`CREATE TABLE patients (id int); CREATE TABLE "Visits" (id int); CREATE TABLE log_2026 (id int); CREATE TABLE abc (id int);
+		CREATE TABLE abcd (id int); CREATE TABLE notes (id int) WITH (class = 'customers')`)
+	for name, meant := range map[string]string{
+		"patient": "patients", "patinets": "patients", "visits": "Visits", "abce": "abc",
+		"patien": "", "log_2027": "", "abx": "", "note": "",
+	} {
+		before := k.vault.View().Seq()
+		_, err := k.tryBind("customers", name, "")
+		refused := errors.Is(err, graven.ErrInvalid) && strings.Contains(err.Error(), `"`+meant+`" would stay unprotected`) && k.vault.View().Seq() == before
+		if refused != (meant != "") || !refused && err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
