@@ -201,7 +201,6 @@ func (s *Server) change(ctx context.Context, v *graven.Vault, p *proof.Proposal,
 		if p.Kind == record.KindWitness { // this is how a vault stops waiting
 			kind = controlWrite
 		}
-		before, _ := v.Policy()
 		var receipt *graven.Receipt
 		err := s.write(ctx, v, kind, func() (err error) {
 			receipt, err = apply(ctx)
@@ -209,7 +208,6 @@ func (s *Server) change(ctx context.Context, v *graven.Vault, p *proof.Proposal,
 		})
 		if err == nil {
 			seq = receipt.Seq
-			warnCaller(ctx, policyWarnings(v, before)...)
 		} else if seq, replayed = enactedAt(v, p); !replayed { // an earlier copy of the request may have been faster
 			return nil, &changeError{error: err}
 		}

@@ -229,6 +229,9 @@ func (g Grant) PutAs(ctx context.Context, v *graven.Vault, by retention.Change) 
 	if err := g.check(); err != nil {
 		return 0, err
 	}
+	if err := people.CheckNew(g.Credential); err != nil {
+		return 0, invalid("credential %q: %v", g.Credential, err)
+	}
 	if err := g.checkTablesMatter(); err != nil {
 		return 0, err
 	}

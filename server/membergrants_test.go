@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/people"
 	"graven/record/retention"
 	"graven/server"
 	"graven/server/idtoken"
@@ -92,7 +93,7 @@ func TestPeopleVectors(t *testing.T) {
 	ann := o.signIn("17", vectors.Claims)
 	for _, credential := range slices.Concat(vectors.Proves, vectors.Others, vectors.Malformed) {
 		_, err := server.Grant{Credential: credential, Actor: "label", Roles: []string{"read"}}.Put(t.Context(), o.vault, "a test")
-		if (err != nil) != slices.Contains(vectors.Malformed, credential) {
+		if (err != nil) != (slices.Contains(vectors.Malformed, credential) || people.CheckNew(credential) != nil) {
 			t.Fatalf("%s: %v", credential, err)
 		}
 		if err != nil {

@@ -5,13 +5,11 @@ package server
 import (
 	"context"
 	"iter"
-	"slices"
 	"strconv"
 	"strings"
 
 	"graven"
 	"graven/internal/format/keyprefix"
-	"graven/internal/format/spelling"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/ruleadvice"
 	"graven/record"
@@ -85,15 +83,4 @@ func changeWarnings(v *graven.Vault, m changeRequest) []string {
 		return scopeWarnings(v, retentionwire.FromScope(m.GetScope()))
 	}
 	return nil
-}
-
-// policyWarnings returns those for the write-once rules that the vault has got since an earlier policy.
-func policyWarnings(v *graven.Vault, before record.Policy) (warnings []string) {
-	now, _ := v.Policy()
-	for _, prefix := range now.Once {
-		if !slices.Contains(before.Once, prefix) && !slices.Contains(now.Once, spelling.Usual(prefix)) {
-			warnings = append(warnings, keyprefix.SpellingWarnings(prefix)...)
-		}
-	}
-	return warnings
 }

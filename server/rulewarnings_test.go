@@ -14,14 +14,7 @@ func TestSlipsReachTheCaller(t *testing.T) {
 	r := start(t, server.Options{})
 	const rules, bind = "POST /graven.v1.RetentionService/", "PUT /retention/main/bindings"
 	const grant = "POST " + adminAPI + "CreateGrant"
-	policy, _ := r.vault.Policy()
-	policy.AddOnce("café/")
-	once, err := policy.Append(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct{ request, body, warning string }{
-		{"PUT /policy/main?after=0", string(once), "Unicode spelling"},
 		{"PUT /values/main/k?reason=late", "v", "header Graven-Reason"},
 		{"DELETE /values/main/k?Reason=late", "", "header Graven-Reason"},
 		{"PUT /values/main/k?_=1", "v", ""},
@@ -65,6 +58,23 @@ func TestMistakenRulesAreRefused(t *testing.T) {
 		answer, body := r.do(t, http.MethodPost, "/graven.v1.RetentionService/"+c.method, strings.NewReader(c.body), "Content-Type", "application/json")
 		if answer.StatusCode != c.status || !strings.Contains(strings.ReplaceAll(body, `": `, `":`), c.says) {
 			t.Errorf("%s %s: status %d, expected %d and %q: %s", c.method, c.body, answer.StatusCode, c.status, c.says, body)
+		}
+	}
+}
+
+func TestWriteOnceRuleNeedsBothSpellings(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	policy, _ := r.vault.Policy()
+	for _, c := range []struct {
+		prefix, says string
+		status       int
+	}{{"caf\u00e9/", "make both write-once", http.StatusBadRequest}, {"cafe\u0301/", "seq", http.StatusOK}} {
+		policy.AddOnce(c.prefix)
+		text, _ := policy.Append(nil)
+		answer, body := r.do(t, "PUT", "/policy/main?after=0", strings.NewReader(string(text)), "Content-Type", "application/json")
+		if answer.StatusCode != c.status || !strings.Contains(body, c.says) {
+			t.Errorf("%+q: status %d: %s", c.prefix, answer.StatusCode, body)
 		}
 	}
 }

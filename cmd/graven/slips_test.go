@@ -101,16 +101,16 @@ func TestSlipsOfServe(t *testing.T) {
 	dir := t.TempDir()
 	for _, c := range []struct {
 		flag, value, text string
-		says              bool
+		code              int
 	}{
-		{"--archive", filepath.Join(dir, "archive"), "graven restore ", true},
-		{"--renew-every", "91d", "can expire", true},
-		{"--renew-every", "90d", "can expire", false},
+		{"--archive", filepath.Join(dir, "archive"), "graven restore ", cli.ExitNotFound},
+		{"--renew-every", "91d", "at most 90d", cli.ExitUsage},
+		{"--renew-every", "90d", "graven init", cli.ExitNotFound},
 	} {
 		var said strings.Builder
 		words := []string{"serve", "--store", filepath.Join(dir, "lost"), "--listen", "127.0.0.1:0", c.flag, c.value}
 		code := runFor(t.Context(), t, words, strings.NewReader(""), io.Discard, &said)
-		if code != cli.ExitNotFound || strings.Contains(said.String(), c.text) != c.says || !strings.Contains(said.String(), "graven init") {
+		if code != c.code || !strings.Contains(said.String(), c.text) {
 			t.Errorf("%+v: exit code %d: %s", c, code, &said)
 		}
 	}

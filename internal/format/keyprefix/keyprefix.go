@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"path"
 	"strings"
-
-	"graven/internal/format/spelling"
 )
 
 // Encoded begins a key or a prefix that is written in base64.
@@ -51,16 +49,6 @@ func RuleWarnings(text string) []string {
 		return []string{fmt.Sprintf("this prefix is stored as text, so it covers only keys that begin with exactly %.80q, and not with %.80q", text, prefix)}
 	}
 	return append(Warnings(text), strayCharacters(text)...)
-}
-
-// SpellingWarnings says if a rule that protects by bytes, such as a binding, misses a usual spelling of its prefix.
-func SpellingWarnings(prefix string) []string {
-	other := spelling.Usual(prefix)
-	if other == "" {
-		return nil
-	}
-	return []string{fmt.Sprintf("this covers only the Unicode spelling %+.80q, and not %+.80q, which looks the same; "+
-		"macOS and other systems differ in that, so add the same rule for it", prefix, other)}
 }
 
 // Loose returns a key without the differences that a person overlooks: case, the kind and number of slashes, and

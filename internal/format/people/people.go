@@ -9,6 +9,7 @@ package people
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"graven/record"
@@ -43,6 +44,24 @@ func Check(credential string) error {
 	}
 	if path, value, _ := strings.Cut(name, "="); path == "" || value == "" || strings.TrimSpace(path) != path {
 		return errors.New("expected CLAIM=VALUE after the issuer, such as groups=auditors")
+	}
+	return nil
+}
+
+// chosenClaims are the standard claims that users can set themselves at many providers. OpenID Connect Core 1.0, section
+// 5.7, forbids their use as identifiers.
+var chosenClaims = []string{"email", "phone_number", "name", "given_name", "family_name", "nickname", "preferred_username", "nonce"}
+
+// CheckNew refuses a new grant's credential that matches nobody, or that anyone could make their own.
+func CheckNew(credential string) error {
+	const instead = "name a verified e-mail address with --oidc-email (in the API, oidc-email:)"
+	kind, rest, _ := strings.Cut(credential, ":")
+	issuer, name, _ := strings.Cut(rest, " ")
+	switch claim, _, _ := strings.Cut(name, "="); {
+	case kind+":" == Subject && (!IsIssuer(issuer) || name == ""):
+		return errors.New("it matches nobody; give the issuer's URL, a space and the subject, or " + instead)
+	case kind+":" == Claim && slices.Contains(chosenClaims, claim):
+		return fmt.Errorf("users can choose their claim %s at many providers; name the subject or a group, or %s", claim, instead)
 	}
 	return nil
 }

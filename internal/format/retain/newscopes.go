@@ -52,9 +52,9 @@ func CheckOnce(prefix string, keys keyprefix.Keys, covered func(string) bool) er
 	if err != nil {
 		return err
 	}
-	for _, other := range others {
-		if !covered(other) {
-			return keyprefix.Mistake(fmt.Sprintf("keys begin with %+.80q, which looks like %+.80q but is another Unicode spelling; make both write-once", other, prefix))
+	for _, other := range append(others, spelling.Usual(prefix)) {
+		if other != "" && !covered(other) {
+			return keyprefix.Mistake(fmt.Sprintf("keys can begin with %+.80q, which looks like %+.80q but is another Unicode spelling; make both write-once", other, prefix))
 		}
 	}
 	return keyprefix.CheckRule(prefix, keys, covered)

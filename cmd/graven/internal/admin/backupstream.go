@@ -31,7 +31,9 @@ import (
 
 // toStream writes a backup to standard output. It returns only errors that end the command.
 func (b *backupRun) toStream(ctx context.Context) error {
-	b.a.KeepOutputPrivate()
+	if err := b.a.KeepOutputPrivate(); err != nil {
+		return err
+	}
 	out := &cli.ErrWriter{W: b.a.Out}
 	err := b.writeArchive(ctx, out)
 	if oserr.Is(out.Err, syscall.ENOSPC) {

@@ -53,16 +53,18 @@ func (a *App) PrepareCopy(source, target string) {
 	}
 }
 
-// KeepOutputPrivate runs before a secret is written to standard output. A shell usually creates the file of a
-// redirection readable by all.
-func (a *App) KeepOutputPrivate() {
+// KeepOutputPrivate runs before a secret is made for standard output, or written there. A shell usually creates the file
+// of a redirection readable by all.
+func (a *App) KeepOutputPrivate() error {
 	file, ok := a.Out.(*os.File)
 	if !ok || runtime.GOOS == "windows" {
-		return
+		return nil
 	}
 	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
 		if open := private.Exposed(file.Name(), info); open != 0 && file.Chmod(info.Mode()&^open) != nil {
-			a.Talk("warning: the output has a secret, and its file cannot be closed to other users")
+			return WithHint(Usage("other users can read the file of standard output, and this user cannot change its mode"),
+				`Remove that file, run "umask 077" in the shell, and repeat the command. On a disk without modes, write through a pipe.`)
 		}
 	}
+	return nil
 }

@@ -165,7 +165,9 @@ func valueKey(ctx context.Context, a *cli.App, v target.Value, out string) error
 	if out != "" {
 		return cli.WritePrivateFile(ctx, out, cli.BytesTo(key.Text()+"\n"))
 	}
-	a.KeepOutputPrivate()
+	if err := a.KeepOutputPrivate(); err != nil {
+		return err
+	}
 	return a.Print(map[string]string{"value_key": key.Text()}, func(w io.Writer) { fmt.Fprintln(w, key.Text()) })
 }
 

@@ -32,13 +32,11 @@ func (o *scheduleOptions) parse() (s server.Schedules, err error) {
 		return every
 	}
 	s = server.Schedules{Shred: parse("shred-every", o.shred), Dispose: parse("dispose-every", o.dispose), Renew: parse("renew-every", o.renew)}
-	return s, err
-}
-
-func warnOfRareRenewal(a *cli.App, every time.Duration) {
-	if every > stamping.ExpiryNotice {
-		a.Warn("--renew-every is above 90 days, so a time stamp that is made after one run can expire before the next; use 1d, because a run renews only what is due")
+	if s.Renew > stamping.ExpiryNotice {
+		err = cli.Usage("--renew-every %q: expected at most 90d, because a time stamp that is made after one run could expire before the next; "+
+			"use 1d, since a run renews only what is due", o.renew)
 	}
+	return s, err
 }
 
 // scheduleStamps starts the periodic work on a store's vaults. The server adds the vaults of a standalone store as it

@@ -114,7 +114,6 @@ func serveCommand(a *cli.App) *cobra.Command {
 			if o.part != "" {
 				return serve(cmd.Context(), a, o)
 			}
-			warnOfRareRenewal(a, o.schedules.Renew)
 			return o.archive.suggestRestore(a, serve(cmd.Context(), a, o))
 		},
 	}
@@ -333,7 +332,9 @@ func (o *serveOptions) scheme() string {
 // sayServed says where the server answers.
 func sayServed(a *cli.App, said map[string]string) error {
 	if said["token"] != "" {
-		a.KeepOutputPrivate()
+		if err := a.KeepOutputPrivate(); err != nil {
+			return err
+		}
 	}
 	return a.Print(said, func(w io.Writer) {
 		for _, name := range []string{"url", "token", "sql", "s3", "relp", "debug", "web"} {

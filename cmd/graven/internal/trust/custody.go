@@ -41,7 +41,9 @@ func proveCustody(ctx context.Context, a *cli.App, v target.Ledger, w target.Vie
 	if custody.NeedsValue(holdings) {
 		write = cli.WritePrivateFile
 		if o.out == "" {
-			a.KeepOutputPrivate()
+			if err := a.KeepOutputPrivate(); err != nil {
+				return err
+			}
 		}
 		a.Talk("note: a vault in the chain encrypts the value, so a verifier needs the value too. The file has the key of each encrypted copy.")
 		demands = " --value DATA"

@@ -93,6 +93,11 @@ func grantCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
+			if token != "" || s3 {
+				if err := a.KeepOutputPrivate(); err != nil {
+					return err
+				}
+			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
 				earlier, _ := target.UnverifiedGrants(v) // the grant itself reports a lack of rights
 				if s3 {
@@ -166,7 +171,6 @@ func printGrant(a *cli.App, g server.Grant, secret string) error {
 		return printAccessKey(a, out, id, secret)
 	}
 	out["token"] = secret
-	a.KeepOutputPrivate()
 	return a.Print(out, func(w io.Writer) { fmt.Fprintln(w, secret) })
 }
 

@@ -44,27 +44,12 @@ func peopleCredential(flags *pflag.FlagSet) (credential string, err error) {
 	return credential, nil
 }
 
-// chosenClaims are standard claims that users can set themselves at many providers.
-var chosenClaims = []string{"email", "name", "given_name", "family_name", "nickname", "preferred_username", "nonce"}
-
-// explainCredential warns of a grant that probably matches other people than were meant, or nobody.
+// explainCredential says what a person needs to be matched by a grant.
 func explainCredential(a *cli.App, credential string) {
-	const instead = `for a verified e-mail address, use --oidc-email "ISSUER ADDRESS"`
-	kind, rest, _ := strings.Cut(credential, ":")
-	issuer, name, _ := strings.Cut(rest, " ")
-	switch kind + ":" {
-	case people.Subject:
-		if !people.IsIssuer(issuer) || name == "" {
-			a.Talk(`warning: this grant matches nobody, because --oidc takes "ISSUER SUBJECT"; %s`, instead)
-		} else if strings.Contains(name, "@") {
-			a.Talk("warning: --oidc is compared with the claim sub, which is rarely an address; %s", instead)
-		}
-	case people.Email:
+	if _, name, _ := strings.Cut(credential, " "); strings.HasPrefix(credential, people.Subject) && strings.Contains(name, "@") {
+		a.Talk(`warning: --oidc is compared with the claim sub, which is rarely an address; for a verified e-mail address, use --oidc-email "ISSUER ADDRESS"`)
+	} else if strings.HasPrefix(credential, people.Email) {
 		a.Talk("note: the console's sign-in asks for addresses if the server runs with --oidc-scopes email")
-	case people.Claim:
-		if claim, _, _ := strings.Cut(name, "="); slices.Contains(chosenClaims, claim) {
-			a.Talk("warning: users may be able to choose their claim %s themselves; %s", claim, instead)
-		}
 	}
 }
 

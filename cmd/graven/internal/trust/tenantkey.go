@@ -38,6 +38,9 @@ func tenantKeyCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := a.KeepOutputPrivate(); err != nil {
+				return err
+			}
 			return printAccessKey(a, map[string]any{}, id, secret)
 		},
 	}
@@ -46,6 +49,5 @@ func tenantKeyCommand(a *cli.App) *cobra.Command {
 // printAccessKey prints a key as two environment variables, or adds it to the fields for JSON.
 func printAccessKey(a *cli.App, fields map[string]any, id, secret string) error {
 	fields["access_key_id"], fields["secret_access_key"] = id, secret
-	a.KeepOutputPrivate()
 	return a.Print(fields, func(w io.Writer) { fmt.Fprintf(w, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", id, secret) })
 }
