@@ -207,6 +207,7 @@ function inspectField(l, previous) {
   if (value === "") return; // if its value is on the next line, that line shows it
   if (value[0] !== "{") {
     if (l.rest === "" && value.endsWith(" ")) return l.is("truncated"); // the file ends between two words
+    if (l.line.startsWith("op ")) return; // a compressed op has a part of a key, and so any character
     const cause = inspectCharacters(l.line);
     return cause && l.is(cause);
   }

@@ -205,6 +205,8 @@ func (l *lines) inspectField(previous lines) error {
 		return nil // if its value is on the next line, that line shows it
 	case !hasPrefix(object, "{") && len(l.rest) == 0 && hasSuffix(value, " "): // the file ends between two words
 		return truncated.at(l.number)
+	case !hasPrefix(object, "{") && hasPrefix(l.line, "op "):
+		return nil // a compressed op has a part of a key, and so any character
 	case !hasPrefix(object, "{"):
 		return inspectCharacters(l.line).at(l.number)
 	case len(object) > 1 && !hasPrefix(object, `{"`, "{}"), hasSuffix(bytes.TrimRight(object, " \t\r"), "}") && !hasSuffix(object, "}"):
