@@ -32,8 +32,9 @@ func TestForgedBindings(t *testing.T) {
 	}
 	must(l.vault.Commit(ctx, forgetest.Tx(orders(1, "people").Writes)))
 	dataKey := func(class, subject string) string {
-		l.putIn(class, subject, "unbound")
-		return must(encryption.ParseKeyID(must(admin.Show(ctx, []byte("unbound")))[0].DataKey)).Name()
+		key := "unbound/" + class + subject // a later version would inherit the subject
+		l.putIn(class, subject, key)
+		return must(encryption.ParseKeyID(must(admin.Show(ctx, []byte(key)))[0].DataKey)).Name()
 	}
 	keeping{ledger: l}.judge(t, []forged{
 		{"a value that fits", value("people", dataKey("people", "carol")), ""},

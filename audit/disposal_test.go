@@ -25,7 +25,7 @@ func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
 	must(admin.SetClass(retain.DecliningFreeing(ctx), later, officer))
 	l.setClass("people", "none")
 	l.putIn("brief", "", "a")
-	l.put("a") // the same bytes in a class that stays do not keep the first version
+	l.putIn("main", "", "a") // the same bytes in a class that stays do not keep the first version
 	l.putIn("brief", "", "b")
 	l.putIn("later", "", "b")
 	large := &graven.Tx{Class: "brief"}
