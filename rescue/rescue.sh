@@ -102,19 +102,19 @@ for tool in sha256sum basenc base64 split head tail tr cut sort join paste wc ca
 	command -v "$tool" >/dev/null || die "$tool is missing: GNU coreutils 8.31 or newer are needed"
 done
 OUT_NAME=$(say "${1%/}" | plain) # for messages: as the user wrote it
+up=$OUT
+while [ -n "$up" ] && [ ! -d "$up" ]; do up=${up%/*}; done
+up=$(cd -- "${up:-/}" && pwd -P) || die "cannot enter the folder above $1"
+while [ -n "$up" ]; do
+	if { [ -d "$up/log" ] && [ -d "$up/blocks" ]; } || { [ -d "$up/vaults" ] && [ -f "$up/lock" ]; }; then
+		die "$1 is inside the store or backup $up, where its values would outlive every erasure; choose a folder outside it"
+	fi
+	up=${up%/*}
+done
 mkdir -p -- "$OUT" || die "cannot make $OUT"
 OUT=$(cd -- "$OUT" && pwd -P) || die "cannot enter $1"
 [ -z "$(ls -A -- "$OUT")" ] || die "$1 holds something; choose an empty folder, or one that is yet to be made"
 case $OUT in *"$NL"*) die "$OUT: choose a folder without a line end in its path" ;; esac
-up=$OUT
-while [ -n "$up" ]; do
-	if { [ -d "$up/log" ] && [ -d "$up/blocks" ]; } || { [ -d "$up/vaults" ] && [ -f "$up/lock" ]; }; then
-		say "rescue.sh: warning: $OUT_NAME is inside the store or backup $up. Values written there, also decrypted ones," \
-			"outlive every erasure. Choose a folder outside it, or delete $OUT_NAME when you are done." | plain >&2
-		break
-	fi
-	up=${up%/*}
-done
 cd -- "${VAULT:-/}" || die "cannot enter $VAULT"
 [ -d log ] && [ -d blocks ] || die "no log/ and blocks/ in $(pwd): rescue.sh must lie in a vault's folder, or --vault must name one"
 set +f

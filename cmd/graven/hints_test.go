@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"os"
 	"os/exec"
@@ -106,9 +107,16 @@ func TestPlaintextInAStoreIsNamed(t *testing.T) {
 	if out, code := tryRun(t, store, "check"); code != cli.ExitOK || strings.Contains(out, "note") {
 		t.Fatalf("a store without strangers: exit code %d\n%s", code, out)
 	}
-	for out, warns := range map[string]bool{"outside": false, "store/vaults/main/OUT": true, "store/vaults/main/meta/deep": true, "store/top": true, "copy/OUT": true} {
-		if said := rescueInto(t, vault, filepath.Join(dir, out)); strings.HasPrefix(said, "rescue.sh: warning: ") != warns {
-			t.Errorf("rescue.sh %s, which must warn first: %v\n%s", out, warns, said)
+	for out, inside := range map[string]bool{"outside": false, "store/vaults/main/OUT": true, "store/vaults/main/meta/deep": true, "store/top": true, "copy/new/OUT": true} {
+		out = filepath.Join(dir, out)
+		said, err := exec.CommandContext(t.Context(), "/bin/sh", filepath.Join(vault, "rescue.sh"), out).CombinedOutput()
+		if _, missing := os.Stat(out); (err != nil) != inside || (missing != nil) != inside || strings.Contains(string(said), "is inside the store") != inside {
+			t.Errorf("rescue.sh %s, which must be refused: %v\n%s", out, inside, said)
+		}
+		if inside { // as an older script leaves it
+			elsewhere := filepath.Join(t.TempDir(), "out")
+			rescueInto(t, vault, elsewhere)
+			cli.Must(errors.Join(os.MkdirAll(filepath.Dir(out), 0o700), os.Rename(elsewhere, out)))
 		}
 	}
 	out, code := tryRun(t, store, "check")
@@ -124,11 +132,10 @@ func TestPlaintextInAStoreIsNamed(t *testing.T) {
 	}
 }
 
-func rescueInto(t *testing.T, vault, out string) string {
+func rescueInto(t *testing.T, vault, out string) {
 	t.Helper()
 	said, err := exec.CommandContext(t.Context(), "/bin/sh", filepath.Join(vault, "rescue.sh"), out).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, said)
 	}
-	return string(said)
 }

@@ -101,6 +101,9 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	cmd, err := executeWithSuggestions(ctx, root)
+	if err == nil {
+		err = a.Shortfalls()
+	}
 	return a.Finish(ctx, cmd, err)
 }
 

@@ -18,8 +18,9 @@ func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
 	copies := func(when string, want bool) {
 		t.Helper()
 		for _, line := range []string{"backup --ledger-only --vault main b-" + when, "backup --ledger-only --vault main -", "sync s m-" + when + " --vault main"} {
-			if s.do(0, line); strings.Contains(s.err, "may lack acknowledged writes") != want {
-				t.Errorf("%s, %s: expected a warning: %v\n%s", when, line, want, s.err)
+			code := map[bool]int{true: cli.ExitOther}[want]
+			if s.do(code, line); strings.Contains(s.err, "may lack acknowledged writes") != want {
+				t.Errorf("%s, %s: expected a failure: %v\n%s", when, line, want, s.err)
 			}
 		}
 	}
@@ -27,8 +28,7 @@ func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
 
 	s.must(os.WriteFile("s/vaults/main/meta/host/clean", []byte("open\n"), 0o644))
 	copies("crashed", true)
-	s.do(0, "backup --ledger-only --vault main json -o json")
-	s.matches(s.out, `"warnings":\["the vault was not closed cleanly`)
+	s.do(0, "restore --ledger-only b-crashed --store from-crashed")
 
 	s.must(os.Rename("keys", "s/vaults/main/meta/keys/priv"))
 	copies("recovered", false)
@@ -37,7 +37,6 @@ func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
 func TestLaneCopiesOfAnUnrecoveredVault(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	const warning = "may lack acknowledged writes"
 	s := newLaneScene(t)
 	crashWithoutKeys := func(store string) {
 		cli.Must(os.RemoveAll(filepath.Join(s.dir, store, "vaults/main/meta/keys/priv")))
@@ -47,11 +46,12 @@ func TestLaneCopiesOfAnUnrecoveredVault(t *testing.T) {
 	s.do("", "--store $D/tablet lane init --home $D/store", 0, "")
 	s.do("1", "--store $D/tablet put x", 0, "")
 	crashWithoutKeys("tablet")
-	s.do("", "lane merge $D/tablet --vkey $D/tablet$K", 0, warning)
+	s.do("", "lane merge $D/tablet --vkey $D/tablet$K", cli.ExitOther, "may lack acknowledged writes")
+	s.do("", "get x", 0, "")
 
 	crashWithoutKeys("store")
-	s.do("", "L lane refresh", 0, warning)
-	s.do("", "--store $D/phone lane init --home $D/store", 0, warning)
+	s.do("", "L lane refresh", 0, "")
+	s.do("", "--store $D/phone lane init --home $D/store", 0, "")
 }
 
 func TestEnvelopeIsNoStore(t *testing.T) {

@@ -215,7 +215,7 @@ func TestArchiveOfAnUnrecoveredVault(t *testing.T) {
 	meta := "graven-data/vaults/main/meta/"
 	sure(0, os.Rename(filepath.Join(u.dir, meta, "keys/priv"), filepath.Join(u.dir, "keys")))
 	u.write(meta+"host/clean", "open\n")
-	if out := u.run(0, "backup", "--ledger-only", archivePlace, "-o", "json"); !strings.Contains(out, "may lack acknowledged writes") {
+	if out := u.run(7, "backup", "--ledger-only", archivePlace); !strings.Contains(out, "may lack acknowledged writes") {
 		t.Errorf("the backup of a crashed vault says: %s", out)
 	}
 }

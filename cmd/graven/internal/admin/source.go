@@ -124,11 +124,7 @@ func (l *storeSource) send(ctx context.Context, name string, use func(graven.Bac
 		if err != nil {
 			return &graven.BackupReport{}, err
 		}
-		r, err := use(s3archive.Source(v))
-		if warning := s.Unrecovered(name); err == nil && warning != "" {
-			r.Warnings = append(r.Warnings, warning)
-		}
-		return r, err
+		return use(s3archive.Source(v))
 	})
 }
 
@@ -162,6 +158,7 @@ func (l *storeSource) reading(ctx context.Context, name string, fn func(*graven.
 		return nil, err
 	}
 	r, err := fn(s)
+	target.RequireRecovered(l.a, s, name)
 	if s3archive.Archived(err) && !errors.Is(err, s3archive.ErrIncomplete) {
 		_ = recovery.NoteCopy(s, name, r.Size, time.Now()) // the store may be read-only
 	}

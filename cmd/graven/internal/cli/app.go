@@ -31,6 +31,7 @@ type App struct {
 	Signer   *proof.MessageSigner // that was read for --sign; nil: none yet
 	Socket   *storesocket.Client  // of the store's own server, if the run has chosen to go through it
 	warnings warnings
+	short    shortfalls
 	raises   raises
 	line     commandLine
 

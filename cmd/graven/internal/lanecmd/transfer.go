@@ -96,7 +96,7 @@ func pullHome(ctx context.Context, a *cli.App, from place, vault string, lane *l
 	return closing(s, func() error {
 		v, err := s.Vault(ctx, vault)
 		if err == nil {
-			err = target.Unlock(ctx, a, s, vault)
+			err = s.Unlock(ctx, vault) // the next refresh brings what this one lacks
 		}
 		if err == nil {
 			_, err = transport.Sync(ctx, v, to, tries)

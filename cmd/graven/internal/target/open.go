@@ -43,13 +43,18 @@ func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store,
 	return local.OpenWithArchive(ctx, a.Conf.Store, ArchiveReader(ctx), o)
 }
 
-// Unlock is [graven.Store.Unlock] for a command that copies a vault. It warns if the copy may lack writes.
+// Unlock is [graven.Store.Unlock] for a command that copies a vault. It calls [RequireRecovered].
 func Unlock(ctx context.Context, a *cli.App, s *graven.Store, name string) error {
 	err := s.Unlock(ctx, name)
-	if warning := s.Unrecovered(name); warning != "" {
-		a.Talk("warning: vault %q: %s", name, warning)
-	}
+	RequireRecovered(a, s, name)
 	return err
+}
+
+// RequireRecovered lets a command finish its copy of a vault, and then fail if that may lack acknowledged writes.
+func RequireRecovered(a *cli.App, s *graven.Store, name string) {
+	if why := s.Unrecovered(name); why != "" {
+		a.FallShort(fmt.Errorf("vault %q: %s", name, why))
+	}
 }
 
 // WithStore runs fn with the store and closes it.
