@@ -53,12 +53,12 @@
 // # Keep and erase values
 //
 // [Vault.Retention] gives classes of values a retention period and encryption, places legal holds, and erases the values
-// of one person without breaking a proof. Data keys are outside the ledger, so back up the [Keyring] too.
+// of one person without breaking a proof. Data keys are outside the ledger, so back up with [graven/local.BackupStore].
 //
 // # Keep a store healthy
 //
 // [Store.Check] verifies all files, and an open vault also does that slowly in the background. [Store.Backup] and
-// [Store.Restore] copy a vault while it is in use, [Store.Repair] replaces damaged files from such a copy, and [Sync]
+// [Store.Restore] copy a ledger while it is in use, [Store.Repair] replaces damaged files from such a copy, and [Sync]
 // keeps a read-only mirror up to date.
 //
 // # Errors

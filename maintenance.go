@@ -2,6 +2,7 @@ package graven
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"time"
@@ -138,13 +139,29 @@ func (v *Vault) VerifySnapshot(ctx context.Context, number uint64, o SnapshotOpt
 
 // BackupOptions say how to back up a vault.
 type BackupOptions struct {
-	WithKeys bool                    // include the signing keys; anyone who has them can write in the log's name
-	Progress func(done, total int64) // receives the bytes that are copied or verified again; may be nil
+	// LedgerOnly says that no keys are wanted. Without it, a backup ends with [ErrKeysNotSaved].
+	LedgerOnly bool
+	Progress   func(done, total int64) // receives the bytes that are copied or verified again; may be nil
 	// Verify reads again what an earlier backup in the folder has, and replaces the files that are damaged there. It also
 	// verifies the vault's whole log. Without it, a backup reads what is new and a bounded share of the rest.
 	Verify bool
 	// SkipSample verifies none of the earlier backup's files. It is for a backup that is updated every minute.
 	SkipSample bool
+}
+
+// ErrKeysNotSaved means that a backup has the whole ledger, but not the keys that decrypt its values and let it be written
+// again. The report is valid.
+var ErrKeysNotSaved = errors.New("the ledger is saved, but its keys are not; use local.BackupStore, or set BackupOptions.LedgerOnly")
+
+func (o BackupOptions) engine() backup.Options {
+	return backup.Options{Progress: o.Progress, Verify: o.Verify, SkipSample: o.SkipSample}
+}
+
+func (o BackupOptions) result(r *backup.Report, err error) (*BackupReport, error) {
+	if err == nil && !o.LedgerOnly {
+		err = ErrKeysNotSaved
+	}
+	return (*BackupReport)(r), err
 }
 
 // BackupReport describes a backup that was made.
@@ -173,9 +190,12 @@ type BackupReport struct {
 // The error is [ErrConflict] if the folder holds anything but a backup of this vault at or before its position, and
 // [ErrLocked] if another process is writing to it. A report that comes with an error has Before set if an earlier
 // backup is still valid.
+//
+// It saves no keys, so it ends with [ErrKeysNotSaved] unless [BackupOptions.LedgerOnly] is set or the vault is a mirror.
+// [graven/local.BackupStore] saves a store with its keys.
 func (s *Store) Backup(ctx context.Context, name string, target Disk, o BackupOptions) (*BackupReport, error) {
-	r, err := backup.Run(ctx, s.engine(), name, target, backup.Options(o))
-	return (*BackupReport)(r), err
+	o.LedgerOnly = o.LedgerOnly || s.Identify(name).Mirror
+	return o.result(backup.Run(ctx, s.engine(), name, target, o.engine()))
 }
 
 // BeginBackup marks an empty folder as an unfinished backup, so that other files can be put there before [Store.Backup]
@@ -189,10 +209,10 @@ type BackupStream interface {
 	File(name string, size int64, private bool) (io.Writer, error)
 }
 
-// BackupStream writes a complete backup to a stream. After an error, the stream lacks files and cannot be restored.
+// BackupStream is [Store.Backup] of everything to a stream. After an error, the stream lacks files and cannot be restored.
 func (s *Store) BackupStream(ctx context.Context, name string, to BackupStream, o BackupOptions) (*BackupReport, error) {
-	r, err := backup.ToStream(ctx, s.engine(), name, to, backup.Options(o))
-	return (*BackupReport)(r), err
+	o.LedgerOnly = o.LedgerOnly || s.Identify(name).Mirror
+	return o.result(backup.ToStream(ctx, s.engine(), name, to, o.engine()))
 }
 
 // BackupRequest says which bytes the target of a backup on another machine already has. docs/format.md specifies its text.
@@ -231,16 +251,14 @@ type BackupSource struct {
 const fetchOwner = "a backup from another machine"
 
 // Backup is [Store.Backup] from the source. Only the bytes that the folder lacks are transferred. Every file is compared
-// with the manifest, and the log must extend that of the earlier backup. [BackupOptions.WithKeys] is [ErrInvalid].
+// with the manifest, and the log must extend that of the earlier backup.
 func (s BackupSource) Backup(ctx context.Context, target Disk, o BackupOptions) (*BackupReport, error) {
-	r, err := backup.Receive(ctx, backup.Source(s), target, fetchOwner, backup.Options(o))
-	return (*BackupReport)(r), err
+	return o.result(backup.Receive(ctx, backup.Source(s), target, fetchOwner, o.engine()))
 }
 
 // BackupStream is [Store.BackupStream] from the source.
 func (s BackupSource) BackupStream(ctx context.Context, to BackupStream, o BackupOptions) (*BackupReport, error) {
-	r, err := backup.ReceiveStream(ctx, backup.Source(s), to, backup.Options(o))
-	return (*BackupReport)(r), err
+	return o.result(backup.ReceiveStream(ctx, backup.Source(s), to, o.engine()))
 }
 
 // BeginBackup is [Store.BeginBackup] for a program that has no store.

@@ -18,6 +18,7 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
+	"graven/internal/testkit/retentiontest"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -79,7 +80,7 @@ func TestEncryptionAndErasureOnThreeNodes(t *testing.T) {
 		l.must(err)
 		dataKey, err := keyringOf(l.replica(maker)).Key(id)
 		l.must(err)
-		_, err = l.replica(maker).Keyring().Backup(t.Context(), fsx.NewMem(), "usb")
+		_, err = retentiontest.CopyKeyring(t.Context(), l.replica(maker), fsx.NewMem(), "usb")
 		l.must(err)
 		maker.crash(true)
 		rest := l.others(maker)
@@ -222,7 +223,7 @@ func TestRebuiltReplicaKeepsItsKeys(t *testing.T) {
 		l.secret(l.machines[0], "key", "v", "someone")
 		m := l.machines[1]
 		old := l.replica(m)
-		_, err := old.Keyring().Backup(t.Context(), fsx.NewMem(), "usb")
+		_, err := retentiontest.CopyKeyring(t.Context(), old, fsx.NewMem(), "usb")
 		l.must(err)
 		cut.Store(true) // its own folder is the only source
 		l.rebuild(m)

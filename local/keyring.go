@@ -6,31 +6,16 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
-	"fmt"
 
 	"graven"
 	"graven/internal/fsx/osfs"
-	"graven/internal/fsx/private"
-	"graven/record/retention"
+	"graven/internal/service/backupset"
 	"graven/textfile"
 )
 
-// BackupKeyring copies a vault's keyring into a directory, which is created if it is missing; see
-// [graven.Keyring.Backup]. The vault remembers the backup under the name dir, so give an absolute path.
-func BackupKeyring(ctx context.Context, v *graven.Vault, dir string) (done retention.KeyringBackup, err error) {
-	if err := private.MkdirAll(dir); err != nil {
-		return done, fmt.Errorf("%s: %w", dir, err)
-	}
-	err = within(dir, func(d *osfs.Disk) error {
-		done, err = v.Keyring().Backup(ctx, d, dir)
-		return err
-	})
-	return done, err
-}
-
 // RestoreKeyring adds the data keys of a backup in a directory to a vault's keyring; see [graven.Keyring.Restore].
 func RestoreKeyring(ctx context.Context, v *graven.Vault, dir string) (added int, err error) {
-	err = readFrom(dir, func(d *osfs.Disk) error {
+	err = backupset.ReadFrom(dir, func(d *osfs.Disk) error {
 		added, err = v.Keyring().Restore(ctx, d, dir)
 		return err
 	})

@@ -44,7 +44,7 @@ func TestStoresAndBackupsArePrivateUnlessPreparedForAGroup(t *testing.T) {
 	for _, name := range []string{"new", "empty", "group"} {
 		s, err := local.Create(t.Context(), in(name), graven.CreateOptions{}, graven.Options{})
 		must(err)
-		_, err = local.Backup(t.Context(), s, "main", in(name+"-backup"), graven.BackupOptions{})
+		_, err = local.Backup(t.Context(), s, "main", in(name+"-backup"), graven.BackupOptions{LedgerOnly: true})
 		must(errors.Join(err, s.Close()))
 	}
 	s, err := local.OpenForRestore(t.Context(), in("restored"), graven.Options{})

@@ -25,10 +25,8 @@ func (s *Server) postBackup(w http.ResponseWriter, r *http.Request) {
 		defer request.leave() // before the last event, after which the client may ask for its next vault
 		size := request.vault.View().Size()
 		err := body.finish(request.vault.SendBackup(ctx, e, request.held))
-		if save := s.assessor.saveKeys.Load(); err == nil && save != nil {
-			(*save)(ctx, request.vault, request.vault.View().Size())
-		}
 		if err == nil {
+			s.assessor.secureKeys(ctx, request.vault)
 			_ = recovery.NoteBackup(request.vault, recovery.Sent, size) // on a full disk, the status shows an earlier backup
 		}
 		return maintenance.Event{}, err

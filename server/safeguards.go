@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +34,8 @@ type assessor struct {
 	machine  healthChecker                                         // shares one result between the vaults
 	backups  atomic.Pointer[func(*graven.Vault) recovery.Progress] // peers may ask before it is set
 	saveKeys atomic.Pointer[func(context.Context, *graven.Vault, uint64)]
+	findKeys atomic.Pointer[func(context.Context, *graven.Vault) (signing, data bool)]
+	vanished sync.Map // a [safeguards.VanishedKeys] for each vault's name
 	observe  atomic.Pointer[func(*graven.Vault, *safeguards.Situation)]
 	grants   expiringGrants
 }
@@ -52,6 +55,23 @@ func (s *Server) SetBackups(progress func(*graven.Vault) recovery.Progress) {
 // SetKeySaver tells the server how to save the keys of a vault's first records, which it does for each backup that it sends.
 func (s *Server) SetKeySaver(save func(ctx context.Context, v *graven.Vault, size uint64)) {
 	s.assessor.saveKeys.Store(&save)
+}
+
+// SetKeyFinder tells the server how to learn which kinds of a vault's saved keys have vanished from their backups. It asks
+// for each backup that it sends.
+func (s *Server) SetKeyFinder(vanished func(ctx context.Context, v *graven.Vault) (signing, data bool)) {
+	s.assessor.findKeys.Store(&vanished)
+}
+
+// secureKeys ends a backup. The client then reads in the status whether the keys are safe.
+func (a *assessor) secureKeys(ctx context.Context, v *graven.Vault) {
+	if save := a.saveKeys.Load(); save != nil {
+		(*save)(ctx, v, v.View().Size())
+	}
+	if find := a.findKeys.Load(); find != nil {
+		signing, data := (*find)(ctx, v)
+		a.vanished.Store(v.Name(), safeguards.VanishedKeys{Signing: signing, Data: data, Time: a.s.now()})
+	}
 }
 
 func (a *assessor) follows(v *graven.Vault) bool {
@@ -81,6 +101,9 @@ func (a *assessor) situation(ctx context.Context, v *graven.Vault, st graven.Sta
 		at.Witnesses = cosign.StatusOf(v)
 	} else {
 		at.Witnesses = s.witnessStatus(v)
+	}
+	if found, is := a.vanished.Load(v.Name()); is {
+		at.Vanished = found.(safeguards.VanishedKeys)
 	}
 	if progress := a.backups.Load(); progress != nil {
 		at.Backups = (*progress)(v)

@@ -132,7 +132,7 @@ func TestSchedulesWaitForConfirmedHolds(t *testing.T) {
 			_, err := u.Vault.Retention().ConfirmHolds(t.Context(), retentiontest.By)
 			u.Must(err)
 			keys := fsx.NewMem()
-			_, err = u.Vault.Keyring().Backup(t.Context(), keys, "keys")
+			_, err = retentiontest.CopyKeyring(t.Context(), u.Vault, keys, "keys")
 			u.Must(err)
 			u.Fixture = u.Restored(u.Backup())
 			u.Adopt()

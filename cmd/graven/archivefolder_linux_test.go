@@ -171,4 +171,11 @@ func TestAServerSavesItsKeysForABackup(t *testing.T) {
 	mustRun(t, "", append(remote, "put", "trade", saveFile(t, "value", "buy 100"))...)
 	mustRun(t, "", append(remote, "backup", dir+"/ledger")...)
 	s.ok("", "restore", dir+"/ledger", "--key-backup", dir+"/keys", "--recovery-key", recoveryKey, "--drill")
+
+	if err := os.RemoveAll(dir + "/keys"); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := command(t, "", append(remote, "backup", dir+"/ledger")...).CombinedOutput(); err == nil || !strings.Contains(string(out), "no backup has the data keys and signing keys") {
+		t.Errorf("without its key backup, a backup gives %v:\n%s", err, out)
+	}
 }

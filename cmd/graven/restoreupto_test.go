@@ -63,7 +63,8 @@ func TestKeyBackupMissesRotations(t *testing.T) {
 	run("new", cli.ExitDamage, "adopt --nothing-newer", "--new-origin")
 	run("new", cli.ExitOK, "adopt --new-origin --reason fire", "records 4 to 7")
 	run("new", cli.ExitOK, "put again public", "")
-	run("new", cli.ExitConflict, archive, "a new folder or prefix")
+	run("new", cli.ExitConflict, archive, "another copy of this store")
+	run("new", cli.ExitConflict, archive+" --take-over", "a new folder or prefix")
 	run("new", cli.ExitOK, "backup --ledger-only s3://main/second", "")
 }
 

@@ -52,7 +52,12 @@ func TestServedCopyRemovesNoKeyFromTheBackup(t *testing.T) {
 			}
 			shred("live", "bob", 1)
 			run("cp", "-a", "live", "practice")
-			shred("practice", "ann", 1)
+			keys := filepath.Join(dir, "keys")
+			if kind == deploy.Tenant {
+				keys = filepath.Join(keys, "acme")
+			}
+			run("sh", "-c", `"$GRAVEN" serve --store practice --listen 127.0.0.1:0 --key-backup "$0" --recovery-key recovery.pub 2>said
+				[ $? = 6 ] && grep -q 'another copy of this store' said`, keys)
 		})
 	}
 }

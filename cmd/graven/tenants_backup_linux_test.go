@@ -103,6 +103,7 @@ func TestTenantBackups(t *testing.T) {
 	master := "--master-key-file=" + in("masters/acme")
 	run(restored, master, "restore", "s3://main/all/acme", "--key-backup", in("keys/acme"), "--recovery-key", in("recovery.key"), "--vkey", m.vkeys["acme"])
 	run(restored, master, "adopt", "--nothing-newer")
+	run(restored, master, "keyring", "backup", in("keys/acme"), "--recovery-key", in("public/acme"), "--take-over")
 	if os.Geteuid() == 0 {
 		check(exec.Command("chown", "-R", "40001", restored).Run())
 	}

@@ -50,7 +50,7 @@ func writeVectors(t *testing.T) {
 	f.write(1)
 	f.stamp()
 	dir, packed := t.TempDir(), &bytes.Buffer{}
-	_, err := f.Store.Backup(ctx, "main", folder(t, dir), graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", folder(t, dir), graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	archive := zip.NewWriter(packed)
 	f.Must(archive.AddFS(os.DirFS(dir)))

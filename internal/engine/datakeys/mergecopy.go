@@ -35,7 +35,7 @@ func (d Differences) Has(some Differences) bool { return d&some != 0 }
 func (d Differences) Err() error {
 	switch {
 	case d.Has(Spared):
-		return fmt.Errorf(`%w: the backup has data keys that this keyring has lost without a record; run "graven keyring restore DIR" with it`, base.ErrConflict)
+		return fmt.Errorf(`%w: the backup has data keys that this keyring has lost without a record; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE" with it`, base.ErrConflict)
 	case d.Has(Lacking):
 		return fmt.Errorf("%w: another copy of this vault has shredded data keys in the backup that this ledger keeps; %s", base.ErrConflict, TakeOverAdvice)
 	case d.Has(Withheld):

@@ -35,7 +35,7 @@ func (k *DataKeys) Key(id encryption.KeyID) (*encryption.DataKey, error) {
 		if k.ledger.inCluster() && !k.ledger.owner.Replica() { // it reads a node's files, and has asked no other node
 			return nil, fmt.Errorf("%w (this node may not have received it yet; ask its cluster with --server)", err)
 		}
-		err = errreason.KeyringIncomplete.Errorf(`%w ("graven keyring restore DIR", or "graven keyring write-off --reason TEXT" if no backup has the key)`, err)
+		err = errreason.KeyringIncomplete.Errorf(`%w ("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE", or "graven keyring write-off --reason TEXT" if no backup has the key)`, err)
 	}
 	return key, err
 }

@@ -20,7 +20,7 @@ import (
 
 // Options say how to back up a vault.
 type Options struct {
-	WithKeys bool                    // the signing keys too: whoever has them can write in the log's name
+	WithKeys bool                    // unprotected signing keys too; only tests set it, to build the backups that a restore must accept
 	Progress func(done, total int64) // told how many bytes are copied, of those that an earlier backup lacks or that must be read again; may be nil
 	// Verify reads again what the earlier backup has: all its files, and the vault's log and open blocks.
 	Verify bool
@@ -76,10 +76,6 @@ func Run(ctx context.Context, s Store, name string, target fsx.Disk, o Options) 
 // keys, the backup drops the unprotected copies that an earlier one has made.
 func RunWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, beforeCommit func(size uint64) (keysSaved bool, err error)) (*Report, error) {
 	return runWith(ctx, s, name, target, o, resumeFrom, sampleBudget, beforeCommit)
-}
-
-func run(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64) (*Report, error) {
-	return runWith(ctx, s, name, target, o, resumeFrom, nil, nil)
 }
 
 func runWith(ctx context.Context, s Store, name string, target fsx.Disk, o Options, resumeFrom int64, budget budgetFunc, beforeCommit func(size uint64) (keysSaved bool, err error)) (*Report, error) {

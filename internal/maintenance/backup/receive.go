@@ -39,9 +39,6 @@ func receive(ctx context.Context, from Source, held *Held, t backupTarget, o Opt
 	if held.earlier != nil {
 		report.Before = held.earlier.head.Size
 	}
-	if o.WithKeys {
-		return report, fmt.Errorf("%w: signing keys are never sent to another machine", base.ErrInvalid)
-	}
 	body, err := from.Ask(ctx, held.request())
 	if err != nil {
 		return report, err

@@ -8,5 +8,6 @@ import (
 
 // ReceiveResuming is Receive for a vault of any size that reads only what is new.
 func ReceiveResuming(ctx context.Context, from Source, target fsx.Disk, o Options) (*Report, error) {
-	return receiveWith(ctx, from, target, "a test", o, 0, nil)
+	o.SkipSample = true
+	return receiveWith(ctx, from, target, "a test", o, 0, sampleBudget)
 }

@@ -31,7 +31,7 @@ type samplePosition struct {
 	State  []byte `json:"state"` // of the hash at that offset
 }
 
-// budgetFunc returns how many of a backup's bytes one run verifies. nil stands for none.
+// budgetFunc returns how many of a backup's bytes one run verifies.
 type budgetFunc func(total int64) int64
 
 func sampleBudget(total int64) int64 { return min(max(total/sampleShare, minSample), maxSample) }
@@ -39,7 +39,7 @@ func sampleBudget(total int64) int64 { return min(max(total/sampleShare, minSamp
 // sampleIsDamaged hashes the next share of those files of a backup that an update would not read. If it reports true,
 // the update must have [Options.Verify], which finds and repairs the damage. m may be nil.
 func sampleIsDamaged(ctx context.Context, target fsx.Disk, m *Manifest, budgetOf budgetFunc) bool {
-	if m == nil || budgetOf == nil {
+	if m == nil {
 		return false
 	}
 	dir := fsx.NewDir(target, fsx.Rules{{Pattern: sampleFile, Verbs: fsx.Replace | fsx.Discard}})

@@ -60,11 +60,11 @@ func TestBackupRestoreAndRepair(t *testing.T) {
 	f := expired(t)
 	f.Must(f.engine().SealBlocks(ctx, []string{"plain", "secret"}))
 	backup := fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	before := backup.Clone()
 	f.dispose(false)
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(errors.Join(err, f.on(backup).leftovers()))
 	if manifest := vaulttest.ReadAll(backup, "backup.txt"); !bytes.HasPrefix(manifest, []byte("# graven-backup 4\n")) {
 		t.Errorf("the manifest begins with %.20q", manifest)

@@ -260,7 +260,7 @@ func TestStubNeedsItsRecord(t *testing.T) {
 	f := expired(t)
 	f.dispose(false)
 	backup := fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	blocks := f.engine().Ledger().Blocks
 	id, count, _ := blocks.SealedOf("long", 0)
@@ -283,7 +283,7 @@ func TestStubNeedsItsRecord(t *testing.T) {
 		if found := g.scrub(); len(found) != 1 {
 			t.Errorf("the scrub finds %v", found)
 		}
-		if _, err := g.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{}); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := g.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{LedgerOnly: true}); !errors.Is(err, graven.ErrDamaged) {
 			t.Errorf("a backup gives %v", err)
 		}
 		if err := g.syncTo(g.on(fsx.NewMem())); !errors.Is(err, graven.ErrDamaged) {

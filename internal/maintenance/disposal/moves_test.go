@@ -223,10 +223,10 @@ func TestEveryCopyOfTheVaultFollowsMoves(t *testing.T) {
 	r.Part.All = []*vaulttest.Replica{r}
 	old := f.open().crowd()
 	early, fresh, replica, backup := f.on(fsx.NewMem()), f.on(fsx.NewMem()), f.on(r.Mem), fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(errors.Join(err, f.syncTo(early)))
 	f.movedAndRewritten()
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(errors.Join(err, f.syncTo(early), f.syncTo(fresh), r.Open()))
 	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
 	replica.use((*graven.Store)(r.Store))
@@ -261,7 +261,7 @@ func TestEveryCopyOfTheVaultTakesStubsOfAnySize(t *testing.T) {
 		t.Fatalf("only %d blocks were disposed of", len(stubs))
 	}
 	mirror, replica, backup := f.on(fsx.NewMem()), f.on(r.Mem), fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(errors.Join(err, f.syncTo(mirror), r.Open()))
 	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
 	replica.use((*graven.Store)(r.Store))
@@ -273,10 +273,10 @@ func TestEveryCopyOfTheVaultTakesStubsOfAnySize(t *testing.T) {
 func TestRepairFromABackupBeforeTheMove(t *testing.T) {
 	f, whileOpen, whileSealed := roomy(t, 16).pruneDaily(), fsx.NewMem(), fsx.NewMem()
 	f.put("early", text("early", 500), "", "")
-	_, err := f.Store.Backup(ctx, "main", whileOpen, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", whileOpen, graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	f.crowd()
-	_, err = f.Store.Backup(ctx, "main", whileSealed, graven.BackupOptions{})
+	_, err = f.Store.Backup(ctx, "main", whileSealed, graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	f.dispose(false)
 	for key, backup := range map[string]fsx.Disk{"early": whileOpen, "kept": whileSealed} {
@@ -310,7 +310,7 @@ func TestALostSurvivorIsDamage(t *testing.T) {
 	f, backup := roomy(t, 16).pruneDaily(), fsx.NewMem()
 	f.crowd()
 	f.dispose(false)
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(errors.Join(err, f.Store.Close(), f.Disk.Remove(f.blockWith(f.values["kept"]))))
 	damaged := f.Disk.(*fsx.Mem).Clone()
 	f.open().expectDamaged("kept")

@@ -256,7 +256,7 @@ func TestPrunedBytesCanBeWrittenAgain(t *testing.T) {
 	mirror, backup := f.on(fsx.NewMem()), fsx.NewMem()
 	f.Must(f.syncTo(mirror))
 	mirror.sound()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	f.on(vaulttest.MustRestore(t, backup)).open().sound()
 
@@ -303,7 +303,7 @@ func TestAMissingCopyIsDamageAndNoErasure(t *testing.T) {
 func TestSalvageFindsCopies(t *testing.T) {
 	f := rewritten(t)
 	backup := fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(errors.Join(err, backup.Remove("backup.txt")))
 	restored := f.on(fsx.NewMem())
 	s, err := graven.OpenForRestore(ctx, restored.Host(), graven.Options{})

@@ -60,7 +60,7 @@ func TestRescueWithoutTheProgram(t *testing.T) {
 	}
 	outer, keys := [32]byte{0xfb, 0xff, 7}, fsx.NewMem()
 	f.Must(f.Vault.Keyring().Rotate(func(record.VaultID) ([32]byte, error) { return outer, nil }))
-	_, err := f.Vault.Keyring().Backup(ctx, keys, "before the shred")
+	_, err := retentiontest.CopyKeyring(ctx, f.Vault, keys, "before the shred")
 	f.Must(err)
 	shred, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "shredded", Change: retentiontest.By})
 	f.Must(errors.Join(err, f.Vault.Keyring().Rotate(nil)))

@@ -110,7 +110,7 @@ func TestOutage(t *testing.T) {
 		wantOutage(t, key, err)
 	}
 	wantOutage(t, "a check", f.check(graven.CheckOptions{}))
-	_, err = f.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{})
+	_, err = f.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{LedgerOnly: true})
 	wantOutage(t, "a backup", err)
 	wantOutage(t, "a sync", f.syncTo(f.on(fsx.NewMem())))
 	_, _, err = f.Vault.Recall(ctx)
@@ -173,7 +173,7 @@ func TestWritingEvictedBytesAgain(t *testing.T) {
 func TestWrongBytesFromTheArchive(t *testing.T) {
 	for _, key := range []string{"small2", "large", "plain"} {
 		f, backup := filled(t), fsx.NewMem()
-		_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+		_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 		f.Must(err)
 		f.evict().archive.flip("<" + key + " 7>")
 		if got, err := f.get(key); !errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrUnavailable) {
@@ -183,7 +183,7 @@ func TestWrongBytesFromTheArchive(t *testing.T) {
 		if key == "plain" { // the only artifact of its block, so every sample takes it
 			wantText(t, "a scrub", f.scrub(), "the archive's copy is damaged: test://")
 		}
-		if _, err := f.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{}); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := f.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{LedgerOnly: true}); !errors.Is(err, graven.ErrDamaged) {
 			t.Errorf("a backup gives %v", err)
 		}
 		if _, _, err := f.Vault.Recall(ctx); !errors.Is(err, graven.ErrDamaged) || len(f.files(".stub")) != 1 {
@@ -225,12 +225,12 @@ func TestCopiesAreComplete(t *testing.T) {
 		t.Errorf("the snapshot: %+v, %v", r, err)
 	}
 	backup, mirror := fsx.NewMem(), f.on(fsx.NewMem())
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(errors.Join(err, f.syncTo(mirror)))
 	f.archive.down = true
 	_, err = f.Vault.VerifySnapshot(ctx, snapshot.Number, graven.SnapshotOptions{})
 	wantOutage(t, "the snapshot", err)
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{}) // it has all blocks
+	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true}) // it has all blocks
 	f.Must(err)
 	delete(f.values, "secret") // copies lack the keyring
 	f.Must(errors.Join(mirror.open().unsound(), f.on(vaulttest.MustRestore(t, backup)).open().unsound()))
@@ -241,7 +241,7 @@ func TestCopiesAreComplete(t *testing.T) {
 
 func TestRepair(t *testing.T) {
 	f, backup := filled(t), fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(errors.Join(err, f.evict().Store.Close()))
 	stubs := f.files(".stub")
 	vaulttest.HurtAt(t, f.Disk, stubs[0], 200)

@@ -44,9 +44,9 @@ func (a *Admin) Warnings() (warnings []string) {
 	case err != nil:
 		warn("the keyring cannot be read: %v", err)
 	case keys.Files == 0 && v.Mirror() == "" && facts != nil && slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.Encrypt }):
-		warn(`the vault has encrypted classes but no keyring, so their values cannot be read; run "graven keyring restore DIR"`)
+		warn(`the vault has encrypted classes but no keyring, so their values cannot be read; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"`)
 	case slices.ContainsFunc(keys.Backups, func(b retention.KeyringBackup) bool { return b.Files > keys.Files }):
-		warn(`the keyring has fewer files than its backup, so some encrypted values may be unreadable; run "graven keyring restore DIR"`)
+		warn(`the keyring has fewer files than its backup, so some encrypted values may be unreadable; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"`)
 	case keys.Unbacked > 0 && !served:
 		_, noKey := v.Ledger().Host.Disk.Stat(datakeys.RecoveryKeyFile)
 		warn("%d of %d files of the keyring have no backup, and losing them loses the encrypted values; save them with: %s",

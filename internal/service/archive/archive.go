@@ -143,6 +143,19 @@ func Open(ctx context.Context, objects Objects, prefix string, before time.Time)
 	return nil, fmt.Errorf("%w: there is no archive here", graven.ErrNotFound)
 }
 
+// Describe returns the id and the size of a vault's newest backup under a prefix, or [graven.ErrNotFound].
+func Describe(ctx context.Context, objects Objects, prefix, name string) (graven.BackupInfo, error) {
+	s, err := open(ctx, &Saved{objects: objects, prefix: prefix, forBackup: true})
+	if err != nil || !slices.Contains(s.List, name) {
+		return graven.BackupInfo{}, cmp.Or(err, graven.ErrNotFound)
+	}
+	found, _, err := s.newest(ctx, name)
+	if err != nil || found.index == nil {
+		return graven.BackupInfo{}, cmp.Or(err, graven.ErrNotFound)
+	}
+	return graven.BackupInfo{Vault: name, ID: found.Vault, Size: found.index.Size}, nil
+}
+
 // open relies on the list's file only for vaults without a backup, because that file has no lock.
 func open(ctx context.Context, s *Saved) (_ *Saved, err error) {
 	objects, prefix, before := s.objects, s.prefix, s.before

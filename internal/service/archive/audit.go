@@ -23,6 +23,7 @@ func (p *pass) audit() (err error) {
 		return err
 	}
 	if p.last.index != nil {
+		p.options.Verify = p.options.Verify || p.sampleIsDamaged()
 		if err := p.auditFiles(); err != nil {
 			return err
 		}

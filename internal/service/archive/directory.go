@@ -58,6 +58,7 @@ type directory struct {
 	mu      sync.Mutex // held during each call
 	round   Round      // zero unless the last Begin has succeeded
 	list    backupset.List
+	live    backupset.List            // those of list that have no note of a removal
 	device  uint64                    // of the folder in that Begin
 	written map[string]*writtenBackup // by vault
 	sampled map[string]time.Time      // when a share of a vault's old files was last verified
@@ -109,7 +110,7 @@ func (d *directory) Begin(_ context.Context, r Round) (state FolderState, err er
 }
 
 func (d *directory) lost(r Round) []string {
-	return slices.DeleteFunc(slices.Clone(d.list), func(name string) bool {
+	return slices.DeleteFunc(slices.Clone(d.live), func(name string) bool {
 		_, present := r.IDs[name]
 		_, removed := r.Removed[name]
 		return present || removed
@@ -173,7 +174,7 @@ func (d *directory) updateList(r Round) error {
 		return err
 	}
 	defer found.Close()
-	d.list = found.List
+	d.list, d.live = found.List, found.WithoutRemoved()
 	if len(d.list) == 0 && len(r.Names) == 1 {
 		return d.markAsBackup()
 	}
@@ -181,7 +182,7 @@ func (d *directory) updateList(r Round) error {
 	if err != nil {
 		return err
 	}
-	d.list = set.List
+	d.list, d.live = set.List, set.WithoutRemoved()
 	return errors.Join(set.NoteRemovals(r.Names, r.tombstone), set.Close())
 }
 
@@ -223,7 +224,7 @@ func (d *directory) Backup(ctx context.Context, from graven.BackupSource) (*grav
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	options := graven.BackupOptions{SkipSample: time.Since(d.sampled[from.Name]) < idleEvery}
+	options := graven.BackupOptions{LedgerOnly: true, SkipSample: time.Since(d.sampled[from.Name]) < idleEvery}
 	if !options.SkipSample {
 		d.sampled[from.Name] = time.Now()
 	}

@@ -18,7 +18,7 @@ func TestOnlyTheEvictorDestroysOnlyCopies(t *testing.T) {
 	f.holdKey("scan")
 	f.backup()
 	saved := fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", saved, graven.BackupOptions{WithKeys: true})
+	err := retentiontest.BackupWithKeys(ctx, f.Store, saved)
 	f.Must(err)
 	other := &fixture{Fixture: f.Restored(saved), bucket: f.bucket}
 	if n, err := f.evictAll(false); n != 1 || err != nil {

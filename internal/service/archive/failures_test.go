@@ -294,9 +294,9 @@ func TestAFolderWithoutABlock(t *testing.T) {
 		f, complete, other := newFixture(t), fsx.NewMem(), fsx.NewMem()
 		backup := func(to *fsx.Mem) (*graven.BackupReport, error) {
 			if remote {
-				return archive.Source(f.Vault).Backup(ctx, to, graven.BackupOptions{})
+				return archive.Source(f.Vault).Backup(ctx, to, graven.BackupOptions{LedgerOnly: true})
 			}
-			return f.Store.Backup(ctx, "main", to, graven.BackupOptions{})
+			return f.Store.Backup(ctx, "main", to, graven.BackupOptions{LedgerOnly: true})
 		}
 		_, err := backup(complete)
 		f.Must(err)

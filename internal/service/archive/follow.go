@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -11,7 +12,9 @@ import (
 
 	"graven"
 	"graven/internal/format/backupwire"
+	"graven/internal/service/backupset"
 	"graven/internal/service/lanes"
+	"graven/record/retention"
 )
 
 const (
@@ -42,6 +45,8 @@ type FollowOptions struct {
 	Replica func(vault string) (*graven.Vault, error)
 	// BeforeIndex is [Vault.BeforeIndex] for each vault. It may be nil.
 	BeforeIndex func(ctx context.Context, v *graven.Vault, size uint64)
+	// Tombstone reads what is left of a removed vault. If it is nil, a bucket is not told of removals.
+	Tombstone backupset.Tombstones
 	// KeepEarlier is [Vault.KeepEarlier] for each vault. It may be nil.
 	KeepEarlier func(*graven.Vault) bool
 	// Archived is called in every round for each open vault, with the size of the newest complete backup that this process
@@ -98,7 +103,7 @@ func (v *followed) isIdle(now time.Time) bool {
 // Follow starts archiving. Close the Follower before the store.
 func (a *Archive) Follow(store Store, o FollowOptions) *Follower {
 	f := &Follower{archive: a, now: a.now, store: store, options: o}
-	return f.start(toBucket{f})
+	return f.start(&toBucket{Follower: f})
 }
 
 //safeguard:backup,eviction
@@ -137,7 +142,7 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 		}
 		return
 	}
-	failed := f.refresh(ctx, topFirst(names))
+	failed := f.refresh(ctx, TopFirst(names))
 	for _, name := range slices.Sorted(maps.Keys(f.vaults)) {
 		v, err := f.vaults[name], failed[name]
 		if err == nil {
@@ -179,8 +184,8 @@ func exceptLocks(err error) error {
 	return err
 }
 
-// topFirst puts the vault first that a backup of the store has at its top.
-func topFirst(names []string) []string {
+// TopFirst puts the vault first that a backup of the store has at its top.
+func TopFirst(names []string) []string {
 	names = slices.Sorted(slices.Values(names))
 	i := slices.Index(names, "main")
 	if i < 0 {
@@ -221,27 +226,59 @@ func (f *Follower) refresh(ctx context.Context, names []string) (failed map[stri
 }
 
 // toBucket is the destination of [Archive.Follow].
-type toBucket struct{ *Follower }
+type toBucket struct {
+	*Follower
+	compared []string // the store's vaults when they last agreed with the bucket's list
+	lost     []string // see [FolderState.Lost]
+}
 
-func (f toBucket) String() string { return f.archive.place.String() }
+func (f *toBucket) String() string { return f.archive.place.String() }
 
-func (f toBucket) begin(ctx context.Context, names []string, ids map[string]string, failed map[string]error) {
+func (f *toBucket) begin(ctx context.Context, names []string, ids map[string]string, failed map[string]error) {
 	var added []string
 	for name, v := range f.vaults {
 		if v.archived == nil {
 			added = append(added, name)
 		}
 	}
-	if len(added) == 0 {
-		return
+	if len(added) > 0 {
+		archived, err := f.archive.Begin(ctx, names, ids)
+		for _, name := range added {
+			f.vaults[name].archived, failed[name] = archived[name], errors.Join(failed[name], err)
+		}
+		if err != nil {
+			return
+		}
 	}
-	archived, err := f.archive.Begin(ctx, names, ids)
-	for _, name := range added {
-		f.vaults[name].archived, failed[name] = archived[name], errors.Join(failed[name], err)
+	// A node's list of vaults may lag, and its cluster gives it a vanished vault again.
+	if f.options.Tombstone != nil && f.options.Leads == nil && len(names) > 0 && !slices.Equal(names, f.compared) {
+		f.compareList(ctx, names)
 	}
 }
 
-func (f toBucket) archiveVault(ctx context.Context, v *followed, continuous bool) error {
+// compareList notes the removed vaults in the bucket, and finds the vanished ones.
+func (f *toBucket) compareList(ctx context.Context, names []string) {
+	var lost []string
+	err := f.archive.NoteRemovals(ctx, names, func(name string) (*retention.End, error) {
+		end, err := f.options.Tombstone(name)
+		if end == nil && err == nil {
+			lost = append(lost, name)
+		}
+		return end, err
+	})
+	if err != nil { // the next round compares again
+		return
+	}
+	if f.lost, f.compared = lost, nil; len(lost) == 0 {
+		f.compared = names
+	}
+}
+
+func (f *toBucket) archiveVault(ctx context.Context, v *followed, continuous bool) error {
+	return cmp.Or(f.update(ctx, v, continuous), vanished(f.lost))
+}
+
+func (f *toBucket) update(ctx context.Context, v *followed, continuous bool) error {
 	now, inherited := f.now(), v.archived.inheritance().Keep
 	if continuous && v.inherited == inherited && v.isIdle(now) {
 		return nil

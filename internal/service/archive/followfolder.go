@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,9 +24,8 @@ type FolderOptions struct {
 	Filled func(v *graven.Vault, folder string) bool
 	// SameDisk is called when [FolderState.SameDisk] changes.
 	SameDisk func(bool)
-	// Removed lists the store's tombstones, and Tombstone reads one. Both may be nil.
-	Removed   func() ([]string, error)
-	Tombstone backupset.Tombstones
+	// Removed lists the store's tombstones. It may be nil.
+	Removed func() ([]string, error)
 }
 
 // FollowFolder starts backing a store up to a folder. Close the Follower before the store.
@@ -87,11 +87,16 @@ func (t *toFolder) findRemovals() error {
 }
 
 func (t *toFolder) archiveVault(ctx context.Context, v *followed, _ bool) error {
-	if err := t.update(ctx, v); err != nil || len(t.state.Lost) == 0 {
-		return err
+	return cmp.Or(t.update(ctx, v), vanished(t.state.Lost))
+}
+
+// vanished returns the error for vaults of an archive that the store neither has nor has removed, or nil.
+func vanished(lost []string) error {
+	if len(lost) == 0 {
+		return nil
 	}
-	return fmt.Errorf("%w: vault %s is in the archive, but has vanished from the store without a removal; restore it, or archive to a new folder",
-		graven.ErrDamaged, strings.Join(t.state.Lost, ", "))
+	return fmt.Errorf("%w: vault %s is in the archive, but has vanished from the store without a removal; restore it, or archive to a new place",
+		graven.ErrDamaged, strings.Join(lost, ", "))
 }
 
 func (t *toFolder) update(ctx context.Context, v *followed) error {

@@ -119,7 +119,7 @@ func TestFolderOnAnUnmountedDisk(t *testing.T) {
 	w.expect(archive.ErrUnavailable)
 	f.Must(os.Remove(dir)) // it is still empty
 
-	_, err := local.Backup(ctx, f.Store, "main", dir, graven.BackupOptions{}) // as the error advises
+	_, err := local.Backup(ctx, f.Store, "main", dir, graven.BackupOptions{LedgerOnly: true}) // as the error advises
 	f.Must(err)
 	w.expect(nil)
 
@@ -169,7 +169,7 @@ func TestIdleFolderGetsOtherVaultsAgain(t *testing.T) {
 
 func TestUnfitFolders(t *testing.T) {
 	f, dir := newFixture(t), t.TempDir()
-	_, err := local.Backup(ctx, newFixture(t).Store, "main", filepath.Join(dir, "other"), graven.BackupOptions{})
+	_, err := local.Backup(ctx, newFixture(t).Store, "main", filepath.Join(dir, "other"), graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	for name, want := range map[string]error{"other": graven.ErrConflict, ".": graven.ErrNotEmpty, "no/parent": fs.ErrNotExist} {
 		w := f.followFolder(filepath.Join(dir, name), false)
@@ -192,6 +192,10 @@ func TestAVanishedVaultFailsTheRounds(t *testing.T) {
 		t.Errorf("a removed vault gives %q, %v", state.Lost, err)
 	}
 	w := f.followFolder(dir, false)
+	w.expect(nil) // a restored store has only the folder's note of the removal
+	w.Close()
+	f.Must(os.Remove(filepath.Join(dir, backupset.RemovalPrefix+"gone")))
+	w = f.followFolder(dir, false)
 	defer w.Close()
 	w.expect(graven.ErrDamaged)
 	f.Must(os.RemoveAll(filepath.Join(dir, "other-vaults/gone")))

@@ -144,7 +144,7 @@ func TestSalvageWithoutIndexes(t *testing.T) {
 func (f *fixture) folderBackup(disk fsx.Disk) fsx.Disk {
 	f.T.Helper()
 	f.settle()
-	_, err := f.Store.Backup(ctx, "main", disk, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", disk, graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	return disk
 }

@@ -61,7 +61,7 @@ type Vault struct {
 
 // Backup uploads what the archive lacks, brings the locks up to date, and deletes what is no longer needed. It has the
 // errors of [graven.Store.Backup] and of a [Bucket]. It goes on past failures that concern single objects; see
-// [Archived]. [graven.BackupOptions.WithKeys] is [graven.ErrInvalid].
+// [Archived]. It never saves keys.
 func (v *Vault) Backup(ctx context.Context, from graven.BackupSource, o graven.BackupOptions) (*graven.BackupReport, error) {
 	return v.backup(ctx, from, o, false)
 }
@@ -75,9 +75,7 @@ func (v *Vault) backup(ctx context.Context, from graven.BackupSource, o graven.B
 		lacks: map[string]bool{}, extra: map[string]part{}, postponed: map[string]bool{}, stored: map[[2]string]part{},
 		known: sync.OnceValue(func() map[Object]*part { return v.last.objects() }),
 	}
-	if v.notes = nil; o.WithKeys {
-		return p.report, fmt.Errorf("%w: signing keys are never uploaded", graven.ErrInvalid)
-	}
+	v.notes = nil
 	for name, s := range v.setbacks {
 		if continuous && v.now().Before(s.retry) {
 			p.postponed[name] = true

@@ -15,7 +15,7 @@
 //	folder, err := backupset.Begin(store, dir, names, names)
 //	defer folder.Close()
 //	for _, name := range names {
-//		report, err := local.Backup(ctx, store, name, folder.Dir(name), options)
+//		report, err := local.Backup(ctx, store, name, folder.Dir(name), graven.BackupOptions{LedgerOnly: true})
 //	}
 //
 // docs/format.md specifies the list.

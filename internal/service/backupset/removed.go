@@ -49,6 +49,14 @@ func (f *Folder) Removal(name string) (*Removal, error) {
 	return ReadRemoval(io.NewSectionReader(file, 0, 256))
 }
 
+// WithoutRemoved returns the vaults of the list that have no note of their removal. A restored store has no tombstones of the others.
+func (f *Folder) WithoutRemoved() List {
+	return slices.DeleteFunc(slices.Clone(f.List), func(name string) bool {
+		noted, _ := f.Removal(name) // an unreadable note is written again
+		return noted != nil
+	})
+}
+
 // NoteRemovals writes a note for each vault of the list that is not among present, and has a tombstone. A note about a
 // present vault came from another copy of the store, and is deleted.
 func (w *Writer) NoteRemovals(present []string, tombstone Tombstones) error {
@@ -60,7 +68,7 @@ func (w *Writer) NoteRemovals(present []string, tombstone Tombstones) error {
 			}
 		}
 	}
-	return w.List.EachRemoved(present, tombstone, func(name string, r Removal) error {
+	return w.WithoutRemoved().EachRemoved(present, tombstone, func(name string, r Removal) error {
 		return files.Replace(RemovalPrefix+name, r.Text())
 	})
 }

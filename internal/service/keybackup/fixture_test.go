@@ -125,7 +125,7 @@ func (f *fixture) restore(from Place) Restored {
 // ledgerCopy returns a store that was restored from a backup of the ledger.
 func (f *fixture) ledgerCopy(o graven.Options) *fixture {
 	backup, other := fsx.NewMem(), *f
-	must(f.Store.Backup(f.ctx, "main", backup, graven.BackupOptions{}))
+	must(f.Store.Backup(f.ctx, "main", backup, graven.BackupOptions{LedgerOnly: true}))
 	other.Fixture = &retentiontest.Fixture{T: f.T, Disk: fsx.NewMem(), Clock: f.Clock, Options: o}
 	other.Store = must(graven.OpenForRestore(f.ctx, other.Host(), o))
 	f.T.Cleanup(func() { _ = other.Store.Close() })

@@ -117,6 +117,21 @@ func (f *Follower) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), lastPassWithin)
 	defer cancel()
 	f.round(ctx, true)
+	for _, t := range f.vaults { // every vault has the new recovery key by now
+		if t.leads && t.saved.Waiting {
+			t.record(ctx, t.saveIfMounted(ctx))
+		}
+	}
+}
+
+// Unfinished returns an error if the replacement of a recovery key is unfinished in the place. Call it after Close.
+func (f *Follower) Unfinished() error {
+	for _, t := range f.vaults {
+		if t.leads && !t.public.Removed() && slices.Contains(recovery.Unfinished(t.public), t.place.String()) {
+			return Unfinished(t.place)
+		}
+	}
+	return nil
 }
 
 // BeforeIndex is [archive.FollowOptions.BeforeIndex]. It returns when the keys for a size are saved, when that has

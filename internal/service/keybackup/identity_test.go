@@ -146,7 +146,7 @@ func TestARecoveryTakesNoMarkFromTheBackupOfACopy(t *testing.T) {
 	b := shared{fixture: newFixture(t)}
 	other, own := b.copied(fsx.Identity{Inode: 2, Path: "/test"}, fsx.Something), fsx.NewMem()
 	other.shred("ann")
-	must(other.Vault.Keyring().Backup(b.ctx, own, "/own"))
+	must(retentiontest.CopyKeyring(b.ctx, other.Vault, own, "/own"))
 	for _, f := range []*fixture{b.restored(), b.adopted()} {
 		must(f.Vault.Keyring().Restore(b.ctx, own, "/own"))
 		f.expect("ann", nil)
@@ -170,7 +170,7 @@ func TestABackupWithoutAnOwnerMovesWithItsStore(t *testing.T) {
 	moved := b.copied(fsx.Identity{Inode: 2, Path: "/new"}, fsx.Nothing)
 	b.swapOwner("")
 	moved.shred("ann")
-	must(moved.Vault.Keyring().Backup(b.ctx, b.plain, "/new-keys"))
+	must(retentiontest.CopyKeyring(b.ctx, moved.Vault, b.plain, "/new-keys"))
 	b.expectMarks(2)
 }
 

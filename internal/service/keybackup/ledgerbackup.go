@@ -18,7 +18,7 @@ func BackUpLedger(ctx context.Context, s *graven.Store, name, dir string, o grav
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	r, err := backup.RunWith(ctx, (*store.Store)(s), name, disk, backup.Options(o), beforeCommit)
+	r, err := backup.RunWith(ctx, (*store.Store)(s), name, disk, backup.Options{Progress: o.Progress, Verify: o.Verify}, beforeCommit)
 	if err = errors.Join(err, disk.Close()); err != nil {
 		err = fmt.Errorf("%s: %w", dir, err)
 	}

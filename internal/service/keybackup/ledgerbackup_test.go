@@ -1,4 +1,4 @@
-package keybackup
+package keybackup_test
 
 import (
 	"bytes"
@@ -8,6 +8,10 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/fsx/osfs"
+	"graven/internal/service/backupset"
+	"graven/internal/service/keybackup"
+	"graven/internal/testkit/retentiontest"
 	"graven/local"
 )
 
@@ -28,7 +32,7 @@ func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 		return text
 	}
 	var told uint64
-	first, err := BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) (bool, error) {
+	first, err := keybackup.BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) (bool, error) {
 		told = size
 		return false, nil
 	})
@@ -47,7 +51,7 @@ func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	crash := errors.New("crash")
-	_, err = BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) (bool, error) {
+	_, err = keybackup.BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) (bool, error) {
 		told = size
 		return false, crash
 	})
@@ -67,8 +71,11 @@ func TestUnprotectedSigningKeysGoOnceTheyAreSaved(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	for i, saved := range []bool{false, false, true} {
-		r, err := BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{WithKeys: i == 0}, func(uint64) (bool, error) { return saved, nil })
+	if err := backupset.Within(dir, func(d *osfs.Disk) error { return retentiontest.BackupWithKeys(ctx, s, d) }); err != nil {
+		t.Fatal(err)
+	}
+	for i, saved := range []bool{false, true} {
+		r, err := keybackup.BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(uint64) (bool, error) { return saved, nil })
 		files, _ := filepath.Glob(filepath.Join(dir, "meta", "keys", "priv", "*.skey"))
 		if err != nil || r.Keys == saved || (len(files) == 0) != saved {
 			t.Fatalf("backup %d leaves %q: %+v, %v", i+1, files, r, err)

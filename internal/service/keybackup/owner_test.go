@@ -43,7 +43,7 @@ func (b shared) saveFrom(f *fixture, want error) {
 	b.T.Helper()
 	var err error
 	if b.plain != nil {
-		_, err = f.Vault.Keyring().Backup(b.ctx, b.plain, b.place.String())
+		_, err = retentiontest.CopyKeyring(b.ctx, f.Vault, b.plain, b.place.String())
 	} else {
 		_, err = Save(b.ctx, f.Vault, b.place, b.to)
 	}

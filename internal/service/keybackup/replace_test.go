@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 
@@ -63,4 +64,24 @@ func TestAReplacementThatCannotReadAKeyChangesNone(t *testing.T) {
 			f.expectAll("bob")
 		})
 	}
+}
+
+func TestAServerThatStopsDuringAReplacementFails(t *testing.T) {
+	f := newFixture(t)
+	f.save()
+	_, to := newRecoveryKey()
+	o := f.options(time.Hour)
+	o.Recipients = to.Replacing()
+	stop := func() error {
+		keys := Follow(f.Store, *o)
+		keys.Close()
+		return keys.Unfinished()
+	}
+	f.Must(recovery.NoteRecipients(f.Vault, f.place.String(), recovery.Recipients{PublicKeys: f.to.PublicKeys(), Replacing: to.ids}))
+	f.place.down = graven.ErrUnavailable
+	if err := stop(); err == nil || !strings.Contains(err.Error(), "replacement of the recovery key is unfinished") {
+		t.Errorf("while the place is down, the server ends with %v", err)
+	}
+	f.place.down = nil
+	f.Must(stop())
 }

@@ -1,4 +1,4 @@
-package restoring
+package restoring_test
 
 import (
 	"path/filepath"
@@ -7,6 +7,7 @@ import (
 
 	"graven"
 	"graven/internal/service/keybackup"
+	"graven/internal/service/restoring"
 	"graven/local"
 )
 
@@ -25,7 +26,7 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 	v, err := live.Vault(ctx, "main")
 	must(err)
 	backUp := func() {
-		_, err := local.Backup(ctx, live, "main", folder, graven.BackupOptions{})
+		_, err := local.Backup(ctx, live, "main", folder, graven.BackupOptions{LedgerOnly: true})
 		must(err)
 	}
 	tx := &graven.Tx{}
@@ -42,7 +43,7 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 		must(err)
 		backUp()
 	})
-	report, err := FromFolder(ctx, store, folder, graven.RestoreOptions{Accept: func(graven.BackupInfo) error {
+	report, err := restoring.FromFolder(ctx, store, folder, graven.RestoreOptions{Accept: func(graven.BackupInfo) error {
 		nextRound()
 		return nil
 	}})
@@ -53,8 +54,8 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 
 	saved := keybackup.Vault{ID: v.ID().String()}
 	saved.Name, saved.Archive, saved.RecoveryPoint = "main", folder, report.Size+2
-	var f Findings
-	(&Run{Source: folder + "/.", Keys: &KeyBackup{Vaults: []keybackup.Vault{saved}}}).compareRecoveryPoint(v, &f)
+	var f restoring.Findings
+	restoring.CompareRecoveryPoint(&restoring.Run{Source: folder + "/.", Keys: &restoring.KeyBackup{Vaults: []keybackup.Vault{saved}}}, v, &f)
 	if len(f.Shortfalls) != 1 {
 		t.Errorf("a folder that ends before the recovery point gives %q", f.Shortfalls)
 	}

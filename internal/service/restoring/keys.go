@@ -8,9 +8,10 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/fsx/osfs"
 	"graven/internal/service/archive"
+	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
-	"graven/local"
 )
 
 // KeyBackup is the source of a restore's keys.
@@ -135,7 +136,10 @@ func (k *KeyBackup) takePlain(ctx context.Context, v *graven.Vault, f *Findings)
 	if _, known := k.find(v.ID().String()); !known {
 		return nil
 	}
-	_, err := local.RestoreKeyring(ctx, v, k.Place.String())
+	err := backupset.ReadFrom(k.Place.String(), func(d *osfs.Disk) error {
+		_, err := v.Keyring().Restore(ctx, d, k.Place.String())
+		return err
+	})
 	f.Lines = append(f.Lines, keybackup.Warnings(v, k.Place.String())...)
 	return err
 }
@@ -186,7 +190,7 @@ func (r *Run) takeSkippedShreds(ctx context.Context, v *graven.Vault, f *Finding
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	store, err := local.OpenForRestore(ctx, dir, graven.Options{})
+	store, err := r.OpenTemp(ctx, dir, graven.Options{})
 	if err != nil {
 		return err
 	}

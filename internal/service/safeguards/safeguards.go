@@ -72,10 +72,11 @@ type Situation struct {
 	Faults []string
 
 	// Only a server sets the remaining fields.
-	Started time.Time // of the process
-	Follows bool      // another node leads the vault
-	Backups recovery.Progress
-	Tasks   []Task
+	Started  time.Time // of the process
+	Follows  bool      // another node leads the vault
+	Backups  recovery.Progress
+	Vanished VanishedKeys
+	Tasks    []Task
 
 	Certificates []Certificate
 	Grants       []Grant
@@ -102,6 +103,7 @@ func Assess(v *graven.Vault, s Situation) *ledgerpb.Safeguards {
 		a.report.Backup = &ledgerpb.KnownBackup{Kind: b.Kind, Size: b.Size, Time: timeOf(b.Time)}
 	}
 	a.report.SigningKeys, a.report.DataKeys = a.signingKeys(), a.dataKeys()
+	a.unsaveVanished()
 	a.report.Attesters = slices.Concat(a.witnesses(), stamps(s.Stamps), anchors(s.Anchors))
 	a.report.Lacks, a.report.Checks = a.lacks(), a.checks()
 	return a.report

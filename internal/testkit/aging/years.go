@@ -50,5 +50,5 @@ func (s *Store) month(day int, backup graven.Disk) {
 		s.release(fmt.Sprint("matter-", day-30))
 	}
 	s.erase(fmt.Sprint("visitor-", day-15))
-	must(s.Backup(s.ctx, "main", unsynced{backup}, graven.BackupOptions{}))
+	must(s.Backup(s.ctx, "main", unsynced{backup}, graven.BackupOptions{LedgerOnly: true}))
 }

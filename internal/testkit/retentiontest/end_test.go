@@ -169,7 +169,7 @@ func TestRemovalWaitsForEveryRule(t *testing.T) {
 		t.Fatalf("the dry run: %v", err)
 	}
 	f.Must(f.Vault.Publish())
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	if slices.Contains(leftovers(t, f.Disk), "removing/main") {
 		t.Error("a refused removal has left its mark")

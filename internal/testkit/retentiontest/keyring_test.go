@@ -27,7 +27,7 @@ func withPeople(t *testing.T, o graven.Options) *Fixture {
 
 func (f *Fixture) backUpKeyring(to fsx.Disk, name string) {
 	f.T.Helper()
-	_, err := f.Vault.Keyring().Backup(f.T.Context(), to, name)
+	_, err := CopyKeyring(f.T.Context(), f.Vault, to, name)
 	f.Must(err)
 }
 
@@ -124,10 +124,10 @@ func TestRestoringTheKeyring(t *testing.T) {
 			if name == "all lost" && (!strings.Contains(fmt.Sprint(r.Findings), "no keyring") || !warnsOf(f.Vault, "no keyring")) || !r.Damaged() {
 				t.Errorf("check finds %v and notes %q; the warnings are %q", r.Findings, r.Notes, f.Vault.Warnings())
 			}
-			if _, err := f.Vault.Keyring().Backup(t.Context(), backup, "safe"); err == nil {
+			if _, err := CopyKeyring(t.Context(), f.Vault, backup, "safe"); err == nil {
 				t.Error("the damaged keyring was copied over its backup")
 			}
-			if _, err := f.Vault.Keyring().Backup(t.Context(), fsx.NewMem(), "new"); err == nil {
+			if _, err := CopyKeyring(t.Context(), f.Vault, fsx.NewMem(), "new"); err == nil {
 				t.Error("a new backup of the damaged keyring succeeds")
 			}
 			_, err = f.Vault.Keyring().Restore(t.Context(), backup, "safe")

@@ -11,7 +11,7 @@ import (
 func TestAnOlderKeyringKeepsTheShredsOfABackup(t *testing.T) {
 	t.Parallel()
 	f, ledger, older, newer := withPeople(t, graven.Options{}), fsx.NewMem(), fsx.NewMem(), fsx.NewMem()
-	_, err := f.Store.Backup(t.Context(), "main", ledger, graven.BackupOptions{})
+	_, err := f.Store.Backup(t.Context(), "main", ledger, graven.BackupOptions{LedgerOnly: true})
 	f.Must(err)
 	f.backUpKeyring(older, "older")
 	id := f.dataKeyOf("a").ID.String()

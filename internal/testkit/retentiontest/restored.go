@@ -1,29 +1,68 @@
 package retentiontest
 
 import (
+	"context"
 	"errors"
+	"os"
 
 	"graven"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/fsx/osfs"
+	"graven/internal/maintenance/backup"
+	"graven/record/retention"
 )
 
-// Backup returns a backup of the whole ledger, with its signing keys. It reopens the store.
+// Backup returns a backup of the whole ledger, with unprotected signing keys as release 0.5.0 could write them. It reopens the store.
 func (f *Fixture) Backup() fsx.Disk {
 	f.T.Helper()
 	f.Reopen() // which publishes every record
 	disk := fsx.NewMem()
-	_, err := f.Store.Backup(f.T.Context(), "main", disk, graven.BackupOptions{WithKeys: true})
-	f.Must(err)
+	f.Must(BackupWithKeys(f.T.Context(), f.Store, disk))
 	return disk
 }
 
+// BackupWithKeys is [Fixture.Backup] for an open store.
+func BackupWithKeys(ctx context.Context, s *graven.Store, to fsx.Disk) error {
+	_, err := backup.Run(ctx, (*store.Store)(s), "main", to, backup.Options{WithKeys: true})
+	return err
+}
+
+// CopyKeyring writes the keyring backup without a recovery key of release 0.5.0, and records it under a name.
+func CopyKeyring(ctx context.Context, v *graven.Vault, to fsx.Disk, name string) (retention.KeyringBackup, error) {
+	l := (*vault.Vault)(v).Ledger()
+	lacking, err := l.DataKeys.Lacking()
+	if err != nil {
+		return retention.KeyringBackup{}, err
+	}
+	done, err := l.DataKeys.Backup(ctx, to, name, l.Host.Now())
+	if err == nil && lacking > 0 {
+		err = graven.ErrNoKey
+	}
+	return done, err
+}
+
+// CopyKeyringTo is [CopyKeyring] into a directory, which is created if it is missing.
+func CopyKeyringTo(ctx context.Context, v *graven.Vault, dir string) (retention.KeyringBackup, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return retention.KeyringBackup{}, err
+	}
+	disk, err := osfs.Open(dir)
+	if err != nil {
+		return retention.KeyringBackup{}, err
+	}
+	defer disk.Close()
+	return CopyKeyring(ctx, v, disk, dir)
+}
+
 // Restored returns a new store with the same clock, restored from a backup and opened for reading.
-func (f *Fixture) Restored(backup fsx.Disk) *Fixture {
+func (f *Fixture) Restored(from fsx.Disk) *Fixture {
 	f.T.Helper()
 	r := &Fixture{T: f.T, Disk: fsx.NewMem(), Clock: f.Clock, Options: f.Options}
 	s, err := graven.OpenForRestore(f.T.Context(), r.Host(), r.Options)
 	f.Must(err)
-	_, err = s.Restore(f.T.Context(), graven.BackupIn(backup), graven.RestoreOptions{})
+	_, err = s.Restore(f.T.Context(), graven.BackupIn(from), graven.RestoreOptions{})
 	f.Must(err)
 	r.Store, r.Options.ReadOnly = s, true
 	r.Reopen()

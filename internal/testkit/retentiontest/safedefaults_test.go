@@ -74,7 +74,7 @@ func TestAnAdoptedVaultDestroysNothingUntilItsHoldsAreConfirmed(t *testing.T) {
 			f.Put("k", []byte("evidence"), c.class.Name, subject)
 			keys := t.TempDir()
 			if c.class.Encrypt {
-				f.Must(errOf(local.BackupKeyring(ctx, f.Vault, keys)))
+				f.Must(errOf(CopyKeyringTo(ctx, f.Vault, keys)))
 			}
 			if f = f.Restored(f.Backup()); c.class.Encrypt {
 				f.Must(errOf(local.RestoreKeyring(ctx, f.Vault, keys)))

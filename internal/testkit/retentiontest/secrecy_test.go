@@ -93,7 +93,7 @@ func TestNoPlaintextOnAnyDisk(t *testing.T) {
 		f.Must(err)
 	}
 	sync()
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{WithKeys: true})
+	err = BackupWithKeys(ctx, f.Store, backup)
 	f.Must(err)
 	seq := f.shreds(subject, 2)
 	sync()
@@ -122,7 +122,7 @@ func TestNoPlaintextOnAnyDisk(t *testing.T) {
 	if _, err := Get(old.Vault.View(), "small"); !errors.Is(err, graven.ErrNoKey) {
 		t.Errorf("a restored backup gives %v", err)
 	}
-	_, err = f.Vault.Keyring().Backup(ctx, keyring, "safe")
+	_, err = CopyKeyring(ctx, f.Vault, keyring, "safe")
 	f.Must(err)
 	_, err = old.Vault.Keyring().Restore(ctx, keyring, "safe")
 	f.Must(err)

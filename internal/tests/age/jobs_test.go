@@ -98,7 +98,7 @@ func (v *visit) dispose() error {
 }
 
 func (v *visit) backUp() error {
-	return errorOf(v.store.Backup(v.ctx, "main", v.backup, graven.BackupOptions{}))
+	return errorOf(v.store.Backup(v.ctx, "main", v.backup, graven.BackupOptions{LedgerOnly: true}))
 }
 
 func errorOf[T any](_ T, err error) error { return err }

@@ -178,7 +178,7 @@ func TestArchiveRestoresADeletedStore(t *testing.T) {
 	// The restored store continues the same archive.
 	u.run(0, "adopt", "--vault", "main", "--newest", "newest", "--key", "keys/log.skey", "--key", "keys/cosigner.skey")
 	u.put("t/3", "third", "--class", "trades")
-	u.run(0, "backup", "--ledger-only", archivePlace)
+	u.run(0, "backup", "--ledger-only", archivePlace, "--take-over")
 	u.run(0, "restore", "--ledger-only", archivePlace, "--store", "again", "--vault", "main")
 	u.expectValue("t/3", "third", "--store", "again")
 }

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/lanes"
 	"graven/internal/util/oserr"
@@ -84,7 +85,7 @@ func coverStore(ctx context.Context, a *cli.App, s *graven.Store) (c coverage, e
 	}
 	c.choose(a, s.Describe)
 	if !a.Conf.VaultGiven && list.Warning == "" {
-		c.lost = findLostVaults(s, c.backedUp.Vaults, c.all)
+		c.lost = lostVaults(keybackup.LostVaults(s, c.backedUp.Vaults, c.all)...)
 	}
 	return c, nil
 }

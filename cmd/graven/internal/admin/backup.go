@@ -16,6 +16,7 @@ import (
 	"graven/internal/fsx/owner"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
+	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
 	"graven/reads"
 )
@@ -33,7 +34,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 			"\"graven init\". The store remembers it, and from then on each backup to a directory also saves the data\n" +
 			"keys and the signing keys, encrypted to it. Keep the private half elsewhere, for \"graven restore\".\n" +
 			"An erasure reaches those keys with the next backup, so TARGET must allow files to be replaced.\n\n" +
-			"Without the keys, the ledger is still copied, but the exit code is 4, unless a recorded key backup has\n" +
+			"Without the keys, the ledger is still copied, but the exit code is 4, unless a key backup still has\n" +
 			"them or a signer holds them. Pass --ledger-only if you want no keys." +
 			cli.Details +
 			"Each vault, read ledgers included, is copied as of its published checkpoint. TARGET can also be\n" +
@@ -86,7 +87,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return backup(cmd.Context(), a, argv[0], &backupRun{verify: verify, keyFlags: f, archive: s3archive.New(bucket, place, s3archive.Options{})})
+				return backup(cmd.Context(), a, argv[0], &backupRun{verify: verify, keyFlags: f, archive: s3archive.New(bucket, place, s3archive.Options{}), bucket: keybackup.ToBucket(bucket, place)})
 			}
 			if argv[0] != "-" {
 				if err := cmp.Or(target.RefuseRemote("TARGET", argv[0]), refuseArchiveName(argv[0]), cli.Apart("TARGET", argv[0], a.Conf.Store)); err != nil {
@@ -112,7 +113,8 @@ type backupRun struct {
 	keyFlags keyFlags
 	keys     *keySaver // nil unless the keys are saved under a recovery key
 	source   source
-	archive  *s3archive.Archive // nil unless the target is a bucket
+	archive  *s3archive.Archive    // nil unless the target is a bucket
+	bucket   keybackup.Destination // the same, to check who may write there
 	progress *cli.VaultsProgress
 	copied   []string // the vaults whose ledgers were backed up
 	keyless  []string // those of them whose keys are saved nowhere
@@ -241,8 +243,8 @@ func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error
 func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*graven.BackupReport, error) {
 	b.progress.Begin(name)
 	defer b.progress.End()
-	r, err := copyTo(name, graven.BackupOptions{Verify: b.verify, Progress: b.progress.Progress})
-	if !s3archive.Archived(err) { // an archive without locks is still a backup
+	r, err := copyTo(name, graven.BackupOptions{LedgerOnly: true, Verify: b.verify, Progress: b.progress.Progress}) // the keys are judged below
+	if !s3archive.Archived(err) {                                                                                   // an archive without locks is still a backup
 		return r, err
 	}
 	for _, note := range r.Notes {

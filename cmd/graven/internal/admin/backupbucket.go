@@ -11,6 +11,7 @@ import (
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
 	"graven/internal/service/backupset"
+	"graven/internal/service/keybackup"
 )
 
 // openBucket reads an argument that begins with s3://, and the AWS variables. It makes no request.
@@ -34,6 +35,13 @@ func (b *backupRun) toBucket(ctx context.Context) error {
 	}
 	if _, has := ids[b.names[0]]; !has { // before the archive lists it
 		return cli.WithHint(fmt.Errorf("vault %q: %w", b.names[0], graven.ErrNoVault), "List the vaults with: graven vault list")
+	}
+	if store, is := b.source.(*storeSource); is {
+		if err := b.refuseTestCopy(ctx, store, b.bucket, b.bucket.Name); errors.Is(err, keybackup.ErrTestCopy) {
+			return err
+		} else if err != nil {
+			return bucketAdvice(err, nil)
+		}
 	}
 	vaults, err := b.archive.Begin(ctx, b.names, ids)
 	if err != nil {

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/service/archive"
-	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
 )
 
@@ -29,41 +27,26 @@ func refuseArchiveName(where string) error {
 	return nil
 }
 
-// admitFolder refuses a copy of the store that has backed up to a folder. The note of that was copied with it.
-func (b *backupRun) admitFolder(ctx context.Context, k *keySaver, dir string) error {
-	noted, familiar := b.backedUp.Find(dir)
-	first := b.names[0]
-	if familiar && !cli.Same(noted.Store, b.a.Conf.Store) && keybackup.HoldsVault(filepath.Join(noted.Store, "vaults", first), b.info[first].ID) {
-		return testCopyError(dir, fmt.Errorf("%w, in %s", keybackup.ErrTestCopy, noted.Store))
-	}
-	return b.refuseTestCopy(ctx, k, dir, familiar)
-}
-
-func testCopyError(dir string, err error) error {
-	return cli.WithHint(fmt.Errorf("%s: %w", dir, err), "Nothing was changed. A test copy needs a backup folder of its own. "+
-		"Only if this is the store in service, run: graven backup "+cli.Quote(cli.OneLine(dir))+" --take-over")
-}
-
-// refuseTestCopy refuses a store that would take a folder's backup away from its original. familiar says that
-// this store has backed up there before.
-func (b *backupRun) refuseTestCopy(ctx context.Context, k *keySaver, dir string, familiar bool) error {
-	folder, err := backupset.Open(dir)
-	if err != nil { // there is no backup, or toFolder reports it
+// refuseTestCopy refuses a store that would take a backup away from its original. where is TARGET.
+func (b *backupRun) refuseTestCopy(ctx context.Context, source *storeSource, to keybackup.Destination, where string) error {
+	if b.keyFlags.takeOver {
 		return nil
 	}
-	defer folder.Close()
-	for _, name := range b.names {
-		// Most runs are by the owner, and should not open each vault once more.
-		if owners := keybackup.OwnersFolder(ctx, k.place, b.info[name].ID); owners == "" && familiar || owners != "" && cli.Same(owners, vaultFile(b.a, name, "")) {
-			continue
-		}
-		earlier, err := folder.Describe(name)
-		if err != nil || earlier.ID != b.info[name].ID {
-			continue
-		}
-		err = withReader(ctx, b.a, k.options, name, func(v *graven.Vault) error { return keybackup.CheckSuccessor(ctx, v, k.place, earlier.Size) })
-		if errors.Is(err, keybackup.ErrTestCopy) { // the backup of the vault reports any other error
-			return testCopyError(dir, err)
+	unusual := slices.Clone(b.names)
+	if err := target.WithStoreNotes(ctx, b.a, func(s *graven.Store) error {
+		unusual = slices.DeleteFunc(unusual, func(name string) bool { return to.IsUsual(ctx, s, name) })
+		return nil
+	}); err != nil {
+		return err
+	}
+	for _, name := range unusual {
+		var refusal error
+		_ = withReader(ctx, b.a, target.ForReading(b.a, source.options), name, func(v *graven.Vault) error { // its backup reports a vault that does not open
+			refusal = to.Check(ctx, v)
+			return nil
+		})
+		if refusal != nil {
+			return target.TestCopyAdvice(refusal, where, "graven backup "+cli.Quote(cli.OneLine(where)))
 		}
 	}
 	return nil
@@ -79,23 +62,16 @@ func (b *backupRun) refuseEmptyMount(dir string) error {
 
 // noteBackedUp records the vaults and the folder of this backup.
 func (b *backupRun) noteBackedUp(where string) {
-	if where == "-" || b.archive != nil {
+	switch {
+	case where == "-":
 		where = ""
+	case b.archive != nil:
+		where = b.bucket.Name
 	}
 	target.NoteBackedUp(b.a, b.all, where, b.keyFlags.takeOver)
 }
 
-// findLostVaults returns an error if vaults that were backed up are neither present nor removed.
-func findLostVaults(s *graven.Store, backedUp, present []string) error {
-	return lostVaults(slices.DeleteFunc(slices.Clone(backedUp), func(name string) bool {
-		if _, found := slices.BinarySearch(present, name); found {
-			return true
-		}
-		end, err := s.Tombstone(name)
-		return end != nil || err != nil
-	})...)
-}
-
+// lostVaults returns the error for vaults that were backed up, and are neither present nor removed.
 func lostVaults(names ...string) error {
 	if len(names) == 0 {
 		return nil

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"graven"
@@ -35,8 +34,10 @@ func (f *keyFlags) check(a *cli.App, where string) error {
 		return cli.Usage("--forget-recovery-key changes a store on this machine, so it cannot be used with --server")
 	case a.Conf.Server != "" && saves:
 		return cli.WithHint(cli.Usage("--recovery-key cannot be used with --server, because a server never sends its keys"), onServersMachine)
-	case (saves || f.forget || f.takeOver) && (where == "-" || s3archive.IsURL(where)):
-		return cli.WithHint(cli.Usage("--recovery-key, --forget-recovery-key and --take-over require a directory as TARGET, because a later erasure could not remove keys from a stream or a locked bucket"),
+	case f.takeOver && (where == "-" || s3archive.IsURL(where) && a.Conf.Server != ""):
+		return cli.Usage("--take-over has no effect on a stream, or on a bucket with --server")
+	case (saves || f.forget) && (where == "-" || s3archive.IsURL(where)):
+		return cli.WithHint(cli.Usage("--recovery-key and --forget-recovery-key require a directory as TARGET, because a later erasure could not remove keys from a stream or a locked bucket"),
 			"Save the keys in a separate place with: graven keyring backup PLACE --recovery-key PUBLIC_KEY_FILE")
 	}
 	return nil
@@ -111,10 +112,8 @@ func (b *backupRun) prepareFolder(ctx context.Context, source *storeSource, dir 
 		a: b.a, options: target.ForReading(b.a, source.options), place: place, to: to,
 		takeOver: b.keyFlags.takeOver, existed: existed, results: map[string]keyOutcome{},
 	}
-	if !k.takeOver {
-		if err := b.admitFolder(ctx, k, dir); err != nil {
-			return err
-		}
+	if err := b.refuseTestCopy(ctx, source, keybackup.ToFolder(filepath.Dir(folder)), dir); err != nil {
+		return err
 	}
 	if len(to.PublicKeys()) > 0 {
 		b.keys, source.keys = k, k
@@ -134,8 +133,7 @@ func (k *keySaver) backup(ctx context.Context, s *graven.Store, name, dir string
 	return keybackup.BackUpLedger(ctx, s, name, dir, o, func(size uint64) (bool, error) {
 		saved, err := k.save(ctx, name, size)
 		k.results[name] = keyOutcome{saved, size, err}
-		unsaved := func(key keybackup.SigningKey) bool { return key.State != keybackup.KeySaved }
-		return err == nil && len(saved.SigningKeys) > 0 && !slices.ContainsFunc(saved.SigningKeys, unsaved), ctx.Err()
+		return err == nil && saved.HasSigningKeys(), ctx.Err()
 	})
 }
 

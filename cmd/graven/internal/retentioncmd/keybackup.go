@@ -1,6 +1,7 @@
 package retentioncmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,6 +83,11 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 			return err
 		}
 	}
+	if !f.takeOver {
+		if err := k.refuseTestCopy(ctx, place, where, f); err != nil {
+			return err
+		}
+	}
 	if k.a.Conf.VaultGiven {
 		to = to.ForOneVault()
 	}
@@ -138,6 +144,22 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 		target.NoteBackedUp(k.a, nil, where, false)
 	}
 	return errors.Join(err, target.DropRemovedKeys(ctx, k.a, place, claim))
+}
+
+// refuseTestCopy asks all vaults before the first is saved.
+func (k *keyrings) refuseTestCopy(ctx context.Context, place keybackup.Place, where string, f saveFlags) (refusal error) {
+	list, _ := k.chosen(ctx) // the backup reports this error, and those of each vault
+	for _, name := range list.Names {
+		_ = k.with(ctx, name, k.options, func(v *graven.Vault) error {
+			refusal = cmp.Or(refusal, keybackup.CheckOwner(ctx, v, place))
+			return nil
+		})
+	}
+	command := "graven keyring backup " + cli.Quote(cli.OneLine(where))
+	for _, file := range f.keyFiles {
+		command += " --recovery-key " + cli.Quote(cli.OneLine(file))
+	}
+	return target.TestCopyAdvice(refusal, where, command)
 }
 
 // finishReplacement drops an earlier recovery key from a vault that has waited for the others.

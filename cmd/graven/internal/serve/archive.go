@@ -34,7 +34,10 @@ type archiveOptions struct {
 	place  archive.Place
 	dir    string // the absolute path, if the archive is a folder
 
-	folder archive.Folder // in a tenant's worker, the relay to dir
+	clustered bool
+
+	folder  archive.Folder // in a tenant's worker, the relay to dir
+	checked *graven.Vault  // one that checkKeyPlace has admitted; may be nil
 }
 
 func (o *archiveOptions) addFlags(f *pflag.FlagSet) {
@@ -56,6 +59,7 @@ func (o *archiveOptions) check(f *pflag.FlagSet) error {
 	case o.every <= 0:
 		return cli.Usage("--archive-every %v: expected a duration above 0", o.every)
 	}
+	o.clustered = f.Lookup("cluster").Value.String() != ""
 	if err := o.locate(f); err != nil {
 		return err
 	}
@@ -96,6 +100,13 @@ func (o *archiveOptions) suggestRestore(a *cli.App, err error) error {
 
 // startArchiving starts the continuous backup, if there is to be one. In a cluster, each vault is archived by its leader.
 func (s *service) startArchiving(o *archiveOptions, store string) {
+	open := keybackup.OpenRecorded
+	if o.keys.site != nil { // a tenant's sandbox hides all other places
+		open = func(string) keybackup.Place { return nil }
+	}
+	s.handler.SetKeyFinder(func(ctx context.Context, v *graven.Vault) (signing, data bool) {
+		return keybackup.Vanished(ctx, v, o.keys.place, open)
+	})
 	if o.keys.place == nil {
 		return
 	}
@@ -124,20 +135,20 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	s.handler.AddMetrics(keys)
 	s.handler.SetBackups(keys.Progress)
 	s.handler.SetKeySaver(keys.BeforeIndex)
-	s.stops = append(s.stops, keys.Close)
+	s.stops, s.keys = append(s.stops, keys.Close), keys
 	if follow.Archive == "" {
 		return
 	}
 	options := archive.FollowOptions{
 		Every: o.every, Logger: s.log, Leads: follow.Leads, After: o.after, BeforeIndex: keys.BeforeIndex, Archived: keys.Archived,
-		KeepEarlier: keys.KeepEarlier, Replica: replica,
+		KeepEarlier: keys.KeepEarlier, Replica: replica, Tombstone: follow.Tombstone,
 	}
 	if o.dir == "" {
 		s.addArchiver(archive.New(o.bucket, o.place, archive.Options{}).Follow(s.store, options))
 		return
 	}
 	s.addArchiver(archive.FollowFolder(folder, s.store, archive.FolderOptions{
-		FollowOptions: options, Filled: recovery.Filled, SameDisk: sameDisk.Store, Removed: follow.Removed, Tombstone: follow.Tombstone,
+		FollowOptions: options, Filled: recovery.Filled, SameDisk: sameDisk.Store, Removed: follow.Removed,
 	}))
 }
 

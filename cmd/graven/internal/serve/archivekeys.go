@@ -2,8 +2,7 @@ package serve
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"path/filepath"
 	"time"
 
 	"graven"
@@ -43,27 +42,57 @@ func (o *archiveOptions) checkKeyPlace(ctx context.Context, s archive.Store) err
 	if o.keys.place == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	names, _ := s.Vaults(ctx) // the server reports these errors, and those of each vault
+	patient, cancel := context.WithTimeout(ctx, 5*time.Second+time.Duration(len(names))*100*time.Millisecond)
+	defer cancel()
 	for _, name := range names {
 		v, err := s.Vault(ctx, name)
-		if err != nil || ctx.Err() != nil {
+		if err != nil {
 			continue
 		}
-		if err := keybackup.CheckRecipients(ctx, v, o.keys.place, o.keys.recipients); err != nil {
+		if err := keybackup.CheckRecipients(patient, v, o.keys.place, o.keys.recipients); err != nil {
 			return cli.WithHint(err, "")
 		}
-		if err := keybackup.CheckSuccessor(ctx, v, o.keys.place, 0); o.url != "" && errors.Is(err, keybackup.ErrTestCopy) {
-			return cli.WithHint(fmt.Errorf("--archive %s: %w", o.url, err),
-				"A test copy needs an archive and a key backup of its own. If this is the store in service, see \"Who may write\" in: graven manual key-backup")
+		if err := o.refuseTestCopy(patient, v); err != nil {
+			return err
 		}
+		o.checked = v
 	}
 	return nil
 }
 
+// destination reports false if this process cannot tell who has written the archive.
+func (o *archiveOptions) destination() (to keybackup.Destination, known bool) {
+	switch {
+	case o.clustered: // the nodes have several folders, and a recovery adopts the vault in place
+		return to, false
+	case o.bucket != nil:
+		to = keybackup.ToBucket(o.bucket, o.place)
+	case o.dir != "" && o.folder == nil:
+		to = keybackup.ToFolder(o.dir)
+	}
+	to.Keys = o.keys.place
+	return to, to.Name != ""
+}
+
+func (o *archiveOptions) refuseTestCopy(ctx context.Context, v *graven.Vault) error {
+	keys, err := o.keys.place.String(), keybackup.CheckOwner(ctx, v, o.keys.place)
+	switch to, known := o.destination(); {
+	case err == nil && known:
+		return target.TestCopyAdvice(to.Check(ctx, v), "--archive "+o.url, "graven backup "+cli.Quote(cli.OneLine(to.Name)))
+	case o.keysInArchive():
+		return target.TestCopyAdvice(err, "--archive "+o.url, "graven backup "+cli.Quote(cli.OneLine(filepath.Dir(keys))))
+	}
+	return target.TestCopyAdvice(err, "--key-backup "+o.keys.url, "graven keyring backup "+cli.Quote(cli.OneLine(keys))+" --recovery-key PUBLIC_KEY_FILE")
+}
+
 // admit precedes the first round. The store then remembers the recovery keys of its archive, as after graven backup.
-func (o *archiveOptions) admit(ctx context.Context, a *cli.App, served archive.Store) error {
+func (o *archiveOptions) admit(ctx context.Context, a *cli.App, served archive.Store) (err error) {
+	defer func() {
+		if to, known := o.destination(); err == nil && known && o.checked != nil {
+			to.Claim(o.checked)
+		}
+	}()
 	if !o.keysInArchive() || o.folder != nil {
 		return o.checkKeyPlace(ctx, served)
 	}

@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/console"
 	"graven/cosign/anchors"
+	"graven/internal/service/keybackup"
 	"graven/local"
 	"graven/server"
 )
@@ -79,7 +80,8 @@ type service struct {
 	store   offered
 	handler *server.Server
 	tables  *databases
-	stops   []func() // of the background work, in the order in which it was started
+	keys    *keybackup.Follower // may be nil
+	stops   []func()            // of the background work, in the order in which it was started
 
 	evictions evictionRounds
 	gateway   atomic.Pointer[gatewayReport] // in a tenant's worker, what the gateway has said last
@@ -154,7 +156,11 @@ func (s *service) close() error {
 	for i := len(s.stops) - 1; i >= 0; i-- {
 		s.stops[i]()
 	}
-	return s.store.Close()
+	var unfinished error
+	if s.keys != nil {
+		unfinished = s.keys.Unfinished()
+	}
+	return errors.Join(unfinished, s.store.Close())
 }
 
 // run answers requests until ctx ends or the node fails. A node hands over before it stops.

@@ -32,6 +32,9 @@ func (unlockedDisk) LockShared(name string) (io.Closer, error) {
 	return nil, &graven.LockedError{Name: name}
 }
 
+// Unwrap lets the check tell this copy of the store from others.
+func (d unlockedDisk) Unwrap() graven.Disk { return d.Disk }
+
 // vaultCheck tries the keys of vaults, and the destinations that their ledgers name.
 type vaultCheck struct {
 	*preflight

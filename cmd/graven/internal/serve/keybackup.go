@@ -30,7 +30,7 @@ type keyBackupOptions struct {
 }
 
 func (o *keyBackupOptions) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&o.url, "key-backup", "", "save the keyring and the signing keys continuously to a directory, or to s3://BUCKET/PREFIX without versioning; see graven manual key-backup")
+	f.StringVar(&o.url, "key-backup", "", "save the keyring and the signing keys continuously to a directory, or to s3://BUCKET/PREFIX without Object Lock; see graven manual key-backup")
 	f.StringArrayVar(&o.keyFiles, "recovery-key", nil, "with --archive or --key-backup, file with the public recovery key to encrypt to; with --tenants, also a directory of files named after tenants; may be repeated")
 }
 
@@ -50,7 +50,7 @@ func (o *keyBackupOptions) check(f *pflag.FlagSet, archiveURL string) error {
 	keys, err := archive.ParsePlace(o.url)
 	ledger, other := archive.ParsePlace(archiveURL)
 	if err == nil && other == nil && keys.Bucket == ledger.Bucket && (strings.HasPrefix(keys.Prefix, ledger.Prefix) || strings.HasPrefix(ledger.Prefix, keys.Prefix)) {
-		return cli.Usage("--key-backup %v overlaps the archive %v; keep the keys apart, in a bucket without versioning or in a directory", keys, ledger)
+		return cli.Usage("--key-backup %v overlaps the archive %v; keep the keys apart, in a bucket without Object Lock or in a directory", keys, ledger)
 	}
 	return nil
 }

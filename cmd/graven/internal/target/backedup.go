@@ -3,7 +3,6 @@ package target
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"graven"
@@ -47,36 +46,36 @@ func BackedUp(a *cli.App) (note recovery.BackedUp) {
 	return note
 }
 
-// NoteBackedUp is [recovery.NoteBackedUp]. dir is empty for a backup that is no folder. A read-only store gets no note.
-func NoteBackedUp(a *cli.App, vaults []string, dir string, anew bool) {
-	var folder recovery.Folder
-	if dir != "" {
-		folder.Path, _ = filepath.Abs(dir)
-		folder.Device, _ = platform.Device(dir)
+// NoteBackedUp is [recovery.NoteBackedUp]. where is a directory, a bucket, or empty. A read-only store gets no note.
+func NoteBackedUp(a *cli.App, vaults []string, where string, anew bool) {
+	folder, isDir := recovery.Folder{Path: where}, where != "" && !archive.IsURL(where)
+	if isDir {
+		folder.Path, _ = filepath.Abs(where)
+		folder.Device, _ = platform.Device(where)
 	}
-	if a.Conf.Server != "" { // the state folder serves several servers
-		vaults = nil
-	} else {
-		folder.Store, _ = filepath.Abs(a.Conf.Store)
+	_ = withNoteOfBackups(a, isDir, func(disk fsx.Disk) error {
+		if a.Conf.Server != "" { // the state folder serves several servers
+			return recovery.NoteBackedUp(disk, nil, folder, anew)
+		}
+		return recovery.NoteBackedUp(disk, vaults, folder.By(disk), anew)
+	})
+}
+
+// TestCopyAdvice completes [keybackup.ErrTestCopy] for a place. command is the backup that can take that place over.
+func TestCopyAdvice(err error, place, command string) error {
+	if !errors.Is(err, keybackup.ErrTestCopy) {
+		return err
 	}
-	_ = withNoteOfBackups(a, dir != "", func(disk fsx.Disk) error { return recovery.NoteBackedUp(disk, vaults, folder, anew) })
+	return cli.WithHint(fmt.Errorf("%s: %w", place, err), "Nothing was changed. A test copy needs backups of its own. "+
+		"Only if this is the store in service, run: "+command+" --take-over")
 }
 
 // RefuseEmptyMount is for a folder without a backup. It refuses to begin again where there was one, unless that was
 // evidently deleted. command is the user's, without its folder.
 func RefuseEmptyMount(note recovery.BackedUp, command, dir string) error {
-	if folder, known := note.Find(dir); !known || wasDeleted(folder) {
+	if !keybackup.MayBeUnmounted(note, dir) {
 		return nil
 	}
 	return cli.WithHint(fmt.Errorf("%w: %s %w", graven.ErrUnavailable, dir, archive.ErrGone),
 		"Mount its disk. To start a new backup there, run: "+command+" "+cli.Quote(cli.OneLine(dir))+" --take-over")
-}
-
-// wasDeleted reports whether a folder is gone from a parent that has other entries, and is still on the same disk.
-func wasDeleted(f recovery.Folder) bool {
-	if _, err := os.Lstat(f.Path); err == nil {
-		return false
-	}
-	device, err := platform.Device(filepath.Dir(f.Path))
-	return err == nil && device == f.Device && keybackup.HasUsersFiles(filepath.Dir(f.Path))
 }

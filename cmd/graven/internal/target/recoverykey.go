@@ -35,22 +35,21 @@ func RememberRecoveryKey(a *cli.App, s *graven.Store, to keybackup.Recipients) e
 		a.Talk("The store's recovery key is replaced. It no longer encrypts to %s. Keep that private key: each backup folder needs it until "+
 			"a backup of all vaults to that folder has succeeded.", strings.Join(dropped, ", "))
 	case changed:
-		a.Talk("The store knows its recovery key. Each backup to a folder also saves the store's keys, encrypted to it.")
+		a.Talk(knowsRecoveryKey)
 	}
 	return err
 }
 
 // RecallRecoveryKey gives a restored store the recovery key of its backup, unless the store knows one.
 func RecallRecoveryKey(ctx context.Context, a *cli.App, s *graven.Store, place keybackup.Place, ids keybackup.Identities, vaults []keybackup.Vault) error {
-	if known, err := keybackup.Known(s); err != nil || len(known.PublicKeys()) > 0 {
-		return err
+	recalled, err := keybackup.Recall(ctx, s, place, ids, vaults)
+	if recalled {
+		a.Talk(knowsRecoveryKey)
 	}
-	to, err := keybackup.RecipientsOf(ctx, place, ids, vaults)
-	if err != nil {
-		return err
-	}
-	return RememberRecoveryKey(a, s, to)
+	return err
 }
+
+const knowsRecoveryKey = "The store knows its recovery key. Each backup to a folder also saves the store's keys, encrypted to it."
 
 // NewRecoveryKey is the advice for a store that knows no recovery key. dir is quoted, or a placeholder.
 func NewRecoveryKey(dir string) string {

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"path/filepath"
 	"slices"
+	"strings"
 
+	"graven/internal/engine/datakeys"
 	"graven/internal/fsx"
 )
 
@@ -22,16 +24,39 @@ type BackedUp struct {
 	Folders []Folder `json:"folders"` // the one that was added last is first
 }
 
-// Folder is a directory that has held a backup.
+// Folder is a directory or a bucket that has held a backup.
 type Folder struct {
-	Path   string `json:"path"`  // absolute
+	Path   string `json:"path"`  // absolute, or s3://BUCKET/PREFIX
 	Store  string `json:"store"` // the absolute path of the store that wrote it
 	Device uint64 `json:"device,string"`
+	// Machine is a hash of the id of that store's machine, if it has one.
+	Machine string `json:"machine,omitempty"`
+	// Served says that only a server has used it, which may not have written anything yet.
+	Served bool `json:"served,omitempty"`
 }
 
-// Find returns what the note has of a directory.
+// By returns f as written by the store on a disk.
+func (f Folder) By(store fsx.Disk) Folder {
+	f.Store, f.Machine = Whereabouts(store)
+	return f
+}
+
+// Whereabouts returns [Folder.Store] and [Folder.Machine] for the store on a disk. Either may be empty.
+func Whereabouts(store fsx.Disk) (path, machine string) {
+	var me datakeys.History
+	if disk, can := fsx.As[fsx.Identifier](store); can {
+		me.Identify(disk, ".")
+		path = disk.Identify(".").Path
+	}
+	return path, me.Machine
+}
+
+// Find returns what the note has of a directory or a bucket.
 func (b BackedUp) Find(dir string) (_ Folder, found bool) {
-	path, _ := filepath.Abs(dir) // no entry has the empty path
+	path := dir
+	if !strings.HasPrefix(dir, "s3://") {
+		path, _ = filepath.Abs(dir) // no entry has the empty path
+	}
 	if i := slices.IndexFunc(b.Folders, func(f Folder) bool { return f.Path == path }); i >= 0 {
 		return b.Folders[i], true
 	}

@@ -5,6 +5,7 @@ package recovery
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"graven"
@@ -31,6 +32,11 @@ type Recipients struct {
 // RecipientsAt returns the zero value if nothing is known.
 func RecipientsAt(v *graven.Vault, place string) Recipients {
 	return read[recipientsNote](dirOf(v), recipientsFile).Places[place]
+}
+
+// Places returns the names of the key backups that a vault was saved to or restored from.
+func Places(v *graven.Vault) []string {
+	return slices.Collect(maps.Keys(read[recipientsNote](dirOf(v), recipientsFile).Places))
 }
 
 // With returns r with more keys.

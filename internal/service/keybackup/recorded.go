@@ -1,0 +1,93 @@
+package keybackup
+
+// This file compares a vault's record of its key backups with the places themselves.
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"graven"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
+	"graven/internal/service/archive"
+	"graven/internal/service/keybackup/recovery"
+)
+
+// An Opener returns the key backup that a vault has recorded under a name, or nil if this process cannot reach it.
+type Opener func(name string) Place
+
+// OpenRecorded is the usual [Opener]. It opens a bucket only if the environment names credentials, because the user has
+// not asked for that bucket, and a search for credentials can take long.
+func OpenRecorded(name string) Place {
+	credentials := os.Getenv("AWS_ACCESS_KEY_ID")+os.Getenv("AWS_PROFILE")+os.Getenv("GRAVEN_KEY_BACKUP_PROFILE") != ""
+	if !filepath.IsAbs(name) && !(archive.IsURL(name) && credentials) {
+		return nil
+	}
+	place, err := Open(name, os.Getenv)
+	if err != nil {
+		return nil
+	}
+	return place
+}
+
+// recordedPlaces returns the key backups that a vault was saved to or restored from, by name. own may be nil. It is used
+// for its name, and open for the others.
+func recordedPlaces(v *graven.Vault, own Place, open Opener) map[string]Place {
+	names := recovery.Places(v)
+	for _, c := range (*vault.Vault)(v).Ledger().DataKeys.Copies() {
+		if c.Files > 0 {
+			names = append(names, c.Name)
+		}
+	}
+	places := map[string]Place{}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if own != nil && own.String() == name {
+			places[name] = own
+		} else {
+			places[name] = open(name)
+		}
+	}
+	return places
+}
+
+// Vanished says which kinds of keys a vault has recorded as saved, although none of those places still has them. The
+// record of a place that cannot be reached is trusted. own is the caller's key backup, or nil.
+func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener) (signing, data bool) {
+	keys, id := (*vault.Vault)(v).Ledger().DataKeys, v.ID().String()
+	places, recorded, found := recordedPlaces(v, own, open), 0, 0
+	signing = len(places) > 0 && recovery.HadKeyBackup(v)
+	for name, place := range places {
+		files := keys.Copy(name).Files // before the listing, because the place may be growing
+		recorded = max(recorded, files)
+		batches, hasSigning := files, true
+		if place != nil {
+			if n, has, err := (vaultFiles{place, id}).survey(ctx, v.VKeys()[0]); err == nil || errors.Is(err, graven.ErrNotFound) {
+				batches, hasSigning = n, has
+			}
+		}
+		if signing = signing && !hasSigning; batches >= files {
+			found = max(found, files)
+		}
+	}
+	return signing, found < recorded
+}
+
+// survey counts the files of data keys, and looks for the log's signing key. It also counts a copy of a keyring.
+func (d vaultFiles) survey(ctx context.Context, vkey string) (batches int, signing bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+	defer cancel()
+	names, err := d.place.List(ctx, d.vault)
+	if err != nil {
+		return 0, false, err
+	}
+	st, err := d.read(ctx, datakeys.KeyBackupState)
+	if err != nil || !st.intact && !slices.Contains(names, d.vault+"/master") {
+		return 0, false, err
+	}
+	key, err := d.read(ctx, signingFile(vkey))
+	return len(slices.DeleteFunc(names, func(name string) bool { return path.Ext(name) != ".keys" })), key.intact, err
+}

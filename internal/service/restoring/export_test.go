@@ -1,0 +1,3 @@
+package restoring
+
+var CompareRecoveryPoint = (*Run).compareRecoveryPoint
