@@ -73,7 +73,7 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	if tx = tx.explained(); tx != nil && (tx.DataSubject != "" || tx.encrypts || v.View().Policy().Retains()) {
 		return v.replica.guarded(ctx, tx, v.commitEncrypted)
 	}
-	return v.replica.guarded(ctx, tx, v.commit)
+	return v.replica.guarded(ctx, tx, func(ctx context.Context, tx *Tx) (*Receipt, error) { return v.commit(ctx, tx, unfiled(tx)) })
 }
 
 // CommitAsync is Commit, but returns a function that waits for the outcome. It needs no goroutine,
@@ -90,7 +90,7 @@ func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt,
 		err = v.checkEvents(tx)
 	}
 	if err == nil {
-		r, err = v.prepare(tx)
+		r, err = v.prepare(tx, unfiled(tx))
 	}
 	if err == nil {
 		err = v.committer.enqueueTransaction(ctx, r, tx.Queued)
@@ -102,9 +102,10 @@ func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt,
 }
 
 // prepare does the part of a commit that needs no order.
-func (v *Vault) prepare(tx *Tx) (*Request, error) {
+func (v *Vault) prepare(tx *Tx, inherited inheritance) (*Request, error) {
 	r, err := v.Encode(tx)
 	if err == nil {
+		r.inherited = inherited
 		err = v.replica.admitRequest(r)
 	}
 	if err != nil {
@@ -117,8 +118,8 @@ func (v *Vault) prepare(tx *Tx) (*Request, error) {
 }
 
 // commit is Commit for a transaction whose values are as they will be stored.
-func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
-	r, err := v.prepare(tx)
+func (v *Vault) commit(ctx context.Context, tx *Tx, inherited inheritance) (*Receipt, error) {
+	r, err := v.prepare(tx, inherited)
 	if err != nil {
 		return nil, err
 	}

@@ -57,10 +57,10 @@ func (c *Content) stagedKey() *encryption.KeyID {
 
 // commitEncrypted is Commit for a vault with retention.
 func (v *Vault) commitEncrypted(ctx context.Context, tx *Tx) (receipt *Receipt, err error) {
-	for range 3 { // the key may be shredded, or a class or a binding change, while the transaction waits
+	for range 3 { // the data key may be shredded, or a class, a binding or a previous version change, while the transaction waits
 		e := &encrypter{vault: v, plain: tx, tx: tx}
 		receipt, err = e.commit(ctx)
-		if b, is := errors.AsType[*retain.Breach](err); !is || !b.Stale || tx.retention {
+		if b, is := errors.AsType[*retain.Breach](err); !is || !b.Stale || tx.retention || v.catchUpWithLeader(ctx) != nil {
 			break
 		}
 	}
@@ -80,14 +80,15 @@ type encrypter struct {
 }
 
 func (e *encrypter) commit(ctx context.Context) (receipt *Receipt, err error) {
-	facts, err := e.vault.View().Retention()
+	w := e.vault.View()
+	facts, err := w.Retention()
 	if err != nil {
 		return nil, err
 	}
 	e.classes = facts.Classes
 	refusal := e.run(ctx)
 	if err = refusal; err == nil {
-		receipt, err = e.vault.commit(ctx, e.tx)
+		receipt, err = e.vault.commit(ctx, e.tx, e.inheritance(w.Size()))
 	}
 	for _, c := range e.staged {
 		c.Discard() // a transaction that is durable, or on its way, keeps it

@@ -25,6 +25,7 @@ type filing struct {
 	bound          bool   // a binding or the key's previous version has decided it
 	implied        bool   // the class is not what a verifier derives from the bindings
 	open           bool   // it depends on the key's previous version
+	decided        byte   // see [inheritance]
 }
 
 // filings returns the filing of each op. With an error, they are still what the ops ask for.

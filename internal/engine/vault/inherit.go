@@ -37,6 +37,12 @@ func (v *Vault) fileKey(classes retain.Classes, before *ledger.Predecessors, key
 		}
 		f.implied = exact == nil
 	}
+	if named || f.bound && classes.Encrypts(f.class) {
+		f.decided = classDecided
+	}
+	if f.subject != "" {
+		f.decided |= subjectDecided
+	}
 	if f, err = inherit(classes, before, key, f, named); err != nil || named {
 		return f, err
 	}
@@ -119,12 +125,20 @@ func (v *Vault) currentFilings(ctx context.Context, classes retain.Classes, tx *
 	if err != nil || v.replica.leads() || !slices.ContainsFunc(list, func(f filing) bool { return f.open }) {
 		return list, err
 	}
-	if follower, is := v.replica.shared.Shared.(Follower); is {
-		if err := follower.Barrier(ctx); err != nil {
-			return list, err
-		}
+	if err := v.catchUpWithLeader(ctx); err != nil {
+		return list, err
 	}
 	return v.filings(classes, tx)
+}
+
+func (v *Vault) catchUpWithLeader(ctx context.Context) error {
+	if v.replica.leads() {
+		return nil
+	}
+	if follower, is := v.replica.shared.Shared.(Follower); is {
+		return follower.Barrier(ctx)
+	}
+	return nil
 }
 
 // filingOfKey returns the filing of a key's next version, or of an appended value if key is empty, for a writer that

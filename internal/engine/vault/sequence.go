@@ -48,6 +48,8 @@ type group struct {
 
 	defaultLock *retain.Default // at the tip; nil until a put needs it
 
+	sequenced []sequenced // its transactions, in a vault with retention
+
 	waiting []waiter // whom to answer, in order
 	hashed  int      // how many of them have their part of the state hashed
 	touched [][]byte // stored keys that got a version
@@ -171,6 +173,9 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if err := com.ledger.Tip.Policy.AllowsOnce(r.Ops, chain); err != nil {
 		return err
 	}
+	if err := com.refuseOvertaken(g, r, chain); err != nil {
+		return err
+	}
 	if err := com.refusePruned(r); err != nil {
 		return err
 	}
@@ -237,6 +242,9 @@ func (com *committer) sequence(g *group, r *Request) error {
 		return err
 	}
 	com.noteTransaction(g, r, seq)
+	if com.ledger.Tip.Policy.Retains() {
+		g.sequenced = append(g.sequenced, sequenced{seq, r})
+	}
 	if err := com.writeLocks(g, locks); err != nil {
 		g.broken = err // no version becomes durable without its lock
 		return err

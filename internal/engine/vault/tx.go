@@ -280,6 +280,7 @@ type Request struct {
 
 	own, retention bool // as in its Tx
 	dataKeys       []retain.DataKey
+	inherited      inheritance
 
 	tableMarkers []string        // that must precede it; set by the committer
 	dated        time.Time       // when the committer judged its facts; zero without any

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/spelling"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -45,14 +46,15 @@ func (h bindingHistory) at(seq uint64) *retention.Binding {
 type bindings struct {
 	byScope  map[retention.Scope]bindingHistory
 	prefixes []boundPrefix // sorted
+	// byLetters and byLoose find the prefixes that a key has in another spelling, or narrowly misses.
+	byLetters, byLoose prefixIndex
 	// tableClasses has the classes that tables are bound to now. The value is true if one of them needs no data subject.
 	tableClasses map[string]bool
 }
 
 type boundPrefix struct {
 	prefix  []byte
-	loose   string // for near misses
-	parent  int    // the index of the longest other prefix with which this one begins, or -1
+	parent  int // the index of the longest other prefix with which this one begins, or -1
 	history bindingHistory
 }
 
@@ -84,7 +86,7 @@ func indexBindings(byScope map[retention.Scope]bindingHistory) bindings {
 	b := bindings{byScope: byScope, tableClasses: map[string]bool{}}
 	for scope, history := range byScope {
 		if scope.Kind == retention.OfPrefix {
-			b.prefixes = append(b.prefixes, boundPrefix{prefix: []byte(scope.Value), loose: keyprefix.LoosePrefix(scope.Value), history: history})
+			b.prefixes = append(b.prefixes, boundPrefix{prefix: []byte(scope.Value), history: history})
 		} else if now := history.at(upcoming); now != nil {
 			b.tableClasses[now.Class] = b.tableClasses[now.Class] || !now.NeedsSubject()
 		}
@@ -96,6 +98,9 @@ func indexBindings(byScope map[retention.Scope]bindingHistory) bindings {
 			parent = b.prefixes[parent].parent
 		}
 		b.prefixes[i].parent = parent
+		prefix := string(b.prefixes[i].prefix)
+		b.byLetters.add(spelling.Letters(prefix), b.prefixes[i].history.at(upcoming))
+		b.byLoose.add(keyprefix.LoosePrefix(prefix), b.prefixes[i].history.at(upcoming))
 	}
 	return b
 }

@@ -4,12 +4,49 @@ package retain
 
 import (
 	"bytes"
-	"strings"
+	"iter"
+	"slices"
 
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/spelling"
 	"graven/record/retention"
 )
+
+// prefixIndex has bindings by some form of their prefixes. A search costs one lookup for each length of those.
+type prefixIndex struct {
+	bindings map[string][]*retention.Binding
+	lengths  []int // sorted
+}
+
+// add ignores nil, which is a removed binding.
+func (x *prefixIndex) add(form string, b *retention.Binding) {
+	if b == nil {
+		return
+	}
+	if x.bindings == nil {
+		x.bindings = map[string][]*retention.Binding{}
+	}
+	x.bindings[form] = append(x.bindings[form], b)
+	if i, found := slices.BinarySearch(x.lengths, len(form)); !found {
+		x.lengths = slices.Insert(x.lengths, i, len(form))
+	}
+}
+
+// of yields the bindings whose form begins a text, each with the length of that form, the shortest first.
+func (x *prefixIndex) of(text string) iter.Seq2[int, *retention.Binding] {
+	return func(yield func(int, *retention.Binding) bool) {
+		for _, length := range x.lengths {
+			if length > len(text) {
+				return
+			}
+			for _, b := range x.bindings[text[:length]] {
+				if !yield(length, b) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // MeantBinding is [Classes.KeyBinding], but a bound prefix also covers its other Unicode spellings.
 func (s Classes) MeantBinding(key []byte) *retention.Binding {
@@ -17,9 +54,8 @@ func (s Classes) MeantBinding(key []byte) *retention.Binding {
 	if len(s.bound.prefixes) == 0 || !spelling.MayVary(string(key)) || bytes.HasPrefix(key, []byte(LanePrefix)) {
 		return meant
 	}
-	for _, p := range s.bound.prefixes {
-		b := p.history.at(upcoming)
-		if b != nil && SelectsRespelled(b.Scope, string(key)) && (meant == nil || !spelling.HasPrefix(meant.Scope.Value, b.Scope.Value)) {
+	for _, b := range s.bound.byLetters.of(spelling.Letters(string(key))) {
+		if SelectsRespelled(b.Scope, string(key)) && (meant == nil || !spelling.HasPrefix(meant.Scope.Value, b.Scope.Value)) {
 			meant = b
 		}
 	}
@@ -36,12 +72,9 @@ func (s Classes) NearMiss(key []byte) (missed *retention.Binding) {
 	if own := s.MeantBinding(key); own != nil {
 		longest = len(keyprefix.LoosePrefix(own.Scope.Value))
 	}
-	for _, p := range s.bound.prefixes {
-		if len(p.loose) <= longest || !strings.HasPrefix(loose, p.loose) {
-			continue
-		}
-		if b := p.history.at(upcoming); b != nil && s.Encrypts(b.Class) {
-			missed, longest = b, len(p.loose)
+	for length, b := range s.bound.byLoose.of(loose) {
+		if length > longest && s.Encrypts(b.Class) {
+			missed, longest = b, length
 		}
 	}
 	return missed

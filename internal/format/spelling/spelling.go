@@ -35,6 +35,17 @@ func Usual(name string) string {
 	return ""
 }
 
+// Letters returns a name without its combining marks. If [HasPrefix] holds for two names in UTF-8, the letters of the
+// prefix begin those of the key.
+func Letters(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r >= utf8.RuneSelf && !isStarter(r) {
+			return -1
+		}
+		return r
+	}, norm.NFD.String(name))
+}
+
 // Equal reports whether two texts spell the same name.
 func Equal(a, b string) bool {
 	n, ok := cutLike(a, b)
