@@ -30,6 +30,10 @@ type change struct {
 	recheck *search // finds a row again that another transaction has changed; nil: the statement starts again
 	joined  int     // how many keys of other tables the source gives for that, behind the new values
 
+	statement syntax.Statement
+	selected  []*bind.Attribute      // the columns of an INSERT's query
+	flows     map[*tables.Table]flow // see flowFrom
+
 	conflict  *conflict
 	others    []*bind.Relation // tables of FROM or USING, whose columns the source gives behind all else, for returning
 	merges    bool             // others are not there, since columns of theirs are merged
@@ -67,10 +71,18 @@ func (c *change) moves() bool {
 }
 
 // change checks a statement that changes rows; nil: it is none.
-func (b *planner) change(st syntax.Statement) (*change, error) {
+func (b *planner) change(st syntax.Statement) (c *change, err error) {
 	if err := b.mayChange(st); err != nil {
 		return nil, err
 	}
+	defer func() {
+		if c == nil || c.statement != nil { // a chain returns its last part
+			return
+		}
+		if c.statement = st; b.Configures != nil && *b.Configures { // set_config can read the changed rows
+			b.noteSelected(c.table)
+		}
+	}()
 	switch st := st.(type) {
 	case *syntax.Insert:
 		return b.insert(st)
@@ -292,9 +304,9 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 		n, err = p.feed(c, w)
 		return n, nil, err
 	}
-	var origins, secret []*tables.Table
+	var secret []*tables.Table
 	if c.verb != "DELETE" {
-		origins, secret, err = encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table)
+		secret, err = encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table)
 	}
 	if err = cmp.Or(err, refuseClearCopy(secret, c.table)); err != nil {
 		return 0, nil, err
@@ -311,7 +323,7 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 		n = len(done)
 	}
 	if err == nil && n > 0 {
-		err = markCopies(w.reader, origins, c.table)
+		err = c.markCopies(w, p)
 	}
 	if err == nil && c.returning != nil && len(done) > 0 {
 		c.given = done

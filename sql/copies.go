@@ -18,49 +18,86 @@ import (
 	"graven/sql/syntax"
 )
 
-// exposes reports whether values lose their encryption when they are copied, or may lose their data subject.
-func exposes(from, into *tables.Table) bool {
-	return !into.Encrypted() || from.Subject != 0 && (into.Subject == 0 || into.ByNumber(into.Subject).Name != from.ByNumber(from.Subject).Name)
+// changesSubject reports whether two versions of a row differ in their data subject.
+func changesSubject(t *tables.Table, before, now []any) bool {
+	if t.Subject == 0 {
+		return false
+	}
+	i := t.Place(t.Subject)
+	typ := t.Columns[i].Typ
+	return before[i] != nil && now[i] != nil && !subjects.Same(tables.SubjectText(typ, before[i]), tables.SubjectText(typ, now[i]))
 }
 
-// markCopies follows a statement that has written values from some encrypted tables.
-func markCopies(r *tables.Reader, origins []*tables.Table, into *tables.Table) error {
-	for _, from := range origins {
-		if !exposes(from, into) {
+// markCopies follows a change that has written rows. It marks their table for each encrypted table whose values may have
+// lost their encryption or their data subject.
+func (c *change) markCopies(w *writer, p *Prepared) error {
+	into := c.table
+	if c.verb == "DELETE" {
+		return nil
+	}
+	for _, read := range p.selects {
+		if into.Subject == 0 && read.Identity() == into.Identity() {
 			continue
 		}
-		if err := r.MarkCopies(into, from); err != nil {
+		origins, err := copiedInto(w.reader, w.catalog, read.Table)
+		if err != nil {
 			return err
+		}
+		if read.Encrypted() && (into.Subject != 0 || readsPrivate(p.parsed.Statement, read, append(slices.Clip(p.selects), readTable{Table: into}))) {
+			origins = append(origins, read.Table)
+		}
+		for _, from := range origins {
+			if into.Encrypted() && from.Subject == 0 {
+				continue
+			}
+			if into.Subject != 0 {
+				if f := c.flowFrom(p, read.Table); f == flowNone || f == flowSameSubject && !w.metOtherSubject {
+					continue
+				}
+			}
+			if err := w.reader.MarkCopies(into, from); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// encryptedOrigins returns the encrypted tables whose private columns a statement reads, directly or through copies, by
-// name. It leaves out the table that the statement writes. secret has those whose values do not come from clear text.
-func encryptedOrigins(r *tables.Reader, c *tables.Catalog, st syntax.Statement, selects []readTable, into *tables.Table) (origins, secret []*tables.Table, err error) {
-	for _, read := range selects {
-		if read.Identity() == into.Identity() {
+// copiedInto returns the encrypted tables whose values a table without a subject column has got.
+func copiedInto(r *tables.Reader, c *tables.Catalog, into *tables.Table) (origins []*tables.Table, err error) {
+	if into.Subject != 0 {
+		return nil, nil
+	}
+	for _, t := range c.Tables.All() {
+		if !t.Encrypted() || into.Encrypted() && t.Subject == 0 {
 			continue
 		}
-		if read.Encrypted() && readsPrivate(st, read, append(slices.Clip(selects), readTable{Table: into})) {
-			origins, secret = append(origins, read.Table), append(secret, read.Table)
-		}
-		for _, t := range c.Tables.All() {
-			if !t.Encrypted() || !exposes(t, read.Table) {
-				continue
-			}
-			if copied, err := r.HasCopies(read.Table, t); err != nil {
-				return nil, nil, err
-			} else if copied && read.Temporary() {
-				origins, secret = append(origins, t), append(secret, t)
-			} else if copied {
-				origins = append(origins, t)
-			}
+		if copied, err := r.HasCopies(into, t); err != nil {
+			return nil, err
+		} else if copied {
+			origins = append(origins, t)
 		}
 	}
-	slices.SortFunc(origins, func(a, b *tables.Table) int { return cmp.Compare(a.Name, b.Name) })
-	return slices.CompactFunc(origins, func(a, b *tables.Table) bool { return a.Identity() == b.Identity() }), secret, nil
+	return origins, nil
+}
+
+// encryptedOrigins returns the encrypted tables whose private columns a statement reads, directly or through temporary
+// tables. It leaves out the table that the statement writes.
+func encryptedOrigins(r *tables.Reader, c *tables.Catalog, st syntax.Statement, selects []readTable, into *tables.Table) (origins []*tables.Table, err error) {
+	for _, read := range selects {
+		switch {
+		case read.Identity() == into.Identity():
+		case read.Temporary():
+			copied, err := copiedInto(r, c, read.Table)
+			if err != nil {
+				return nil, err
+			}
+			origins = append(origins, copied...)
+		case read.Encrypted() && readsPrivate(st, read, append(slices.Clip(selects), readTable{Table: into})):
+			origins = append(origins, read.Table)
+		}
+	}
+	return origins, nil
 }
 
 // copySearch finds the tables that may have copies of a subject's rows.
@@ -81,7 +118,11 @@ func (s *copySearch) of(ctx context.Context, from *tables.Table) (warnings []str
 			return warnings, err
 		}
 		if marked {
-			warnings = append(warnings, fmt.Sprintf("table %q got values from the encrypted table %q, so it may have copies of the subject's; %s", t.Name, from.Name, remains))
+			how := fmt.Sprintf("from the encrypted table %q", from.Name)
+			if identity == from.Identity() {
+				how = "from its own rows of other data subjects"
+			}
+			warnings = append(warnings, fmt.Sprintf("table %q got values %s, so it may have copies of the subject's; %s", t.Name, how, remains))
 			continue
 		}
 		column := copiedSubjectColumn(from, t.Table)

@@ -69,6 +69,20 @@ func refuseClearCopy(origins []*tables.Table, into *tables.Table) error {
 		"table %q is not encrypted, so values from the encrypted table %q would be stored in clear text and could never be erased", into.Name, origins[0].Name)
 }
 
+// refuseSecretSetting refuses a statement that may put private values into a setting. From there any later statement could
+// store them, and some settings are recorded by themselves.
+func (p *Prepared) refuseSecretSetting() error {
+	if !p.configures {
+		return nil
+	}
+	origins, err := encryptedOrigins(p.session.statement, p.catalog, p.parsed.Statement, p.selects, &tables.Table{})
+	if err != nil || len(origins) == 0 {
+		return err
+	}
+	return deniedCopy("Read the value in the statement that needs it, for example with a subquery.",
+		"set_config cannot take values from the encrypted table %q, because a setting can be stored in clear text and could never be erased", origins[0].Name)
+}
+
 // passOnClass gives a table the class, the data subject and the public columns of one that LIKE has copied, unless the
 // statement or a binding has chosen a class.
 func (d *definer) passOnClass(columns []syntax.ColumnDef, t *tables.Table) {

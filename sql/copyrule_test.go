@@ -61,7 +61,8 @@ func TestACopyOfAnEncryptedTableIsEncrypted(t *testing.T) {
 
 	k.must(`CREATE TABLE renamed ("Person", b) AS SELECT who, name FROM people`)
 	k.hasOptions("renamed", `{class=customers,"data_subject=\"Person\""}`)
-	k.shredsOnlyPartially("s3cr3t-bob") // a subject column with another name may mean someone else
+	k.shredded(Shred(t.Context(), k.vault, erasing("s3cr3t-bob")))
+	k.wants("0", `SELECT count(*) FROM renamed`)
 }
 
 func TestACopyIntoClearTextIsRefused(t *testing.T) {

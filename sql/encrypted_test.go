@@ -114,7 +114,7 @@ func TestEncryptedWritePaths(t *testing.T) {
 			INSERT INTO notes VALUES (3, 's3cr3t-bob', 's3cr3t note'); UPDATE people SET id = 5 WHERE id = 3`,
 		`ALTER TABLE people ALTER name TYPE varchar USING name || '!'`,
 		`CREATE TABLE copies WITH (class = 'customers', data_subject = 'who') AS SELECT * FROM people`,
-		`BEGIN; TRUNCATE copies; INSERT INTO copies SELECT * FROM people; SAVEPOINT a; UPDATE copies SET name = 's3cr3t 9', who = 's3cr3t-9'; ROLLBACK TO a; COMMIT`,
+		`BEGIN; TRUNCATE copies; INSERT INTO copies SELECT * FROM people; SAVEPOINT a; UPDATE copies SET name = 's3cr3t 9'; ROLLBACK TO a; COMMIT`,
 		`CREATE TABLE shared (name text) WITH (class = 'customers'); INSERT INTO shared VALUES ('s3cr3t of nobody')`,
 		`CREATE TABLE later (id int, who text); ALTER TABLE later SET (class = 'customers', data_subject = 'who'); INSERT INTO later VALUES (1, 's3cr3t-ada')`,
 	} {

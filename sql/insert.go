@@ -98,6 +98,7 @@ func (b *planner) newRows(c *change, st *syntax.Insert) error {
 	if err := count(len(columns)); err != nil {
 		return err
 	}
+	c.selected = slices.Clone(columns)
 	items := ""
 	for i, a := range columns {
 		n := a.Value()
@@ -320,6 +321,7 @@ func (k *conflict) resolve(w *writer, c *change, p *Prepared, args []any, old, r
 		return nil
 	})
 	if err == nil && after != nil {
+		w.metOtherSubject = w.metOtherSubject || changesSubject(c.table, row, after)
 		err = c.rules.check(w, [][]any{after})
 	}
 	return after, err

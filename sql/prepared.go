@@ -40,23 +40,24 @@ type Prepared struct {
 	feed func(c *change, w *writer) (int, error)
 
 	// What follows is made anew when the catalogue changes.
-	catalog  *tables.Catalog
-	path     string          // the search path then
-	tidied   int             // what the session had tidied then
-	defined  map[string]bool // keys of definitions that it hangs on
-	decrypts map[string]bool // names of the encrypted tables that it reads
-	selects  []readTable     // all tables that it reads
-	params   []types.Type
-	columns  []Column
-	plan     *plan
-	beside   string      // a function in it, or in a view, that does something for the session; empty: there is none
-	direct   *direct     // runs in place of the plan; nil: the plan does
-	explain  *explained  // nil: it is to run
-	change   *change     // nil: it changes no rows
-	locks    []tableLock // that it takes before it runs
-	forRows  bool        // it has a locking clause that locks rows
-	gathers  int         // subqueries that it gathers into tables
-	lookups  *lookups    // nil unless it is a query of totals
+	catalog    *tables.Catalog
+	path       string          // the search path then
+	tidied     int             // what the session had tidied then
+	defined    map[string]bool // keys of definitions that it hangs on
+	decrypts   map[string]bool // names of the encrypted tables that it reads
+	selects    []readTable     // all tables that it reads
+	params     []types.Type
+	columns    []Column
+	plan       *plan
+	beside     string      // a function in it, or in a view, that does something for the session; empty: there is none
+	direct     *direct     // runs in place of the plan; nil: the plan does
+	explain    *explained  // nil: it is to run
+	change     *change     // nil: it changes no rows
+	locks      []tableLock // that it takes before it runs
+	configures bool        // it calls set_config with values from rows
+	forRows    bool        // it has a locking clause that locks rows
+	gathers    int         // subqueries that it gathers into tables
+	lookups    *lookups    // nil unless it is a query of totals
 }
 
 // Statement is a statement that was read.
@@ -185,6 +186,7 @@ func (p *Prepared) bind(c *tables.Catalog, params []types.Type, typing *bind.Typ
 	b := s.planner(c, p.parsed.Text)
 	b.defined, b.Beside, b.decrypts = map[string]bool{}, &p.beside, p.decrypts
 	p.selects, b.selects = nil, &p.selects
+	p.configures, b.Configures = false, &p.configures
 	if _, explains := p.parsed.Statement.(*syntax.Explain); s.db.opts.ReadCommitted && !explains {
 		b.locked = &lockedRows{}
 	}
@@ -342,6 +344,9 @@ func (p *Prepared) attempt(ctx context.Context, args []any, give func(row []any)
 	if !sameColumns(described, p.columns) {
 		p.columns, p.catalog = described, nil
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "cached plan must not change result type")
+	}
+	if err := p.refuseSecretSetting(); err != nil {
+		return "", err
 	}
 	if p.explain != nil {
 		if err := p.explain.show(ctx, s, p.params, args, give); err != nil {

@@ -75,18 +75,25 @@ func readsRow(t *tables.Table, alias string, returning []syntax.Item, parts []an
 // eachNode visits every struct in a syntax tree. Unlike syntax.Walk it needs no list of node types, so it cannot
 // miss a type that is added later.
 func eachNode(v reflect.Value, visit func(node any)) {
+	walkNodes(v, func(node any) bool { visit(node); return true })
+}
+
+// walkNodes is [eachNode], but visits the parts of a node only if visit returns true.
+func walkNodes(v reflect.Value, visit func(node any) bool) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		eachNode(v.Elem(), visit)
+		walkNodes(v.Elem(), visit)
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
-			eachNode(v.Index(i), visit)
+			walkNodes(v.Index(i), visit)
 		}
 	case reflect.Struct:
-		visit(v.Interface())
+		if !visit(v.Interface()) {
+			return
+		}
 		for i := range v.NumField() {
 			if v.Type().Field(i).IsExported() {
-				eachNode(v.Field(i), visit)
+				walkNodes(v.Field(i), visit)
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
+	"graven/internal/format/subjects"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -79,7 +80,7 @@ func otherScales(ctx context.Context, v *graven.Vault, all map[int64]tableVersio
 			scale = max(scale, usualScale, int(max(typ.Mod-1, 0)&0xffff))
 		}
 	}
-	whole, fraction, _ := strings.Cut(tables.WithoutScale(subject), ".")
+	whole, fraction, _ := strings.Cut(subjects.WithoutScale(subject), ".")
 	for ; len(fraction) <= scale; fraction += "0" {
 		other := strings.TrimSuffix(whole+"."+fraction, ".")
 		if other == subject {

@@ -30,7 +30,7 @@ type readableRows struct {
 	names   map[string]string          // for the beginning of a warning of the vault, a better one
 	found   []string
 	more    int
-	own     int      // how many versions are in clear text or have no subject
+	own     int      // how many versions are in clear text, or have no subject or another one
 	copies  []string // warnings about other tables
 	clear   bool     // some of those versions or copies may be in clear text
 }
@@ -103,34 +103,46 @@ func (r *readableRows) searchCopies(ctx context.Context, l *lineage.Lineage, s *
 
 // versions examines those of one key from a record on. sameRow says that the row has an erased version under some key.
 func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, from uint64, sameRow bool) error {
-	column := t.ByNumber(t.Subject)
+	column, erased := t.ByNumber(t.Subject), r.erased[tables.IndexOf(key)][key]
+	var life rowLife
+	defer r.endLife(&life)
 	for v, err := range s.Versions([]byte(key)) {
 		if err != nil || v.Seq < from {
 			return err
 		}
 		if !v.Entry.Live {
+			r.endLife(&life)
 			continue
 		}
 		subject, err := v.Value(column)
 		if errors.Is(err, graven.ErrErased) {
+			life.ofSubject = true
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		if !sameRow && (subject == nil || !subjects.Same(tables.SubjectText(column.Typ, subject), r.subject)) {
+		if !sameRow && !r.isSubject(column, subject) {
 			continue
+		}
+		if filedBy := s.Table.ByNumber(s.Table.Subject); filedBy != nil {
+			if subject, err = v.Value(filedBy); err != nil {
+				return err
+			}
+			if life.ofSubject = life.ofSubject || !erased || r.isSubject(filedBy, subject); !r.isSubject(filedBy, subject) {
+				life.ofOthers++
+			}
 		}
 		r.clear = r.clear || !s.Table.Encrypted()
 		row := "a row"
 		if primary, _ := v.KeyText(); primary != "" { // it has been read
 			row = "the row " + primary
 		}
-		if s.Table.Subject == 0 && !r.erased[tables.IndexOf(key)][key] {
+		if s.Table.Subject == 0 && !erased {
 			r.own++
 		}
 		switch name := fmt.Sprintf("record %d wrote %s of table %q", v.Seq, row, t.Name); {
-		case r.erased[tables.IndexOf(key)][key]:
+		case erased:
 			r.names[fmt.Sprintf("record %d wrote the row with the stored key %q", v.Seq, key)] = name
 		case len(r.found) == maxNamedRows:
 			r.more++
@@ -143,6 +155,24 @@ func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, fr
 		}
 	}
 	return nil
+}
+
+// rowLife is about the versions of a row between two deletes. If a statement has changed the row's data subject, the
+// versions of the other subject have the same values. A row that merely reuses a key has not.
+type rowLife struct {
+	ofSubject bool // some version is the subject's, here or before the table was rewritten
+	ofOthers  int  // readable versions of other subjects
+}
+
+func (r *readableRows) endLife(life *rowLife) {
+	if life.ofSubject {
+		r.own += life.ofOthers
+	}
+	*life = rowLife{}
+}
+
+func (r *readableRows) isSubject(column *tables.Column, value any) bool {
+	return value != nil && subjects.Same(tables.SubjectText(column.Typ, value), r.subject)
 }
 
 // storedRowWarning splits the vault's warning about a row into what it names and why, without the remark on other keys.

@@ -28,6 +28,8 @@ type writer struct {
 	gone  []touched // rows that others may refer to
 	rules map[*tables.Table]*rules
 
+	metOtherSubject bool // ON CONFLICT has updated a row of another data subject than the new row has
+
 	entriesOfLost map[int64]map[string][]lostEntry // by the table's number and the row's key
 
 	used    map[*tables.Table]*usage
@@ -148,6 +150,11 @@ func (w *writer) remove(t *tables.Table, key []byte, before, now []any) error {
 	}
 	if now != nil && !t.Same(t.Primary, before, now) {
 		w.session.moved = true
+		if changesSubject(t, before, now) { // no history leads from one version to the other
+			if err := w.reader.MarkCopies(t, t); err != nil {
+				return err
+			}
+		}
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]

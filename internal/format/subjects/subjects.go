@@ -29,9 +29,16 @@ func Number(text string) string {
 	if !decimalText.MatchString(text) {
 		return text
 	}
-	n, _ := new(big.Rat).SetString(text) // the pattern has checked it
-	digits, _ := n.FloatPrec()
-	return n.FloatString(digits)
+	n, _ := new(big.Rat).SetString(text)        // the pattern has checked it
+	return WithoutScale(n.FloatString(40 + 99)) // the longest fraction, and the least exponent
+}
+
+// WithoutScale returns a decimal number without the zeros at the end of its fraction. It has no limit on the digits.
+func WithoutScale(number string) string {
+	if !strings.Contains(number, ".") {
+		return number
+	}
+	return strings.TrimSuffix(strings.TrimRight(number, "0"), ".")
 }
 
 var decimalText = regexp.MustCompile(`^-?\d{1,40}(\.\d{1,40}|(\.\d{1,40})?[eE][-+]?\d{1,2})$`)

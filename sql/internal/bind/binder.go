@@ -29,13 +29,14 @@ type Binder struct {
 	// as further parameters, after Params.
 	Offsets []*Node
 
-	Relations int              // so many have a name in the engine
-	calls     map[string]int64 // functions that were given to the engine, by what they compute
-	Numbers   []int64          // what the engine is to forget when the statement goes
-	Depth     int              // of views in views
-	View      *View            // whose query is bound; nil: none
-	Beside    *string          // gets the name of a function that does something for the session that calls it; nil: nobody asks
-	Late      bool             // constants that cannot be converted are an error when they are needed, not before
+	Relations  int              // so many have a name in the engine
+	calls      map[string]int64 // functions that were given to the engine, by what they compute
+	Numbers    []int64          // what the engine is to forget when the statement goes
+	Depth      int              // of views in views
+	View       *View            // whose query is bound; nil: none
+	Configures *bool            // is set if set_config gets a value from a row; nil: nobody asks
+	Beside     *string          // gets the name of a function that does something for the session that calls it; nil: nobody asks
+	Late       bool             // constants that cannot be converted are an error when they are needed, not before
 
 	EarlierTypes bool // types are chosen as in release 0.3.0, see earliertypes.go
 	FellBack     bool // a whole query was bound under these rules because it is invalid otherwise

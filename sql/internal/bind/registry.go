@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"slices"
 	"strings"
 
 	"graven/sql/internal/builtin"
@@ -75,6 +76,9 @@ func shown(n *Node) *Node {
 func (b *Binder) converted(f *builtin.Overload, args []*Node) ([]*Node, error) {
 	if f.Beside != "" && b.Beside != nil {
 		*b.Beside = f.Beside
+	}
+	if f.Beside == "set_config" && b.Configures != nil && slices.ContainsFunc(args, func(a *Node) bool { return !a.Settled() }) {
+		*b.Configures = true
 	}
 	in := make([]*Node, len(args))
 	for i, a := range args {

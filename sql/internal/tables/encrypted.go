@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/subjects"
 	"graven/record/retention"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -35,17 +36,9 @@ func (t *Table) SetClass(name string) {
 func SubjectText(t types.Type, v any) string {
 	text := StoredText(t, v)
 	if t.Kind == types.Numeric && !t.Array {
-		return WithoutScale(text)
+		return subjects.WithoutScale(text)
 	}
 	return text
-}
-
-// WithoutScale returns a decimal number without the zeros at the end of its fraction.
-func WithoutScale(number string) string {
-	if !strings.Contains(number, ".") {
-		return number
-	}
-	return strings.TrimSuffix(strings.TrimRight(number, "0"), ".")
 }
 
 // InClearText reports whether the values of a column may be in the keys of an encrypted table.
