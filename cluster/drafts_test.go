@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"graven"
 	"graven/internal/format/errreason"
@@ -40,5 +42,51 @@ func TestAnErasureNamesUploadsOnOtherNodes(t *testing.T) {
 		if !strings.Contains(said, fmt.Sprintf(`upload u1 of the key "scan" on node %q`, other.member.Name)) || strings.Contains(said, "not searched") {
 			t.Errorf("the warnings are:\n%s", said)
 		}
+	})
+}
+
+func TestANodeThatWasDownRemovesTheUploadsOfAShreddedSubject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 68, func(*Options, *graven.Options) {}, "", "", "")
+		l.encrypting("none")
+		leader := l.leader()
+		l.secret(leader, "key", "value", "ann")
+		l.secret(leader, "other key", "value", "bob")
+		l.sameKeyrings(l.machines...)
+		other := l.others(leader)[0]
+		upload := func(name, subject string, started time.Time) {
+			l.with(other, "beginning an upload", func(ctx context.Context, v *graven.Vault) error {
+				d, err := v.Draft(name)
+				if err != nil {
+					return err
+				}
+				text := fmt.Sprintf(`{"v":1,"key":"scan","dataSubject":%q,"started":%q}`, subject, started.Format(time.RFC3339Nano))
+				return d.Write(ctx, "upload", []byte("scan"), strings.NewReader(text))
+			})
+		}
+		expect := func(want string) {
+			t.Helper()
+			other.crash(true)
+			l.start(other)
+			names, err := l.replica(other).Drafts()
+			if slices.Sort(names); err != nil || strings.Join(names, " ") != want {
+				t.Errorf("the node has the uploads %q, %v; expected %s", names, err, want)
+			}
+		}
+		early := time.Now()
+		upload("ann", "ann", early)
+		upload("ann-by-a-fast-clock", "ann", early.Add(time.Hour))
+		upload("bob", "bob", early)
+		upload("eve", "eve", early)
+		other.crash(true)
+		l.shred(leader, "ann")
+		l.start(other)
+		l.sameKeyrings(l.machines...)
+		l.replica(other)
+		synctest.Wait()
+		expect("bob eve")
+		upload("later", "ann", time.Now().Add(time.Minute))
+		upload("left-by-a-crash", "ann", early)
+		expect("bob eve later")
 	})
 }

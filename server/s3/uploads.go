@@ -100,6 +100,7 @@ func (q *request) withUpload(use func(*graven.Vault, *multipart.Upload) error, o
 	if err := q.uploads.Load(v); err != nil {
 		return err
 	}
+	q.uploads.ForgetRemoved(q.query.Get("uploadId"))
 	u, release, err := q.uploads.Use(v.ID(), q.key, q.query.Get("uploadId"))
 	if err != nil {
 		return err

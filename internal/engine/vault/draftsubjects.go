@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"time"
 
 	"graven/record/retention"
 )
@@ -70,9 +71,9 @@ func (v *Vault) OwnDraftsOf(pseudonym string) (found SubjectDrafts) {
 	slices.Sort(names)
 	for _, name := range names {
 		d := &Draft{vault: v, name: name}
-		switch key, owner, err := d.upload(); {
-		case err == nil && owner == pseudonym:
-			found.Uploads = append(found.Uploads, SubjectUpload{name, key})
+		switch u, err := d.upload(); {
+		case err == nil && u.pseudonym == pseudonym:
+			found.Uploads = append(found.Uploads, SubjectUpload{name, u.Key})
 		case err != nil && !errors.Is(err, retention.ErrErased) && !d.isEmpty():
 			found.Unknown = append(found.Unknown, name)
 		}
@@ -85,30 +86,34 @@ func (d *Draft) isEmpty() bool {
 	return err == nil && len(files) == 0
 }
 
-// upload returns the key of the upload that a draft has, and the pseudonym of its subject or "". The binding that names
-// the subject may be newer than the upload.
-func (d *Draft) upload() (key, pseudonym string, err error) {
+// draftUpload is the description of an S3 upload.
+type draftUpload struct {
+	V                int
+	Key, DataSubject string
+	Started          time.Time
+
+	pseudonym string // of its subject, or ""
+}
+
+// upload returns the upload that a draft has. The binding that names its subject may be newer than the upload.
+func (d *Draft) upload() (u draftUpload, err error) {
 	f, err := d.Open(uploadFile)
 	if err != nil {
-		return "", "", err
+		return u, err
 	}
 	defer f.Close()
-	var upload struct {
-		V                int
-		Key, DataSubject string
-	}
-	if err := json.NewDecoder(io.NewSectionReader(f, 0, maxUploadFile)).Decode(&upload); err != nil || upload.V != 1 {
-		return "", "", fmt.Errorf("%s does not describe an upload of version 1", d.folder())
+	if err := json.NewDecoder(io.NewSectionReader(f, 0, maxUploadFile)).Decode(&u); err != nil || u.V != 1 {
+		return u, fmt.Errorf("%s does not describe an upload of version 1", d.folder())
 	}
 	facts, err := d.vault.View().Retention()
 	if err != nil {
-		return "", "", err
+		return u, err
 	}
-	filed := d.vault.filingOfKey(facts.Classes, []byte(upload.Key), upload.DataSubject)
-	if pseudonym = filed.pseudonym; filed.subject != "" {
-		pseudonym, err = d.vault.ledger.DataKeys.Pseudonym(filed.subject)
+	filed := d.vault.filingOfKey(facts.Classes, []byte(u.Key), u.DataSubject)
+	if u.pseudonym = filed.pseudonym; filed.subject != "" {
+		u.pseudonym, err = d.vault.ledger.DataKeys.Pseudonym(filed.subject)
 	}
-	return upload.Key, pseudonym, err
+	return u, err
 }
 
 // Warnings returns a sentence for each upload, and doubts about what could not be examined.
@@ -119,7 +124,7 @@ func (s *SubjectDrafts) Warnings() (uploads, doubts []string) {
 		where = fmt.Sprintf(" on node %q", s.Node)
 	}
 	for _, u := range s.Uploads {
-		uploads = append(uploads, fmt.Sprintf("the unfinished multipart upload %s of the key %q%s is not erased, and can still be completed; "+
+		uploads = append(uploads, fmt.Sprintf("the unfinished multipart upload %s of the key %q%s is not covered, and may still be completed; "+
 			"abort it through S3, or stop the server and delete %s/%[1]s in the vault's folder", u.ID, u.Key, where, draftFolder))
 	}
 	if n := len(s.Unknown); n > 0 {
@@ -132,6 +137,9 @@ func (s *SubjectDrafts) Warnings() (uploads, doubts []string) {
 	}
 	if s.Err != nil {
 		doubts = append(doubts, fmt.Sprintf("unfinished uploads%s were not searched for the subject: %v", where, s.Err))
+		if s.Node != "" {
+			doubts[len(doubts)-1] += "; that node removes them when it applies a shred of the subject's last data key"
+		}
 	}
 	return uploads, doubts
 }

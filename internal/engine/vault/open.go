@@ -139,6 +139,7 @@ func (r *recovery) openWriting() error {
 		r.ledger.Blocks.SetHealer(r.vault.replica.shared.Heal)
 	}
 	r.vault.finishShreds()
+	r.vault.discardShreddedDrafts(view.Size())
 	if err := r.ledger.MendTiles(view); err != nil {
 		return r.ledger.Damaged(err)
 	}

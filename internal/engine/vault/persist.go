@@ -81,6 +81,7 @@ func (c *committer) persist(g *group) (err error) {
 	}
 	c.ledger.Current.Store(view)
 	c.finishShreds(g)
+	c.discardShreddedDrafts(g)
 	c.refuseDisposed(g)
 	c.vault.grown.ring()
 	c.vault.compactor.leaveOldGround(view)

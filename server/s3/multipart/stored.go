@@ -238,3 +238,20 @@ func (s *Uploads) Load(v *graven.Vault) error {
 	s.loaded.Store(v.ID(), v)
 	return nil
 }
+
+// ForgetRemoved ends an upload whose draft the vault has removed, as a replica does when it applies a shred. Its assembly
+// could otherwise still complete it.
+func (s *Uploads) ForgetRemoved(id string) {
+	s.mu.Lock()
+	u := s.byID[id]
+	inProgress := u != nil && u.draft != nil && u.parts != nil
+	s.mu.Unlock()
+	if !inProgress {
+		return
+	}
+	if f, err := u.draft.Open(uploadFile); err == nil {
+		_ = f.Close() // it was only read
+	} else if errors.Is(err, fs.ErrNotExist) {
+		_ = s.Abort(context.Background(), u) // it fails if the upload has ended
+	}
+}
