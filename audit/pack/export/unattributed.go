@@ -1,6 +1,8 @@
 package export
 
 import (
+	"strings"
+
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/record/retention"
@@ -12,5 +14,7 @@ func RefuseUnattributed(subject string, plan *retention.Report, searched error) 
 	if searched != nil || plan.Readable == 0 {
 		return searched
 	}
-	return errreason.LeftOut.Errorf("%w: data subject %q also has data that was stored without that subject, which this export would leave out", graven.ErrDenied, subject)
+	const most = 3
+	return errreason.LeftOut.Errorf("%w: data subject %q also has data that was stored without that subject, which this export would leave out; a shred would report: %s",
+		graven.ErrDenied, subject, strings.Join(plan.Warnings[:min(len(plan.Warnings), most)], "; "))
 }

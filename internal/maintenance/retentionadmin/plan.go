@@ -29,12 +29,14 @@ type plan struct {
 	written map[spacedKey]map[uint64]bool
 	// explained has the records whose reasons it covers.
 	explained map[uint64]bool
+	// similar has the subjects in bound segments that look like this one. The value is true if some of its data can be read.
+	similar map[string]bool
 	// saveMemo is nil unless the search for expired keys has advanced. It is called last, so that it takes no space from a shred.
 	saveMemo func()
 }
 
 func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, err error) {
-	p = &plan{written: map[spacedKey]map[uint64]bool{}, explained: map[uint64]bool{}}
+	p = &plan{written: map[spacedKey]map[uint64]bool{}, explained: map[uint64]bool{}, similar: map[string]bool{}}
 	if p.state, err = a.read(); err != nil {
 		return nil, err
 	}
@@ -72,7 +74,7 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 		p.report.Readable++
 	}
 	if len(p.report.Shredded)+len(p.report.Blocked)+len(p.report.Earlier) == 0 {
-		return nil, p.unknownSubject(r.DataSubject)
+		return p, p.unknownSubject(r.DataSubject)
 	}
 	if len(p.report.Blocked) > 0 && !r.Partial || retain.Incomplete(base.ErrDenied, r, p.report) != nil {
 		p.report.Waiting, p.report.Shredded, p.free = p.report.Shredded, []retention.KeyReport{}, nil

@@ -39,11 +39,12 @@ func (p *plan) noteWritten(u retain.Use) {
 
 // remains is what an erasure leaves of its subject.
 type remains struct {
-	found []string // warnings about what the vault has, or may have
-	more  int      // versions beyond maxReadable
-	clear bool     // some version was written in clear text, even if it has been disposed of since
-	own   int      // how much of that is the subject's own data, and not a reason or another subject's version
-	notes []string // warnings about what is elsewhere, or of an unknown subject
+	found   []string // warnings about what the vault has, or may have
+	more    int      // versions beyond maxReadable
+	clear   bool     // some version was written in clear text, even if it has been disposed of since
+	own     int      // how much of that is the subject's own data, and not a reason or another subject's version
+	similar int      // how much of that is of similar subjects
+	notes   []string // warnings about what is elsewhere, or of an unknown subject
 }
 
 // readable names the other versions of the subject's keys and rows, and the reasons for their changes, unless they are

@@ -7,17 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
 	"strings"
-
-	"golang.org/x/text/unicode/norm"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
-	"graven/internal/format/subjects"
-	"graven/record"
 	"graven/record/retention"
 )
 
@@ -29,11 +23,11 @@ func (a *Admin) HasSubject(ctx context.Context, subject string) (bool, error) {
 	p, err := a.plan(ctx, retention.ShredRequest{DataSubject: subject, Partial: true})
 	switch {
 	case errors.Is(err, base.ErrNotFound):
-		return errors.Is(err, errreason.StaysReadable), nil
+		return errors.Is(err, errreason.StaysReadable) && len(p.remains.found) > p.remains.similar, nil
 	case err != nil:
 		return false, err
 	}
-	return len(p.report.Shredded)+len(p.report.Blocked)+p.report.Readable > 0, nil
+	return len(p.report.Shredded)+len(p.report.Blocked)+p.report.Readable > p.remains.similar, nil
 }
 
 // unknownSubject returns the error for a subject without a data key.
@@ -68,30 +62,26 @@ func (p *plan) search(ctx context.Context, subject string) (r remains) {
 			continue
 		}
 		folder := b.Scope.Value[:strings.LastIndexByte(b.Scope.Value, '/')+1]
-		if err := p.noteSegments(ctx, b, folder, spellings(subject)); err != nil {
+		if err := p.noteSegments(ctx, b, folder, subject); err != nil {
 			first = append(first, fmt.Sprintf("keys of %v may stay readable, because the search for them failed: %v", b.Scope, err))
 		}
 	}
 	if err := p.earlierEvents(ctx, &r); err != nil {
 		first = append(first, fmt.Sprintf("events of the subject may stay readable, because the search for them failed: %v", err))
 	}
+	similar := p.similarWarnings()
+	first, r.similar = append(similar, first...), len(similar)
 	r.own = len(first) + len(r.found)
 	p.readable(ctx, &r)
 	r.found = append(first, r.found...)
 	return r
 }
 
-// spellings returns the usual ways to write a subject that give its pseudonym.
-func spellings(subject string) []string {
-	all := []string{subject, strings.ToLower(subject), strings.ToUpper(subject), norm.NFC.String(subject), norm.NFD.String(subject)}
-	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(all))), func(text string) bool { return !subjects.Same(text, subject) })
-}
-
 // noteSegments finds the subject's keys in a folder. It visits each folder above the subject segment once, and skips the
 // keys of other subjects.
-func (p *plan) noteSegments(ctx context.Context, b retention.Binding, folder string, spellings []string) error {
+func (p *plan) noteSegments(ctx context.Context, b retention.Binding, folder, subject string) error {
 	if strings.Count(folder, "/")+1 >= b.SubjectSegment {
-		return p.noteKeys(ctx, b, folder, spellings)
+		return segmentSearch{p, b, folder, subject}.from(ctx, "")
 	}
 	q := ledger.Query{Prefix: []byte(max(folder, b.Scope.Value)), Deleted: true} // one begins with the other
 	for {
@@ -108,29 +98,8 @@ func (p *plan) noteSegments(ctx context.Context, b retention.Binding, folder str
 		if next == "" {
 			return nil
 		}
-		if err := p.noteSegments(ctx, b, next, spellings); err != nil {
+		if err := p.noteSegments(ctx, b, next, subject); err != nil {
 			return err
 		}
 	}
-}
-
-// mayMean reports whether a segment is a subject, perhaps followed by blanks or the extension of a file. Those make it
-// another subject, which its writer may not have meant.
-func mayMean(segment, subject string) bool {
-	return segment == subject || strings.TrimSpace(strings.TrimSuffix(segment, path.Ext(segment))) == subject
-}
-
-func (p *plan) noteKeys(ctx context.Context, b retention.Binding, folder string, spellings []string) error {
-	for _, subject := range spellings {
-		for e, err := range p.view.List(ledger.Query{From: []byte(folder + subject), To: []byte(folder + subject + "0"), Deleted: true}) {
-			if err = cmp.Or(err, ctx.Err()); err != nil {
-				return err
-			}
-			k, own := spacedKey{record.SpaceUser, string(e.Key)}, p.facts.KeyBinding(e.Key)
-			if own != nil && *own == b && mayMean(b.SubjectIn(e.Key), subject) && p.written[k] == nil {
-				p.written[k] = map[uint64]bool{}
-			}
-		}
-	}
-	return nil
 }

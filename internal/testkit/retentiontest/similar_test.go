@@ -1,0 +1,74 @@
+package retentiontest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/internal/format/errreason"
+	"graven/record/retention"
+)
+
+func TestAShredIsRefusedBesideASimilarSubject(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		subject, other string
+		similar        bool
+	}{
+		{"ann", "Ann", true},
+		{"Ann", "aNN", true},
+		{"ann", " ann", true},
+		{"ann", "ann\u00a0", true},
+		{"ann", "a\u200bnn", true},
+		{"ann", "\uff41nn", true},
+		{"ann", "ANN.pdf", true},
+		{"ann lee", "Ann Lee", true},
+		{"j\u00e4ger", "JA\u0308GER", true},
+		{"stra\u00dfe", "STRASSE", true},
+		{"ann", "an", false},
+		{"ann", "anna", false},
+		{"ann", "Ann-2", false},
+		{"ann", "Ann.b.c", false},
+		{"ann", "\u00e4nn", false},
+		{"ann", "a nn", false},
+	} {
+		f := withThreeClasses(t)
+		f.Put("p/a\xc3/in no encoding", []byte("v"), "", "")
+		f.bindPrefix("people", "p/", 2)
+		for _, name := range []string{c.subject, c.other, "bob"} {
+			f.Put("p/"+name+"/cv", []byte("v"), "", "")
+		}
+		before := f.Vault.View().Seq()
+		r, err := f.shred(c.subject)
+		if !c.similar {
+			f.Must(err)
+			continue
+		}
+		named := strings.Contains(strings.Join(r.Warnings, "\n"), fmt.Sprintf("similar data subject %+q", c.other))
+		if !errors.Is(err, errreason.StaysReadable) || !named || f.Vault.View().Seq() != before {
+			t.Fatalf("%+v: %+v, %v", c, r, err)
+		}
+		_, err = f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: c.other, Partial: true, Change: By})
+		f.Must(err)
+		_, err = Get(f.Vault.View(), "p/"+c.subject+"/cv")
+		f.Must(err)
+		f.erased("p/"+c.subject+"/cv", f.shreds(c.subject, 1))
+	}
+}
+
+func TestASimilarSubjectIsNotTheSubject(t *testing.T) {
+	t.Parallel()
+	f := withThreeClasses(t)
+	f.bindPrefix("people", "p/", 2)
+	f.Put("p/Ann", []byte("v"), "", "")
+	if _, err := f.shred("ann"); !errors.Is(err, graven.ErrNotFound) || !errors.Is(err, errreason.StaysReadable) {
+		t.Errorf("the shred gives %v", err)
+	}
+	for subject, want := range map[string]bool{"ann": false, "Ann": true} {
+		if has, err := f.Vault.Retention().HasSubject(t.Context(), subject); has != want || err != nil {
+			t.Errorf("%s: %v, %v", subject, has, err)
+		}
+	}
+}
