@@ -20,6 +20,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/util/filename"
 )
 
 // Store is a directory of vaults, owned by one process at a time. It is safe
@@ -86,7 +87,7 @@ func (s *Store) vacant(ctx context.Context) error {
 		case removedName, removingName:
 			return fmt.Errorf("%w, whose vaults were all removed; create a vault in it, or choose another directory", base.ErrStoreExists)
 		}
-		if !vaultdir.IsDriveEntry(e.Name) {
+		if !filename.IsDriveEntry(e.Name) {
 			return fmt.Errorf("%w: it holds %q", base.ErrNotEmpty, e.Name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/storepath"
 	"graven/internal/fsx"
 	"graven/proof"
 )
@@ -17,7 +18,7 @@ const MaxCheckpoint = 1 << 20
 
 // CheckpointSize is the size that the published checkpoint claims, unverified; 0 if there is none.
 func CheckpointSize(dir fsx.Dir) uint64 {
-	b, err := dir.ReadFile("checkpoint", MaxSetAside)
+	b, err := dir.ReadFile(storepath.Checkpoint, MaxSetAside)
 	if err != nil {
 		return 0
 	}
@@ -67,12 +68,12 @@ func ReadCheckpointBy(dir fsx.Dir, vkeys ...string) (proof.Checkpoint, []byte, e
 
 // ReadNote reads the published checkpoint. With an error it may return what stands there.
 func ReadNote(dir fsx.Dir) ([]byte, error) {
-	note, err := dir.ReadFile("checkpoint", MaxCheckpoint)
+	note, err := dir.ReadFile(storepath.Checkpoint, MaxCheckpoint)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("the published checkpoint is missing; restore it from a copy, or run a command that writes to publish a new one: %w", err)
 	}
 	if errors.Is(err, fsx.ErrTooLarge) {
-		if note, err = dir.ReadFile("checkpoint", MaxSetAside); err == nil {
+		if note, err = dir.ReadFile(storepath.Checkpoint, MaxSetAside); err == nil {
 			err = fmt.Errorf("%w: checkpoint: the file has %d bytes, over the limit of %d", base.ErrDamaged, len(note), MaxCheckpoint)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/storepath"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -18,7 +19,7 @@ import (
 // byte by byte, and the checkpoint of its source; it signs nothing
 // (docs/decisions/0016).
 const (
-	MirrorFile   = "meta/host/mirror"   // one line for people; that it is there makes the vault a mirror
+	MirrorFile   = storepath.Mirror     // one line for people; that it is there makes the vault a mirror
 	IncomingFile = "meta/host/incoming" // the checkpoint that the last sync went to
 	ForkFolder   = "meta/host/fork"     // pairs of checkpoints that contradict each other
 	newestFork   = ForkFolder + "/newest.txt"

@@ -3,6 +3,7 @@ package vaultdir
 import (
 	"fmt"
 
+	"graven/internal/format/storepath"
 	"graven/internal/storage/journal"
 )
 
@@ -18,7 +19,7 @@ const (
 	PolicyFile    = "meta/policy/current.json"
 
 	CosignerKey = "meta/keys/priv/cosigner.skey"
-	LogKey      = "meta/keys/priv/log.skey"
+	LogKey      = storepath.LogKey
 	CosignerPub = "meta/keys/pub/cosigner.vkey"
 	LogPub      = "meta/keys/pub/log.vkey"
 
@@ -43,7 +44,7 @@ const (
 
 const (
 	LockFile    = "lock"
-	VaultsName  = "vaults"
+	VaultsName  = storepath.Vaults
 	AsideName   = "aside"    // replicas that were made again, see Retire
 	ClusterName = "cluster"  // what a cluster keeps of this machine
 	SpoolsName  = "incoming" // what has come for mirrors and cannot be applied yet, see spool

@@ -5,9 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"graven/internal/fsx/owner"
+	"graven/internal/util/filename"
 )
 
 // Folder prepares the top folder of a store, a backup or an export. A missing one is created private. An empty one that
@@ -35,7 +35,5 @@ func Folder(path string) error {
 // isEmpty ignores what a file system or a desktop puts into a new folder.
 func isEmpty(path string) bool {
 	entries, err := os.ReadDir(path)
-	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return e.Name() != "lost+found" && !strings.HasPrefix(e.Name(), ".")
-	})
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !filename.IsDriveEntry(e.Name()) })
 }

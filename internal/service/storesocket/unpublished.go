@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/format/storepath"
 	"graven/proof"
 	"graven/record"
 )
@@ -23,10 +24,10 @@ const maxTail = 64 << 10
 // acknowledged write. It also returns when hasWriter is false, because a reader then sees the whole log.
 func AwaitPublished(ctx context.Context, store string, hasWriter func() bool) error {
 	dir := os.DirFS(store)
-	vaults, _ := fs.Glob(dir, "vaults/[^.]*") // the pattern is valid
+	vaults, _ := fs.Glob(dir, storepath.Vaults+"/[^.]*") // the pattern is valid
 	written := make([]uint64, len(vaults))
 	for i, vault := range vaults {
-		if _, err := fs.Stat(dir, path.Join(vault, "meta/host/mirror")); err != nil { // a mirror acknowledges only what it has published
+		if _, err := fs.Stat(dir, path.Join(vault, storepath.Mirror)); err != nil { // a mirror acknowledges only what it has published
 			written[i] = writtenSize(dir, vault)
 		}
 	}
@@ -44,7 +45,7 @@ func AwaitPublished(ctx context.Context, store string, hasWriter func() bool) er
 
 // lags is false for a checkpoint that cannot be read. Opening the vault reports that.
 func lags(dir fs.FS, vault string, size uint64) bool {
-	text, _ := fs.ReadFile(dir, path.Join(vault, "checkpoint"))
+	text, _ := fs.ReadFile(dir, path.Join(vault, storepath.Checkpoint))
 	note, err := proof.ParseNote(text)
 	if err != nil {
 		return false
@@ -55,7 +56,7 @@ func lags(dir fs.FS, vault string, size uint64) bool {
 
 // writtenSize returns the number of records up to the log's last commit line, or 0.
 func writtenSize(dir fs.FS, vault string) uint64 {
-	files, _ := fs.Glob(dir, path.Join(vault, "log/log-*.jsonl"))
+	files, _ := fs.Glob(dir, path.Join(vault, storepath.LogFiles))
 	for _, name := range slices.Backward(files[max(0, len(files)-2):]) { // the newest may still be empty
 		lines := bytes.Split(tailOf(dir, name), []byte("\n"))
 		for _, line := range slices.Backward(lines[:len(lines)-1]) {
