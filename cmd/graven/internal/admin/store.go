@@ -62,7 +62,7 @@ func initCommand(a *cli.App) *cobra.Command {
 			s, err := local.Create(cmd.Context(), a.Conf.Store, graven.CreateOptions{Vault: a.Conf.Vault, Origin: origin}, o)
 			if ifMissing && errors.Is(err, graven.ErrStoreExists) {
 				a.Talk("%s already holds a store; nothing was changed.", a.Conf.Store)
-				return errors.Join(target.CompareStore(cmd.Context(), a), compareRecoveryKey(cmd.Context(), a, to))
+				return cmp.Or(target.CompareStore(cmd.Context(), a), compareRecoveryKey(cmd.Context(), a, to), compareProtections(cmd, a, o, origin))
 			} else if err != nil {
 				return err
 			}
@@ -86,7 +86,7 @@ func initCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringArrayVar(&recoveryKeys, "recovery-key", nil, "file with the public recovery key to which graven backup encrypts the store's keys; can be repeated")
 	cmd.Flags().StringVar(&origin, "origin", "", "public name of the log, its C2SP origin (default graven.local/<vault id>)")
-	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed without changing anything if the store already exists")
+	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed without changing anything if the store already exists, with the vault, origin and keys that are asked for")
 	return cmd
 }
 
@@ -151,6 +151,9 @@ func vaultCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if target.Served(a) {
+				if err := refuseKeysOfServer(cmd, a); err != nil {
+					return err
+				}
 				v, err := target.CreateRemote(cmd.Context(), a, argv[0], origin)
 				if err != nil {
 					return err

@@ -167,6 +167,15 @@ func Ask(ctx context.Context, a *cli.App, what string) (local.Passphrase, error)
 // signerStartsWithin is how long a command waits for a signer that is starting.
 const signerStartsWithin = 2 * time.Second
 
+// AwaitSigner waits briefly until a signer is ready.
+func AwaitSigner(ctx context.Context, remote *signer.Client) error {
+	for end := time.Now().Add(signerStartsWithin); ; time.Sleep(lookEvery) {
+		if err := remote.Ready(); err == nil || time.Now().After(end) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
 // CheckSigner is for a command that creates a vault. It refuses if the signer of the settings is down, or would protect
 // nothing of a vault for which it was asked.
 func CheckSigner(ctx context.Context, a *cli.App, origin string, typed bool) error {
@@ -174,14 +183,8 @@ func CheckSigner(ctx context.Context, a *cli.App, origin string, typed bool) err
 		return nil
 	}
 	remote := signer.NewClient(a.Conf.SignerSocket)
-	for end := time.Now().Add(signerStartsWithin); ; time.Sleep(lookEvery) {
-		err := remote.Ready()
-		if err == nil {
-			break
-		}
-		if time.Now().After(end) || ctx.Err() != nil {
-			return cli.WithHint(err, "Nothing was created. Start the signer with graven signer, or leave out --signer-socket to keep the signing keys in the store.")
-		}
+	if err := AwaitSigner(ctx, remote); err != nil {
+		return cli.WithHint(err, "Nothing was created. Start the signer with graven signer, or leave out --signer-socket to keep the signing keys in the store.")
 	}
 	if origin == "" && !typed { // the setting is for other vaults, until this one hands its log over
 		return nil
