@@ -133,7 +133,7 @@ func (r *Reader) secretAgain(key, text []byte) (*secret, error) {
 	s := &secret{class: t.Class}
 	if t.Subject != 0 {
 		if s.subject = members[t.Place(t.Subject)].Text; t.ByNumber(t.Subject).Typ.Kind == types.Numeric {
-			s.subject = WithoutScale(s.subject)
+			s.subject = subjects.WithoutScale(s.subject)
 		}
 	}
 	return s, nil
