@@ -136,6 +136,9 @@ func (b *planner) kept(o *chained, names []string, at int) (err error) {
 	t, f := &tables.Table{}, &fixed{rows: func() ([][]any, error) { return o.rows, nil }}
 	o.Columns = []*bind.Attribute{}
 	for i, c := range o.change.columns {
+		if returned := o.change.returned; returned != nil {
+			c.Table, c.Place = returned[i].Table, returned[i].Place
+		}
 		t.Columns, f.types = append(t.Columns, tables.Column{Typ: c.Type}), append(f.types, c.Type)
 		o.Columns = append(o.Columns, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: "c" + itoa(i+1), Table: c.Table, Place: c.Place})
 	}

@@ -32,6 +32,7 @@ type change struct {
 
 	statement syntax.Statement
 	selected  []*bind.Attribute      // the columns of an INSERT's query
+	returned  []*bind.Attribute      // those of RETURNING
 	flows     map[*tables.Table]flow // see flowFrom
 
 	conflict  *conflict
@@ -170,6 +171,7 @@ func (b *planner) returningPlan(c *change, items []syntax.Item) error {
 	for _, a := range columns {
 		c.columns = append(c.columns, Column{Name: a.Name, Type: a.Typ})
 	}
+	c.returned = columns
 	c.looks = strings.Contains(text, "SELECT ")
 	c.returning, err = r.plan("SELECT "+orNull(text)+" FROM "+from, columns)
 	b.Params, b.Relations = r.Params, r.Relations
@@ -208,6 +210,9 @@ func (b *planner) list(items []syntax.Item, s *bind.Scope) (text string, columns
 			}
 		}
 		a := &bind.Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1)}
+		if _, named := it.Expr.(*syntax.Column); (named || it.Node != nil) && len(n.Cols) == 1 {
+			a.Table, a.Place = n.Cols[0].Table, n.Cols[0].Place
+		}
 		columns = append(columns, a)
 		if i > 0 {
 			text += ","

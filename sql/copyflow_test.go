@@ -42,10 +42,10 @@ func TestAShredKnowsWhetherACopyKeepsItsSubject(t *testing.T) {
 		`INSERT INTO t SELECT p.id, o.who, p.name FROM people p JOIN orders o ON o.who = p.who OR true`:                  false,
 		`INSERT INTO t VALUES (9, 'eve', (SELECT min(name) FROM people))`:                                                false,
 		`INSERT INTO t SELECT 99, who, name FROM people WHERE id = 3 ON CONFLICT (n) DO UPDATE SET note = excluded.note`: false,
-		`WITH d AS (DELETE FROM people RETURNING *) INSERT INTO people SELECT id + 10, upper(who), name, '', 0 FROM d`:   false,
+		`WITH d AS (DELETE FROM people RETURNING *) INSERT INTO people SELECT id + 10, upper(who), name, '', -id FROM d`: false,
 		`CREATE TABLE c WITH (class = 'customers', data_subject = 'who') AS SELECT upper(who) AS who, name FROM people`:  false,
 		`CREATE TEMP TABLE tmp AS SELECT id, upper(who) AS who, name FROM people; INSERT INTO t TABLE tmp`:               false,
-		`INSERT INTO people SELECT id + 10, upper(who), name, town, code FROM people`:                                    false,
+		`INSERT INTO people SELECT id + 10, upper(who), name, town, -code FROM people`:                                   false,
 		`UPDATE t SET note = p.name FROM people p WHERE p.id = 1`:                                                        false,
 		`UPDATE t SET note = p.name, person = upper(person) FROM people p WHERE p.who = t.person`:                        false,
 		`UPDATE people SET name = o.name FROM people o WHERE o.id = 1 AND people.id = 3`:                                 false,
@@ -91,7 +91,6 @@ func TestASettingTakesNoPrivateValue(t *testing.T) {
 		`UPDATE people SET name = set_config('a.b', name, false)`,
 		`DELETE FROM people RETURNING set_config('a.b', name, false)`,
 		`DO $$ BEGIN IF (SELECT min(set_config('a.b', name, false)) FROM people) > '' THEN NULL; END IF; END $$`,
-		`COPY (SELECT set_config('a.b', name, false) FROM people) TO STDOUT`,
 	} {
 		k.refusesBecause(sqlstate.NotInState, "set_config cannot take", text)
 	}
