@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -84,6 +83,8 @@ func (s *valueSources) visit(node any) (descend bool) {
 			delete(s.before, cte.Name)
 			s.add(cte)
 		}
+	case syntax.FuncRef: // such as t_diff
+		s.add(syntax.TableRef{Name: x.Call.Name, Alias: x.Alias, Columns: x.Columns}, x.Call)
 	case syntax.Column:
 		s.columns = append(s.columns, x.Name)
 	case syntax.Item:
@@ -188,7 +189,7 @@ func (s flowSearch) from(t *tables.Table) flow {
 	return flowSameSubject
 }
 
-// refsTo returns the references to a table or to its history, and counts those in views and functions.
+// refsTo returns the references to a table or to its history, and counts those in views.
 func (s flowSearch) refsTo(t *tables.Table) (refs []syntax.TableRef, hidden int) {
 	p := s.prepared
 	means := func(name syntax.Name) bool {
@@ -216,26 +217,48 @@ func (s flowSearch) subjectSource() (t *tables.Table, column *tables.Column, ali
 	if c.verb == "UPDATE" && i < 0 {
 		return c.table, subject, c.alias
 	}
-	if i < 0 || i >= len(c.selected) {
+	if i < 0 || i >= len(c.selected) || !sameSpelling(c.selected[i].Typ, subject.Typ) {
 		return nil, nil, ""
 	}
-	return s.tableOf(c.selected[i], subject.Typ)
-}
-
-func (s flowSearch) tableOf(a *bind.Attribute, storedAs types.Type) (t *tables.Table, column *tables.Column, alias string) {
+	a, name := c.selected[i], s.selectedName(i)
 	for _, read := range s.prepared.selects {
-		if tableOID(read.Table) != a.Table || a.Place < 1 || a.Place > len(read.Columns) || !sameSpelling(a.Typ, storedAs) {
+		refs, hidden := s.refsTo(read.Table)
+		if len(refs)+hidden != 1 {
 			continue
 		}
-		refs, hidden := s.refsTo(read.Table)
-		if len(refs) == 1 {
+		if column = read.Column(name); tableOID(read.Table) == a.Table && a.Place > 0 && a.Place <= len(read.Columns) {
+			column = &read.Columns[a.Place-1]
+		} else if column == nil || hidden > 0 {
+			continue
+		}
+		if hidden == 0 {
 			alias = refs[0].Alias
 		}
-		if len(refs)+hidden == 1 {
-			return read.Table, &read.Columns[a.Place-1], alias
-		}
+		return read.Table, column, alias
 	}
 	return nil, nil, ""
+}
+
+// selectedName returns the column that an INSERT selects at a place straight from its only table, or "". The binder does
+// not say where the columns of a table's history come from.
+func (s flowSearch) selectedName(place int) string {
+	q, is := s.change.statement.(*syntax.Insert).Query.Body.(*syntax.Select)
+	if !is || len(q.From) != 1 || len(s.refs) != 1 || len(s.refs[0].Columns) > 0 {
+		return ""
+	}
+	switch q.From[0].(type) {
+	case *syntax.TableRef, *syntax.FuncRef:
+	default:
+		return ""
+	}
+	if slices.ContainsFunc(q.Items, func(it syntax.Item) bool { return it.Star }) {
+		if len(q.Items) == 1 {
+			return s.change.selected[place].Name
+		}
+	} else if c, is := q.Items[place].Expr.(*syntax.Column); is {
+		return c.Name.Name
+	}
+	return ""
 }
 
 // sameSpelling reports whether a value of one type is the same data subject in another.

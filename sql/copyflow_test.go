@@ -2,6 +2,7 @@ package sql
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"graven/internal/format/errreason"
@@ -14,6 +15,10 @@ func TestAShredKnowsWhetherACopyKeepsItsSubject(t *testing.T) {
 		`INSERT INTO t SELECT id, who, name FROM people`:                                                              true,
 		`INSERT INTO t (note, person, n) SELECT upper(name), who, id FROM people WHERE id IN (SELECT id FROM people)`: true,
 		`INSERT INTO t SELECT * FROM (SELECT id, who, name FROM people) x`:                                            true,
+		`INSERT INTO people SELECT id + 10, who, name, town, -code FROM people AS OF SYSTEM TIME @`:                   true,
+		`INSERT INTO t SELECT id, who, name FROM graven.people_diff(0, @)`:                                            true,
+		`INSERT INTO t SELECT id, upper(who) AS who, name FROM graven.people_diff(0, @)`:                              false,
+		`INSERT INTO t SELECT id, who, name FROM (SELECT id, upper(who) AS who, name FROM people_history) h`:          false,
 		`INSERT INTO t TABLE v`: true,
 		`INSERT INTO t SELECT id, upper(town), town FROM people WHERE name > ''`:                                         true,
 		`INSERT INTO t SELECT p.id, o.who, p.name FROM people p JOIN orders o ON o.who = p.who AND true`:                 true,
@@ -21,7 +26,7 @@ func TestAShredKnowsWhetherACopyKeepsItsSubject(t *testing.T) {
 		`INSERT INTO t SELECT id, who, max(name) OVER (PARTITION BY who) FROM people`:                                    true,
 		`INSERT INTO t SELECT seq + id + 100, who, name FROM people_history`:                                             true,
 		`WITH d AS (DELETE FROM people RETURNING *) INSERT INTO t SELECT id, who, name FROM d`:                           true,
-		`WITH u AS (UPDATE people SET code = -id RETURNING *) SELECT u.name, p.name FROM u, people p`:                      true,
+		`WITH u AS (UPDATE people SET code = -id RETURNING *) SELECT u.name, p.name FROM u, people p`:                    true,
 		`UPDATE t SET note = p.name FROM people p WHERE p.who = t.person`:                                                true,
 		`UPDATE orders SET item = (SELECT min(name) FROM people p WHERE p.who = orders.who)`:                             true,
 		`UPDATE people SET name = upper(name), id = id + 10 RETURNING name`:                                              true,
@@ -53,20 +58,22 @@ func TestAShredKnowsWhetherACopyKeepsItsSubject(t *testing.T) {
 		`UPDATE people SET who = 's3cr3t-ada' WHERE id = 3`:                                                              false,
 		`UPDATE people SET who = upper(who), id = id + 10 WHERE id = 1`:                                                  false,
 		`INSERT INTO people VALUES (1, 'eve', 'x', 'Ulm', 1) ON CONFLICT (id) DO UPDATE SET who = excluded.who`:          false,
-		`ALTER TABLE people ALTER who TYPE text USING upper(who)`:                                                        false,
+		`DROP VIEW v; ALTER TABLE people ALTER who TYPE text USING upper(who)`:                                           false,
 		`ALTER TABLE people SET (data_subject = 'name')`:                                                                 false,
 	} {
-		k := newSecretKit(t).withPeople()
-		k.must(`CREATE TABLE t (n bigint PRIMARY KEY, person varchar(40), note text) WITH (class = 'customers', data_subject = 'person');
+		t.Run(text, func(t *testing.T) {
+			k := newSecretKit(t).withPeople()
+			k.must(`CREATE TABLE t (n bigint PRIMARY KEY, person varchar(40), note text) WITH (class = 'customers', data_subject = 'person');
 			CREATE TABLE orders (who text, item text) WITH (class = 'customers', data_subject = 'who');
 			INSERT INTO t VALUES (99, 's3cr3t-ada', ''); INSERT INTO orders VALUES ('s3cr3t-ada', 'tea');
 			CREATE VIEW v AS SELECT id, who, name FROM people`)
-		k.must(text)
-		before := k.vault.View().Seq()
-		_, err := Shred(t.Context(), k.vault, erasing("s3cr3t-ada"))
-		if refused := errors.Is(err, errreason.StaysReadable) && k.vault.View().Seq() == before; erasable && err != nil || !erasable && !refused {
-			t.Errorf("after %s\nthe shred gives %v", text, err)
-		}
+			k.must(strings.ReplaceAll(text, "@", itoa(int(k.vault.View().Seq()))))
+			before := k.vault.View().Seq()
+			_, err := Shred(t.Context(), k.vault, erasing("s3cr3t-ada"))
+			if refused := errors.Is(err, errreason.StaysReadable) && k.vault.View().Seq() == before; erasable && err != nil || !erasable && !refused {
+				t.Errorf("the shred gives %v", err)
+			}
+		})
 	}
 }
 
