@@ -34,9 +34,4 @@ func TestInitComparesTheProtectionsOfAnExistingStore(t *testing.T) {
 	s.expect(again+"--store $/far --signer-socket $/s", 0, "nothing was changed")
 	s.expect(again+"--signer-socket $/s", cli.ExitUsage, "the signer has none of its keys")
 	s.expect("GRAVEN_SIGNER_SOCKET=$/s "+again, 0, "nothing was changed") // the setting may be for other vaults
-
-	startServer(t, s.store, "serve", "--listen", "127.0.0.1:0")
-	s.expect("vault create x --passphrase-file $/secret", cli.ExitUsage, "does not protect its keys")
-	s.expect("vault create x --master-key-file $/secret", cli.ExitUsage, "would not protect the new vault")
-	s.expect("vault create x", 0, "")
 }

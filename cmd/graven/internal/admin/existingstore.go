@@ -97,24 +97,3 @@ func compareSigner(ctx context.Context, a *cli.App, v *graven.Vault, master stri
 	return cli.WithHint(cli.Usage("vault %q: the signer has none of its keys, so --signer-socket does not protect it", v.Name()),
 		"Nothing was changed. Leave out --signer-socket, or hand the log over to the signer; see \"graven manual key-devices\".")
 }
-
-// refuseKeysOfServer is for a vault that the store's own server creates, with its own settings. The chosen vault shows
-// whether the server has the passphrase.
-func refuseKeysOfServer(cmd *cobra.Command, a *cli.App) error {
-	if a.Conf.Server != "" {
-		return nil // such flags are refused for every command that makes keys
-	}
-	for _, flag := range []string{"master-key-file", "master-key-command", "signer-socket"} {
-		if cmd.Flags().Changed(flag) {
-			return cli.Usage("--%s would not protect the new vault, because the store's server creates it; give the flag to the server, and leave it out here", flag)
-		}
-	}
-	if !a.Conf.Passphrase().Given() {
-		return nil
-	}
-	o, err := target.WithKeys(cmd.Context(), a, graven.Options{ReadOnly: true})
-	if err != nil {
-		return err
-	}
-	return comparePassphrase(a, o)
-}

@@ -151,9 +151,6 @@ func vaultCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if target.Served(a) {
-				if err := refuseKeysOfServer(cmd, a); err != nil {
-					return err
-				}
 				v, err := target.CreateRemote(cmd.Context(), a, argv[0], origin)
 				if err != nil {
 					return err
