@@ -29,9 +29,6 @@ type boundWay struct {
 	stream     bool          // it writes an event, whose batch is the value
 	command    bool          // it also works without a server
 	slow       bool          // -short leaves it out
-	// undisposable is a known limit: its records keep the default class, whose unencrypted values are never freed.
-	// That also applies to all rows.
-	undisposable bool
 }
 
 var (
@@ -54,8 +51,8 @@ var boundWays = []boundWay{
 	{name: "grpc", of: "grpc", write: byCall, kind: retain.KeyVersion},
 	{name: "grpc_stream", of: "grpc_stream", write: byStream, kind: retain.KeyVersion},
 	{name: "go", of: "grpc", write: byGoClient, kind: retain.KeyVersion, companions: withReason},
-	{name: "python", of: "grpc", write: byPython, kind: retain.KeyVersion, undisposable: true},
-	{name: "typescript", of: "grpc", write: byTypeScript, kind: retain.KeyVersion, undisposable: true, slow: true},
+	{name: "python", of: "grpc", write: byPython, kind: retain.KeyVersion},
+	{name: "typescript", of: "grpc", write: byTypeScript, kind: retain.KeyVersion, slow: true},
 	{name: "s3", of: "s3", write: byS3, kind: retain.KeyVersion, companions: withMetadata},
 	{name: "s3_multipart", of: "s3", write: byMultipart, kind: retain.KeyVersion, companions: withMetadata},
 	{name: "sql", of: "sql", write: bySQLPort, kind: retain.Row},
@@ -64,7 +61,7 @@ var boundWays = []boundWay{
 	{name: "sql_command", of: "sql_command", write: bySQLCommand, kind: retain.Row, companions: withReason, command: true},
 	{name: "create_table_as", of: "sql_command", write: byCreateTableAs, kind: retain.Row, command: true},
 	{name: "load", of: "load", write: byLoad, kind: retain.Row, command: true},
-	{name: "ingest_immudb", of: "ingest", write: byImmudbIngest, kind: retain.KeyVersion, undisposable: true, command: true},
+	{name: "ingest_immudb", of: "ingest", write: byImmudbIngest, kind: retain.KeyVersion, command: true},
 	{name: "ingest_postgres", of: "ingest", write: byPostgresIngest, kind: retain.Row, command: true, slow: true},
 	{name: "events_add", of: "events_command", write: byEventsAdd, kind: retain.KeyVersion, stream: true, command: true},
 	{name: "events_http", of: "events_http", write: shipper(shipByHTTP).writeSample, kind: retain.KeyVersion, stream: true},

@@ -199,7 +199,7 @@ func testRecordedSearch(c *cell) {
 func testEventExpiry(c *cell) {
 	const size = 32 << 10
 	c.admin("retention", "set", boundClass, "--keep", "1s", "--encrypt")
-	c.admin("hold", "place", matter, "--data-subject", "ada", "--reason", "subpoena")
+	c.admin("hold", "place", matter, "--data-subject", "ada", "--future", "--reason", "subpoena")
 	var events []event
 	for _, person := range []string{"ada", "alan", "grace"} {
 		events = append(events, event{person, strings.Repeat("x", size)})

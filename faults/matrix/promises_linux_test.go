@@ -119,19 +119,20 @@ func promiseLocked(r *trial) {
 	})
 }
 
-// restore makes a store from the archive, and from a backup of the keyring that it brings up to date.
-func (r *trial) restore(name string) *graven.View {
+// restore makes a store from the archive, and from a backup of the keyring that it brings up to date. code is the exit code
+// of restoring the keys.
+func (r *trial) restore(name string, code int) *graven.View {
 	store := r.path(r.file(name))
 	r.local(r.t, "--store", store, "--vault", r.vault, "restore", "--ledger-only", r.archiveURL(), "--vkey", r.vkey)
 	if r.encrypted {
 		r.local(r.t, "--store", r.entry.store, "--vault", r.vault, "keyring", "backup", r.file("keys"), "--recovery-key", recoveryFile(r.t, "test.pub"))
-		r.local(r.t, "--store", store, "--vault", r.vault, "keyring", "restore", r.file("keys"), "--recovery-key", recoveryFile(r.t, "test.key"))
+		r.fails(code, "--store", store, "--vault", r.vault, "keyring", "restore", r.file("keys"), "--recovery-key", recoveryFile(r.t, "test.key"))
 	}
 	return r.open(store)
 }
 
 func promiseRestored(r *trial) {
-	restored := r.restore("restored")
+	restored := r.restore("restored", 0)
 	r.each(isStored, func(s *sample) { s.intactIn(restored) })
 }
 
@@ -261,7 +262,7 @@ func promiseErased(r *trial) {
 			must(r.t, err)
 		}
 	}
-	live, restored := r.onDisk(), r.restore("restored-again")
+	live, restored := r.onDisk(), r.restore("restored-again", exitDenied)
 	r.each(isStored, func(s *sample) {
 		if report := reports[s]; len(report.Shredded) == 0 || strings.Contains(fmt.Sprint(report.Warnings), "readable") {
 			s.t.Errorf("the report has %d data keys, and the warnings %q", len(report.Shredded), report.Warnings)
@@ -276,22 +277,14 @@ func promiseErased(r *trial) {
 	})
 }
 
-// promiseDisposed is erasure for a class without encryption. Where it does not hold, the report must say why.
+// promiseDisposed is erasure for a class without encryption.
 func promiseDisposed(r *trial) {
 	r.admin("hold", "release", matter, "--reason", "settled")
-	var report string
 	for _, n := range r.nodes { // only the leader seals open blocks
-		report = r.at(n, "dispose")
+		r.at(n, "dispose")
 	}
 	live := r.onDisk()
-	r.each(isStored, func(s *sample) {
-		if s.way.undisposable || s.way.kind == retain.Row {
-			s.intactIn(live)
-			s.contains(report, "were written in records of the default class")
-		} else {
-			s.erasedIn(live)
-		}
-	})
+	r.each(isStored, func(s *sample) { s.erasedIn(live) })
 }
 
 func promiseVerified(r *trial) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -217,8 +218,9 @@ func pushByCommand(t *testing.T, s *site, e edge) {
 	must(t, err)
 	must(t, os.WriteFile(s.path("edges"), append(list, late.line()...), 0o644))
 	s.local(t, sync(late.name, entry, late)...)
+	asAt := slices.Index(sync(late.name, entry, late), "--as") + 1
 	for _, n := range s.nodes { // a line admits one credential to one mirror
-		c.fails(exitDenied, append(sync(late.name, n, late), "--as", e.name)...)
+		c.fails(exitDenied, slices.Replace(sync(late.name, n, late), asAt, asAt+1, e.name)...)
 	}
 
 	// A file that replaces the list takes effect too, in a tenant by a restart of its worker.

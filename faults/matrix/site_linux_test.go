@@ -127,6 +127,7 @@ func (s *site) newNode(t *testing.T, name string) *node {
 		n.store = s.path(name, "tenants", tenant)
 		n.flags = []string{"--tenants", filepath.Dir(n.store), "--allow-connect", "127.0.0.0/8:*"}
 		must(t, os.MkdirAll(n.store, 0o700))
+		must(t, os.WriteFile(s.path(name, "tenants", ".dispose"), nil, 0o600))
 	}
 	for _, flag := range s.listeners {
 		n.flags = append(n.flags, flag, proctest.Address(t))
