@@ -277,14 +277,22 @@ func promiseErased(r *trial) {
 	})
 }
 
-// promiseDisposed is erasure for a class without encryption.
+// promiseDisposed is erasure for a class without encryption. Rows stay, and the report must say so.
 func promiseDisposed(r *trial) {
 	r.admin("hold", "release", matter, "--reason", "settled")
+	var report string
 	for _, n := range r.nodes { // only the leader seals open blocks
-		r.at(n, "dispose")
+		report = r.at(n, "dispose")
 	}
 	live := r.onDisk()
-	r.each(isStored, func(s *sample) { s.erasedIn(live) })
+	r.each(isStored, func(s *sample) {
+		if s.way.kind == retain.Row {
+			s.intactIn(live)
+			s.contains(report, "are rows of a table")
+		} else {
+			s.erasedIn(live)
+		}
+	})
 }
 
 func promiseVerified(r *trial) {

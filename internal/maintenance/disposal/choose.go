@@ -18,7 +18,7 @@ func (s *survey) sort() ([]*surveyed, error) {
 		case b.held:
 			s.keep(b, retention.KeptHeld, retain.Retained("one of its values", r.Rules).Text)
 		case b.bound != "":
-			s.keep(b, retention.KeptOpen, fmt.Sprintf("its expired values of class %q are not encrypted, and were written in records of the default class %q, which cannot be closed", b.bound, r.Class))
+			s.keep(b, retention.KeptOpen, fmt.Sprintf("its expired values of class %q are not encrypted, and are rows of a table, or are in blocks of class %q although their own class keeps its expired clear text", b.bound, r.Class))
 		case b.open:
 			s.keep(b, retention.KeptOpen, fmt.Sprintf("its values are not encrypted, and class %q is not closed", r.Class))
 		case b.shared && r.Values == 1:
