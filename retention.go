@@ -7,7 +7,6 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
@@ -206,26 +205,9 @@ func (k *Keyring) Describe() (retention.Keyring, error) {
 	return keys.Describe()
 }
 
-// Backup copies the keyring to a disk, into a folder named after the vault's id, and remembers that under a name. An
-// earlier backup there is brought up to date, and so loses the keys that were shredded since. The master key is
-// protected in the backup as it is in the vault. It also works on a vault that another process is writing. If the
-// keyring lacks keys that the ledger uses, it copies the others, and the error is [ErrNoKey].
-func (k *Keyring) Backup(ctx context.Context, to Disk, name string) (retention.KeyringBackup, error) {
-	keys, now := k.engine()
-	lacking, err := keys.Lacking()
-	if err != nil {
-		return retention.KeyringBackup{}, err
-	}
-	done, err := keys.Backup(ctx, to, name, now)
-	if err == nil && lacking > 0 {
-		err = errreason.KeyringIncomplete.Errorf("%w: the backup is incomplete, because the keyring has lost %d of its files; restore them from an earlier backup", ErrNoKey, lacking)
-	}
-	return done, err
-}
-
-// Restore adds the files of a backup that the keyring lacks, or that are damaged in it, and returns their number. Keys
-// that the ledger has shredded are left out. It also works on a restored vault and on a mirror. No other process may be
-// writing the vault. [Vault.Warnings] names shred marks of the backup that were refused.
+// Restore reads a copy of a keyring that uses no recovery key. It adds the files that the keyring lacks, or that are damaged
+// in it, and returns their number. Keys that the ledger has shredded are left out. It also works on a restored vault and on
+// a mirror. No other process may be writing the vault. [Vault.Warnings] names shred marks of the backup that were refused.
 func (k *Keyring) Restore(ctx context.Context, from Disk, name string) (added int, err error) {
 	keys, now := k.engine()
 	return keys.Restore(ctx, from, name, now)
