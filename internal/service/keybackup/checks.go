@@ -19,9 +19,9 @@ import (
 
 // This file has the questions that a command asks before it reports success, or before it writes anything.
 
-// Unsaved names the keys of a vault that no recorded backup has and no signer holds, or returns "". signingCopied says
+// Unsaved names the keys of a vault that no key backup has and no signer holds, or returns "". signingCopied says
 // that the ledger's backup has the files of the signing keys. A mirror needs no keys.
-func Unsaved(v *graven.Vault, signingCopied bool) (string, error) {
+func Unsaved(ctx context.Context, v *graven.Vault, signingCopied bool) (string, error) {
 	e := (*vault.Vault)(v)
 	if e.Mirror() != "" {
 		return "", nil
@@ -34,12 +34,13 @@ func Unsaved(v *graven.Vault, signingCopied bool) (string, error) {
 	_, noKeyring := keys.PseudonymKey()
 	lost := noKeyring == nil && ring.Files == 0
 	_, signing := recovery.SigningKeys(v)
-	if signing = signing || signingCopied; !signing {
+	signingGone, dataGone := Vanished(ctx, v, nil, OpenRecorded)
+	if signing = signing && !signingGone || signingCopied; !signing {
 		if signing, err = held(e, v.VKeys()[0]); err != nil {
 			return "", err
 		}
 	}
-	return NameKeys(!signing, ring.Unbacked > 0 || lost), nil
+	return NameKeys(!signing, ring.Unbacked > 0 || lost || dataGone), nil
 }
 
 // CanSign reports whether a vault has a file for the log's signing key, or a signer that holds the key.
@@ -73,37 +74,6 @@ func CheckRecipients(ctx context.Context, v *graven.Vault, place Place, to Recip
 
 // ErrTestCopy refuses a store that would continue the backup of another, which could then no longer use it.
 var ErrTestCopy = fmt.Errorf("%w: the backup belongs to another copy of this store", graven.ErrConflict)
-
-// CheckSuccessor returns [ErrTestCopy] if a vault may be a test copy of the one whose keys are in a place. That is so
-// if the owner's folder still holds the vault. It is also so if the vault was adopted after the ledger's backup reached
-// backedUp records, unless the owner's folder is known to be gone. With 0 for backedUp, only the first counts.
-func CheckSuccessor(ctx context.Context, v *graven.Vault, place Place, backedUp uint64) error {
-	s := newSaver(v, place, Recipients{})
-	f, _ := s.read(ctx, datakeys.OwnerFile) // the backup reports a place that cannot be read
-	o := ownerOf(f)
-	if o.Line == "" && backedUp == 0 {
-		return nil
-	}
-	me, err := s.keys.History()
-	if err != nil || me.Passive { // which adds no records of its own
-		return err
-	}
-	elsewhere := o.Seat.Folder != "" && me.Seat.Folder != "" && o.Seat.Folder != me.Seat.Folder && !(me.Is(o.Writer) && me.Inode == o.Inode)
-	if elsewhere && !o.Passive && HoldsVault(o.Seat.Folder, s.vault) {
-		return fmt.Errorf("%w, in %s", ErrTestCopy, o.Seat.Folder)
-	}
-	adopted := backedUp > 0 && me.Epoch > 0 && me.Epochs[me.Epoch].Start >= backedUp
-	if ownerIsGone := o.Seat.Folder != "" && o.Seat.Mounts == me.Seat.Mounts; adopted && !ownerIsGone && !me.Is(o.Writer) && !o.Passive {
-		return fmt.Errorf("%w, from which this one was restored", ErrTestCopy)
-	}
-	return nil
-}
-
-// OwnersFolder returns the folder of the copy that owns a vault's keys in a place, or "" if that is unknown.
-func OwnersFolder(ctx context.Context, place Place, id string) string {
-	f, _ := vaultFiles{place, id}.read(ctx, datakeys.OwnerFile) // the backup reports a place that cannot be read
-	return ownerOf(f).Seat.Folder
-}
 
 // HoldsVault reports whether a directory has the vault with an id, and may write to it.
 func HoldsVault(dir, id string) bool {

@@ -34,25 +34,39 @@ func TestARotationDirectlyAfterTheCopiedLedger(t *testing.T) {
 
 func TestUnsavedKeys(t *testing.T) {
 	f := newFixture(t)
+	place := must(Open(t.TempDir(), nil))
+	save := func() { must(Save(f.ctx, f.Vault, place, f.to)) }
 	expect := func(signingCopied bool, want string) {
 		t.Helper()
-		if got := must(Unsaved(f.Vault, signingCopied)); got != want {
+		if got := must(Unsaved(f.ctx, f.Vault, signingCopied)); got != want {
 			t.Errorf("the unsaved keys are %q, expected %q", got, want)
 		}
 	}
 	expect(false, "data keys and signing keys")
 	expect(true, "data keys")
-	f.save()
+	save()
 	expect(false, "")
+	for pattern, want := range map[string]string{"data/*": "data keys", "signing/*": "signing keys", "state": "data keys and signing keys", "..": "data keys and signing keys"} {
+		f.Must(os.RemoveAll(must(filepath.Glob(filepath.Join(place.String(), f.Vault.ID().String(), pattern)))[0]))
+		if pattern == "signing/*" { // the first may have been the cosigner's
+			f.Must(os.RemoveAll(filepath.Join(place.String(), f.Vault.ID().String(), "signing")))
+		}
+		expect(false, want)
+		if signing, data := Vanished(f.ctx, f.Vault, nil, func(string) Place { return nil }); signing || data {
+			t.Errorf("without %s, a place that cannot be reached has lost signing keys %v, data keys %v", pattern, signing, data)
+		}
+		save()
+		expect(false, "")
+	}
 	must(f.Vault.Rotate(f.ctx))
 	expect(false, "signing keys")
-	f.save()
+	save()
 	f.Reopen() // a run of the process begins a file of its own
 	f.add("dan")
 	expect(false, "data keys")
 
 	// A vault without its keyring has nothing unsaved to count, but its values are lost.
-	if got := must(Unsaved(f.ledgerCopy(graven.Options{}).Vault, true)); got != "data keys" {
+	if got := must(Unsaved(f.ctx, f.ledgerCopy(graven.Options{}).Vault, true)); got != "data keys" {
 		t.Errorf("without a keyring, the unsaved keys are %q", got)
 	}
 }

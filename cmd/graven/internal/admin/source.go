@@ -130,7 +130,7 @@ func (l *storeSource) send(ctx context.Context, name string, use func(graven.Bac
 
 func (l *storeSource) unsavedKeys(ctx context.Context, name string, signingCopied bool) (kinds string, err error) {
 	err = withReader(ctx, l.a, target.ForReading(l.a, l.options), name, func(v *graven.Vault) error {
-		kinds, err = keybackup.Unsaved(v, signingCopied)
+		kinds, err = keybackup.Unsaved(ctx, v, signingCopied)
 		return err
 	})
 	return kinds, err
