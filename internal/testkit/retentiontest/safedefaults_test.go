@@ -205,7 +205,7 @@ func TestAVerifierLetsALaterValueExpire(t *testing.T) {
 	t.Parallel()
 	f, ctx := New(t, graven.Options{}), t.Context()
 	f.SetClass(retention.Class{Name: "papers", Keep: retention.Period{Seconds: 60}, Mode: retention.Compliance, Encrypt: true, FromEvent: true})
-	f.recorded(f.Vault.Retention().Event(ctx, underPrefix("a/"), counsel))
+	f.recorded(f.Vault.Retention().Event(ctx, underPrefix("a/"), By))
 	f.putAlone("a/1")
 	f.Clock.Pass(time.Hour)
 	log := (*vault.Vault)(f.Vault).View().Facts().(retain.VaultLog)
