@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/retain"
 	"graven/internal/util/typo"
 	"graven/record"
 	"graven/record/retention"
@@ -62,6 +63,9 @@ func (f *fitting) bind(ctx context.Context, b retention.Binding) (seq uint64, wa
 			}
 			rebinds = rebinds || present.Scope.Kind != ""
 		}
+	}
+	if retain.IsRehearsal(ctx) {
+		return 0, nil, nil
 	}
 	if rebinds {
 		// The present binding may forbid the change. A crash between the steps leaves tables that take no rows.
