@@ -64,6 +64,14 @@ func CreateFolder(dir string) (*Folder, error) {
 	return f, nil
 }
 
+// Sub prepares a folder inside f for one of several packages. Commit it before f, which moves them all into place.
+func (f *Folder) Sub(name string) (*Folder, error) {
+	if !filepath.IsLocal(name) {
+		return nil, &fs.PathError{Op: "mkdir", Path: name, Err: fs.ErrInvalid}
+	}
+	return CreateFolder(filepath.Join(f.staging, name))
+}
+
 func existsEmpty(dir string) (bool, error) {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return false, nil

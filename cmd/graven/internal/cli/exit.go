@@ -140,7 +140,7 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		if advised := (*advisedError)(nil); errors.As(err, &advised) {
 			hint = advised.hint
 		}
-		a.owner(err).Talk("graven: %s\n%s", a.Line(err.Error()), hint)
+		a.owner(err).Talk("graven: %s\n%s", a.Line(strings.ReplaceAll(err.Error(), "\n", "; ")), hint)
 		a.explainExposed(err)
 		return ExitUsage
 	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):

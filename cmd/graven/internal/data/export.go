@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -55,7 +54,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"--data-subject writes every version of that subject's keys, appended values and rows with their\n" +
 			"trail, and lists the versions of those keys that are not the subject's. Proofs can name other keys,\n" +
 			"so they are added only with --audit-package. --all-vaults writes a folder DIR/VAULT for each vault\n" +
-			"that has the subject. A matter with holds in other vaults requires --all-vaults or --vault.",
+			"that has the subject, or none if one fails. A matter with holds in other vaults requires\n" +
+			"--all-vaults or --vault.",
 		Example: "  graven export /tmp/then --prefix documents/ --at 2026-11-21\n  graven export /var/www/log --tlog\n  graven export handover --audit-package --prefix trades/",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) (err error) {
@@ -69,11 +69,6 @@ func exportCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("--tlog writes the entire current log and cannot be used with --since or --until")
 			}
 			warnIfArchiveName(a, argv[0], prefix, at, audit.enabled || audit.subject != "" || tlog)
-			if audit.allVaults {
-				return target.InEachVault(cmd.Context(), a, func(a *cli.App) error {
-					return exportPackage(cmd.Context(), a, filepath.Join(argv[0], a.Conf.Vault), prefix, at, &audit)
-				})
-			}
 			if audit.enabled || audit.subject != "" {
 				return exportPackage(cmd.Context(), a, argv[0], prefix, at, &audit)
 			}

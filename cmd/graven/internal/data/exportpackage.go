@@ -108,32 +108,66 @@ func (r *packageRequest) resolve(a *cli.App, w target.View) (err error) {
 	return nil
 }
 
+// exportPackage writes the package of the chosen vault, or with --all-vaults one for each vault. DIR gets all or none.
 func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *packageFlags) (err error) {
-	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog, Dates: p.dates, OwnDates: p.ownDates}, at: at, subject: p.subject, partial: p.partial}
-	if r.selection.Prefix, err = cli.ParsePrefix(prefix); err != nil {
-		return err
-	}
-	if err := r.selection.Check(); err != nil {
-		return cli.Usage("%w", err)
-	}
-	if err := refusePartOfMatter(ctx, a, p); err != nil {
-		return err
-	}
-	if r.selection.Prefix, err = storedSpelling(ctx, a, prefix, r.selection.Prefix); err != nil {
-		return err
-	}
-	r.options = export.Options{Unsigned: p.unsigned || !p.enabled}
-	if p.subject != "" {
-		if err := refuseIncomplete(ctx, a, p); err != nil {
+	var results []func() error // they are printed when the folder is in place
+	write := func(a *cli.App, dir string, create func() (*export.Folder, error)) error {
+		r, err := p.request(ctx, a, prefix, at)
+		if err != nil {
 			return err
 		}
+		report, err := createPackage(ctx, a, create, r, p.enabled)
+		if err == nil {
+			results = append(results, func() error { return printPackage(a, dir, report, !r.options.Unsigned, p.enabled) })
+		}
+		return err
 	}
-	report, err := createPackage(ctx, a, dir, r, p.enabled)
+	if !p.allVaults {
+		err = write(a, dir, newFolder(dir))
+	} else {
+		err = exportEachVault(ctx, a, dir, write)
+	}
+	for i := 0; err == nil && i < len(results); i++ {
+		err = results[i]()
+	}
+	return err
+}
+
+func exportEachVault(ctx context.Context, a *cli.App, dir string, write func(in *cli.App, dir string, create func() (*export.Folder, error)) error) (err error) {
+	all, err := newFolder(dir)()
 	if err != nil {
 		return err
 	}
-	warnOfKeptOmissions(ctx, a, report)
-	return printPackage(a, dir, report, !r.options.Unsigned, p.enabled)
+	defer func() { err = errors.Join(err, all.Abort()) }()
+	err = target.InEachVault(ctx, a, func(in *cli.App) error {
+		return write(in, filepath.Join(dir, in.Conf.Vault), func() (*export.Folder, error) { return all.Sub(in.Conf.Vault) })
+	})
+	if err != nil {
+		return fmt.Errorf("nothing was exported: %w", err)
+	}
+	return all.Commit()
+}
+
+// request refuses a package that would lack a part of its matter or its data subject.
+func (p *packageFlags) request(ctx context.Context, a *cli.App, prefix, at string) (_ *packageRequest, err error) {
+	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog, Dates: p.dates, OwnDates: p.ownDates}, at: at, subject: p.subject, partial: p.partial}
+	if r.selection.Prefix, err = cli.ParsePrefix(prefix); err != nil {
+		return nil, err
+	}
+	if err := r.selection.Check(); err != nil {
+		return nil, cli.Usage("%w", err)
+	}
+	if err := refusePartOfMatter(ctx, a, p); err != nil {
+		return nil, err
+	}
+	if r.selection.Prefix, err = storedSpelling(ctx, a, prefix, r.selection.Prefix); err != nil {
+		return nil, err
+	}
+	r.options = export.Options{Unsigned: p.unsigned || !p.enabled}
+	if p.subject != "" {
+		err = refuseIncomplete(ctx, a, p)
+	}
+	return r, err
 }
 
 // refusePartOfMatter refuses the package of one vault for a matter that may have holds in others, unless the user has chosen it.
@@ -157,7 +191,7 @@ func ProveSearch(ctx context.Context, a *cli.App, dir string, s pack.Selection, 
 		return cli.Usage("%w", err)
 	}
 	r := &packageRequest{selection: s, at: strconv.FormatUint(at, 10), options: export.Options{Unsigned: unsigned}}
-	if _, err := createPackage(ctx, a, dir, r, true); err != nil {
+	if _, err := createPackage(ctx, a, newFolder(dir), r, true); err != nil {
 		return err
 	}
 	a.Talk("The proof is in %s. It contains all events of these hours, and the matches in matches.jsonl. Check it with: graven verify %s --vkey @FILE",
@@ -165,18 +199,25 @@ func ProveSearch(ctx context.Context, a *cli.App, dir string, s pack.Selection, 
 	return nil
 }
 
+// newFolder returns the function that prepares DIR.
+func newFolder(dir string) func() (*export.Folder, error) {
+	return func() (*export.Folder, error) {
+		if dir == "" {
+			return nil, cli.Usage("DIR is empty")
+		}
+		if err := cli.Outside("DIR", dir); err != nil {
+			return nil, err
+		}
+		if around := packageAround(dir); around != "" {
+			return nil, cli.Usage("DIR %s is in the audit package %s, which would no longer verify; choose a location outside it", dir, around)
+		}
+		return export.CreateFolder(dir)
+	}
+}
+
 // createPackage writes a new folder completely or not at all.
-func createPackage(ctx context.Context, a *cli.App, dir string, r *packageRequest, proofs bool) (report *pack.Report, err error) {
-	if dir == "" {
-		return nil, cli.Usage("DIR is empty")
-	}
-	if err := cli.Outside("DIR", dir); err != nil {
-		return nil, err
-	}
-	if around := packageAround(dir); around != "" {
-		return nil, cli.Usage("DIR %s is in the audit package %s, which would no longer verify; choose a location outside it", dir, around)
-	}
-	folder, err := export.CreateFolder(dir)
+func createPackage(ctx context.Context, a *cli.App, create func() (*export.Folder, error), r *packageRequest, proofs bool) (report *pack.Report, err error) {
+	folder, err := create()
 	if err != nil {
 		return nil, err
 	}

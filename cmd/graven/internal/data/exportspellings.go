@@ -11,15 +11,12 @@ import (
 	"strings"
 
 	"graven"
-	"graven/audit/pack"
-	"graven/audit/pack/export"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/spelling"
 	"graven/internal/service/ruleadvice"
-	"graven/record/retention"
 )
 
 // spellingsOf returns the spellings of a prefix that some key has, or else the prefix itself. typed is the flag's value.
@@ -87,46 +84,4 @@ func storedSpelling(ctx context.Context, a *cli.App, typed string, prefix []byte
 		return nil
 	})
 	return stored, err
-}
-
-// warnOfSpellings leaves out the spellings that the export selects too.
-func warnOfSpellings(a *cli.App, w target.View, prefix string, selected ...string) {
-	others, err := target.OtherSpellings(w, prefix)
-	if err != nil {
-		a.Talk("warning: keys that look like %s but have another Unicode spelling are left out, and were not searched for: %s", cli.FormatKey([]byte(prefix)), cli.OneLine(err.Error()))
-	}
-	for _, other := range slices.DeleteFunc(others, func(other string) bool { return slices.Contains(selected, other) }) {
-		a.Talk("warning: left out the keys that begin with another Unicode spelling of %s; export them too, with --prefix %s", cli.FormatKey([]byte(prefix)), target.ExactPrefix(other))
-	}
-}
-
-// warnOfKeptOmissions names what a package leaves out, although its matter holds it. A server before
-// release 0.5.0 leaves out what a hold keeps in another spelling, or by a file's own date.
-func warnOfKeptOmissions(ctx context.Context, a *cli.App, r *pack.Report) {
-	matter := r.Selection.Hold
-	if matter == "" || a.Conf.Server == "" || slices.Contains(r.Notes, export.RespelledNote) || slices.Contains(r.Notes, export.OwnDatesNote) {
-		return
-	}
-	err := target.WithLedger(ctx, a, true, func(v target.Ledger) error {
-		holds, err := v.Retention().Holds(ctx, r.Position)
-		var names []string
-		hasDates := false
-		for _, h := range slices.DeleteFunc(holds, func(h retention.Hold) bool { return h.Matter != matter }) {
-			if s, dates := h.Scope.Dates(); !dates.IsZero() {
-				hasDates = true
-			} else if s.Kind == retention.OfPrefix || s.Kind == retention.OfKey {
-				names = append(names, s.Value)
-			}
-		}
-		if hasDates {
-			a.Talk("note: no file is in the package because of its own date; if you expect some, check that the server has release 0.5.0 or later")
-		}
-		for _, name := range names {
-			warnOfSpellings(a, v.View(), name, names...)
-		}
-		return err
-	})
-	if err != nil {
-		a.Talk("warning: keys with another Unicode spelling may be left out, and were not searched for: %s", cli.OneLine(err.Error()))
-	}
 }

@@ -244,9 +244,8 @@ func firstKey(ctx context.Context, a *cli.App, o client.Options, settled string)
 	case !a.Conf.TrustFirstKey:
 		return "", cli.WithHint(
 			errreason.With(cli.Usage("vault %q of %s: the log's verifier key is not known yet", a.Conf.Vault, a.Conf.Server), errreason.UnknownLogKey),
-			"Run graven key --store STORE --vault "+a.Conf.Vault+" on the server's machine to print it, then pass it once with "+a.Conf.KeyFlag()+" VKEY or @FILE.\n"+
-				"One file can list the keys of several vaults. "+
-				"Or use --trust-first-key to accept, without verification, the key that the server reports now.",
+			"Run graven key --store STORE --vault "+a.Conf.Vault+" on the server's machine to print it, then pass it once with "+a.Conf.KeyFlag()+" VKEY or @FILE. The file can list the keys of several vaults.\n"+
+				"To accept the key that the server reports now, without verification, add --trust-first-key.",
 		)
 	}
 	key, err := reportedKey(ctx, a, o)

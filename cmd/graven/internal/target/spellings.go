@@ -3,9 +3,9 @@ package target
 import (
 	"encoding/base64"
 
-	"graven"
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/spelling"
+	"graven/internal/service/ruleadvice"
 )
 
 // OtherSpellings returns the other Unicode spellings of a prefix with which some key begins, deleted keys included. The
@@ -14,12 +14,7 @@ func OtherSpellings(w View, prefix string) ([]string, error) {
 	if spelling.Usual(prefix) == "" { // a server would record the search as reads, and nobody types the rare twins of other names
 		return nil, nil
 	}
-	return spelling.Others(prefix, func(start string) (bool, error) {
-		for _, err := range w.List(graven.Query{Prefix: []byte(start), Limit: 1, Deleted: true}) {
-			return true, err
-		}
-		return false, nil
-	})
+	return spelling.Others(prefix, ruleadvice.Keys(w.List).Begins)
 }
 
 // ExactPrefix returns a prefix as a command line takes it, in a form whose spelling survives copying.

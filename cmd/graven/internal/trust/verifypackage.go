@@ -45,6 +45,10 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 		return err
 	}
 	if isFolder(name) && !looksLikePackage(os.DirFS(name)) {
+		if commands := verifyEachPackage(name); commands != "" {
+			return cli.WithHint(cli.Usage("%s is not an audit package, but has packages in its folders", name),
+				"Verify each with the key of its vault:"+commands)
+		}
 		return cli.WithHint(cli.Usage("%s is a directory, but not an audit package: it has no %s", name, pack.ReportFile),
 			"Give a proof file, or a folder from graven export --audit-package. To verify a store, use graven check.")
 	}
@@ -64,6 +68,17 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 		err = cli.WithHint(err, "The folder has no proofs. An export with --data-subject gets them only with --audit-package.")
 	}
 	return announceFailure(a, err)
+}
+
+// verifyEachPackage returns a line with a command for each package in a folder that export --all-vaults may have written.
+func verifyEachPackage(dir string) (commands string) {
+	entries, _ := os.ReadDir(dir) // without them, the caller gives general advice
+	for _, e := range entries {
+		if sub := filepath.Join(dir, e.Name()); e.IsDir() && looksLikePackage(os.DirFS(sub)) {
+			commands += "\n  graven verify " + cli.Quote(cli.OneLine(sub)) + " --vkey @FILE"
+		}
+	}
+	return commands
 }
 
 // announceFailure gives a person a headline if err is a verdict on the package. It returns err.
