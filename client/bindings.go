@@ -22,13 +22,13 @@ func (r *Retention) Bind(ctx context.Context, b retention.Binding, by retention.
 		return 0, fmt.Errorf("client: %w", err)
 	}
 	binds := putsNote(named(retain.BindKey(b.Scope)), retain.Note{Binding: &b, Reason: by.Reason})
-	return r.put(expectScoped(ctx, b.Scope, binds, overrides(by)), "bindings", retentionwire.BindingChange{Binding: b, Change: by}, binds)
+	return r.put(expectScoped(ctx, b.Scope, binds, overrides(by)), "bindings", retentionwire.BindingChange{Binding: b, Change: by, DryRun: retain.IsRehearsal(ctx)}, binds)
 }
 
 // Unbind removes the binding of a scope. Stored values keep their class.
 func (r *Retention) Unbind(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
 	unbinds := signedwire.Writes(retain.BindKey(s), nil)
-	q := retentionwire.BindingChange{Binding: retention.Binding{Scope: s}, Change: by, Remove: true}
+	q := retentionwire.BindingChange{Binding: retention.Binding{Scope: s}, Change: by, Remove: true, DryRun: retain.IsRehearsal(ctx)}
 	return r.put(signedwire.ExpectOnly(ctx, unbinds, overrides(by)), "bindings", q, unbinds)
 }
 
@@ -57,7 +57,7 @@ func (r *Retention) put(ctx context.Context, route string, request any, expected
 		return 0, err
 	}
 	var answer struct{ Seq uint64 }
-	if err := r.c.callJSON(signedwire.ExpectOnly(ctx, expected...), http.MethodPut, "/retention/"+r.c.vault+"/"+route, body, &answer); err != nil {
+	if err := r.c.callJSON(signedwire.ExpectOnly(ctx, expected...), http.MethodPut, "/retention/"+r.c.vault+"/"+route, body, &answer); err != nil || retain.IsRehearsal(ctx) {
 		return 0, err
 	}
 	return r.proveChange(ctx, answer.Seq, known, expected)

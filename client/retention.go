@@ -161,16 +161,17 @@ func (r *Retention) SetClass(ctx context.Context, c retention.Class, by retentio
 	return change(ctx, r, r.changes.SetClass, q, class)
 }
 
-// Extend keeps the values of a scope at least until a time.
+// Extend keeps the values of a scope at least until a time. It covers other vaults as [Retention.PlaceHold] does.
 func (r *Retention) Extend(ctx context.Context, s retention.Scope, until time.Time, by retention.Change) (uint64, error) {
 	q := &ledgerpb.ExtendRetentionRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Until: timestamppb.New(until), Reason: by.Reason, Future: by.Future}
+	q.OneVault, q.DryRun = by.OneVault, retain.IsRehearsal(ctx)
 	fact := putsNote(scoped(retain.UntilPrefix, s), retain.Note{Until: until, Reason: by.Reason})
 	return change(expectScoped(ctx, s, fact), r, r.changes.ExtendRetention, q, fact)
 }
 
 // Event starts the periods that wait for an event, for the values of a scope.
 func (r *Retention) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
-	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason}
+	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason, DryRun: retain.IsRehearsal(ctx)}
 	fact := putsNote(scoped(retain.EventPrefix, s), retain.Note{Reason: by.Reason})
 	reopening := putsNote(scoped(retain.ReopenPrefix, s), retain.Note{Reason: by.Reason}) // precedes a scope's next event
 	return change(signedwire.WithPrelude(expectScoped(ctx, s, fact, reopening), reopening), r, r.changes.RecordEvent, q, fact)
@@ -180,12 +181,13 @@ var _ retention.Reopener = (*Retention)(nil)
 
 // Reopen makes the values of a scope that were written since its last event, and those that follow, wait for the next event.
 func (r *Retention) Reopen(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
-	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason, Reopen: true}
+	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason, Reopen: true, DryRun: retain.IsRehearsal(ctx)}
 	fact := putsNote(scoped(retain.ReopenPrefix, s), retain.Note{Reason: by.Reason})
 	return change(expectScoped(ctx, s, fact), r, r.changes.RecordEvent, q, fact)
 }
 
-// PlaceHold keeps the values of a scope until the matter is released.
+// PlaceHold keeps the values of a scope until the matter is released. For a data subject, the server does the same in its
+// other vaults that have the subject, unless [retention.Change.OneVault] is set. Only this vault's record is proven.
 func (r *Retention) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
 	seq, _, err := r.PlaceHoldWithWarnings(ctx, matter, s, by)
 	return seq, err
@@ -202,6 +204,7 @@ func (r *Retention) PlaceHoldWithWarnings(ctx context.Context, matter string, s 
 		return a, err
 	}
 	q := &ledgerpb.PlaceHoldRequest{Vault: r.c.vault, Matter: matter, Scope: retentionwire.Scope(s), Reason: by.Reason, Future: by.Future}
+	q.OneVault, q.DryRun = by.OneVault, retain.IsRehearsal(ctx)
 	fact := putsNote(scoped(retain.HoldPrefix+matter+"/", s), retain.Note{Reason: by.Reason})
 	seq, err = change(expectScoped(ctx, s, fact), r, send, q, fact)
 	return seq, warnings, err
@@ -209,7 +212,7 @@ func (r *Retention) PlaceHoldWithWarnings(ctx context.Context, matter string, s 
 
 // ReleaseHold ends a matter's hold on one scope, or on all its scopes if s is nil.
 func (r *Retention) ReleaseHold(ctx context.Context, matter string, s *retention.Scope, by retention.Change) (uint64, error) {
-	q := &ledgerpb.ReleaseHoldRequest{Vault: r.c.vault, Matter: matter, Reason: by.Reason}
+	q := &ledgerpb.ReleaseHoldRequest{Vault: r.c.vault, Matter: matter, Reason: by.Reason, DryRun: retain.IsRehearsal(ctx)}
 	prefix := retain.HoldPrefix + matter + "/"
 	released := func(key string) bool { return strings.HasPrefix(key, prefix) }
 	if s != nil {
@@ -234,10 +237,9 @@ func change[Request any](ctx context.Context, r *Retention, send func(context.Co
 		return 0, err
 	}
 	a, err := send(signedwire.ExpectOnly(ctx, expected...), connect.NewRequest(q))
-	if err != nil {
+	if err != nil || retain.IsRehearsal(ctx) {
 		return 0, err
 	}
-	retentionwire.PassWarningsOn(ctx, a.Header())
 	return r.proveChange(ctx, a.Msg.Seq, known, expected)
 }
 

@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path"
 
 	"graven"
 	"graven/internal/service/othervaults"
-	"graven/internal/service/retentionwire"
 	"graven/reads"
 	"graven/record/retention"
 	"graven/server/internal/routes"
-	"graven/server/ledgerpb"
 )
 
 // searchOthers is [othervaults.Search.Annotate] for a request.
@@ -21,21 +18,6 @@ func (s *Server) searchOthers(ctx context.Context, v *graven.Vault, subject stri
 		err = search.Annotate(ctx, v.Name(), subject, report, err)
 	})
 	return err
-}
-
-// warnOfOthers names the other vaults of the data subject that a change is about, if any.
-func (s *Server) warnOfOthers(ctx context.Context, v *graven.Vault, m changeRequest) {
-	scoped, has := m.(interface{ GetScope() *ledgerpb.Scope })
-	if !has || scoped.GetScope() == nil {
-		return
-	}
-	scope := retentionwire.FromScope(scoped.GetScope())
-	if inner, _ := scope.Dates(); inner.Kind != retention.OfDataSubject {
-		return
-	}
-	s.withOthers(ctx, v, path.Base(bodyOf(ctx).request.URL.Path), func(searching context.Context, search othervaults.Search) {
-		warnCaller(ctx, search.Uncovered(searching, v.Name(), scope)...)
-	})
 }
 
 // withOthers calls use with the vaults that the caller administers. A tenant's store has only its own. how names the

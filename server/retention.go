@@ -116,8 +116,10 @@ func (l *retentionService) changeVault(ctx context.Context, m changeRequest, app
 	if err != nil {
 		return 0, &changeError{error: err}
 	}
+	if seq == 0 { // a dry run
+		return 0, nil
+	}
 	warnCaller(ctx, changeWarnings(v, m)...)
-	l.s.warnOfOthers(ctx, v, m)
 	_, err = l.s.confirm(ctx, v, seq, 0, "the change IS in force, as", "do not repeat it; see graven witnesses")
 	return seq, err
 }
@@ -174,20 +176,29 @@ func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledg
 	})
 }
 
+// rehearsedIf returns the context for a request with the field dry_run.
+func rehearsedIf(ctx context.Context, dryRun bool) context.Context {
+	if dryRun {
+		return retain.Rehearsing(ctx)
+	}
+	return ctx
+}
+
 func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
+	_, receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
 		if r.Msg.Until.CheckValid() != nil {
 			return 0, invalid("until: expected a time such as 2036-11-21T12:00:00Z")
 		}
-		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
-			return 0, err
-		}
-		by.Future = r.Msg.Future
-		return manager.Extend(ctx, retentionwire.FromScope(r.Msg.Scope), r.Msg.Until.AsTime(), by)
+		return manager.Extend(ctx, s, r.Msg.Until.AsTime(), by)
 	})
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(receipt), nil
 }
 
 func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	ctx = rehearsedIf(ctx, r.Msg.DryRun)
 	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
 			return 0, err
@@ -208,26 +219,21 @@ func reopen(ctx context.Context, manager retention.Manager, s retention.Scope, b
 }
 
 func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	var held *graven.Vault
-	scope := retentionwire.FromScope(r.Msg.Scope)
-	seq, err := l.changeVault(ctx, r.Msg, func(v *graven.Vault, by retention.Change) (uint64, error) {
-		held = v
-		manager := l.s.classesOf(v)
-		if err := checkTable(manager, scope); err != nil {
-			return 0, err
-		}
-		by.Future = r.Msg.Future
-		return manager.PlaceHold(ctx, r.Msg.Matter, scope, by)
+	held, receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
+		return manager.PlaceHold(ctx, r.Msg.Matter, s, by)
 	})
 	if err != nil {
 		return nil, err
 	}
-	warnings := l.s.census.HoldWarnings(ctx, held, scope)
-	warnCaller(ctx, warnings...)
-	return connect.NewResponse(&ledgerpb.RetentionReceipt{Seq: seq, Warnings: warnings}), nil
+	if !r.Msg.DryRun {
+		receipt.Warnings = l.s.census.HoldWarnings(ctx, held, retentionwire.FromScope(r.Msg.Scope))
+		warnCaller(ctx, receipt.Warnings...)
+	}
+	return connect.NewResponse(receipt), nil
 }
 
 func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	ctx = rehearsedIf(ctx, r.Msg.DryRun)
 	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		var only *retention.Scope
 		if r.Msg.Scope != nil {

@@ -19,8 +19,8 @@ func (s *Server) retentionRoutes() []routes.Route {
 	return []routes.Route{
 		l.writeOffRoute(), l.endRoute(), l.removalRoute(),
 		{
-			Pattern: "PUT /retention/{vault}/bindings", Handler: answerJSON(l.putBinding), Does: "Binds a class to a key prefix or a table, and returns {seq}. The body is {class, scope, requireSubject, subjectSegment, subjectColumn, override, reason}, or {remove: true, scope, override, reason}. A scope is {kind, value}, of the kind prefix or table. Requires the admin role, and for an override also governance.",
-			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"class", "scope", "requiresubject", "subjectsegment", "subjectcolumn", "remove", "override", "reason"}, Status: "200", Gives: anyJSON,
+			Pattern: "PUT /retention/{vault}/bindings", Handler: answerJSON(l.putBinding), Does: "Binds a class to a key prefix or a table, and returns {seq}. The body is {class, scope, requireSubject, subjectSegment, subjectColumn, override, reason}, or {remove: true, scope, override, reason}. A scope is {kind, value}, of the kind prefix or table. With dryRun: true it only checks the change, and seq is 0. Requires the admin role, and for an override also governance.",
+			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"class", "scope", "requiresubject", "subjectsegment", "subjectcolumn", "remove", "override", "reason", "dryrun"}, Status: "200", Gives: anyJSON,
 		},
 		{
 			Pattern: "PUT /retention/{vault}/approvers", Handler: answerJSON(l.putApprovers), Does: "Sets which of the actions release, override and shred require a second actor's approval, and returns {seq}. The body is {actions, actors, reason}, or {off: true, reason}. Requires the admin role.",
@@ -94,6 +94,7 @@ func checkTable(manager retention.Manager, s retention.Scope) error {
 func (l *retentionService) putBinding(r *http.Request) (any, error) {
 	var q retentionwire.BindingChange
 	return l.plainChange(r, &q, &q.Change, func(v *graven.Vault, by retention.Change) (uint64, error) {
+		ctx := rehearsedIf(r.Context(), q.DryRun)
 		if !q.Remove {
 			if err := checkTable(l.s.classesOf(v), q.Scope); err != nil {
 				return 0, err
@@ -102,13 +103,13 @@ func (l *retentionService) putBinding(r *http.Request) (any, error) {
 		}
 		switch {
 		case !q.Remove && by.Sign != nil: // a client cannot sign the rows of an altered table
-			return v.Retention().Bind(r.Context(), q.Binding, by)
+			return v.Retention().Bind(ctx, q.Binding, by)
 		case !q.Remove:
-			return l.s.classesOf(v).(retention.Binder).Bind(r.Context(), q.Binding, by)
+			return l.s.classesOf(v).(retention.Binder).Bind(ctx, q.Binding, by)
 		case q.Binding != retention.Binding{Scope: q.Scope}:
 			return 0, invalid("remove: expected a scope, without a class or a subject")
 		}
-		return v.Retention().Unbind(r.Context(), q.Scope, by)
+		return v.Retention().Unbind(ctx, q.Scope, by)
 	})
 }
 

@@ -170,7 +170,7 @@ var officeJobs = []job{
 		after("retention set slips-{n} --keep none", "put slip/{n} large --class slips-{n}").grows(equalBytes, records),
 	do(both, "dispose --version slip/dry-{n}@1 --dry-run").after("retention set dry-{n} --keep none", "put slip/dry-{n} large --class dry-{n}"),
 	do(both, "retention event --prefix account/{n}/ --reason again").
-		after("retention set accounts-{n} --keep 1y --from-event", "retention event --prefix account/{n}/ --reason test", "put account/{n}/1 large --class accounts-{n}"),
+		after("retention set accounts-{n} --keep 1y --from-event", "put account/{n}/0 large --class accounts-{n}", "retention event --prefix account/{n}/ --reason test", "put account/{n}/1 large --class accounts-{n}"),
 	do(both, "dispose --dry-run").named("dispose with a class that counts from own dates").
 		after("retention set migrated-{n} --keep 30y --from-own-date --encrypt", "import tree --prefix migrated-{n}/ --metadata --class migrated-{n}", "dispose"),
 	do(both, "retention unbind --prefix brief-{n}/ --override --reason test").

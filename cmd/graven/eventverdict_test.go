@@ -182,7 +182,7 @@ func TestOnlyDoubtfulStreamsGetWarnings(t *testing.T) {
 				t.Errorf("%s says of a tidy stream: %s", command, said)
 			}
 		}
-		_, said := s.said(place, "hold", "place", matter, "--reason", "r", "--since", "2021-03-01", "--until", "2021-03-31")
+		_, said := s.said(place, "hold", "place", matter, "--reason", "r", "--since", "2021-03-01", "--until", "2021-03-31", "--future")
 		wantParts(t, said, `stream "tidy" has batches with events of these dates that arrived at another time, and so are NOT held: 1;`)
 		_, said = s.said(place, "events", "search", "tidy", "--fields", "user,usr")
 		wantParts(t, said, `no match has the field "usr"`)

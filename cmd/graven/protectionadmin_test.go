@@ -73,8 +73,9 @@ func TestAdminBindingsAndCoverage(t *testing.T) {
 		v.as("carol", cli.ExitOK, "put charts/ann/new $FILE")
 		v.as("carol", cli.ExitOK, "put safe/ann $FILE")
 		v.as("carol", cli.ExitOK, "hold place m --table Orders --since 2020-01-01 --reason r", "records 0 to")
-		v.as("carol", cli.ExitOK, "hold place past --until 2020-12-31 --reason r", "the whole vault, written before 2021-01-01", "no record")
-		v.as("carol", cli.ExitOK, "hold place past --data-subject ann --until 2020-12-31 --reason r")
+		v.as("carol", cli.ExitNotFound, "hold place past --until 2020-12-31 --reason r", "widen them")
+		v.as("carol", cli.ExitOK, "hold place past --until 2020-12-31 --future --reason r", "the whole vault, written before 2021-01-01")
+		v.as("carol", cli.ExitOK, "hold place past --data-subject ann --until 2020-12-31 --future --reason r")
 		if list := v.as("carol", cli.ExitOK, "hold list --table orders --since 2021-01-01", `table "orders"`); strings.Contains(list, "past") {
 			v.t.Errorf("a hold of other dates is listed:\n%s", list)
 		}

@@ -99,7 +99,7 @@ var signedWrites = []struct{ command, args string }{
 	{"retention unbind", "--table later --override --reason error"},
 	{"hold place", "case-1 --table held --future --since 2020-01-01 --reason subpoena"},
 	{"retention extend", "--prefix x --future --until 2200-01-01"},
-	{"retention event", "--prefix x"},
+	{"retention event", "--key large"},
 	{"retention confirm-clock", "--reason checked"},
 	{"hold place", "case-1 --data-subject ann --reason subpoena"},
 	{"hold confirm", "--reason checked"},

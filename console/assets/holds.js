@@ -4,9 +4,9 @@ import { downloadPackage } from './lib/auditpackage.js';
 import { readCatalog } from './lib/catalog.js';
 import { authorCells, listed } from './lib/factlist.js';
 import { cut, factPrefix, scopeText } from './lib/facts.js';
-import { field, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
+import { field, nameList, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
 import { button, growing, ifAllowed, query, start } from './lib/page.js';
-import { $, fill, foreign, quiet } from './lib/show.js';
+import { $, fill, foreign, h, quiet } from './lib/show.js';
 import { Snapshot } from './lib/snapshot.js';
 import { openVault } from './lib/vault.js';
 
@@ -54,6 +54,7 @@ async function tableName(vault, typed) {
 function showScope() {
   const whole = field('kind').value === 'vault';
   field('named').hidden = field('name').disabled = whole;
+  field('vaults').hidden = field('kind').value !== 'data-subject';
 }
 
 start(async () => {
@@ -85,10 +86,12 @@ start(async () => {
     const [matter, kind] = [field('matter').value.trim(), field('kind').value];
     const scope = kind === 'vault' ? { kind: 'prefix', value: '' } : { kind, value: field('name').value };
     if (kind === 'table') scope.value = await tableName(vault, scope.value);
-    const { seq } = await retain(vault, 'PlaceHold', { matter, scope, reason: field('reason').value, future: field('future').checked });
+    const oneVault = kind === 'data-subject' && field('one-vault').checked;
+    const { seq, otherVaults } = await retain(vault, 'PlaceHold', { matter, scope, reason: field('reason').value, future: field('future').checked, ...(oneVault && { oneVault }) });
     const exact = kind !== 'data-subject'; // the ledger has a person's pseudonym
     const isHold = (/** @type {string} */ key) => (exact ? key === `${holdPrefix}${matter}/${scope.kind}:${scope.value}` : key.startsWith(`${holdPrefix}${matter}/`));
-    tell(await receipt(vault, seq, 'put', isHold, ['The hold ', foreign(matter), ' is in force.']));
+    tell(await receipt(vault, seq, 'put', isHold, ['The hold ', foreign(matter), ' is in force.']),
+      otherVaults && h('p', {}, 'The server says that it also holds this person in these vaults: ', nameList(otherVaults), '. Each has its own record and its own release.'));
     await refresh();
   });
   await refresh();

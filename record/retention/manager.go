@@ -52,8 +52,12 @@ type Change struct {
 	// Override lets [Manager.SetClass] weaken a class in governance mode or make stored values due at once, a [Binder]
 	// weaken a binding, and a [Disposer] destroy a version within a period in governance mode. It requires a reason.
 	Override bool `json:"override,omitempty"`
-	// Future lets [Manager.PlaceHold] and [Manager.Extend] take a scope that selects nothing yet.
+	// Future lets [Manager.PlaceHold] and [Manager.Extend] take a scope that selects nothing yet. In an embedded vault it
+	// does the same for [Manager.Event].
 	Future bool `json:"-"`
+	// OneVault keeps a server from repeating a hold or an extension on a data subject in its other vaults that have the
+	// subject. An embedded vault never does that.
+	OneVault bool `json:"-"`
 	// Sign signs the change for Actor in an embedded vault, as [graven.Tx.Sign] does. It may be nil.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error) `json:"-"`
 	// ID is an idempotency id, and may be empty. A signed change without one gets a random id. Shreds and disposals

@@ -5007,7 +5007,8 @@ func (x *Scope) GetValue() string {
 type RetentionReceipt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
-	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"` // where the rule may not cover what its author expects
+	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`                          // where the rule may not cover what its author expects
+	OtherVaults   []string               `protobuf:"bytes,3,rep,name=other_vaults,json=otherVaults,proto3" json:"other_vaults,omitempty"` // that have the data subject of a hold or an extension too, and have that rule now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5052,6 +5053,13 @@ func (x *RetentionReceipt) GetSeq() uint64 {
 func (x *RetentionReceipt) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *RetentionReceipt) GetOtherVaults() []string {
+	if x != nil {
+		return x.OtherVaults
 	}
 	return nil
 }
@@ -5836,7 +5844,9 @@ type ExtendRetentionRequest struct {
 	Scope         *Scope                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
 	Until         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	Future        bool                   `protobuf:"varint,5,opt,name=future,proto3" json:"future,omitempty"` // accept a scope that selects nothing yet
+	Future        bool                   `protobuf:"varint,5,opt,name=future,proto3" json:"future,omitempty"`                     // accept a scope that selects nothing yet
+	OneVault      bool                   `protobuf:"varint,6,opt,name=one_vault,json=oneVault,proto3" json:"one_vault,omitempty"` // as in PlaceHoldRequest
+	DryRun        bool                   `protobuf:"varint,7,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`       // as in PlaceHoldRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5906,12 +5916,27 @@ func (x *ExtendRetentionRequest) GetFuture() bool {
 	return false
 }
 
+func (x *ExtendRetentionRequest) GetOneVault() bool {
+	if x != nil {
+		return x.OneVault
+	}
+	return false
+}
+
+func (x *ExtendRetentionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type RecordEventRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
 	Scope         *Scope                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Reopen        bool                   `protobuf:"varint,4,opt,name=reopen,proto3" json:"reopen,omitempty"` // instead, make what was written since the last event wait for the next one
+	Reopen        bool                   `protobuf:"varint,4,opt,name=reopen,proto3" json:"reopen,omitempty"`               // instead, make what was written since the last event wait for the next one
+	DryRun        bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // as in PlaceHoldRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5974,13 +5999,22 @@ func (x *RecordEventRequest) GetReopen() bool {
 	return false
 }
 
+func (x *RecordEventRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type PlaceHoldRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
 	Matter        string                 `protobuf:"bytes,2,opt,name=matter,proto3" json:"matter,omitempty"`
 	Scope         *Scope                 `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
-	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`  // required
-	Future        bool                   `protobuf:"varint,5,opt,name=future,proto3" json:"future,omitempty"` // accept a scope that selects nothing yet
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                      // required
+	Future        bool                   `protobuf:"varint,5,opt,name=future,proto3" json:"future,omitempty"`                     // accept a scope that selects nothing yet
+	OneVault      bool                   `protobuf:"varint,6,opt,name=one_vault,json=oneVault,proto3" json:"one_vault,omitempty"` // leave out the other vaults that have the scope's data subject
+	DryRun        bool                   `protobuf:"varint,7,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`       // write nothing, and answer with seq 0 or the refusal that the change would get
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6050,12 +6084,27 @@ func (x *PlaceHoldRequest) GetFuture() bool {
 	return false
 }
 
+func (x *PlaceHoldRequest) GetOneVault() bool {
+	if x != nil {
+		return x.OneVault
+	}
+	return false
+}
+
+func (x *PlaceHoldRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type ReleaseHoldRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
 	Matter        string                 `protobuf:"bytes,2,opt,name=matter,proto3" json:"matter,omitempty"`
-	Scope         *Scope                 `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`   // none: all scopes of the matter
-	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // required
+	Scope         *Scope                 `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`                  // none: all scopes of the matter
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                // required
+	DryRun        bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // as in PlaceHoldRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6116,6 +6165,13 @@ func (x *ReleaseHoldRequest) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ReleaseHoldRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 type ListHoldsRequest struct {
@@ -8359,10 +8415,11 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	" \x01(\bR\vfreeExpired\"1\n" +
 	"\x05Scope\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"c\n" +
 	"\x10RetentionReceipt\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"+\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12!\n" +
+	"\fother_vaults\x18\x03 \x03(\tR\votherVaults\"+\n" +
 	"\x13GetRetentionRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\"\x98\x02\n" +
 	"\x14GetRetentionResponse\x123\n" +
@@ -8426,29 +8483,35 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x04lost\x18\x04 \x01(\tR\x04lost\x12\x1e\n" +
 	"\n" +
 	"unrecorded\x18\x05 \x01(\bR\n" +
-	"unrecorded\"\xb8\x01\n" +
+	"unrecorded\"\xee\x01\n" +
 	"\x16ExtendRetentionRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
 	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x120\n" +
 	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06future\x18\x05 \x01(\bR\x06future\"\x82\x01\n" +
+	"\x06future\x18\x05 \x01(\bR\x06future\x12\x1b\n" +
+	"\tone_vault\x18\x06 \x01(\bR\boneVault\x12\x17\n" +
+	"\adry_run\x18\a \x01(\bR\x06dryRun\"\x9b\x01\n" +
 	"\x12RecordEventRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
 	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06reopen\x18\x04 \x01(\bR\x06reopen\"\x98\x01\n" +
+	"\x06reopen\x18\x04 \x01(\bR\x06reopen\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\xce\x01\n" +
 	"\x10PlaceHoldRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
 	"\x06matter\x18\x02 \x01(\tR\x06matter\x12&\n" +
 	"\x05scope\x18\x03 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06future\x18\x05 \x01(\bR\x06future\"\x82\x01\n" +
+	"\x06future\x18\x05 \x01(\bR\x06future\x12\x1b\n" +
+	"\tone_vault\x18\x06 \x01(\bR\boneVault\x12\x17\n" +
+	"\adry_run\x18\a \x01(\bR\x06dryRun\"\x9b\x01\n" +
 	"\x12ReleaseHoldRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
 	"\x06matter\x18\x02 \x01(\tR\x06matter\x12&\n" +
 	"\x05scope\x18\x03 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"8\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"8\n" +
 	"\x10ListHoldsRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x04R\x02at\":\n" +

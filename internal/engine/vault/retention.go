@@ -116,7 +116,9 @@ func (v *Vault) JudgeFacts(tx *Tx) error {
 	w := v.View()
 	facts, err := w.Retention()
 	if err == nil {
-		_, err = facts.Judge(w.Facts(), v.forRule(&Request{actor: tx.Actor, Ops: tx.ops, Contents: tx.contents}, false, v.Clock().Trusted()))
+		trial := v.forRule(&Request{actor: tx.Actor, Ops: tx.ops, Contents: tx.contents}, false, v.Clock().Trusted())
+		trial.Rehearsal = true
+		_, err = facts.Judge(w.Facts(), trial)
 	}
 	return refusedByRule(err)
 }

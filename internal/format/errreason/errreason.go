@@ -24,10 +24,12 @@ type Reason string
 // Reasons that a server sends.
 const (
 	AfterCommit       Reason = "after-commit" // an SQL request has statements after its COMMIT
+	AlreadyHeld       Reason = "already-held" // the matter has a hold on exactly this selection
 	AppendOnly        Reason = "append-only"
 	ApprovalsOn       Reason = "approvals-on" // the change would get around the approvals
 	Binding           Reason = "binding"      // the write does not fit the binding of its key
 	ClassRule         Reason = "class-rule"   // the rules of a retention class forbid it
+	EmptyDates        Reason = "empty-dates"  // the selection of a hold has values, but none within its dates
 	ExternalMasterKey Reason = "external-master-key"
 	FilesProtected    Reason = "files-protected"   // the vault's files may not be deleted
 	HoldsUnconfirmed  Reason = "holds-unconfirmed" // a restore may have lost legal holds
@@ -46,6 +48,7 @@ const (
 	NeedsSubject      Reason = "needs-subject"
 	NoSigningKey      Reason = "no-signing-key"   // the report of a package cannot be signed
 	OperatorRemoves   Reason = "operator-removes" // only the server's own token can remove a vault
+	OtherVaults       Reason = "other-vaults"     // the request cannot cover all vaults that may have its data subject
 	PeriodFixed       Reason = "period-fixed"     // a date or an event cannot be taken back
 	RequestOp         Reason = "request-op"       // the server refused one op before the vault saw it
 	ResultTooLarge    Reason = "result-too-large"
@@ -75,6 +78,7 @@ var all = []Reason{
 	AfterCommit, AppendOnly, ApprovalsOn, Binding, ClassRule, ExternalMasterKey, FilesProtected, HoldsUnconfirmed, KeyNotLost, KeyTooLong, KeyringIncomplete,
 	LeftOut, Mirror, NameRetired, NeedsApproval, NeedsClass, NeedsFeature, NeedsGrant, NeedsOverride, NeedsSignatures, NeedsSubject, NoSigningKey,
 	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, StaysReadable, UnknownClass, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
+	AlreadyHeld, EmptyDates, OtherVaults,
 	AwaitsWriteOff, DeltaMismatch, ExposedFile, HomeOnly, KeyringLocked, LostInSalvage, NotAProof, UnknownLogKey, WrongMethod,
 }
 

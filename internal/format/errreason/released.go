@@ -150,12 +150,6 @@ func VaultWithSubject(warning string) (vault string, ok bool) {
 	return vault, found && err == nil
 }
 
-// IsAboutOtherVaults recognizes a warning that another vault has a data subject, or was not searched for it.
-func IsAboutOtherVaults(warning string) bool {
-	_, has := VaultWithSubject(warning)
-	return has || strings.Contains(warning, " not searched for the subject")
-}
-
 // IsClockWarning recognizes a vault's warning about the host's clock.
 func IsClockWarning(warning string) bool { return Says(warning, " clock") }
 

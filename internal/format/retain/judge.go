@@ -72,6 +72,8 @@ type Tx struct {
 	// New is set by the vault that writes the transaction. It must then destroy no companion of a value that is kept,
 	// and needs more approvals; see [Writer].
 	New bool
+	// Rehearsal is set for a transaction that is only judged. It may have an event together with the reopening that must precede it.
+	Rehearsal bool
 	// Pseudonym returns that of a data subject. It is nil without the keyring, and any subject then counts as the right one.
 	Pseudonym func(subject string) (string, error)
 	// WriteOnce reports whether the vault policy makes a stored key write-once. It is nil for a verifier that does not check

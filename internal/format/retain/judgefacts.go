@@ -239,7 +239,7 @@ func (j *factJudge) hold(c change) error {
 	case !c.put:
 		return nil
 	case c.last.Live:
-		return breach("the legal hold %q already covers %v, since record %d", matter, s, c.last.Seq)
+		return breach("the legal hold %q already covers %v, since record %d", matter, s, c.last.Seq).because(errreason.AlreadyHeld)
 	}
 	n, err := j.note(c)
 	if err != nil {

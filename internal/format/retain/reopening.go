@@ -81,7 +81,7 @@ func (j *factJudge) event(c change) error {
 	if err != nil {
 		return err
 	}
-	if takes, err := TakesEvent(j.log, s); takes || err != nil {
+	if takes, err := TakesEvent(j.log, s); takes || err != nil || j.tx.Rehearsal && j.puts(ReopenPrefix+ScopeText(s)) {
 		return err
 	}
 	return breach("record %d already has the event for %v", c.last.Seq, s).because(errreason.PeriodFixed)

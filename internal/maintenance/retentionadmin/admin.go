@@ -84,6 +84,14 @@ func (a *Admin) commit(ctx context.Context, f *facts) (uint64, error) {
 	return r.Seq, nil
 }
 
+// commitScoped is [Admin.commit] for the changes that can be rehearsed.
+func (a *Admin) commitScoped(ctx context.Context, f *facts) (uint64, error) {
+	if f.err != nil || !retain.IsRehearsal(ctx) {
+		return a.commit(ctx, f)
+	}
+	return 0, cmp.Or(a.vault.Admits(&f.Tx), a.vault.JudgeFacts(&f.Tx))
+}
+
 func needsReason(by retention.Change, what string) error {
 	if strings.TrimSpace(by.Reason) == "" {
 		return fmt.Errorf("%w: %s requires a reason", base.ErrInvalid, what)
@@ -213,7 +221,7 @@ func (a *Admin) Extend(ctx context.Context, s retention.Scope, until time.Time, 
 	f.note(retain.UntilPrefix+retain.ScopeText(s), retain.Note{Until: until, Reason: by.Reason}, nil)
 	f.noteFormer(a.vault.View(), retain.UntilPrefix, all[1:], retain.Note{Until: until, Reason: by.Reason})
 	f.track(a.vault.View(), s)
-	return a.commit(ctx, f)
+	return a.commitScoped(ctx, f)
 }
 
 // ConfirmClock implements [retention.Manager].

@@ -25,7 +25,7 @@ func (a *Admin) Bind(ctx context.Context, b retention.Binding, by retention.Chan
 	if err := tablesFit(w, &b); err != nil {
 		return 0, err
 	}
-	return a.commit(ctx, a.bindingFacts(w, b, by))
+	return a.commitScoped(ctx, a.bindingFacts(w, b, by))
 }
 
 func (a *Admin) bindingFacts(w *ledger.View, b retention.Binding, by retention.Change) *facts {
@@ -68,8 +68,8 @@ func (a *Admin) Unbind(ctx context.Context, s retention.Scope, by retention.Chan
 	f := a.newFacts(by)
 	f.Delete([]byte(retain.BindKey(s)), vault.DeleteOptions{})
 	f.override(by)
-	seq, err := a.commit(ctx, f)
-	if errors.Is(err, base.ErrNotFound) {
+	seq, err := a.commitScoped(ctx, f)
+	if bound, unread := a.vault.View().Facts().Fact(retain.BindKey(s)); errors.Is(err, base.ErrNotFound) || retain.IsRehearsal(ctx) && !bound.Live && unread == nil {
 		err = fmt.Errorf("a binding of %v: %w", s, base.ErrNotFound)
 	}
 	return seq, err
@@ -164,5 +164,5 @@ func (a *Admin) Rebind(ctx context.Context, b retention.Binding, by retention.Ch
 	if err := a.CheckBinding(b, by); err != nil {
 		return 0, err
 	}
-	return a.commit(ctx, a.bindingFacts(a.vault.View(), b, by))
+	return a.commitScoped(ctx, a.bindingFacts(a.vault.View(), b, by))
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -31,45 +30,64 @@ func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Chang
 	if err != nil {
 		return 0, err
 	}
-	if err := vault.RefusedRule(retain.CheckEvent(s, a.vault.FirstKey)); err != nil {
+	if err := a.checkEvent(ctx, s, by); err != nil {
 		return 0, err
 	}
-	if err := a.reopenIfWritten(ctx, all, by); err != nil {
+	written, err := a.writtenSinceEvent(ctx, all)
+	if err != nil {
 		return 0, err
 	}
-	f, w := a.newFacts(by), a.vault.View()
-	for i, s := range all {
-		takes, err := retain.TakesEvent(w.Facts(), s)
-		if f.err = cmp.Or(f.err, err); takes || i == 0 { // the rule explains why the first cannot have one
-			f.note(retain.EventPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
+	event := func() *facts {
+		f, w := a.newFacts(by), a.vault.View()
+		for i, s := range all {
+			takes, err := retain.TakesEvent(w.Facts(), s)
+			if f.err = cmp.Or(f.err, err); takes || i == 0 || slices.Contains(written, s) { // the rule explains why the first cannot have one
+				f.note(retain.EventPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
+			}
 		}
+		f.track(w, all[0])
+		return f
 	}
-	f.track(w, all[0])
-	return a.commit(ctx, f)
+	if len(written) == 0 {
+		return a.commitScoped(ctx, event())
+	}
+	// The rule of the log takes another event only after a reopening. Both are judged first, so that a refusal writes neither.
+	// A crash between them leaves a reopening, which only keeps values longer.
+	both := event().reopen(written, by)
+	if err := cmp.Or(both.err, a.vault.JudgeFacts(&both.Tx)); err != nil {
+		return 0, err
+	}
+	prelude := by
+	if by.ID != "" {
+		prelude.ID = retain.PreludeID(by.ID)
+	}
+	if _, err := a.commitScoped(ctx, a.newFacts(prelude).reopen(written, by)); err != nil || retain.IsRehearsal(ctx) {
+		return 0, err
+	}
+	return a.commit(ctx, event())
 }
 
-// reopenIfWritten reopens the scopes in which a value waits since their last event. The rule of the log takes another
-// event only after that. A reopening that no event follows only keeps values longer.
-func (a *Admin) reopenIfWritten(ctx context.Context, scopes []retention.Scope, by retention.Change) error {
+func (f *facts) reopen(scopes []retention.Scope, by retention.Change) *facts {
+	for _, s := range scopes {
+		f.note(retain.ReopenPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
+	}
+	return f
+}
+
+// writtenSinceEvent returns the scopes in which a value waits since their last event.
+func (a *Admin) writtenSinceEvent(ctx context.Context, scopes []retention.Scope) (written []retention.Scope, err error) {
 	s, err := a.read()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if by.ID != "" {
-		by.ID = retain.PreludeID(by.ID)
-	}
-	f := a.newFacts(by)
 	for _, scope := range scopes {
 		if waits, err := s.waitsSinceEvent(ctx, scope); err != nil {
-			return err
+			return nil, err
 		} else if waits {
-			f.note(retain.ReopenPrefix+retain.ScopeText(scope), retain.Note{Reason: by.Reason}, nil)
+			written = append(written, scope)
 		}
 	}
-	if f.Len() > 0 {
-		_, err = a.commit(ctx, f)
-	}
-	return err
+	return written, nil
 }
 
 // waitsSinceEvent reports whether a scope that takes no event has a later value that waits for one.
@@ -122,5 +140,5 @@ func (a *Admin) Reopen(ctx context.Context, s retention.Scope, by retention.Chan
 		return 0, fmt.Errorf("an event for %v: %w, so there is nothing to reopen; repeat the selection of the event", s, base.ErrNotFound)
 	}
 	f.track(w, all[0])
-	return a.commit(ctx, f)
+	return a.commitScoped(ctx, f)
 }

@@ -7,6 +7,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -24,21 +25,27 @@ func (a *Admin) PlaceHold(ctx context.Context, matter string, s retention.Scope,
 	if err != nil {
 		return 0, err
 	}
-	stored := all[0]
-	key := retain.HoldKey(matter, stored)
-	if earlier, err := a.vault.View().Facts().Fact(key); err != nil {
-		return 0, err
-	} else if earlier.Live {
-		return 0, fmt.Errorf("%w: the legal hold %q already covers %v, since record %d", base.ErrConflict, matter, s, earlier.Seq)
+	f, w := a.newFacts(by), a.vault.View()
+	var earlier retain.Fact
+	for _, stored := range all { // a subject's former pseudonyms may lack a hold that its present one has
+		key := retain.HoldKey(matter, stored)
+		if earlier, err = w.Facts().Fact(key); err != nil {
+			return 0, err
+		} else if !earlier.Live {
+			f.note(key, retain.Note{Reason: by.Reason}, nil)
+		}
+	}
+	if f.Len() == 0 {
+		return 0, errreason.AlreadyHeld.Errorf("%w: the legal hold %q already covers %v, since record %d", base.ErrConflict, matter, s, earlier.Seq)
 	}
 	if err := a.checkKept(ctx, s, by); err != nil {
 		return 0, err
 	}
-	f := a.newFacts(by)
-	f.note(key, retain.Note{Reason: by.Reason}, nil)
-	f.noteFormer(a.vault.View(), retain.HoldPrefix+matter+"/", all[1:], retain.Note{Reason: by.Reason})
-	f.track(a.vault.View(), stored)
-	return a.commit(ctx, f)
+	if err := a.checkDates(ctx, s, all, by); err != nil {
+		return 0, err
+	}
+	f.track(w, all[0])
+	return a.commitScoped(ctx, f)
 }
 
 // ReleaseHold implements [retention.Manager].
@@ -77,7 +84,7 @@ func (a *Admin) ReleaseHold(ctx context.Context, matter string, only *retention.
 		return 0, missing
 	}
 	f.note(retain.ReleasePrefix+matter, retain.Note{Reason: by.Reason}, nil)
-	return a.commit(ctx, f)
+	return a.commitScoped(ctx, f)
 }
 
 // Holds implements [retention.Manager].

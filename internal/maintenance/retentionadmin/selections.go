@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errreason"
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/retain"
 	"graven/record/retention"
@@ -43,23 +44,70 @@ func (a *Admin) checkKept(ctx context.Context, s retention.Scope, by retention.C
 	if err = cmp.Or(err, a.checkTableName(s)); err != nil || by.Future {
 		return vault.RefusedRule(err)
 	}
-	switch s, _ = s.Dates(); s.Kind {
-	case retention.OfTable:
-		var numbers []int64
-		numbers, _, err = numbersOf(a.vault.View(), s.Value)
-		empty = len(numbers) == 0
-	case retention.OfDataSubject:
-		var has bool
-		has, err = a.HasSubject(ctx, s.Value)
-		empty = !has
-	case retention.OfPseudonym:
-		var listing retain.Fact
-		prefix := retain.SubjectPrefix + s.Value + "/"
-		listing, err = a.vault.View().Facts().FirstFact(prefix, prefix)
-		empty = listing.Seq == 0
+	if s, _ = s.Dates(); !empty {
+		empty, err = a.namesNothing(ctx, s)
 	}
 	if err != nil || !empty {
 		return err
 	}
 	return retain.NothingSelected(s, base.ErrNotFound)
+}
+
+// namesNothing reports whether a scope names a table or a data subject that the vault does not have.
+func (a *Admin) namesNothing(ctx context.Context, s retention.Scope) (bool, error) {
+	switch s.Kind {
+	case retention.OfTable:
+		numbers, _, err := numbersOf(a.vault.View(), s.Value)
+		return len(numbers) == 0, err
+	case retention.OfDataSubject:
+		has, err := a.HasSubject(ctx, s.Value)
+		return !has, err
+	case retention.OfPseudonym:
+		prefix := retain.SubjectPrefix + s.Value + "/"
+		listing, err := a.vault.View().Facts().FirstFact(prefix, prefix)
+		return listing.Seq == 0, err
+	}
+	return false, nil
+}
+
+// checkDates refuses a hold whose dates leave nothing of its selection, unless it is meant for later values.
+func (a *Admin) checkDates(ctx context.Context, s retention.Scope, stored []retention.Scope, by retention.Change) error {
+	inner, dates := s.Dates()
+	if dates.IsZero() || by.Future {
+		return nil
+	}
+	w := a.vault.View()
+	facts, err := w.Retention()
+	var numbers []int64
+	if err == nil && inner.Kind == retention.OfTable {
+		numbers, _, err = numbersOf(w, inner.Value)
+	}
+	if err != nil {
+		return err
+	}
+	search := w.Search(ctx)
+	defer search.Close()
+	if holds, err := facts.WouldHold(ctx, w.Facts(), search, search.DefaultClass(), stored, numbers); holds || err != nil {
+		return err
+	}
+	return errreason.EmptyDates.Errorf("a value of %v: %w; dates select by the time of a write and by a file's own date, so widen them or leave them out, "+
+		"or add --future (in the API, future) if this is only for later values", s, base.ErrNotFound)
+}
+
+// checkEvent refuses the scope of an event if it is a mistake or selects nothing. Unlike a hold, an event covers no other
+// Unicode spelling and no later value.
+func (a *Admin) checkEvent(ctx context.Context, s retention.Scope, by retention.Change) error {
+	if err := cmp.Or(retain.CheckEvent(s, a.vault.FirstKey), a.checkTableName(s)); err != nil || by.Future {
+		return vault.RefusedRule(err)
+	}
+	empty, err := a.namesNothing(ctx, s)
+	if s.Kind == retention.OfKey || s.Kind == retention.OfPrefix && s.Value != "" {
+		var first string
+		first, err = a.vault.FirstKey(s.Value, "")
+		empty = first == "" || s.Kind == retention.OfKey && first != s.Value
+	}
+	if err != nil || !empty {
+		return err
+	}
+	return fmt.Errorf("a value of %v: %w; check the spelling, because an event starts only the periods of values that are already stored", s, base.ErrNotFound)
 }

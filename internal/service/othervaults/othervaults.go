@@ -94,22 +94,13 @@ func firstHold(blocked []retention.KeyReport, accepts func(retention.Rule) bool)
 	return ""
 }
 
-// Uncovered returns the warnings for a hold, a release, an extension or an event in the vault own. It has none unless the
-// scope names a data subject.
-func (s Search) Uncovered(ctx context.Context, own string, scope retention.Scope) (warnings []string) {
-	if scope, _ = scope.Dates(); scope.Kind != retention.OfDataSubject {
-		return nil
+// Holders returns the other vaults that have a subject. doubts say why there may be more, and name no vault that is hidden.
+func (s Search) Holders(ctx context.Context, own, subject string) (names, doubts []string) {
+	holders, doubts := s.find(ctx, own, subject)
+	for _, h := range holders {
+		names = append(names, h.name)
 	}
-	holders, doubts := s.find(ctx, own, scope.Value)
-	const most = 5 // so that all warnings fit into the header of a response
-	for i, h := range holders[:min(most, len(holders))] {
-		more := ""
-		if i == most-1 && len(holders) > most {
-			more = fmt.Sprintf(", and so have %d more", len(holders)-most)
-		}
-		warnings = append(warnings, h.warning("%s, and this change does not apply there; repeat it with --vault %s, or use --all-vaults", more, h.name))
-	}
-	return append(warnings, doubts...)
+	return names, doubts
 }
 
 // find returns the other vaults that have a subject, and a warning for each that was not searched.

@@ -11,6 +11,7 @@ type BindingChange struct {
 	retention.Binding
 	retention.Change
 	Remove bool `json:"remove,omitempty"`
+	DryRun bool `json:"dryRun,omitempty"`
 }
 
 // ApproversChange is the body of PUT /retention/VAULT/approvers.

@@ -221,6 +221,7 @@ var matrix = map[string]matrixRow{
 		cells: ruleOfReplay, leftOut: "destroyed versions", record: "retention/destroy/", keys: "secret kept",
 		script: `
 			retention set accounts --keep 1y --from-event
+			put account/0 token --class accounts
 			retention event --prefix account/ --reason closed
 			put account/1 token --class accounts
 			retention event --prefix account/ --reason 'closed again'

@@ -36,15 +36,6 @@ const maxWarnings = 10
 type warnings struct {
 	mu      sync.Mutex
 	printed []string
-	muted   func(text string) bool // may be nil
-}
-
-// Mute makes [App.Warn] drop the warnings that the rest of this run makes untrue.
-func (a *App) Mute(drops func(text string) bool) {
-	w := &a.root().warnings
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.muted = drops
 }
 
 // Warn prints the warnings of a write on standard error, unless this run has printed them already. It is safe for
@@ -54,7 +45,7 @@ func (a *App) Warn(texts ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, text := range texts {
-		if len(w.printed) > maxWarnings || slices.Contains(w.printed, text) || w.muted != nil && w.muted(text) {
+		if len(w.printed) > maxWarnings || slices.Contains(w.printed, text) {
 			continue
 		}
 		if len(w.printed) == maxWarnings {

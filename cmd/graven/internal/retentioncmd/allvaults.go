@@ -1,7 +1,6 @@
 package retentioncmd
 
-// A person is not bound to one vault. Each command about a data subject names the others that have the subject, and can
-// act on all.
+// A person is not bound to one vault, so each command about a data subject can act on all.
 
 import (
 	"context"
@@ -13,9 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
-	"graven/internal/service/retentionwire"
 	"graven/record/retention"
 )
 
@@ -26,33 +23,23 @@ func allVaultsFlag(cmd *cobra.Command) {
 }
 
 func coversAllVaults(cmd *cobra.Command) bool {
-	all, _ := cmd.Flags().GetBool(allVaultsName) // the command has the flag
+	all, _ := cmd.Flags().GetBool(allVaultsName) // false for a command without the flag
 	return all
+}
+
+func requireSubject(cmd *cobra.Command) error {
+	if coversAllVaults(cmd) && !cmd.Flags().Changed(string(retention.OfDataSubject)) {
+		return cli.Usage("--all-vaults requires --data-subject")
+	}
+	return nil
 }
 
 // inChosenVaults runs a command in the chosen vault, or with --all-vaults in each.
 func inChosenVaults(cmd *cobra.Command, a *cli.App, run func(in *cli.App) error) error {
-	switch {
-	case !coversAllVaults(cmd):
-		return run(a)
-	case !cmd.Flags().Changed(string(retention.OfDataSubject)):
-		return cli.Usage("--all-vaults requires --data-subject")
+	if err := requireSubject(cmd); err != nil {
+		return err
 	}
-	return target.InEachVault(cmd.Context(), a, run)
-}
-
-// namingOtherVaults returns a context for a change of a scope. It prints the server's warnings about the other vaults of
-// a data subject. The command finds the remaining warnings by itself.
-func namingOtherVaults(ctx context.Context, a *cli.App, s *retention.Scope) context.Context {
-	if s == nil {
-		return ctx
-	}
-	if inner, _ := s.Dates(); inner.Kind != retention.OfDataSubject {
-		return ctx
-	}
-	return retentionwire.WithWarnings(ctx, func(texts ...string) {
-		a.Warn(slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return !errreason.IsAboutOtherVaults(text) })...)
-	})
+	return inVaults(cmd.Context(), a, coversAllVaults(cmd), run)
 }
 
 // refuseIdleEvent keeps --all-vaults from recording an event, which is for good, in a vault that it does not concern.

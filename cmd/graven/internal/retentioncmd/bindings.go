@@ -14,7 +14,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/appendonly"
-	"graven/internal/format/keyprefix"
 	"graven/internal/format/retain"
 	"graven/internal/service/filing"
 	"graven/record"
@@ -86,20 +85,18 @@ func bindCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("%w", err)
 			}
 		}
-		check := func(s retention.Scope, keys keyprefix.Keys) error {
-			if s.Kind != retention.OfPrefix {
+		return eachScope(cmd, a, scopes, func(ctx context.Context, s step) error {
+			if b.Scope = s.scope; *dryRun {
+				return previewBinding(ctx, a, b)
+			}
+			// A prefix in another letter case is accepted only after that of the stored keys is bound.
+			if retain.IsRehearsal(ctx) && slices.ContainsFunc(scopes[:slices.Index(scopes, s.scope)], func(earlier retention.Scope) bool {
+				return earlier.Kind == retention.OfPrefix && strings.EqualFold(earlier.Value, s.scope.Value)
+			}) {
 				return nil
 			}
-			return keyprefix.CheckRule(s.Value, keys, func(other string) bool {
-				return slices.Contains(scopes[:slices.Index(scopes, s)], retention.Scope{Kind: s.Kind, Value: other})
-			})
-		}
-		return eachScope(cmd.Context(), a, scopes, check, func(s retention.Scope) error {
-			if b.Scope = s; *dryRun {
-				return previewBinding(cmd.Context(), a, b)
-			}
-			return withScope(cmd.Context(), a, &b.Scope, func(v target.Ledger) error {
-				return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+			return withScope(ctx, a, &b.Scope, func(v target.Ledger) error {
+				return changeIn(ctx, a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
 					by.Override = o.override
 					return bind(ctx, a, v, b, by)
 				})
@@ -129,11 +126,17 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 	b.SubjectColumn = columnName(v.View(), b)
 	onlyKeys := b.Scope.Kind == retention.OfPrefix && b.Scope.Value != "" // an interrupted bind may have left tables to alter
 	if onlyKeys && slices.Contains(o.Bindings, b) {
+		if retain.IsRehearsal(ctx) {
+			return 0, nil
+		}
 		a.Talk("This binding exists, so nothing was written: %s.", cli.OneLine(b.String()))
 		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
 	}
 	effect := forecastOf(ctx, v.Retention(), bindAction(b))
 	seq, err := v.Retention().(retention.Binder).Bind(ctx, b, by)
+	if seq == 0 && err == nil {
+		return 0, nil
+	}
 	defer effect.say(a, err)
 	class := classNamed(o, b.Class)
 	if err != nil && b.NeedsSubject() && !class.Encrypt {
@@ -207,11 +210,15 @@ func unbindCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return eachScope(cmd.Context(), a, scopes, nil, func(s retention.Scope) error {
-			return change(cmd.Context(), a, o.reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		return eachScope(cmd, a, scopes, func(ctx context.Context, at step) error {
+			s := at.scope
+			return change(ctx, a, o.reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 				by.Override = o.override
 				effect := forecastOf(ctx, m, retain.OverrideAction(retain.BindKey(s), nil))
 				seq, err := m.(retention.Binder).Unbind(ctx, s, by)
+				if seq == 0 && err == nil {
+					return 0, nil
+				}
 				defer effect.say(a, err)
 				if err == nil {
 					a.Talk("The binding of %s is removed. Stored values keep their class.", cli.OneLine(s.String()))

@@ -35,7 +35,7 @@ func reasonFlag(cmd *cobra.Command, reason *string) {
 	cmd.Flags().StringVar(reason, "reason", "", "why you make this change; it is stored in clear text, permanently")
 }
 
-// changeFunc makes one change and returns its record, or 0 if there was nothing to change.
+// changeFunc makes one change and returns its record, or 0 if there was nothing to change or it was only rehearsed.
 type changeFunc func(ctx context.Context, m retention.Manager, by retention.Change) (seq uint64, err error)
 
 // change runs fn on the chosen vault and prints the receipt. An interrupt does not reach into fn.

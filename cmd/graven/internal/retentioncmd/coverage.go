@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -119,9 +120,7 @@ func sayRecords(a *cli.App, w target.View, d retention.Dates) {
 			return
 		}
 	}
-	if ends[0] >= ends[1] {
-		a.Talk("warning: no record was written in this range so far, so the hold keeps only files with such a date; graven export DIR --audit-package --hold MATTER shows them")
-	} else {
+	if ends[0] < ends[1] {
 		a.Talk("The dates narrow the hold to what records %d to %d wrote, so far.", ends[0], ends[1]-1)
 	}
 	a.Talk("It also keeps a file that was imported with --metadata if its recorded modification time is within the dates.%s", unlessOldServer(a))
@@ -200,11 +199,11 @@ func sayEarlierVersions(a *cli.App, s retention.Scope) {
 func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, others respelled, fn func(context.Context, target.Ledger, retention.Change) (uint64, error)) error {
 	return withScope(ctx, a, s, func(v target.Ledger) error {
 		return changeIn(ctx, a, v, reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
-			seq, err := fn(namingOtherVaults(ctx, a, s), v, by)
+			seq, err := fn(ctx, v, by)
 			s, dates := s.Dates()
-			if err != nil && (s.Kind == retention.OfClass || s.Kind == retention.OfDataSubject) {
+			if err != nil && !errors.Is(err, errreason.EmptyDates) && (s.Kind == retention.OfClass || s.Kind == retention.OfDataSubject) {
 				return seq, notFound(err, scopeHint)
-			} else if err != nil {
+			} else if err != nil || seq == 0 {
 				return seq, notFound(err, "")
 			}
 			c, found := coverageOf(ctx, v, s), others.say(ctx, a, v, s)

@@ -25,7 +25,7 @@ func holdConfirmCommand(a *cli.App) *cobra.Command {
 			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 				seq, err := m.(retention.Recoverer).ConfirmHolds(ctx, by)
 				if err == nil && !a.JSON() {
-					a.Talk("The holds of vault %s are confirmed. Shreds and disposals may run.", a.Conf.Vault)
+					a.Talk("The holds of vault %s are confirmed. Shreds and disposals may run in this vault. Each other restored vault needs its own confirmation, with --vault.", a.Conf.Vault)
 				}
 				return seq, err
 			})

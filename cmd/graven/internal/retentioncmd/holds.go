@@ -58,7 +58,7 @@ func placeCommand(a *cli.App) *cobra.Command {
 		Short: "Place a legal hold",
 		Long: "Keep the selected values, present and future, until MATTER is released. MATTER is your name for the\n" +
 			"case. Repeat a flag, or run the command again, to add selections to the same matter. A selection that\n" +
-			"has no values is refused, unless --future says that it is for later ones.\n\n" +
+			"has no values, or none within its dates, is refused unless --future says that it is for later ones.\n\n" +
 			"A hold on a data subject covers every vault that has the subject, unless you type --vault.\n\n" +
 			"--since and --until narrow the selection to what was written in that range, and alone they select from\n" +
 			"the whole vault. They do not end the hold. A file that was imported with --metadata is also kept if its\n" +
@@ -86,18 +86,16 @@ func placeCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return keepEach(cmd, a, scopes, func(a *cli.App, s retention.Scope, future bool) error {
-			return placeHold(cmd.Context(), a, argv[0], reason, &s, future)
-		})
+		return keepEach(cmd, a, scopes, func(ctx context.Context, s step) error { return placeHold(ctx, s, argv[0], reason) })
 	}
 	return cmd
 }
 
-func placeHold(ctx context.Context, a *cli.App, matter, reason string, s *retention.Scope, future bool) error {
+func placeHold(ctx context.Context, at step, matter, reason string) error {
+	a, s := at.in, &at.scope
 	return changeScope(ctx, a, reason, s, keepsRespelled, func(ctx context.Context, v target.Ledger, by retention.Change) (uint64, error) {
-		by.Future = future
-		seq, warnings, err := target.PlaceHold(ctx, v, matter, *s, by)
-		if err != nil {
+		seq, warnings, err := target.PlaceHold(ctx, v, matter, *s, at.author(by))
+		if seq == 0 || err != nil {
 			return seq, err
 		}
 		a.Talk("The legal hold %q covers %s until it is released.", matter, a.Line(s.String()))

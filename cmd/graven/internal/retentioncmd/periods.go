@@ -13,7 +13,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
-	"graven/internal/format/retain"
 	"graven/record/retention"
 )
 
@@ -139,19 +138,17 @@ func extendCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return keepEach(cmd, a, scopes, func(a *cli.App, s retention.Scope, future bool) error {
-			return extend(cmd.Context(), a, s, end, reason, future)
-		})
+		return keepEach(cmd, a, scopes, func(ctx context.Context, s step) error { return extend(ctx, s, end, reason) })
 	}
 	return cmd
 }
 
-func extend(ctx context.Context, a *cli.App, s retention.Scope, end time.Time, reason string, future bool) error {
+func extend(ctx context.Context, at step, end time.Time, reason string) error {
+	a, s := at.in, at.scope
 	return changeScope(ctx, a, reason, &s, keepsRespelled, func(ctx context.Context, v target.Ledger, by retention.Change) (uint64, error) {
 		m := v.Retention()
-		by.Future = future
-		seq, err := m.Extend(ctx, s, end, by)
-		if err == nil {
+		seq, err := m.Extend(ctx, s, end, at.author(by))
+		if seq != 0 && err == nil {
 			a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), clockNote(clockOf(ctx, m)))
 			sayEarlierVersions(a, s)
 		}
@@ -178,7 +175,8 @@ func eventCommand(a *cli.App) *cobra.Command {
 		Long: "Record the event, such as the closing of an account, that starts the period of the selected values. It\n" +
 			"concerns only classes that were set with --from-event. An event cannot be withdrawn. Values that are\n" +
 			"written to the selection later wait for its next event. The periods of earlier values keep running.\n\n" +
-			"A prefix such as accounts/1 is refused if it also selects accounts/17. --dry-run shows the selection.",
+			"A selection without values is refused, and so is a prefix such as accounts/1 if it also selects\n" +
+			"accounts/17. --dry-run shows the selection.",
 		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'\n" +
 			"  graven retention event --prefix accounts/1/ --prefix accounts/17/ --dry-run",
 		Args: cli.Args(cobra.NoArgs),
@@ -191,18 +189,16 @@ func eventCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return eachScope(cmd.Context(), a, scopes, retain.CheckEvent, func(s retention.Scope) error {
-			return inChosenVaults(cmd, a, func(a *cli.App) error {
-				if coversAllVaults(cmd) {
-					if err := refuseIdleEvent(cmd.Context(), a, s); err != nil {
-						return err
-					}
+		return eachScope(cmd, a, scopes, func(ctx context.Context, s step) error {
+			if s.spread {
+				if err := refuseIdleEvent(ctx, s.in, s.scope); err != nil {
+					return err
 				}
-				if dryRun {
-					return previewEvent(cmd.Context(), a, s)
-				}
-				return recordEvent(cmd.Context(), a, s, reason)
-			})
+			}
+			if dryRun {
+				return previewEvent(ctx, s.in, s.scope)
+			}
+			return recordEvent(ctx, s.in, s.scope, reason)
 		})
 	}
 	return cmd
@@ -213,6 +209,9 @@ func recordEvent(ctx context.Context, a *cli.App, s retention.Scope, reason stri
 		m := v.Retention()
 		effect := forecastEvent(ctx, m, s)
 		seq, err := m.Event(ctx, s, by)
+		if seq == 0 && err == nil {
+			return 0, nil
+		}
 		defer effect.say(a, err)
 		if err == nil {
 			a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))

@@ -17,6 +17,9 @@ import (
 	"graven/record/retention"
 )
 
+// wholeMatter is the selection of a release that has none.
+var wholeMatter retention.Scope
+
 func releaseCommand(a *cli.App) *cobra.Command {
 	var reason string
 	var dryRun bool
@@ -47,27 +50,24 @@ func releaseCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		ctx := cmd.Context()
-		release := func(s *retention.Scope) func(*cli.App) error {
-			return func(a *cli.App) error {
-				if dryRun {
-					return previewRelease(ctx, a, argv[0], s)
-				}
-				return withScope(ctx, a, s, func(v target.Ledger) error { return releaseHold(ctx, a, v, argv[0], reason, s) })
-			}
-		}
 		if !a.Conf.VaultFlag && !coversAllVaults(cmd) && (len(scopes) == 0 || namesPersonOnly(cmd, a)) {
-			if err := refusePersonElsewhere(ctx, a, argv[0]); err != nil {
+			if err := refusePersonElsewhere(cmd.Context(), a, argv[0]); err != nil {
 				return err
 			}
 		}
-		switch {
-		case len(scopes) > 0:
-			return eachScope(ctx, a, scopes, nil, func(s retention.Scope) error { return inChosenVaults(cmd, a, release(&s)) })
-		case coversAllVaults(cmd):
-			return target.InEachVault(ctx, a, release(nil))
+		if len(scopes) == 0 {
+			scopes = []retention.Scope{wholeMatter}
 		}
-		return release(nil)(a)
+		return eachScope(cmd, a, scopes, func(ctx context.Context, at step) error {
+			s := &at.scope
+			if at.scope == wholeMatter {
+				s = nil
+			}
+			if dryRun {
+				return previewRelease(ctx, at.in, argv[0], s)
+			}
+			return withScope(ctx, at.in, s, func(v target.Ledger) error { return releaseHold(ctx, at.in, v, argv[0], reason, s) })
+		})
 	}
 	return cmd
 }
@@ -102,7 +102,10 @@ func releaseHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reaso
 		return cli.IfInterrupted(ctx.Err(), "The hold was not released.")
 	}
 	return changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-		seq, err := m.ReleaseHold(namingOtherVaults(ctx, a, s), matter, s, by)
+		seq, err := m.ReleaseHold(ctx, matter, s, by)
+		if seq == 0 && err == nil {
+			return 0, nil
+		}
 		defer effect.say(a, err)
 		if err == nil && s == nil {
 			a.Talk("The legal hold %q is released.", matter)

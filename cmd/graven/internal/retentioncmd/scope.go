@@ -10,7 +10,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
-	"graven/internal/service/othervaults"
 	"graven/record/retention"
 )
 
@@ -124,15 +123,11 @@ func resolve(ctx context.Context, v target.Ledger, s *retention.Scope) (err erro
 	return err
 }
 
-// withScope opens the chosen vault for writing, resolves s, and runs fn. It names the other vaults of a data subject,
-// as a server does by itself.
+// withScope opens the chosen vault for writing, resolves s, and runs fn.
 func withScope(ctx context.Context, a *cli.App, s *retention.Scope, fn func(target.Ledger) error) error {
-	return target.WithOtherVaults(ctx, a, false, func(v target.Ledger, others *othervaults.Search) error {
+	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
 		if err := resolve(ctx, v, s); err != nil {
 			return err
-		}
-		if others != nil && s != nil {
-			a.Warn(others.Uncovered(ctx, v.Name(), *s)...)
 		}
 		return fn(v)
 	})

@@ -8,7 +8,6 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/format/errreason"
 	"graven/reads"
 )
 
@@ -16,6 +15,15 @@ import (
 // in which it ends with [graven.ErrNotFound] does not know the subject. Another failure does not stop the others, and is
 // returned at the end.
 func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) error {
+	return eachVault(ctx, a, a.Talk, run)
+}
+
+// AskEachVault is [InEachVault] for a check. It does not print the names of the vaults.
+func AskEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) error {
+	return eachVault(ctx, a, func(string, ...any) {}, run)
+}
+
+func eachVault(ctx context.Context, a *cli.App, talk func(string, ...any), run func(in *cli.App) error) error {
 	if a.Conf.VaultFlag && a.Conf.LogKey == "" {
 		return cli.Usage("--all-vaults covers every vault; leave out --vault, unless it names the vault of --vkey")
 	}
@@ -26,20 +34,19 @@ func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) e
 	if list.Gap == nil && list.Warning != "" {
 		a.Warn(list.Warning)
 	}
-	a.Mute(func(warning string) bool { _, namesVault := errreason.VaultWithSubject(warning); return namesVault })
 	failures, done := slices.Clone(list.Elsewhere), 0
 	for _, name := range list.Names {
 		if _, isReadLedger := reads.Of(name); isReadLedger {
 			continue
 		}
-		a.Talk("vault %s:", name)
+		talk("vault %s:", name)
 		switch err := run(a.InAnyVault(name)); {
 		case err == nil:
 			done++
 		case ctx.Err() != nil:
 			return fmt.Errorf("vault %q, and those after it: %w", name, err)
 		case KnowsNoSubject(err):
-			a.Talk("left out: %s", cli.OneLine(err.Error()))
+			talk("left out: %s", cli.OneLine(err.Error()))
 		default:
 			failures = append(failures, fmt.Errorf("vault %q: %w", name, err))
 		}

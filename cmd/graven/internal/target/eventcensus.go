@@ -66,12 +66,12 @@ func PlaceHold(ctx context.Context, v Ledger, matter string, s retention.Scope, 
 	manager := v.Retention()
 	if r, remote := manager.(remoteRetention); remote {
 		seq, warnings, err = r.remote.PlaceHoldWithWarnings(ctx, matter, s, by)
-		if err == nil && len(warnings) == 0 && eventlog.HasDates(s) {
+		if seq != 0 && len(warnings) == 0 && eventlog.HasDates(s) {
 			warnings = uncountedByServer(ctx, v.(*Remote), s)
 		}
 		return seq, warnings, Answered(err)
 	}
-	if seq, err = manager.PlaceHold(ctx, matter, s, by); err != nil {
+	if seq, err = manager.PlaceHold(ctx, matter, s, by); seq == 0 {
 		return seq, nil, err
 	}
 	return seq, new(eventlog.Census).HoldWarnings(ctx, v.(Stored).Vault, s), nil
