@@ -106,9 +106,9 @@ func TestWritersOfOneKeyDoNotRefuseEachOther(t *testing.T) {
 	f := withThreeClasses(t)
 	f.Put("secret", []byte("one"), "people", "ada")
 	var waits []func() (*graven.Receipt, error)
-	for i := range 200 {
-		tx := &graven.Tx{}
-		tx.Put([]byte([]string{"secret", "clear"}[i%2]), graven.Bytes([]byte("two")), graven.PutOptions{})
+	for i := range 400 {
+		tx := &graven.Tx{Class: []string{"", "", "people", "main"}[i%4]}
+		tx.Put([]byte([]string{"secret", "clear", "mixed", "mixed"}[i%4]), graven.Bytes([]byte("two")), graven.PutOptions{})
 		waits = append(waits, f.Vault.CommitAsync(t.Context(), tx))
 	}
 	for _, wait := range waits {

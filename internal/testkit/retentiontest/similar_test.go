@@ -72,3 +72,13 @@ func TestASimilarSubjectIsNotTheSubject(t *testing.T) {
 		}
 	}
 }
+
+func TestAFolderWithAnotherBindingIsNoSimilarSubject(t *testing.T) {
+	t.Parallel()
+	f := withThreeClasses(t)
+	f.bindPrefix("plain", "p/FAQ/", 0)
+	f.bindPrefix("people", "p/", 2)
+	f.Put("p/FAQ/1", []byte("v"), "plain", "")
+	f.Put("p/faq/1", []byte("v"), "", "")
+	f.shreds("faq", 1)
+}
