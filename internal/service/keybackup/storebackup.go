@@ -117,6 +117,9 @@ func (b *StoreBackup) vault(ctx context.Context, name, dir string) (*graven.Back
 		return nil, err
 	}
 	_ = recovery.NoteCopy(b.Store, name, r.Size, time.Now()) // the store may be read-only
+	if why := b.Store.Unrecovered(name); why != "" {
+		return r, errors.Join(keysErr, errors.New(why))
+	}
 	return r, keysErr
 }
 
