@@ -67,6 +67,9 @@ func TestARestoredVaultIsRefusedUntilItHasWrittenThere(t *testing.T) {
 	other.Adopt()
 	expectRefusal(t, "after the adoption", original.Check(f.ctx, other.Vault), "was restored")
 	expectRefusal(t, "a backup with the adoption", bucketWith(other.Vault, nil).Check(f.ctx, other.Vault), "")
+	foreign := original
+	foreign.describe = func(context.Context, string) (graven.BackupInfo, error) { return graven.BackupInfo{ID: "another"}, nil }
+	expectRefusal(t, "the backup of another vault, which no take-over could continue", foreign.Check(f.ctx, other.Vault), "")
 	silent := bucketWith(f.Vault, graven.ErrUnavailable)
 	if copied, live := silent.Check(f.ctx, other.Vault), silent.Check(f.ctx, f.Vault); !errors.Is(copied, graven.ErrUnavailable) || live != nil {
 		t.Errorf("while the bucket is down, the copy gets %v, and the original %v", copied, live)
