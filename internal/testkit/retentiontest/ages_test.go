@@ -144,7 +144,7 @@ func (h *agedHistory) place(dir string) keybackup.Place {
 
 func (h *agedHistory) saveKeys(v *graven.Vault, dir string) error {
 	if h.recovery == nil {
-		_, err := CopyKeyringTo(h.T.Context(), v, dir)
+		_, err := retentiontest.CopyKeyringTo(h.T.Context(), v, dir)
 		return err
 	}
 	to, err := keybackup.ParseRecipients([]byte(h.recovery.Recipient().String()))
