@@ -349,12 +349,13 @@ func TestRescue(t *testing.T) {
 	for name, b := range retentiontest.Files(t, f.Disk) {
 		save(name, b)
 	}
+	outs := t.TempDir()
 	rescue := func(out, want string) {
-		said, err := exec.Command("sh", filepath.Join(dir, folder, "rescue.sh"), filepath.Join(dir, out)).CombinedOutput()
+		said, err := exec.Command("sh", filepath.Join(dir, folder, "rescue.sh"), filepath.Join(outs, out)).CombinedOutput()
 		wantText(t, "rescue.sh", fmt.Sprint(string(said), err), want)
 	}
 	rescue("first", "move blocks/evicted away.\nexit status 2")
-	list, err := os.ReadFile(filepath.Join(dir, "first", "evicted.txt"))
+	list, err := os.ReadFile(filepath.Join(outs, "first", "evicted.txt"))
 	f.Must(err)
 	for line := range strings.Lines(string(list)) {
 		name, location, _ := strings.Cut(strings.TrimSpace(line), " ")

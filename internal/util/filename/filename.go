@@ -1,5 +1,4 @@
-// Package filename knows which file names Windows forbids. On other systems it accepts every name. It also
-// knows the names that systems put on a drive by themselves.
+// Package filename knows which file names Windows forbids. On other systems it accepts every name.
 //
 // Windows does not always refuse such a name. It takes a backslash for a separator, "a:b" for a hidden stream of the
 // file "a", "x." for "x", and "con" for the console.
