@@ -11,8 +11,8 @@ var exitCodeBugs = subsystem{name: "exit codes", fromCI: []row{
 	},
 	{
 		"a hold keeps only its last selection", operatorTest, "cmd/graven/internal/retentioncmd/selections.go",
-		`err = apply(scopes[i])`,
-		`if !BUG || i == len(scopes)-1 { err = apply(scopes[i]) }`,
+		`steps = append(steps, planned...)`,
+		`if steps = append(steps, planned...); BUG { steps = planned }`,
 	},
 	{
 		"a shred leaves a person's clear text", operatorTest, "internal/format/retain/incomplete.go",

@@ -266,7 +266,7 @@ var scenarios = map[string]scenario{
 	},
 	"sql-copy-marks/1": {
 		prepare: people + "\nretention bind people --table t\nsql 'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 77)'",
-		needs:   "protection/1", store: "sql 'CREATE TABLE c AS SELECT * FROM t'", use: "sql 'SELECT n FROM c' prints=77", trace: "i999999999 ",
+		needs:   "protection/1", store: "sql 'CREATE TABLE c WITH (class = main) AS SELECT * FROM t'", use: "sql 'SELECT n FROM c' prints=77", trace: "i999999999 ",
 	},
 	"appliance/1": {untested: "only the appliance and graven-envelope use it, and they have no clusters"},
 	"package/3": {
