@@ -90,6 +90,29 @@ func TestArchiveFolder(t *testing.T) {
 	}
 }
 
+// Each of the two ways to a folder knows what the other has written there.
+func TestServerAndBackupSeeTheSameEmptyMount(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	store, served, copied := filepath.Join(dir, "store"), filepath.Join(dir, "disk", "served"), filepath.Join(dir, "disk", "copied")
+	mustRun(t, store, "init")
+	public := saveFile(t, "recovery.pub", mustRun(t, store, "keygen", "--type", "recovery", "--out", dir+"/recovery.key"))
+	mustRun(t, store, "backup", copied, "--recovery-key", public)
+	server, _ := startServer(t, store, "serve", "--store", store, "--listen", "127.0.0.1:0", "--drain", "0s", "--archive", served)
+	awaitRecoveryPoint(t, server, "", func() string { return mustRun(t, store, "status", "-o", "json") })
+	if err := errors.Join(server.Stop(), os.Rename(dir+"/disk", dir+"/unmounted"), os.Mkdir(dir+"/disk", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if said, code := tryRun(t, store, "backup", served); code != cli.ExitUnavailable || !strings.Contains(said, "no longer holds the backup") {
+		t.Errorf("backup: exit code %d: %s", code, said)
+	}
+	if said, code := tryRun(t, store, "serve", "--check", "--listen", "127.0.0.1:0", "--archive", copied); code == cli.ExitOK || !strings.Contains(said, "is its disk mounted") {
+		t.Errorf("serve --check: exit code %d: %s", code, said)
+	}
+	mustRun(t, store, "backup", dir+"/disk/new")
+	mustRun(t, store, "backup", served, "--take-over")
+}
+
 func TestTenantArchiveFolder(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()

@@ -4,6 +4,7 @@ package vault
 // such uploads when it applies the shred.
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -34,7 +35,7 @@ func (v *Vault) discardShreddedDrafts(unseen uint64) {
 		}
 		seq, at, err := v.lastShred(u.pseudonym)
 		if err == nil && seq != 0 && (seq >= unseen || !at.Before(u.Started)) {
-			err = d.Discard()
+			err = errors.Join(d.Discard(), v.ledger.Dir.SyncDiscards(draftFolder))
 		}
 		if err != nil {
 			v.ledger.Options.Logger.Error("the upload of a shredded data subject may remain; will retry at the next shred or startup", "vault", v.ledger.Name, "upload", name, "err", err)

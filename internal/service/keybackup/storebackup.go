@@ -47,7 +47,7 @@ func (b *StoreBackup) Run(ctx context.Context) (reports []*graven.BackupReport, 
 	}
 	names = archive.TopFirst(names)
 	note, _ := recovery.ReadBackedUp(b.disk()) // a user who cannot read it can still back up
-	if err := b.admit(ctx, note, names); err != nil {
+	if err := b.admit(ctx, names); err != nil {
 		return nil, err
 	}
 	set, err := backupset.Begin(b.Store, b.Dir, names, names)
@@ -78,18 +78,18 @@ func (b *StoreBackup) Run(ctx context.Context) (reports []*graven.BackupReport, 
 }
 
 // admit creates the folder, and lets the store remember its recovery key, only if nothing refuses the backup.
-func (b *StoreBackup) admit(ctx context.Context, note recovery.BackedUp, names []string) (err error) {
+func (b *StoreBackup) admit(ctx context.Context, names []string) (err error) {
 	if b.to, err = Choose(b.Store, b.Given); err != nil {
 		return err
 	}
 	if path, _ := recovery.Whereabouts(b.disk()); path != "" && strings.HasPrefix(b.Dir+string(filepath.Separator), path+string(filepath.Separator)) {
 		return fmt.Errorf("%w: %s is inside the store; choose a directory on another disk", graven.ErrInvalid, b.Dir)
 	}
-	if !b.TakeOver && archive.IsVacant(b.Dir) && MayBeUnmounted(note, b.Dir) {
-		return fmt.Errorf("%w: %s %w; mount its disk, or start a new backup there with TakeOver", graven.ErrUnavailable, b.Dir, archive.ErrGone)
-	}
 	for _, name := range names {
 		if v, err := b.Store.Vault(ctx, name); err == nil && !b.TakeOver { // its backup reports the error
+			if archive.IsVacant(b.Dir) && WasFilled(v, b.Dir) {
+				return fmt.Errorf("%w: %s %w; mount its disk, or start a new backup there with TakeOver", graven.ErrUnavailable, b.Dir, archive.ErrGone)
+			}
 			if err := ToFolder(b.Dir).Check(ctx, v); err != nil {
 				return fmt.Errorf("%s: %w; a test copy needs a backup of its own; only if this is the store in service, set TakeOver", b.Dir, err)
 			}
@@ -205,6 +205,12 @@ func MayBeUnmounted(note recovery.BackedUp, dir string) bool {
 	}
 	device, err := platform.Device(filepath.Dir(f.Path))
 	return err != nil || device != f.Device || !HasUsersFiles(filepath.Dir(f.Path))
+}
+
+// WasFilled is [MayBeUnmounted] for an open vault, which also knows what a server has archived. dir is an absolute path.
+func WasFilled(v *graven.Vault, dir string) bool {
+	note, _ := recovery.ReadBackedUp((*vault.Vault)(v).Ledger().Host.Disk) // a user who cannot read it can still back up
+	return recovery.Filled(v, dir) || MayBeUnmounted(note, dir)
 }
 
 // Recall gives a restored store the recovery key of its backup, unless the store knows one. It reports whether it has.

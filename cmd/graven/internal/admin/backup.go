@@ -147,7 +147,7 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 		a.Out = a.Err // standard output has the archive
 		defer func() { a.Out = out }()
 	} else {
-		if err := b.refuseEmptyMount(target); err != nil {
+		if err := b.refuseEmptyMount(ctx, target); err != nil {
 			return err
 		}
 		if store, is := b.source.(*storeSource); is {

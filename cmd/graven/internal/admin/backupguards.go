@@ -53,9 +53,20 @@ func (b *backupRun) refuseTestCopy(ctx context.Context, source *storeSource, to 
 }
 
 // refuseEmptyMount is [target.RefuseEmptyMount] for the folder of a ledger.
-func (b *backupRun) refuseEmptyMount(dir string) error {
+func (b *backupRun) refuseEmptyMount(ctx context.Context, dir string) error {
 	if b.keyFlags.takeOver || !s3archive.IsVacant(dir) {
 		return nil
+	}
+	if source, local := b.source.(*storeSource); local && len(b.names) > 0 {
+		path, _ := filepath.Abs(dir)
+		filled := false
+		_ = withReader(ctx, b.a, target.ForReading(b.a, source.options), b.names[0], func(v *graven.Vault) error { // its backup reports a vault that does not open
+			filled = keybackup.WasFilled(v, path)
+			return nil
+		})
+		if filled {
+			return target.EmptyMount("graven backup", dir)
+		}
 	}
 	return target.RefuseEmptyMount(b.backedUp, "graven backup", dir)
 }

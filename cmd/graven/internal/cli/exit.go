@@ -97,6 +97,7 @@ func Code(err error) int {
 		errors []error
 	}{
 		{ExitUnavailable, []error{stamping.ErrUnavailable, anchoring.ErrUnavailable, device.ErrUnavailable, errkind.ErrElsewhere}},
+		{ExitDenied, []error{errreason.StaysReadable}}, // also if nothing else of the subject is found
 		{ExitNotFound, []error{stamping.ErrNoAuthority, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrNotAnchored}},
 		{ExitDamage, signsOfChange(err)},
 		{ExitUsage, []error{graven.ErrLimit, graven.ErrInvalid}},

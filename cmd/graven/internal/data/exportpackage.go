@@ -120,7 +120,7 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 		if err == nil {
 			results = append(results, func() error { return printPackage(a, dir, report, !r.options.Unsigned, p.enabled) })
 		}
-		return err
+		return target.AcceptUnreached(err, p.partial && p.allVaults)
 	}
 	if !p.allVaults {
 		err = write(a, dir, newFolder(dir))

@@ -15,7 +15,6 @@ import (
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/keyprefix"
-	"graven/internal/format/spelling"
 	"graven/internal/service/ruleadvice"
 )
 
@@ -29,6 +28,9 @@ func spellingsOf(w target.View, typed string, prefix []byte) ([]string, error) {
 	if errors.Is(err, graven.ErrDenied) { // the grant covers only this spelling
 		return []string{own}, nil
 	}
+	if err == nil && len(others) == 0 {
+		err = refuseMistake(w, own)
+	}
 	used := true
 	if err == nil && len(others) > 0 {
 		used, err = ruleadvice.Keys(w.List).Begins(own)
@@ -37,6 +39,17 @@ func spellingsOf(w target.View, typed string, prefix []byte) ([]string, error) {
 		others = slices.Insert(others, 0, own)
 	}
 	return others, err
+}
+
+// refuseMistake refuses a prefix that selects nothing because it is a pattern, or is in another letter case than the keys.
+func refuseMistake(w target.View, prefix string) error {
+	err := keyprefix.CheckRule(prefix, ruleadvice.Keys(w.List), nil)
+	if errors.As(err, new(keyprefix.Mistake)) {
+		return cli.Usage("--prefix: %w; to export exactly this prefix, write --prefix %s", err, target.ExactPrefix(prefix))
+	} else if errors.Is(err, graven.ErrDenied) { // the grant covers no other letter case
+		return nil
+	}
+	return err
 }
 
 // refuseEqualPaths refuses an export in which keys of several spellings would become the same file.
@@ -70,7 +83,7 @@ func severalSpellings(problem string, prefixes []string) error {
 
 // storedSpelling returns the prefix of a package as the vault's keys spell it.
 func storedSpelling(ctx context.Context, a *cli.App, typed string, prefix []byte) (stored []byte, err error) {
-	if spelling.Usual(string(prefix)) == "" {
+	if len(prefix) == 0 {
 		return prefix, nil
 	}
 	err = target.WithLedger(ctx, a, true, func(v target.Ledger) error {

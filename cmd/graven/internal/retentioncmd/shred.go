@@ -77,7 +77,7 @@ func shredCommand(a *cli.App) *cobra.Command {
 			return inChosenVaults(cmd, a, func(a *cli.App) error {
 				if all && !r.DryRun {
 					if err := refuseIdleShred(cmd.Context(), a, r); err != nil {
-						return err
+						return target.AcceptUnreached(err, r.Partial)
 					}
 				}
 				return shredVault(cmd.Context(), a, r, all)

@@ -16,7 +16,6 @@ import (
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
 	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
 	"graven/record/retention"
 )
 
@@ -148,7 +147,7 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 		return
 	}
 	s.addArchiver(archive.FollowFolder(folder, s.store, archive.FolderOptions{
-		FollowOptions: options, Filled: recovery.Filled, SameDisk: sameDisk.Store, Removed: follow.Removed,
+		FollowOptions: options, Filled: keybackup.WasFilled, SameDisk: sameDisk.Store, Removed: follow.Removed,
 	}))
 }
 

@@ -15,7 +15,6 @@ import (
 	"graven/internal/service/archive/s3bucket"
 	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
 )
 
 func (p *preflight) tryBackups(ctx context.Context) {
@@ -99,7 +98,7 @@ func (o *archiveOptions) folderAccepts(ctx context.Context, store *graven.Store,
 	}
 	for _, name := range names {
 		v, err := store.Vault(ctx, name) // an error has its own line
-		if err == nil && recovery.Filled(v, o.dir) && !cli.IsBackup(o.dir) {
+		if err == nil && keybackup.WasFilled(v, o.dir) && !cli.IsBackup(o.dir) {
 			return fmt.Errorf("%w: the backup that was there is gone; is its disk mounted?", graven.ErrNotFound)
 		}
 	}

@@ -76,6 +76,11 @@ func RefuseEmptyMount(note recovery.BackedUp, command, dir string) error {
 	if !keybackup.MayBeUnmounted(note, dir) {
 		return nil
 	}
+	return EmptyMount(command, dir)
+}
+
+// EmptyMount is the refusal of [RefuseEmptyMount].
+func EmptyMount(command, dir string) error {
 	return cli.WithHint(fmt.Errorf("%w: %s %w", graven.ErrUnavailable, dir, archive.ErrGone),
 		"Mount its disk. To start a new backup there, run: "+command+" "+cli.Quote(cli.OneLine(dir))+" --take-over")
 }

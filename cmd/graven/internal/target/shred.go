@@ -48,3 +48,11 @@ func RefuseElsewhere(a *cli.App, subject string, plan *retention.Report) error {
 func KnowsNoSubject(err error) bool {
 	return errors.Is(err, graven.ErrNotFound) && !errors.Is(err, errreason.StaysReadable)
 }
+
+// AcceptUnreached lets a partial shred or export of all vaults leave out one whose data of the subject are all beyond its reach.
+func AcceptUnreached(err error, partial bool) error {
+	if !partial || !errors.Is(err, graven.ErrNotFound) || KnowsNoSubject(err) {
+		return err
+	}
+	return &AnsweredError{Text: err.Error(), Kind: graven.ErrNotFound}
+}

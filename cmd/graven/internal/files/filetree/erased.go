@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/steady"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -63,13 +64,13 @@ func (im *importer) keepErased(stored, plain record.ID) error {
 	return errErased
 }
 
-// holdErasedFolders leaves out the folders whose files were all erased, because their metadata would be new data of the erased
+// holdErasedFolders leaves out the folders whose files were all erased, because their metadata and links would be new data of the erased
 // person. It reports whether n is or has an erased file.
 func (n *node) holdErasedFolders() (erased bool) {
 	for i := range n.children {
 		erased = n.children[i].holdErasedFolders() || erased
 	}
-	n.held = n.held || erased && !n.hasFiles()
+	n.held = n.held || erased && !n.has(treemeta.File)
 	return erased || n.erased
 }
 

@@ -22,9 +22,11 @@ func (e *EmptyError) Error() string { return e.Dir + ": the folder has no files 
 var errPrivateKey = errors.New("it holds a private key, which every reader of the vault could get; leave it out with --exclude")
 
 // hasFiles reports whether there is a file or link to import below n.
-func (n *node) hasFiles() bool {
+func (n *node) hasFiles() bool { return n.has(treemeta.File) || n.has(treemeta.Link) }
+
+func (n *node) has(kind treemeta.Kind) bool {
 	for i := range n.children {
-		if c := &n.children[i]; !c.held && (c.Kind != treemeta.Dir || c.hasFiles()) {
+		if c := &n.children[i]; !c.held && (c.Kind == kind || c.has(kind)) {
 			return true
 		}
 	}
