@@ -114,13 +114,13 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	write := func(a *cli.App, dir string, create func() (*export.Folder, error)) error {
 		r, err := p.request(ctx, a, prefix, at)
 		if err != nil {
-			return err
+			return target.AcceptUnreached(err, p.partial && p.allVaults)
 		}
 		report, err := createPackage(ctx, a, create, r, p.enabled)
 		if err == nil {
 			results = append(results, func() error { return printPackage(a, dir, report, !r.options.Unsigned, p.enabled) })
 		}
-		return target.AcceptUnreached(err, p.partial && p.allVaults)
+		return err
 	}
 	if !p.allVaults {
 		err = write(a, dir, newFolder(dir))
