@@ -29,7 +29,7 @@ type BackupStoreOptions struct {
 	// backups need none. Leaving out a key that the store knows is [graven.ErrConflict].
 	RecoveryKey string
 	// TakeOver makes the directory the backup of this store after a restore, a move or a change of disks. Never set it in
-	// a test copy.
+	// a test copy. It is refused with [graven.ErrConflict] while the store that wrote the backup is still at its path.
 	TakeOver bool
 	// Verify is [graven.BackupOptions.Verify].
 	Verify bool

@@ -86,7 +86,10 @@ func TestAStoreIsRestoredWithItsKeys(t *testing.T) {
 
 	must(nil, errors.Join(os.Rename(in("own"), in("away")), os.Mkdir(in("own"), 0o700)))
 	backUp(graven.ErrUnavailable, restored, "own", local.BackupStoreOptions{})
+	backUp(keybackup.ErrInPlace, restored, "safe", local.BackupStoreOptions{TakeOver: true})
+	must(nil, errors.Join(live.Close(), os.Rename(in("live"), in("former"))))
 	backUp(nil, restored, "safe", local.BackupStoreOptions{TakeOver: true})
+	must(nil, os.Rename(in("former"), in("live")))
 
 	keys, _ := filepath.Glob(in("away/keys/*/data"))
 	must(nil, os.RemoveAll(keys[0]))
@@ -94,7 +97,7 @@ func TestAStoreIsRestoredWithItsKeys(t *testing.T) {
 		t.Errorf("without the data keys, the restore gives %v", err)
 	}
 
-	must(nil, errors.Join(live.Close(), os.RemoveAll(in("live/vaults/second"))))
+	must(nil, os.RemoveAll(in("live/vaults/second")))
 	reader, err := local.Open(ctx, in("live"), graven.Options{ReadOnly: true})
 	must(nil, err)
 	defer reader.Close()

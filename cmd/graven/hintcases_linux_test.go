@@ -59,6 +59,7 @@ func hintCases(tsa, root string) []hintCase {
 		{
 			setup: restored + "g adopt --nothing-newer; g hold confirm; g shred --data-subject ann --reason asked; cp -R 'my store' moved",
 			first: "graven backup copy --store moved", follow: one("graven backup"),
+			more: " || { mv 'my store' away; graven backup copy --take-over --store moved; mv away 'my store'; }", // the hint's first step
 		},
 		{
 			setup: "g retention approvers ann bob; " + person, first: "g shred --data-subject ann --reason asked --actor ann",

@@ -43,7 +43,7 @@ func archivingSetup(t *testing.T) (dir, public string, run func(store string, co
 func TestKeyBackupMissesRotations(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	_, public, run := archivingSetup(t)
+	dir, public, run := archivingSetup(t)
 	const archive, restore = "backup --ledger-only s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"
 	for _, words := range []string{
 		"init", "vault create books", "keyring backup keys --recovery-key public", archive, "put kept public", archive,
@@ -64,6 +64,8 @@ func TestKeyBackupMissesRotations(t *testing.T) {
 	run("new", cli.ExitOK, "adopt --new-origin --reason fire", "records 4 to 7")
 	run("new", cli.ExitOK, "put again public", "")
 	run("new", cli.ExitConflict, archive, "another copy of this store")
+	run("new", cli.ExitConflict, archive+" --take-over", "move or delete that copy's store")
+	cli.Must(os.RemoveAll(filepath.Join(dir, "lost")))
 	run("new", cli.ExitConflict, archive+" --take-over", "a new folder or prefix")
 	run("new", cli.ExitOK, "backup --ledger-only s3://main/second", "")
 }

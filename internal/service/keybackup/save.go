@@ -200,7 +200,11 @@ func (s *saver) noteCopy(id string, change func(*datakeys.Copy)) error {
 			c.Time = s.v.Ledger().Host.Now().UTC()
 		}
 		c.Continuous, c.InBackup = s.continuous, isInBackup(s.place)
-		change(c)
+		if change(c); c.Succeeded != "" {
+			if me, judged := historyOf(s.asPublic()); judged && c.Succeeded == me.Seat.Folder { // a restore to the same path
+				c.Succeeded = ""
+			}
+		}
 	})
 }
 

@@ -86,11 +86,13 @@ func (b *StoreBackup) admit(ctx context.Context, names []string) (err error) {
 		return fmt.Errorf("%w: %s is inside the store; choose a directory on another disk", graven.ErrInvalid, b.Dir)
 	}
 	for _, name := range names {
-		if v, err := b.Store.Vault(ctx, name); err == nil && !b.TakeOver { // its backup reports the error
-			if archive.IsVacant(b.Dir) && WasFilled(v, b.Dir) {
+		if v, err := b.Store.Vault(ctx, name); err == nil { // its backup reports the error
+			if !b.TakeOver && archive.IsVacant(b.Dir) && WasFilled(v, b.Dir) {
 				return fmt.Errorf("%w: %s %w; mount its disk, or start a new backup there with TakeOver", graven.ErrUnavailable, b.Dir, archive.ErrGone)
 			}
-			if err := ToFolder(b.Dir).Check(ctx, v); err != nil {
+			if err := ToFolder(b.Dir).Check(ctx, v); errors.Is(err, ErrInPlace) {
+				return fmt.Errorf("%s: %w; a test copy needs a backup of its own; only if this store replaces that copy, move or delete that copy's store, and set TakeOver", b.Dir, err)
+			} else if Refuses(err, b.TakeOver) {
 				return fmt.Errorf("%s: %w; a test copy needs a backup of its own; only if this is the store in service, set TakeOver", b.Dir, err)
 			}
 		}

@@ -1,7 +1,7 @@
 package keybackup
 
 // This file keeps a test copy of a store out of the backups of its original. Nothing in a copy says what it is meant for,
-// so every copy is refused, unless its original is visibly gone or the user has let it take over.
+// so every copy is refused, unless its original is visibly gone, or is out of sight and the user has let it take over.
 
 import (
 	"cmp"
@@ -22,6 +22,14 @@ import (
 	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup/recovery"
 )
+
+// ErrInPlace is the [ErrTestCopy] of a store that can see the other copy. A take-over does not overrule it.
+var ErrInPlace = fmt.Errorf("%w", ErrTestCopy)
+
+// Refuses reports whether the result of [CheckOwner] or [Destination.Check] stops a backup.
+func Refuses(err error, takeOver bool) bool {
+	return err != nil && !takeOver || errors.Is(err, ErrInPlace)
+}
 
 // standing is what the owner of a key backup says about a copy of the vault.
 type standing int
@@ -47,8 +55,8 @@ func standingIn(ctx context.Context, v *graven.Vault, me datakeys.History, place
 		return founder, nil
 	case o.Line == "", o.Passive:
 		return undecided, nil
-	case seen && o.Seat.Folder != me.Seat.Folder && !me.SameFolder(o.Writer) && HoldsVault(o.Seat.Folder, v.ID().String()):
-		return stranger, fmt.Errorf("%w, in %s", ErrTestCopy, o.Seat.Folder)
+	case seen && !sameFile(o.Seat.Folder, me.Seat.Folder) && !me.SameFolder(o.Writer) && HoldsVault(o.Seat.Folder, v.ID().String()):
+		return stranger, fmt.Errorf("%w, in %s", ErrInPlace, o.Seat.Folder)
 	case seen && o.Seat.Mounts == me.Seat.Mounts:
 		return successor, nil
 	case me.SameFolder(o.Writer): // also if one of the two is a cluster
@@ -123,7 +131,7 @@ func (d Destination) Check(ctx context.Context, v *graven.Vault) error {
 	case familiar && onOtherMachine(noted, disk):
 		refusal = fmt.Errorf("%w, on another machine", ErrTestCopy)
 	case familiar && HoldsVault(filepath.Join(noted.Store, vaultdir.VaultsName, v.Name()), id):
-		refusal = fmt.Errorf("%w, in %s", ErrTestCopy, noted.Store)
+		refusal = fmt.Errorf("%w, in %s", ErrInPlace, noted.Store)
 	}
 	for _, place := range recordedPlaces(v, d.Keys, OpenRecorded) {
 		if place == nil {

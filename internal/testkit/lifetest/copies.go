@@ -174,7 +174,11 @@ func (l *life) replaceServer() {
 	old, next := l.live, l.restore("successor")
 	old.keyBackup, next.keyBackup = next.keyBackup, old.keyBackup
 	l.live, l.backup = next, next.backUp()
-	next.takeOverKeyBackup()
+	old.stopped(func() { // a take-over is refused while the owner is in its place
+		l.must(os.Rename(old.store, old.store+".away"))
+		next.takeOverKeyBackup()
+		l.must(os.Rename(old.store+".away", old.store))
+	})
 	l.eraseElsewhere(old, person)
 	l.mixKeys(old)
 }

@@ -83,10 +83,8 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 			return err
 		}
 	}
-	if !f.takeOver {
-		if err := k.refuseTestCopy(ctx, place, where, f); err != nil {
-			return err
-		}
+	if err := k.refuseTestCopy(ctx, place, where, f); err != nil {
+		return err
 	}
 	if k.a.Conf.VaultGiven {
 		to = to.ForOneVault()
@@ -99,7 +97,7 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 		saved, err := keybackup.Save(ctx, v, place, to)
 		claim.Sole = claim.Sole && saved.Sole
 		if f.takeOver && errors.Is(err, graven.ErrConflict) && !errors.Is(err, keybackup.ErrDropsKey) {
-			return cli.WithHint(err, "The take-over is not undone: this store's shreds may have reached the backup. If it is a test copy, run the same command on the vault in service, which puts its keys back.")
+			return cli.WithHint(err, "The take-over is not undone: this store's shreds may have reached the backup. If it is a test copy, delete it, and run the same command on the vault in service, which puts its keys back.")
 		}
 		if errors.Is(err, graven.ErrConflict) {
 			return cli.WithHint(err, "")
@@ -151,7 +149,9 @@ func (k *keyrings) refuseTestCopy(ctx context.Context, place keybackup.Place, wh
 	list, _ := k.chosen(ctx) // the backup reports this error, and those of each vault
 	for _, name := range list.Names {
 		_ = k.with(ctx, name, k.options, func(v *graven.Vault) error {
-			refusal = cmp.Or(refusal, keybackup.CheckOwner(ctx, v, place))
+			if err := keybackup.CheckOwner(ctx, v, place); keybackup.Refuses(err, f.takeOver) {
+				refusal = cmp.Or(refusal, err)
+			}
 			return nil
 		})
 	}
