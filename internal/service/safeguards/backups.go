@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/shellword"
 	"graven/internal/service/keybackup/recovery"
 )
 
@@ -93,6 +94,9 @@ func (a *assessment) checkKeyBackup() check {
 	c := a.checkKeyPlaces()
 	if places := recovery.Unfinished(a.vault); len(places) > 0 && c.failure == "" {
 		return check{lastSuccess: c.lastSuccess, failure: "the replacement of the recovery key is unfinished", cause: "keep both private keys, and repeat the backup to " + strings.Join(places, ", ")}
+	}
+	if folder := recovery.LacksStoreKey(a.vault); folder != "" && c.failure == "" {
+		return check{lastSuccess: c.lastSuccess, failure: "no backup has the store's new recovery key", cause: "keep the earlier private key, and run: graven backup " + shellword.Quote(folder)}
 	}
 	return c
 }

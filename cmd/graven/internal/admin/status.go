@@ -40,6 +40,11 @@ func statusCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			writable := func(st graven.Status) bool { return notWritable(st) == "" }
 			return target.WithReport(cmd.Context(), a, writable, func(r *target.Report) error {
+				for i, p := range r.Problems {
+					if p.Vault != "" && p.Vault != r.Name {
+						r.Problems[i].Text = a.NameVault(p.Text, p.Vault)
+					}
+				}
 				s := &vaultStatus{r, a.ForPerson()}
 				noteOtherDamage(a)
 				a.NoteOpenStore()

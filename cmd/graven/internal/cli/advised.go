@@ -65,14 +65,33 @@ func (a *App) SuggestInResult(message string) string {
 	return message
 }
 
-// PrintReport is [App.Print] for a report whose lines suggest commands. In a pipe, only those of warnings and
-// pending steps are repeated, so that a script that has nothing left to do prints nothing on standard error.
+// NameVault adds --vault to the commands in a message about another vault than the chosen one. Unlike [App.Suggest], it
+// is also for a pipe and for JSON, because without that flag the commands would act on the wrong vault.
+func (a *App) NameVault(message, vault string) string {
+	line := &a.root().line
+	if line.cmd == nil {
+		return message
+	}
+	line.mu.Lock()
+	defer line.mu.Unlock()
+	for _, c := range slices.Backward(suggested.Find(line.cmd.Root(), message)) {
+		isCommand := (!c.Mention || c.Whole) && c.Target.HasParent() && !c.Has("help")
+		// A backup of one vault would leave out the others.
+		if isCommand && !c.Has("vault") && c.Target.Name() != "backup" && line.uses(c.Target, "vault", a.Conf.Server != "") {
+			message = message[:c.End] + c.Missing() + " --vault " + Quote(vault) + message[c.End:]
+		}
+	}
+	return message
+}
+
+// PrintReport is [App.Print] for a report whose lines suggest commands. In a pipe, only those of warnings, problems
+// and pending steps are repeated, so that a script that has nothing left to do prints nothing on standard error.
 func (a *App) PrintReport(v any, text func(w io.Writer)) error {
 	return a.Print(v, func(w io.Writer) {
 		var report strings.Builder
 		text(&report)
 		for line := range strings.Lines(report.String()) {
-			if a.ForPerson() || strings.HasPrefix(line, "warning") || strings.HasPrefix(line, "pending") {
+			if a.ForPerson() || strings.HasPrefix(line, "warning") || strings.HasPrefix(line, "problem") || strings.HasPrefix(line, "pending") {
 				line = a.SuggestInResult(strings.TrimSuffix(line, "\n")) + "\n"
 			}
 			fmt.Fprint(w, line)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"graven"
@@ -75,6 +76,25 @@ func Unfinished(v *graven.Vault) (places []string) {
 	}
 	slices.Sort(places)
 	return places
+}
+
+// LacksStoreKey returns a folder that "graven backup" has saved a vault's keys to, if no place has them under all of
+// the store's recovery keys. Otherwise it returns "". Other key backups may have recovery keys of their own.
+func LacksStoreKey(v *graven.Vault) (folder string) {
+	l := (*vault.Vault)(v).Ledger()
+	known, _ := readKeyNote(topOf(l.Host.Disk)) // the report on the store names a note that cannot be read
+	_, noKeyring := l.DataKeys.PseudonymKey()
+	for place, r := range read[recipientsNote](dirOf(v), recipientsFile).Places {
+		c := l.DataKeys.Copy(place)
+		switch {
+		case c.Name == "" && noKeyring == nil: // forgotten
+		case !slices.ContainsFunc(known, func(key string) bool { return !slices.Contains(r.PublicKeys, key) }):
+			return ""
+		case c.InBackup, c.Name == "" && filepath.IsAbs(place) && filepath.Base(place) == "keys": // only a keyring notes the kind
+			folder = max(folder, filepath.Dir(place))
+		}
+	}
+	return folder
 }
 
 // UnfinishedWarning is the warning for one of [Unfinished].
