@@ -69,7 +69,8 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"SOURCE can also be s3://BUCKET/PREFIX, a .tar.zst file, or - to read such a file from standard input.\n\n" +
 			"With --vault, only that vault and its read ledger are restored. A removed vault is restored only\n" +
 			"if --vault names it. A vault keeps its name. An earlier restore of it\n" +
-			"that has not been adopted is replaced if this backup continues it; no other vault is ever replaced.\n\n" +
+			"that has not been adopted is replaced if this backup continues it, unless it has a keyring: delete that\n" +
+			"restore first, or use another store. No other vault is ever replaced.\n\n" +
 			"Each vault is verified before it appears in the store: file hashes, log lines, root hashes, blocks,\n" +
 			"values, states and the checkpoint's signature. A vault that is damaged, incomplete or missing from\n" +
 			"the backup is reported and not restored; the others are.\n\n" +
@@ -203,7 +204,7 @@ func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish fu
 const salvageAdvice = "--salvage restores what is intact. If the log is damaged, it also needs an earlier checkpoint: --checkpoint FILE. " +
 	"Without one, extract the intact values with: sh BACKUP/rescue.sh rescued"
 
-const repairBackupAdvice = "If the original store is intact, you can repair a backup directory with: graven backup DIR --verify"
+const repairBackupAdvice = "If the original store is intact, you can repair a backup directory with: graven backup DIR --verify --store ORIGINAL"
 
 func restoreAdvice(err error) error {
 	switch {

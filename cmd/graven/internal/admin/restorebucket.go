@@ -154,7 +154,7 @@ func bucketRestoreAdvice(err error) error {
 	case lacksSalvagedValues(err):
 		return cli.WithHint(err, salvagedAdvice)
 	case errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "If the original store is intact, repair the archive with: graven backup s3://BUCKET/PREFIX --verify\n"+
+		return cli.WithHint(err, "If the original store is intact, repair the archive with: graven backup s3://BUCKET/PREFIX --verify --store ORIGINAL\n"+
 			"Otherwise restore what is intact with --salvage, or choose an earlier backup with --uploaded-before TIME.\n"+
 			"A download lacks objects that are hidden by delete markers, so restore from the bucket itself if you can.")
 	}

@@ -35,9 +35,10 @@ func retentionHint(err error) (hint string, is bool) {
 	case errors.Is(err, graven.ErrClock), deniedFor(err, errreason.NeedsFeature, errreason.ApprovalsOn, errreason.KeyNotLost, errreason.HomeOnly):
 		return "", true // the message says what to do
 	case deniedFor(err, errreason.StaysReadable):
-		return "Abort unfinished uploads, and destroy versions in clear text as this describes: graven help dispose\nTo erase only the rest, add: --partial", true
+		return "Abort unfinished uploads, and destroy such versions of keys as this describes: graven help dispose\n" +
+			"Rows and events that were stored without the subject cannot be erased with it. To erase only the rest, add: --partial", true
 	case deniedFor(err, errreason.LeftOut):
-		return "Export that data by its prefix or table. See what it is with: graven shred --data-subject SUBJECT --dry-run\nTo export the rest, add: --partial", true
+		return ReadLeftOut + "\nTo export the rest, and list what it lacks, add: --partial", true
 	case deniedFor(err, errreason.NeedsClass):
 		return "In SQL, the class is an option of the table. For a key, name it with: --class CLASS", true
 	case deniedFor(err, errreason.NeedsSubject):
@@ -53,6 +54,10 @@ func retentionHint(err error) (hint string, is bool) {
 	}
 	return "", false
 }
+
+// ReadLeftOut says how to get the data of a person that an export by data subject does not find.
+const ReadLeftOut = "Add that data to the answer yourself. Read a version of a key with: graven get KEY --at RECORD\n" +
+	"Read the versions of a person's rows with: graven sql 'SELECT * FROM graven.TABLE_history WHERE CONDITION'"
 
 // showErasure returns the command that prints the record which erased a value.
 func showErasure(err error) string {

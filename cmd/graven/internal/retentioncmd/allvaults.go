@@ -4,6 +4,7 @@ package retentioncmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -78,7 +79,10 @@ func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredReques
 			case err != nil:
 				return err
 			case len(report.Blocked) == 0:
-				return retain.Incomplete(graven.ErrDenied, r, report)
+				if err = retain.Incomplete(graven.ErrDenied, r, report); err != nil { // the refusal refers to the report
+					err = errors.Join(err, printReport(in, in.Conf.Vault, report, r))
+				}
+				return err
 			}
 			return fmt.Errorf("%w: %w", graven.ErrDenied, retain.Retained(countValues(report.Blocked)+" of the subject", report.Blocked[0].Rules))
 		})
