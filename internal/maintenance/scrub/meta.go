@@ -3,6 +3,8 @@ package scrub
 import (
 	"bytes"
 	"context"
+	"errors"
+	"io/fs"
 	"slices"
 
 	"graven/internal/engine/vaultdir"
@@ -42,7 +44,10 @@ func (s *Scrubber) following(name string, want []byte) {
 	if v.Closed() || v.Published() != v.View().Size() || !bytes.Equal(still, want) {
 		return
 	}
+	neverWritten := name == "log/current" && errors.Is(err, fs.ErrNotExist) // a backup lacks it, and so does a restore
 	for _, f := range check.LiveFile(v, name, want) {
-		s.find(f)
+		if !neverWritten || !f.Mended {
+			s.find(f)
+		}
 	}
 }
