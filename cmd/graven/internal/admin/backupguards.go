@@ -29,9 +29,6 @@ func refuseArchiveName(where string) error {
 
 // refuseTestCopy refuses a store that would take a backup away from its original. where is TARGET.
 func (b *backupRun) refuseTestCopy(ctx context.Context, source *storeSource, to keybackup.Destination, where string) error {
-	if b.keyFlags.takeOver {
-		return nil
-	}
 	unusual := slices.Clone(b.names)
 	if err := target.WithStoreNotes(ctx, b.a, func(s *graven.Store) error {
 		unusual = slices.DeleteFunc(unusual, func(name string) bool { return to.IsUsual(ctx, s, name) })
@@ -45,7 +42,7 @@ func (b *backupRun) refuseTestCopy(ctx context.Context, source *storeSource, to 
 			refusal = to.Check(ctx, v)
 			return nil
 		})
-		if refusal != nil {
+		if keybackup.Refuses(refusal, b.keyFlags.takeOver) {
 			return target.TestCopyAdvice(refusal, where, "graven backup "+cli.Quote(cli.OneLine(where)))
 		}
 	}

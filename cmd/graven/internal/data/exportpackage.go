@@ -89,6 +89,7 @@ type packageRequest struct {
 	selection   pack.Selection
 	at, subject string
 	partial     bool
+	leftOut     []string // what a partial export lacks
 	options     export.Options
 }
 
@@ -118,7 +119,7 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 		}
 		report, err := createPackage(ctx, a, create, r, p.enabled)
 		if err == nil {
-			results = append(results, func() error { return printPackage(a, dir, report, !r.options.Unsigned, p.enabled) })
+			results = append(results, func() error { return printPackage(a, dir, report, r, p.enabled) })
 		}
 		return err
 	}
@@ -165,7 +166,7 @@ func (p *packageFlags) request(ctx context.Context, a *cli.App, prefix, at strin
 	}
 	r.options = export.Options{Unsigned: p.unsigned || !p.enabled}
 	if p.subject != "" {
-		err = refuseIncomplete(ctx, a, p)
+		r.leftOut, err = refuseIncomplete(ctx, a, p)
 	}
 	return r, err
 }
@@ -305,23 +306,29 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 }
 
 // refuseIncomplete refuses the export of a subject that has data to which no data key leads, here or in another vault.
-func refuseIncomplete(ctx context.Context, a *cli.App, p *packageFlags) error {
+// With --partial, it returns what the export lacks in this vault.
+func refuseIncomplete(ctx context.Context, a *cli.App, p *packageFlags) (leftOut []string, _ error) {
 	plan, err := target.PlanErasure(ctx, a, p.subject)
 	switch {
 	case errors.Is(err, graven.ErrNotFound):
-		return cli.WithHint(othervaults.ForExport(err), "Data from before a binding has no subject. Export it by its prefix or table.")
+		return nil, cli.WithHint(othervaults.ForExport(err), "Data from before a binding has no subject. "+cli.ReadLeftOut)
 	case errors.Is(err, graven.ErrDenied) && a.Conf.Server != "": // the server searches this vault by itself
 		plan, err = &retention.Report{Elsewhere: true}, nil
+		if p.partial {
+			leftOut = []string{"any data that was stored without the subject, for which this token may not search"}
+		}
 	case !p.partial:
 		err = export.RefuseUnattributed(p.subject, plan, err)
+	case err == nil:
+		leftOut = export.Unattributed(plan)
 	}
 	if err != nil || p.allVaults {
-		return err
+		return leftOut, err
 	}
-	return target.RefuseElsewhere(a, p.subject, plan)
+	return leftOut, target.RefuseElsewhere(a, p.subject, plan)
 }
 
-func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) error {
+func printPackage(a *cli.App, dir string, r *pack.Report, request *packageRequest, proofs bool) error {
 	if r.Entries == 0 {
 		a.Talk("note: the selection is empty, and the package proves that")
 	} else if prefix := r.Selection.Prefix; len(prefix) > 0 && r.Keys == 0 && r.Omitted == 0 {
@@ -345,9 +352,15 @@ func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) e
 	if r.Version > 3 && proofs {
 		a.Talk("note: the package has version %d of its format, for own dates, the names of its files or the cells of its CSV files; the recipient needs its index.html, or Graven 0.5.0 or later", r.Version)
 	}
-	out := cli.PackageItem(r, signed)
+	out := cli.PackageItem(r, !request.options.Unsigned)
 	out["dir"] = dir
+	if len(request.leftOut) > 0 {
+		out["partial"], out["leftOut"] = true, request.leftOut
+	}
 	return a.Print(out, func(w io.Writer) {
 		fmt.Fprintf(w, "%s seq=%d\n", cli.PackageCounts(r), r.Position)
+		for _, why := range request.leftOut {
+			fmt.Fprintf(w, "partial: %s\n", cli.OneLine(why))
+		}
 	})
 }

@@ -66,8 +66,11 @@ func TestCopyAdvice(err error, place, command string) error {
 	if !errors.Is(err, keybackup.ErrTestCopy) {
 		return err
 	}
-	return cli.WithHint(fmt.Errorf("%s: %w", place, err), "Nothing was changed. A test copy needs backups of its own. "+
-		"Only if this is the store in service, run: "+command+" --take-over")
+	only := "Only if this is the store in service, run: "
+	if errors.Is(err, keybackup.ErrInPlace) {
+		only = "Only if this store replaces that copy, move or delete that copy's store first, and then run: "
+	}
+	return cli.WithHint(fmt.Errorf("%s: %w", place, err), "Nothing was changed. A test copy needs backups of its own. "+only+command+" --take-over")
 }
 
 // RefuseEmptyMount is for a folder without a backup. It refuses to begin again where there was one, unless that was

@@ -39,9 +39,13 @@ func RefuseElsewhere(a *cli.App, subject string, plan *retention.Report) error {
 	if plan == nil || !plan.Elsewhere || a.Conf.VaultFlag {
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("%w: other vaults than %q may have the data subject %q too", graven.ErrDenied, a.Conf.Vault, subject),
-		"If it is the same person everywhere, add --all-vaults. For this vault alone, add --vault "+cli.Quote(a.Conf.Vault)+".\n"+
-			"See those vaults with: graven shred --data-subject "+cli.Quote(subject)+" --dry-run")
+	hint := "If it is the same person everywhere, add --all-vaults. For this vault alone, add --vault " + cli.Quote(a.Conf.Vault) + "."
+	for _, warning := range plan.Warnings {
+		if name, has := errreason.VaultWithSubject(warning); has {
+			hint += fmt.Sprintf("\nVault %q has the subject.", name)
+		}
+	}
+	return cli.WithHint(fmt.Errorf("%w: other vaults than %q may have the data subject %q too", graven.ErrDenied, a.Conf.Vault, subject), hint)
 }
 
 // KnowsNoSubject reports whether an error says that a vault has nothing of a subject or a matter.
