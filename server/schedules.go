@@ -13,8 +13,6 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
-	"graven/internal/format/retain"
-	"graven/record"
 	"graven/record/retention"
 	"graven/record/stamping"
 )
@@ -126,7 +124,7 @@ func (s *Server) eraseOnSchedule(ctx context.Context, v *graven.Vault, prunes bo
 	if problems = append(problems, clockWarnings(v)...); len(problems) > 0 {
 		return errors.New(strings.Join(problems, "; "))
 	}
-	return checkKeysDestroyed(v)
+	return nil
 }
 
 var errHoldsUnconfirmed = errors.New(`the vault was restored and may have lost legal holds; place them again, and run "graven hold confirm"`)
@@ -136,21 +134,6 @@ func checkHoldsConfirmed(w *graven.View) error {
 	unconfirmed, err := w.HoldsUnconfirmed()
 	if err == nil && unconfirmed {
 		return errHoldsUnconfirmed
-	}
-	return err
-}
-
-// checkKeysDestroyed returns an error if the keyring still has keys that a record has shredded.
-func checkKeysDestroyed(v *graven.Vault) error {
-	shred, err := v.View().In(record.SpaceSystem).Get([]byte(retain.ErasureKey))
-	if errors.Is(err, graven.ErrNotFound) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	ring, err := v.Keyring().Describe()
-	if err == nil && ring.Shredded < shred.Seq {
-		return fmt.Errorf("the keyring still has keys that record %d has shredded; see the server's log", shred.Seq)
 	}
 	return err
 }

@@ -170,8 +170,8 @@ func TestSchedulesShowFailures(t *testing.T) {
 		}
 	}
 	for text, spoil := range map[string]func(*unattended) (repair func()){
-		"1 disposed files are still on the disk": refusing("remove", "/sealed/"),
-		"the keyring still has keys":             refusing("rename", "/keys/data/"),
+		"disposed values are still on the disk (1)": refusing("remove", "/sealed/"),
+		"the keyring could not be rewritten":        refusing("rename", "/keys/data/"),
 		"time has passed that the vault could not observe": func(u *unattended) func() {
 			u.Clock.SetWrong(time.Hour)
 			return func() {

@@ -98,6 +98,9 @@ func TestShredFailsWhileTheKeyringHasTheKeys(t *testing.T) {
 	if !errors.Is(err, retentionadmin.ErrKeysRemain) || len(r.Disposed) == 0 {
 		t.Fatalf("the disposal returns %+v and %v", r, err)
 	}
+	if _, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By}); !errors.Is(err, retentionadmin.ErrKeysRemain) {
+		t.Errorf("a later shred with nothing to do returns %v", err)
+	}
 	broken.Store(false)
 	f.dispose(false)
 }

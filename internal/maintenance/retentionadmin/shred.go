@@ -78,7 +78,7 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.report.Warnings = append(p.report.Warnings, "this plan assumes a new time stamp; without one, less may be destroyed")
 		}
 		p.report.Places = p.destroyed()
-		if !r.DryRun && len(p.report.Shredded)+len(p.report.Earlier) > 0 {
+		if !r.DryRun {
 			if failure := a.vault.Ledger().DataKeys.FinishShreds(); failure != nil { // a replica may still be at it
 				err = errors.Join(err, fmt.Errorf("%w: %w; fix that and run this again", ErrKeysRemain, failure))
 			}

@@ -34,7 +34,7 @@ func retentionHint(err error) (hint string, is bool) {
 			"If the copy in DIR was made without a recovery key, leave out that flag.", true
 	case errors.Is(err, graven.ErrClock), deniedFor(err, errreason.NeedsFeature, errreason.ApprovalsOn, errreason.KeyNotLost, errreason.HomeOnly):
 		return "", true // the message says what to do
-	case deniedFor(err, errreason.StaysReadable):
+	case errors.Is(err, errreason.StaysReadable):
 		return "Abort unfinished uploads, and destroy such versions of keys as this describes: graven help dispose\n" +
 			"Rows and events that were stored without the subject cannot be erased with it. To erase only the rest, add: --partial", true
 	case deniedFor(err, errreason.LeftOut):
