@@ -146,3 +146,8 @@ def subject(members: dict[bytes, bytes] | None, field: bytes) -> bytes:
         if value[0] in b'"-0123456789' and 0 < len(text) <= 850 and is_utf8(text):
             return text if value.startswith(b'"') else plain_number(text)
     return b""
+
+
+def names_others(members: dict[bytes, bytes] | None, field: bytes, person: bytes) -> bool:
+    """Report whether a field has a value that is not this data subject."""
+    return any(person not in (text, plain_number(text)) for text in map(content, values(members, field)))

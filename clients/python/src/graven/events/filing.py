@@ -19,7 +19,7 @@ from ..verify.encryption import OVERHEAD
 from .batches import MAX_BATCH, MAX_RATIO, Batch, Dated, Line, hour_prefix, media_type
 from .clocks import DAY, HOUR, SECOND, to_datetime
 from .encoding import Event
-from .fields import content, is_utf8, plain_number, subject, values
+from .fields import is_utf8, names_others, subject
 from .times import Rules
 
 _BATCH_SIZE = MAX_INLINE - OVERHEAD
@@ -186,7 +186,7 @@ def _reasons(rules: Rules, line: Line, dated: Dated, person: bytes) -> list[str]
         "untimed": dated.untimed,
         "repeated" if rules.zone else "zoneless": dated.zoneless,
         "unattributed": rules.subject and not person,
-        "shared": person and any(person not in (text, plain_number(text)) for text in map(content, values(line.members, rules.subject))),
+        "shared": person and names_others(line.members, rules.subject, person),
         "not_utf8": not is_utf8(line.text),
     }
     return ["events", dated.assumed, *(reason for reason, holds in applies.items() if holds)]
