@@ -118,7 +118,7 @@ var officeJobs = []job{
 	do(both, "export out-{n} --prefix case/ --at {after}"),
 	do(both, "export out-{n} --audit-package --prefix case/"),
 	do(both, "export out-{n} --audit-package --prefix docs/dee/"),
-	do(both, "export out-{n} --audit-package --hold probe"),
+	do(both, "export out-{n} --audit-package --hold probe --vault main"),
 	do(both, "export out-{n} --audit-package --prefix case/ --until 2001-12-31 --own-dates"),
 	do(both, "export out-{n} --audit-package --table rates"),
 	do(both, "export out-{n} --audit-package --prefix invoices/ --since {begin} --until {end}").grows(listsOmitted, records),

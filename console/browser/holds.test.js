@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { serve, sh, story } from './kit.js';
 
-const vkey = sh('graven init --store practice');
-const local = (words, input) => sh(`graven --store practice ${words}`, input);
+const vkey = sh('graven init --store holding');
+const local = (words, input) => sh(`graven --store holding ${words}`, input);
 local('vault create calls');
 for (const vault of ['main', 'calls']) {
   local(`retention set people --encrypt --vault ${vault}`);
   local(`put note - --class people --data-subject ann --vault ${vault}`, 'about Ann');
 }
 const clerk = local('grant clerk --role admin');
-const server = await serve('practice');
+const server = await serve('holding');
 
 async function place({ page, press, visit }, matter, oneVault) {
   await visit('holds?vault=main');
