@@ -185,6 +185,7 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 	dir, err := os.MkdirTemp("", "flags") // short enough for a socket
 	cli.Must(err)
 	defer os.RemoveAll(dir)
+	setEnv(t, "GRAVEN_LOG_KEY", "") // that of an earlier run names a folder that is gone
 	sample = f.prepare(t, dir, name, mode, sample, flags)
 	setEnv(t, "GRAVEN_STORE", filepath.Join(dir, "store"))
 	setEnv(t, "XDG_STATE_HOME", filepath.Join(dir, "state"))
