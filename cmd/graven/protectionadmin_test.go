@@ -123,7 +123,7 @@ func TestAdminErasureNamesWhatRemains(t *testing.T) {
 			v.t.Errorf("the report names another subject:\n%s", report)
 		}
 		v.as("admin", cli.ExitNotFound, "shred --data-subject bob --vault main", `vault "second" has`)
-		if said := v.as("admin", cli.ExitNotFound, "shred --data-subject ann-marie", `"c/west/ann-marie/old"`); strings.Contains(said, "second") {
+		if said := v.as("admin", cli.ExitDenied, "shred --data-subject ann-marie", `"c/west/ann-marie/old"`); strings.Contains(said, "second") {
 			v.t.Errorf("a vault without the subject is named:\n%s", said)
 		}
 		if served && strings.Contains(v.as("alice", cli.ExitOK, "shred --data-subject ann --dry-run", "were not searched"), "second") {

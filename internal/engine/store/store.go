@@ -18,9 +18,9 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/format/storepath"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/util/drive"
 )
 
 // Store is a directory of vaults, owned by one process at a time. It is safe
@@ -87,7 +87,7 @@ func (s *Store) vacant(ctx context.Context) error {
 		case removedName, removingName:
 			return fmt.Errorf("%w, whose vaults were all removed; create a vault in it, or choose another directory", base.ErrStoreExists)
 		}
-		if !storepath.IsDriveEntry(e.Name) {
+		if !drive.IsSystemEntry(e.Name) {
 			return fmt.Errorf("%w: it holds %q", base.ErrNotEmpty, e.Name)
 		}
 	}

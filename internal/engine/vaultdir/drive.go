@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
-	"graven/internal/format/storepath"
 	"graven/internal/fsx"
+	"graven/internal/util/drive"
 )
 
 // FirstForeign returns the first entry that keeps a folder from counting as empty.
 func FirstForeign(entries []fsx.Entry) (name string, found bool) {
-	i := slices.IndexFunc(entries, func(e fsx.Entry) bool { return !storepath.IsDriveEntry(e.Name) })
+	i := slices.IndexFunc(entries, func(e fsx.Entry) bool { return !drive.IsSystemEntry(e.Name) })
 	if i < 0 {
 		return "", false
 	}

@@ -1,5 +1,5 @@
 // Package storepath has the paths in a store that code outside the engine reads. They are separated by slashes. Package
-// vaultdir has all others. It also knows the names that systems put on a drive by themselves.
+// vaultdir has all others.
 package storepath
 
 // Vaults is the folder of a store that has a folder for each vault.

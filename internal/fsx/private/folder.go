@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"graven/internal/format/storepath"
 	"graven/internal/fsx/owner"
+	"graven/internal/util/drive"
 )
 
 // Folder prepares the top folder of a store, a backup or an export. A missing one is created private. An empty one that
@@ -35,5 +35,5 @@ func Folder(path string) error {
 // isEmpty ignores what a file system or a desktop puts into a new folder.
 func isEmpty(path string) bool {
 	entries, err := os.ReadDir(path)
-	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !storepath.IsDriveEntry(e.Name()) })
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !drive.IsSystemEntry(e.Name()) })
 }

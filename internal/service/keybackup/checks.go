@@ -12,9 +12,9 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/format/storepath"
 	"graven/internal/fsx/osfs"
 	"graven/internal/service/keybackup/recovery"
+	"graven/internal/util/drive"
 )
 
 // This file has the questions that a command asks before it reports success, or before it writes anything.
@@ -89,7 +89,7 @@ func HoldsVault(dir, id string) bool {
 // HasUsersFiles reports whether a folder has more than an empty drive or mount point has.
 func HasUsersFiles(dir string) bool {
 	entries, _ := os.ReadDir(dir) // a missing folder has none
-	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !storepath.IsDriveEntry(e.Name()) })
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !drive.IsSystemEntry(e.Name()) })
 }
 
 // CheckDestroyed refuses with [graven.ErrConflict] a backup that a vault knows under a name, and that still has its data

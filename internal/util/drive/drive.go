@@ -1,10 +1,11 @@
-package storepath
+// Package drive knows the names that systems put on a drive by themselves.
+package drive
 
 import "strings"
 
-// IsDriveEntry reports whether a name is one that a file system, Windows, macOS or a storage appliance
+// IsSystemEntry reports whether a name is one that a file system, Windows, macOS or a storage appliance
 // puts at the top of a drive by itself. A drive with only such names counts as empty.
-func IsDriveEntry(name string) bool {
+func IsSystemEntry(name string) bool {
 	switch name = strings.ToLower(name); name {
 	case "lost+found", "lost.dir", // fsck, Android
 		"system volume information", "$recycle.bin", "recycler", "recycled", "desktop.ini", "thumbs.db", "autorun.inf", // Windows
