@@ -107,7 +107,11 @@ func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream,
 	}
 	i := slices.IndexFunc(overview.Classes, func(c retention.Class) bool { return c.Name == asked.Class })
 	if asked.Class != "" && i < 0 {
-		return nil, cli.WithHint(fmt.Errorf("class %q: %w", asked.Class, graven.ErrNotFound), "Create it first: graven retention set "+cli.Quote(cli.OneLine(asked.Class))+" --keep PERIOD\nFor events about people, add --encrypt, which cannot be undone.")
+		create := "Create it first: graven retention set " + cli.Quote(cli.OneLine(asked.Class)) + " --keep PERIOD"
+		if asked.SubjectField != "" {
+			create += " --encrypt"
+		}
+		return nil, cli.WithHint(fmt.Errorf("class %q: %w", asked.Class, graven.ErrNotFound), create)
 	}
 	s, err := target.OpenStream(ctx, a, v, asked.Name, nil)
 	if err != nil {
