@@ -53,7 +53,7 @@
 // # Keep and erase values
 //
 // [Vault.Retention] gives classes of values a retention period and encryption, places legal holds, and erases the values
-// of one person without breaking a proof. Data keys are outside the ledger, so back up with [graven/local.BackupStore].
+// of one person without breaking a proof. Data keys are outside the ledger, so back up with "graven backup".
 //
 // # Keep a store healthy
 //

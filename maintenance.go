@@ -151,7 +151,7 @@ type BackupOptions struct {
 
 // ErrKeysNotSaved means that a backup has the whole ledger, but not the keys that decrypt its values and let it be written
 // again. The report is valid.
-var ErrKeysNotSaved = errors.New("the ledger is saved, but its keys are not; use local.BackupStore, or set BackupOptions.LedgerOnly")
+var ErrKeysNotSaved = errors.New("the ledger is saved, but its keys are not; back up with the graven command, or set BackupOptions.LedgerOnly")
 
 func (o BackupOptions) engine() backup.Options {
 	return backup.Options{Progress: o.Progress, Verify: o.Verify, SkipSample: o.SkipSample}
@@ -192,7 +192,7 @@ type BackupReport struct {
 // backup is still valid.
 //
 // It saves no keys, so it ends with [ErrKeysNotSaved] unless [BackupOptions.LedgerOnly] is set or the vault is a mirror.
-// [graven/local.BackupStore] saves a store with its keys.
+// The command "graven backup" saves a store with its keys.
 func (s *Store) Backup(ctx context.Context, name string, target Disk, o BackupOptions) (*BackupReport, error) {
 	o.LedgerOnly = o.LedgerOnly || s.Identify(name).Mirror
 	return o.result(backup.Run(ctx, s.engine(), name, target, o.engine()))

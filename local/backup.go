@@ -11,7 +11,7 @@ import (
 )
 
 // Backup backs a vault's ledger up into a directory, which is created private if it is missing
-// and must be empty or hold backups of this vault; see [graven.Store.Backup]. [BackupStore] also saves the keys.
+// and must be empty or hold backups of this vault; see [graven.Store.Backup]. "graven backup" also saves the keys.
 func Backup(ctx context.Context, s *graven.Store, vault, dir string, o graven.BackupOptions) (r *graven.BackupReport, err error) {
 	if err := private.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)

@@ -1,8 +1,6 @@
 // Package local creates and opens Graven stores in directories on this machine.
 // A program that embeds Graven starts here.
 //
-// [BackupStore] and [RestoreStore] save a store with its keys, and bring it back.
-//
 // This is the only package that connects package [graven] to the operating
 // system. It supplies files, the clock and randomness. Files are accessed through
 // [os.Root], so nothing outside the store's directory can be reached.

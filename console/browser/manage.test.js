@@ -142,7 +142,7 @@ story('a hold that may miss its target is refused', async ({ page, press, text, 
     await page.selectOption('#kind', kind);
     await page.fill('#name', name);
     await press('Place the hold');
-    await calm();
+    if (!refusal) await calm();
     assert.match(await text(refusal ? '#problem' : '#done'), refusal ?? /proves it.$/);
   }
   assert.match(remote('hold list'), /table "?orders\b/);
