@@ -99,7 +99,7 @@ func measureCheck(ctx context.Context, d *driver) error {
 	ctx, cancel := context.WithTimeout(ctx, d.run.Limit)
 	defer cancel()
 	backup := s.path + "-backup" // after the first round it is up to date
-	if _, _, err := s.run(ctx, invocation{store: s.path, args: []string{"backup", backup}}); err != nil {
+	if _, _, err := s.run(ctx, invocation{store: s.path, args: []string{"backup", "--ledger-only", backup}}); err != nil {
 		return err
 	}
 	_, checked, err := s.run(ctx, invocation{store: s.path, args: []string{"check"}, want: "ok: "})
@@ -110,7 +110,7 @@ func measureCheck(ctx context.Context, d *driver) error {
 	if err != nil {
 		return err
 	}
-	_, restored, err := s.run(ctx, invocation{store: "restored", args: []string{"restore", backup}})
+	_, restored, err := s.run(ctx, invocation{store: "restored", args: []string{"restore", "--ledger-only", backup}})
 	if err != nil {
 		return err
 	}

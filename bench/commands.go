@@ -136,10 +136,10 @@ func (c *commandStore) prepare(ctx context.Context, d *driver, s shell) error {
 	if _, err := runChild(ctx, d.task(0, c.name, c.keys)); err != nil {
 		return err
 	}
-	if _, _, err := s.run(ctx, invocation{store: c.name, args: []string{"backup", c.name + "-backup"}}); err != nil {
+	if _, _, err := s.run(ctx, invocation{store: c.name, args: []string{"backup", "--ledger-only", c.name + "-backup"}}); err != nil {
 		return err
 	}
-	_, _, err := s.run(ctx, invocation{store: c.name + "-restored", args: []string{"restore", c.name + "-backup"}})
+	_, _, err := s.run(ctx, invocation{store: c.name + "-restored", args: []string{"restore", "--ledger-only", c.name + "-backup"}})
 	return err
 }
 
@@ -165,7 +165,7 @@ func (c *commandStore) invocations(turn int, records uint64) []invocation {
 		in("history", id[:15], "history", key),
 		in("prove --at, recent", key, "prove", key, "--at", beforePut),
 		in("prove --at, halfway", key, "prove", key, "--at", fmt.Sprint(records/2)),
-		in("incremental backup", "", "backup", c.name+"-backup"),
+		in("incremental backup", "", "backup", "--ledger-only", c.name+"-backup"),
 		restored,
 	}
 }
