@@ -98,6 +98,9 @@ func receive(ctx context.Context, from Source, held *Held, t backupTarget, o Opt
 	if err := r.line(&end); err != nil {
 		return report, err
 	}
+	if _, err := r.in.Peek(1); err != nil && !errors.Is(err, io.EOF) { // a server saves the keys before its last event
+		return report, err
+	}
 	notes, err := t.finish(m)
 	report.Notes, report.Warnings = append(end.Notes, notes...), end.Warnings
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
@@ -176,4 +177,21 @@ func FuzzParseHeld(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestABackupWaitsForTheEndOfItsSource(t *testing.T) {
+	s, late := vaulttest.BackedUpVault(t, fsx.NewMem()), errors.New("the server fails after its last file")
+	for _, end := range []error{io.EOF, late} {
+		_, err := backup.ReceiveResuming(t.Context(), backup.Source{Name: "main", Ask: func(ctx context.Context, request []byte) (io.ReadCloser, error) {
+			held, err := backup.ParseHeld(request)
+			var out bytes.Buffer
+			if err == nil {
+				err = backup.Send(ctx, s.Vault, held, &out)
+			}
+			return io.NopCloser(io.MultiReader(&out, iotest.ErrReader(end))), err
+		}}, fsx.NewMem(), backup.Options{})
+		if failed := errors.Is(end, late); failed != (err != nil) || failed != errors.Is(err, late) {
+			t.Errorf("a source that ends with %q gives %v", end, err)
+		}
+	}
 }
