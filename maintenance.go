@@ -153,6 +153,18 @@ type BackupOptions struct {
 // again. The report is valid.
 var ErrKeysNotSaved = errors.New("the ledger is saved, but its keys are not; back up with the graven command, or set BackupOptions.LedgerOnly")
 
+// ErrUnrecovered means that a backup is valid, but may lack acknowledged writes; see [Store.Unrecovered].
+var ErrUnrecovered = errors.New("the vault has crashed and is not recovered, so its backup may lack acknowledged writes")
+
+// backupResult is [BackupOptions.result] for a vault of the store.
+func (s *Store) backupResult(name string, o BackupOptions, r *backup.Report, err error) (*BackupReport, error) {
+	if err == nil && s.Unrecovered(name) != "" {
+		return (*BackupReport)(r), ErrUnrecovered
+	}
+	o.LedgerOnly = o.LedgerOnly || s.Identify(name).Mirror
+	return o.result(r, err)
+}
+
 func (o BackupOptions) engine() backup.Options {
 	return backup.Options{Progress: o.Progress, Verify: o.Verify, SkipSample: o.SkipSample}
 }
@@ -192,10 +204,10 @@ type BackupReport struct {
 // backup is still valid.
 //
 // It saves no keys, so it ends with [ErrKeysNotSaved] unless [BackupOptions.LedgerOnly] is set or the vault is a mirror.
-// The command "graven backup" saves a store with its keys.
+// The command "graven backup" saves a store with its keys. After a crash, the error may be [ErrUnrecovered].
 func (s *Store) Backup(ctx context.Context, name string, target Disk, o BackupOptions) (*BackupReport, error) {
-	o.LedgerOnly = o.LedgerOnly || s.Identify(name).Mirror
-	return o.result(backup.Run(ctx, s.engine(), name, target, o.engine()))
+	r, err := backup.Run(ctx, s.engine(), name, target, o.engine())
+	return s.backupResult(name, o, r, err)
 }
 
 // BeginBackup marks an empty folder as an unfinished backup, so that other files can be put there before [Store.Backup]
@@ -211,8 +223,8 @@ type BackupStream interface {
 
 // BackupStream is [Store.Backup] of everything to a stream. After an error, the stream lacks files and cannot be restored.
 func (s *Store) BackupStream(ctx context.Context, name string, to BackupStream, o BackupOptions) (*BackupReport, error) {
-	o.LedgerOnly = o.LedgerOnly || s.Identify(name).Mirror
-	return o.result(backup.ToStream(ctx, s.engine(), name, to, o.engine()))
+	r, err := backup.ToStream(ctx, s.engine(), name, to, o.engine())
+	return s.backupResult(name, o, r, err)
 }
 
 // BackupRequest says which bytes the target of a backup on another machine already has. docs/format.md specifies its text.

@@ -158,7 +158,9 @@ func (l *storeSource) reading(ctx context.Context, name string, fn func(*graven.
 		return nil, err
 	}
 	r, err := fn(s)
-	target.RequireRecovered(l.a, s, name)
+	if target.RequireRecovered(l.a, s, name); errors.Is(err, graven.ErrUnrecovered) { // the command fails at its end
+		err = nil
+	}
 	if s3archive.Archived(err) && !errors.Is(err, s3archive.ErrIncomplete) {
 		_ = recovery.NoteCopy(s, name, r.Size, time.Now()) // the store may be read-only
 	}
