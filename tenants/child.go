@@ -43,6 +43,8 @@ type child struct {
 	settling     sync.Once
 	firstFailure error // why it has exited; read it after settled is closed
 
+	lastFailure error // of a process that served until end was called; read it after end has returned
+
 	mu     sync.Mutex
 	now    *os.Process // nil: none
 	over   bool        // it is not to be started again
@@ -135,6 +137,9 @@ func (c *child) once(ctx context.Context) error {
 	c.mu.Lock()
 	c.now = nil
 	c.mu.Unlock()
+	if greeted == nil && ctx.Err() != nil && cmd.ProcessState.ExitCode() > 0 {
+		c.lastFailure = fmt.Errorf("process %q did not stop cleanly, for a cause that the log has: %w", c.name, err)
+	}
 	return errors.Join(greeted, err)
 }
 

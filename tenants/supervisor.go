@@ -137,7 +137,7 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 		return nil
 	})
 	defer keeper.end()
-	defer s.endWorkers()
+	defer func() { err = errors.Join(err, s.endWorkers()) }()
 	select {
 	case <-ready:
 	case <-ctx.Done():
@@ -456,7 +456,7 @@ func (s *Supervisor) shares(name string, user owner) bool {
 }
 
 // endWorkers ends all workers, side by side.
-func (s *Supervisor) endWorkers() {
+func (s *Supervisor) endWorkers() (err error) {
 	s.mu.Lock()
 	workers := s.workers
 	s.workers = nil
@@ -465,6 +465,10 @@ func (s *Supervisor) endWorkers() {
 		s.ending.Go(w.end)
 	}
 	s.ending.Wait()
+	for _, w := range workers {
+		err = errors.Join(err, w.lastFailure)
+	}
+	return err
 }
 
 // given are the files that there are.

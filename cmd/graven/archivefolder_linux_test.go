@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -200,5 +201,34 @@ func TestAServerSavesItsKeysForABackup(t *testing.T) {
 	}
 	if out, err := command(t, "", append(remote, "backup", dir+"/ledger")...).CombinedOutput(); err == nil || !strings.Contains(string(out), "no backup has the data keys and signing keys") {
 		t.Errorf("without its key backup, a backup gives %v:\n%s", err, out)
+	}
+}
+
+func TestAServerThatStopsBehindItsArchiveFails(t *testing.T) {
+	t.Parallel()
+	s, folder := newScratchStore(t), filepath.Join(t.TempDir(), "ledger")
+	server, _ := startServer(t, s.dir, "serve", "--listen", "127.0.0.1:0", "--drain", "0s", "--archive", folder, "--archive-every", "1h", "--recovery-key", recoveryPub)
+	awaitRecoveryPoint(t, server, "", func() string { return s.ok("", "status", "-o", "json") })
+	cli.Must(os.Rename(folder, folder+"-unmounted"))
+	s.ok("buy 100", "put", "trade")
+	err := server.Stop()
+	if exit, is := errors.AsType[*exec.ExitError](err); !is || exit.ExitCode() != cli.ExitOther || !strings.Contains(server.Logged(), "is not up to date for vault main") {
+		t.Errorf("the server ends with %v:\n%s", err, server.Logged())
+	}
+}
+
+func TestTenantsThatStopBehindTheirArchiveFail(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	folder := filepath.Join(t.TempDir(), "ledger")
+	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
+	m := startTenants(t, []string{"acme"}, nil, "--archive", folder, "--archive-every", "1h", "--recovery-key", recoveryPub)
+	remote := []string{"--server", m.URL + "/t/acme", "--log-key", m.vkeys["acme"]}
+	m.await(t, "/t/acme/readyz", http.StatusOK)
+	awaitRecoveryPoint(t, m.cmd, "", func() string { return mustRun(t, "", append(remote, "status", "-o", "json")...) })
+	cli.Must(os.Rename(folder, folder+"-unmounted"))
+	mustRun(t, "", append(remote, "put", "trade", saveFile(t, "value", "buy 100"))...)
+	if err := m.cmd.Stop(); err == nil || !strings.Contains(m.cmd.Logged(), "did not stop cleanly") {
+		t.Errorf("the supervisor ends with %v:\n%s", err, m.cmd.Logged())
 	}
 }

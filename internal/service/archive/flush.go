@@ -51,5 +51,5 @@ func (f *Follower) refreshOne(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return f.refresh(ctx, TopFirst(names))[name]
+	return f.refresh(ctx, topFirst(names))[name]
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -134,6 +135,17 @@ func (f *Follower) Close() {
 	f.round(ctx, false)
 }
 
+// Unfinished returns an error if the last backup of a vault has failed. Call it after Close. In a cluster, the next
+// leader makes up for that.
+func (f *Follower) Unfinished() error {
+	for _, name := range slices.Sorted(maps.Keys(f.vaults)) {
+		if v := f.vaults[name]; f.options.Leads == nil && v.failure != "" && v.vault != nil && !v.vault.Removed() {
+			return fmt.Errorf("the archive %v is not up to date for vault %s: %s; remove the cause, and run graven backup or start the server again", f.to, name, v.failure)
+		}
+	}
+	return nil
+}
+
 func (f *Follower) round(ctx context.Context, continuous bool) {
 	names, err := f.store.Vaults(ctx)
 	if err != nil {
@@ -142,7 +154,7 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 		}
 		return
 	}
-	failed := f.refresh(ctx, TopFirst(names))
+	failed := f.refresh(ctx, topFirst(names))
 	for _, name := range slices.Sorted(maps.Keys(f.vaults)) {
 		v, err := f.vaults[name], failed[name]
 		if err == nil {
@@ -184,8 +196,8 @@ func exceptLocks(err error) error {
 	return err
 }
 
-// TopFirst puts the vault first that a backup of the store has at its top.
-func TopFirst(names []string) []string {
+// topFirst puts the vault first that a backup of the store has at its top.
+func topFirst(names []string) []string {
 	names = slices.Sorted(slices.Values(names))
 	i := slices.Index(names, "main")
 	if i < 0 {

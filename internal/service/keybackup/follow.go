@@ -3,6 +3,7 @@ package keybackup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -124,11 +125,16 @@ func (f *Follower) Close() {
 	}
 }
 
-// Unfinished returns an error if the replacement of a recovery key is unfinished in the place. Call it after Close.
+// Unfinished returns an error if the place lacks the newest keys, or if the replacement of a recovery key is unfinished
+// there. Call it after Close. In a cluster, the next leader saves the keys.
 func (f *Follower) Unfinished() error {
 	for _, t := range f.vaults {
-		if t.leads && !t.public.Removed() && slices.Contains(recovery.Unfinished(t.public), t.place.String()) {
+		switch {
+		case !t.leads || t.public.Removed():
+		case slices.Contains(recovery.Unfinished(t.public), t.place.String()):
 			return Unfinished(t.place)
+		case f.options.Leads == nil && t.failure != "" && t.report.Keys.Size < t.public.View().Size():
+			return fmt.Errorf("the newest keys of vault %s are not saved: %s; remove the cause, and start the server again", t.v.Name(), t.failure)
 		}
 	}
 	return nil

@@ -85,3 +85,24 @@ func TestAServerThatStopsDuringAReplacementFails(t *testing.T) {
 	f.place.down = nil
 	f.Must(stop())
 }
+
+func TestAServerThatStopsWithUnsavedKeysFails(t *testing.T) {
+	f := newFixture(t)
+	o := f.options(time.Hour)
+	stop := func() error {
+		keys := Follow(f.Store, *o)
+		keys.Close()
+		return keys.Unfinished()
+	}
+	f.Must(stop())
+	f.place.down = graven.ErrUnavailable
+	f.Must(stop()) // nothing is new
+	f.add("cy")
+	if err := stop(); err == nil || !strings.Contains(err.Error(), "the newest keys of vault main are not saved") {
+		t.Errorf("while the place is down, the server ends with %v", err)
+	}
+	o.Leads = func(string) bool { return true }
+	f.Must(stop())
+	o.Leads, f.place.down = nil, nil
+	f.Must(stop())
+}

@@ -134,7 +134,7 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	s.handler.AddMetrics(keys)
 	s.handler.SetBackups(keys.Progress)
 	s.handler.SetKeySaver(keys.BeforeIndex)
-	s.stops, s.keys = append(s.stops, keys.Close), keys
+	s.stops, s.backups = append(s.stops, keys.Close), append(s.backups, keys)
 	if follow.Archive == "" {
 		return
 	}
@@ -159,7 +159,7 @@ func (s *service) addArchiver(follower *archive.Follower) {
 		flush = flushAtLeader(n.Node, flush)
 	}
 	s.handler.SetArchiver(flush)
-	s.stops = append(s.stops, follower.Close)
+	s.stops, s.backups = append(s.stops, follower.Close), append(s.backups, follower)
 }
 
 // tombstones is a store or a node that can remove vaults.

@@ -15,7 +15,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/console"
 	"graven/cosign/anchors"
-	"graven/internal/service/keybackup"
 	"graven/local"
 	"graven/server"
 )
@@ -80,8 +79,8 @@ type service struct {
 	store   offered
 	handler *server.Server
 	tables  *databases
-	keys    *keybackup.Follower // may be nil
-	stops   []func()            // of the background work, in the order in which it was started
+	backups []interface{ Unfinished() error } // the continuous ones
+	stops   []func()                          // of the background work, in the order in which it was started
 
 	evictions evictionRounds
 	gateway   atomic.Pointer[gatewayReport] // in a tenant's worker, what the gateway has said last
@@ -156,11 +155,11 @@ func (s *service) close() error {
 	for i := len(s.stops) - 1; i >= 0; i-- {
 		s.stops[i]()
 	}
-	var unfinished error
-	if s.keys != nil {
-		unfinished = s.keys.Unfinished()
+	var errs []error
+	for _, backup := range s.backups {
+		errs = append(errs, backup.Unfinished())
 	}
-	return errors.Join(unfinished, s.store.Close())
+	return errors.Join(append(errs, s.store.Close())...)
 }
 
 // run answers requests until ctx ends or the node fails. A node hands over before it stops.
