@@ -173,14 +173,15 @@ func (a *assessment) checkSavedKeys() check {
 
 // checkDrill is never stale, because the store does not know how often drills are meant to run.
 func (a *assessment) checkDrill() check {
-	d, err := recovery.LastDrill(a.vault)
-	switch {
+	d, err := recovery.LastDrills(a.vault)
+	switch failed, found := d.Failed(); {
 	case err != nil:
 		return unreadable(err)
 	case d.Time.IsZero():
 		return check{state: off, detail: "none is recorded"}
-	case d.Failure != "":
-		return check{lastSuccess: d.Passed, failure: "the drill at " + timeText(d.Time) + " failed", cause: d.Failure}
+	case found:
+		cause := strings.TrimPrefix(failed.Source+": "+failed.Failure, ": ")
+		return check{lastSuccess: d.Passed, failure: "the drill at " + timeText(failed.Time) + " failed", cause: cause}
 	}
 	return check{lastSuccess: d.Passed}
 }

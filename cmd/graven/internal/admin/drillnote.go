@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	s3archive "graven/internal/service/archive"
 	"graven/internal/service/keybackup/recovery"
 	"graven/local"
 )
@@ -58,11 +60,15 @@ func (r *restoreRun) storeDrillNotes(ctx context.Context, a *cli.App) error {
 	if len(r.ids) > 0 && !slices.ContainsFunc(names, func(name string) bool { return r.ids[name] != "" && r.ids[name] == ids[name] }) {
 		return errOtherStore
 	}
+	source := strings.TrimSuffix(r.Source, "/")
+	if !s3archive.IsURL(source) {
+		source, _ = filepath.Abs(r.Source) // without a path, the next drill replaces this one
+	}
 	var errs []error
 	for _, name := range names {
 		isOther := r.ids[name] != "" && r.ids[name] != ids[name]
 		if failure, covered := r.drillResult(name, names); covered && !isOther {
-			errs = append(errs, recovery.NoteDrill(s, name, failure, time.Now()))
+			errs = append(errs, recovery.NoteDrill(s, name, recovery.Drill{Time: time.Now(), Failure: failure, Source: source}, len(r.ids) > 0))
 		}
 	}
 	return errors.Join(errs...)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"reflect"
 	"slices"
 	"time"
 
@@ -75,9 +76,9 @@ func read[T any](dir fsx.Dir, name string) T {
 	return value
 }
 
-func write[T comparable](dir fsx.Dir, name string, value T) error {
+func write[T any](dir fsx.Dir, name string, value T) error {
 	text, err := json.Marshal(value)
-	if err != nil || read[T](dir, name) == value {
+	if err != nil || reflect.DeepEqual(read[T](dir, name), value) {
 		return err
 	}
 	return dir.Replace(name, append(text, '\n'))
