@@ -80,10 +80,22 @@ func TestANodeThatWasDownRemovesTheUploadsOfAShreddedSubject(t *testing.T) {
 		upload("eve", "eve", early)
 		other.crash(true)
 		l.shred(leader, "ann")
+		again := func(partial bool, want error) {
+			l.with(leader, "shredding again", func(ctx context.Context, v *graven.Vault) error {
+				_, err := v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "ann", Partial: partial, Change: officer})
+				if !errors.Is(err, want) {
+					t.Errorf("a repeated shred gives %v, expected %v", err, want)
+				}
+				return nil
+			})
+		}
+		again(false, errreason.StaysReadable) // it leaves no record that the node could apply
+		again(true, nil)
 		l.start(other)
 		l.sameKeyrings(l.machines...)
 		l.replica(other)
 		synctest.Wait()
+		again(false, nil)
 		expect("bob eve")
 		upload("later", "ann", time.Now().Add(time.Minute))
 		upload("left-by-a-crash", "ann", early)

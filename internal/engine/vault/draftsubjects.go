@@ -138,7 +138,7 @@ func (s *SubjectDrafts) Warnings() (uploads, doubts []string) {
 	if s.Err != nil {
 		doubts = append(doubts, fmt.Sprintf("unfinished uploads%s were not searched for the subject: %v", where, s.Err))
 		if s.Node != "" {
-			doubts[len(doubts)-1] += "; that node removes them when it applies a shred of the subject's last data key"
+			doubts[len(doubts)-1] += "; that node removes them when it applies a shred of the subject's last data key; if the subject has none, repeat this when the node is back"
 		}
 	}
 	return uploads, doubts

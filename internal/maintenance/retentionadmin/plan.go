@@ -76,6 +76,9 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 	if len(p.report.Shredded)+len(p.report.Blocked)+len(p.report.Earlier) == 0 {
 		return p, p.unknownSubject(r.DataSubject)
 	}
+	if len(p.report.Shredded) == 0 && !r.Partial { // no record would make those nodes remove their uploads
+		p.report.Readable += p.remains.unasked
+	}
 	if len(p.report.Blocked) > 0 && !r.Partial || retain.Incomplete(base.ErrDenied, r, p.report) != nil {
 		p.report.Waiting, p.report.Shredded, p.free = p.report.Shredded, []retention.KeyReport{}, nil
 	}

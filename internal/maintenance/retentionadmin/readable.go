@@ -44,6 +44,7 @@ type remains struct {
 	clear   bool     // some version was written in clear text, even if it has been disposed of since
 	own     int      // how much of that is the subject's own data, and not a reason or another subject's version
 	similar int      // how much of that is of similar subjects
+	unasked int      // nodes whose uploads were not searched
 	notes   []string // warnings about what is elsewhere, or of an unknown subject
 }
 

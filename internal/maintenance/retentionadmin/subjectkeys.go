@@ -56,6 +56,9 @@ func (p *plan) search(ctx context.Context, subject string) (r remains) {
 	for _, drafts := range p.vault.DraftsOf(ctx, p.report.Pseudonym) {
 		uploads, doubts := drafts.Warnings()
 		first, r.notes = append(first, uploads...), append(r.notes, doubts...)
+		if drafts.Err != nil && drafts.Node != "" {
+			r.unasked++
+		}
 	}
 	for _, b := range p.facts.Bindings() {
 		if b.SubjectSegment == 0 || strings.Contains(subject, "/") {
