@@ -311,7 +311,7 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 	}
 	var secret []*tables.Table
 	if c.verb != "DELETE" {
-		secret, err = encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table)
+		secret, err = p.session.encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table)
 	}
 	if err = cmp.Or(err, refuseClearCopy(secret, c.table)); err != nil {
 		return 0, nil, err

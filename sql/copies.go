@@ -39,7 +39,7 @@ func (c *change) markCopies(w *writer, p *Prepared) error {
 		if into.Subject == 0 && read.Identity() == into.Identity() {
 			continue
 		}
-		origins, err := copiedInto(w.reader, w.catalog, read.Table)
+		origins, err := p.session.copiedInto(w.reader, w.catalog, read.Table)
 		if err != nil {
 			return err
 		}
@@ -58,18 +58,39 @@ func (c *change) markCopies(w *writer, p *Prepared) error {
 			if err := w.reader.MarkCopies(into, from); err != nil {
 				return err
 			}
+			if into.Temporary() {
+				p.session.temporaries.noteOrigin(from)
+			}
 		}
 	}
 	return nil
 }
 
+func (t *temporaries) noteOrigin(from *tables.Table) {
+	if t.origins == nil {
+		t.origins = map[int64]*tables.Table{}
+	}
+	t.origins[from.Identity()] = from
+}
+
 // copiedInto returns the encrypted tables whose values a table without a subject column has got.
-func copiedInto(r *tables.Reader, c *tables.Catalog, into *tables.Table) (origins []*tables.Table, err error) {
+func (s *Session) copiedInto(r *tables.Reader, c *tables.Catalog, into *tables.Table) (origins []*tables.Table, err error) {
 	if into.Subject != 0 {
 		return nil, nil
 	}
+	var candidates []*tables.Table
+	dropped := maps.Clone(s.temporaries.origins)
 	for _, t := range c.Tables.All() {
-		if !t.Encrypted() || into.Encrypted() && t.Subject == 0 {
+		if t.Encrypted() {
+			candidates = append(candidates, t)
+			delete(dropped, t.Identity())
+		}
+	}
+	for _, identity := range slices.Sorted(maps.Keys(dropped)) {
+		candidates = append(candidates, dropped[identity])
+	}
+	for _, t := range candidates {
+		if into.Encrypted() && t.Subject == 0 {
 			continue
 		}
 		if copied, err := r.HasCopies(into, t); err != nil {
@@ -83,12 +104,12 @@ func copiedInto(r *tables.Reader, c *tables.Catalog, into *tables.Table) (origin
 
 // encryptedOrigins returns the encrypted tables whose private columns a statement reads, directly or through temporary
 // tables. It leaves out the table that the statement writes.
-func encryptedOrigins(r *tables.Reader, c *tables.Catalog, st syntax.Statement, selects []readTable, into *tables.Table) (origins []*tables.Table, err error) {
+func (s *Session) encryptedOrigins(r *tables.Reader, c *tables.Catalog, st syntax.Statement, selects []readTable, into *tables.Table) (origins []*tables.Table, err error) {
 	for _, read := range selects {
 		switch {
 		case read.Identity() == into.Identity():
 		case read.Temporary():
-			copied, err := copiedInto(r, c, read.Table)
+			copied, err := s.copiedInto(r, c, read.Table)
 			if err != nil {
 				return nil, err
 			}

@@ -75,7 +75,7 @@ func (p *Prepared) refuseSecretSetting() error {
 	if !p.configures {
 		return nil
 	}
-	origins, err := encryptedOrigins(p.session.statement, p.catalog, p.parsed.Statement, p.selects, &tables.Table{})
+	origins, err := p.session.encryptedOrigins(p.session.statement, p.catalog, p.parsed.Statement, p.selects, &tables.Table{})
 	if err != nil || len(origins) == 0 {
 		return err
 	}

@@ -94,6 +94,19 @@ func TestACopyIntoClearTextIsRefused(t *testing.T) {
 	k.shredsOnlyPartially("s3cr3t-bob")
 }
 
+func TestATemporaryCopyOutlivesItsSource(t *testing.T) {
+	t.Parallel()
+	k := newSecretKit(t).withPeople()
+	k.must(`CREATE TEMP TABLE saved AS TABLE people; CREATE TEMP TABLE towns AS SELECT town FROM people; DROP TABLE people;
+		CREATE TEMP TABLE further AS TABLE saved; CREATE TABLE t (b text)`)
+	k.refusesBecause(sqlstate.NotInState, `table "t" is not encrypted`, `INSERT INTO t SELECT name FROM saved`)
+	k.refusesBecause(sqlstate.NotInState, `table "t" is not encrypted`, `INSERT INTO t SELECT name FROM further`)
+	k.refusesBecause(sqlstate.NotInState, "would have no data subject", `CREATE TABLE x AS TABLE saved`)
+	k.must(`INSERT INTO t TABLE towns; CREATE TABLE people WITH (class = 'customers', data_subject = who) AS TABLE saved`)
+	k.hasNoPlaintext("the copies")
+	k.shredsOnlyPartially("s3cr3t-ada")
+}
+
 func TestOnlyAClassWithoutAPeriodDeclaresClearText(t *testing.T) {
 	t.Parallel()
 	k := newSecretKit(t).withPeople()

@@ -70,7 +70,7 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 		create.Columns = append(create.Columns, syntax.ColumnDef{Name: a.Name, Type: a.Typ})
 	}
 	if name.Schema != tables.Temp {
-		origins, err := encryptedOrigins(r, c, st.Query, selects, made)
+		origins, err := s.encryptedOrigins(r, c, st.Query, selects, made)
 		bound, unbound := s.db.binding(made)
 		if err = cmp.Or(err, unbound); err == nil {
 			create.Options, err = optionsOfCopy(create, origins, columns, bound)

@@ -21,6 +21,9 @@ type temporaries struct {
 	last    int64 // the number that was given last
 	changes int   // of definitions, including those that were rolled back
 
+	// origins are the encrypted tables that temporary ones have got values from, by identity. They may be dropped first.
+	origins map[int64]*tables.Table
+
 	// catalog has the permanent definitions of record seq, and the temporary ones with this value at TempCatalogKey.
 	catalog *tables.Catalog
 	seq     uint64
@@ -114,7 +117,7 @@ func (s *Session) keepTemporary(keep func(number int64) bool) {
 // forgetTemporaries drops all temporary objects at once. There must be no transaction.
 func (s *Session) forgetTemporaries() {
 	s.db.engine.Memory.Change(s.temporaries.store.Bytes(), 0)
-	s.temporaries.store = temp.Store{}
+	s.temporaries.store, s.temporaries.origins = temp.Store{}, nil
 }
 
 // discardTemporaries runs DISCARD TEMP, which a transaction can undo.
