@@ -9,13 +9,12 @@ import (
 
 	"graven"
 	"graven/internal/fsx/osfs"
-	"graven/internal/service/backupset"
 	"graven/textfile"
 )
 
 // RestoreKeyring adds the data keys of a backup in a directory to a vault's keyring; see [graven.Keyring.Restore].
 func RestoreKeyring(ctx context.Context, v *graven.Vault, dir string) (added int, err error) {
-	err = backupset.ReadFrom(dir, func(d *osfs.Disk) error {
+	err = readFrom(dir, func(d *osfs.Disk) error {
 		added, err = v.Keyring().Restore(ctx, d, dir)
 		return err
 	})

@@ -9,7 +9,6 @@ import (
 
 	"graven"
 	"graven/internal/fsx/osfs"
-	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
 	"graven/internal/testkit/retentiontest"
 	"graven/local"
@@ -71,7 +70,11 @@ func TestUnprotectedSigningKeysGoOnceTheyAreSaved(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if err := backupset.Within(dir, func(d *osfs.Disk) error { return retentiontest.BackupWithKeys(ctx, s, d) }); err != nil {
+	disk, err := osfs.Open(dir)
+	if err == nil {
+		err = errors.Join(retentiontest.BackupWithKeys(ctx, s, disk), disk.Close())
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	for i, saved := range []bool{false, true} {

@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/internal/service/archive"
-	"graven/internal/service/backupset"
+	"graven/local"
 )
 
 // FromFolder restores one vault from a folder that a server may be writing. A newer backup removes the blocks that it has sealed
@@ -18,7 +18,7 @@ func FromFolder(ctx context.Context, store *graven.Store, dir string, o graven.R
 	manifest := filepath.Join(dir, "backup.txt")
 	for range attempts {
 		before, missing := os.Stat(manifest)
-		report, err = backupset.Restore(ctx, store, dir, o)
+		report, err = local.Restore(ctx, store, dir, o)
 		after, gone := os.Stat(manifest)
 		same := os.SameFile(before, after) && after.ModTime().Equal(before.ModTime())
 		if same || missing != nil || gone != nil || !errors.Is(err, graven.ErrDamaged) {

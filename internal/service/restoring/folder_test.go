@@ -1,4 +1,4 @@
-package restoring_test
+package restoring
 
 import (
 	"path/filepath"
@@ -7,7 +7,6 @@ import (
 
 	"graven"
 	"graven/internal/service/keybackup"
-	"graven/internal/service/restoring"
 	"graven/local"
 )
 
@@ -43,7 +42,7 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 		must(err)
 		backUp()
 	})
-	report, err := restoring.FromFolder(ctx, store, folder, graven.RestoreOptions{Accept: func(graven.BackupInfo) error {
+	report, err := FromFolder(ctx, store, folder, graven.RestoreOptions{Accept: func(graven.BackupInfo) error {
 		nextRound()
 		return nil
 	}})
@@ -54,8 +53,8 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 
 	saved := keybackup.Vault{ID: v.ID().String()}
 	saved.Name, saved.Archive, saved.RecoveryPoint = "main", folder, report.Size+2
-	var f restoring.Findings
-	restoring.CompareRecoveryPoint(&restoring.Run{Source: folder + "/.", Keys: &restoring.KeyBackup{Vaults: []keybackup.Vault{saved}}}, v, &f)
+	var f Findings
+	(&Run{Source: folder + "/.", Keys: &KeyBackup{Vaults: []keybackup.Vault{saved}}}).compareRecoveryPoint(v, &f)
 	if len(f.Shortfalls) != 1 {
 		t.Errorf("a folder that ends before the recovery point gives %q", f.Shortfalls)
 	}

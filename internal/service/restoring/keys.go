@@ -8,10 +8,9 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/fsx/osfs"
 	"graven/internal/service/archive"
-	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
+	"graven/local"
 )
 
 // KeyBackup is the source of a restore's keys.
@@ -136,10 +135,7 @@ func (k *KeyBackup) takePlain(ctx context.Context, v *graven.Vault, f *Findings)
 	if _, known := k.find(v.ID().String()); !known {
 		return nil
 	}
-	err := backupset.ReadFrom(k.Place.String(), func(d *osfs.Disk) error {
-		_, err := v.Keyring().Restore(ctx, d, k.Place.String())
-		return err
-	})
+	_, err := local.RestoreKeyring(ctx, v, k.Place.String())
 	f.Lines = append(f.Lines, keybackup.Warnings(v, k.Place.String())...)
 	return err
 }
@@ -190,7 +186,7 @@ func (r *Run) takeSkippedShreds(ctx context.Context, v *graven.Vault, f *Finding
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	store, err := r.OpenTemp(ctx, dir, graven.Options{})
+	store, err := local.OpenForRestore(ctx, dir, graven.Options{})
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@
 package restoring
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -41,9 +40,7 @@ type Run struct {
 	KeyOptions graven.Options // open and protect the keys
 	Passphrase bool           // one was given
 	TempDir    string         // the parent of temporary stores; empty for the system's
-	// OpenTemp is [graven/local.OpenForRestore]. Only Rewound needs it.
-	OpenTemp func(context.Context, string, graven.Options) (*graven.Store, error)
-	Drill    *Drill // nil for a real restore
+	Drill      *Drill         // nil for a real restore
 }
 
 // ErrLoss means that the backups lack something that they should hold.

@@ -119,7 +119,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
 	r := &restoreRun{outcomes: outcomes{a: a}, advice: memberAdvice, partial: f.partial, ownKeys: f.ownKeys}
-	r.Run = restoring.Run{Source: source, Earlier: f.before != "", Salvage: f.partial.salvage, Passphrase: a.Conf.Passphrase().Given(), TempDir: f.drillDir, OpenTemp: local.OpenForRestore, HasKeys: f.hasKeys, LedgerOnly: f.ledgerOnly}
+	r.Run = restoring.Run{Source: source, Earlier: f.before != "", Salvage: f.partial.salvage, Passphrase: a.Conf.Passphrase().Given(), TempDir: f.drillDir, HasKeys: f.hasKeys, LedgerOnly: f.ledgerOnly}
 	if r.upTo, err = f.parseUpTo(archived); err != nil {
 		return err
 	}

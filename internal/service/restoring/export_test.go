@@ -1,3 +1,0 @@
-package restoring
-
-var CompareRecoveryPoint = (*Run).compareRecoveryPoint
