@@ -131,8 +131,17 @@ func (r *Retention) ShowPage(ctx context.Context, key []byte, before, limit uint
 
 // Holds lists the holds that were in force after a record, or now if at is 0. It is proven that none is left out.
 func (r *Retention) Holds(ctx context.Context, at uint64) ([]retention.Hold, error) {
+	return r.holds(ctx, retain.HoldPrefix, at)
+}
+
+// HoldsOf is [Retention.Holds] for the present holds of one matter.
+func (r *Retention) HoldsOf(ctx context.Context, matter string) ([]retention.Hold, error) {
+	return r.holds(ctx, retain.HoldPrefix+matter+"/", 0)
+}
+
+func (r *Retention) holds(ctx context.Context, prefix string, at uint64) ([]retention.Hold, error) {
 	holds := []retention.Hold{}
-	for f, err := range r.c.facts(ctx, retain.HoldPrefix, at) {
+	for f, err := range r.c.facts(ctx, prefix, at) {
 		if err != nil {
 			return nil, err
 		}

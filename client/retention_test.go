@@ -216,6 +216,11 @@ func TestRetentionManager(t *testing.T) {
 	if got, err := admin.Shred(ctx, request); !errors.Is(err, retention.ErrRetained) || connect.CodeOf(err) != connect.CodePermissionDenied || !sameJSON(got, want) {
 		t.Errorf("a refused shred gives %+v, %v; expected %+v", got, err, want)
 	}
+	for matter, want := range map[string]int{"case-1": 2, "case": 0} {
+		if holds, err := reader.HoldsOf(ctx, matter); err != nil || len(holds) != want {
+			t.Errorf("the holds of %s are %+v, %v", matter, holds, err)
+		}
+	}
 	done(admin.ReleaseHold(ctx, "case-1", &subject, by))
 	done(admin.ReleaseHold(ctx, "case-1", nil, by))
 	for _, at := range []uint64{0, placed - 1, placed} {

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
@@ -195,7 +196,8 @@ func explainRule(ctx context.Context, m retention.Manager, action retention.Acti
 }
 
 func explainRelease(ctx context.Context, m retention.Manager, key string) (string, error) {
-	holds, err := m.Holds(ctx, 0)
+	matter, _, _ := strings.Cut(strings.TrimPrefix(key, retain.HoldPrefix), "/")
+	holds, err := target.HoldsOfMatter(ctx, m, matter)
 	holds = slices.DeleteFunc(holds, func(h retention.Hold) bool {
 		return key != retain.HoldPrefix+h.Matter && key != retain.HoldKey(h.Matter, h.Scope)
 	})

@@ -13,12 +13,21 @@ import (
 	"graven/record/retention"
 )
 
+// HoldsOfMatter returns the holds of a matter that are in force. A server is asked for no others, as each needs a proof.
+func HoldsOfMatter(ctx context.Context, m retention.Manager, matter string) ([]retention.Hold, error) {
+	if r, is := m.(remoteRetention); is {
+		return answeredResult(r.remote.HoldsOf(ctx, matter))
+	}
+	holds, err := m.Holds(ctx, 0)
+	return slices.DeleteFunc(holds, func(h retention.Hold) bool { return h.Matter != matter }), err
+}
+
 func holdsOf(ctx context.Context, a *cli.App, matter string) (holds []retention.Hold, err error) {
 	err = WithLedgerAt(ctx, a, "", func(v Ledger, _ View) (err error) {
-		holds, err = v.Retention().Holds(ctx, 0)
+		holds, err = HoldsOfMatter(ctx, v.Retention(), matter)
 		return err
 	})
-	return slices.DeleteFunc(holds, func(h retention.Hold) bool { return h.Matter != matter }), err
+	return holds, err
 }
 
 // otherVaults returns the names of all vaults but the chosen one and read ledgers. The error says why there may be more.
