@@ -161,3 +161,21 @@ func TestANewVaultMayBeBusyForAWhile(t *testing.T) {
 		t.Errorf("a vault that stays busy has %v failures", w.metric("failures_total"))
 	}
 }
+
+func TestAFailedLastRoundIsUnfinished(t *testing.T) {
+	for _, c := range []struct{ down, cluster, want bool }{{false, false, false}, {true, false, true}, {true, true, false}} {
+		f := newFixture(t)
+		var o archive.FollowOptions
+		if c.cluster {
+			o.Leads = func(string) bool { return true }
+		}
+		w := f.follow(o)
+		w.round()
+		if f.put("last", "", 10); c.down {
+			f.bucket.Before = func(_, _ string) error { return archive.ErrUnavailable }
+		}
+		if w.Close(); (w.Unfinished() != nil) != c.want {
+			t.Errorf("%+v gives %v", c, w.Unfinished())
+		}
+	}
+}
