@@ -81,7 +81,8 @@ func TestArchiveFolder(t *testing.T) {
 	}
 	server, _ = startServer(t, store, serve()...)
 	awaitRecoveryPoint(t, server, "mount its disk", status)
-	if err := errors.Join(server.Stop(), os.RemoveAll(dir+"/keys")); err != nil {
+	stopBehind(t, server)
+	if err := os.RemoveAll(dir + "/keys"); err != nil {
 		t.Fatal(err)
 	}
 	server, _ = startServer(t, store, serve()...)
@@ -157,7 +158,7 @@ func TestArchiveFolderHasTheKeys(t *testing.T) {
 	cli.Must(os.RemoveAll(folder))
 	server, _ = startServer(t, s.dir, serve...)
 	awaitRecoveryPoint(t, server, "mount its disk", status)
-	cli.Must(server.Stop())
+	stopBehind(t, server)
 	if _, err := os.Stat(folder); err == nil {
 		t.Error("the server has written below the mount point")
 	}
@@ -211,6 +212,12 @@ func TestAServerThatStopsBehindItsArchiveFails(t *testing.T) {
 	awaitRecoveryPoint(t, server, "", func() string { return s.ok("", "status", "-o", "json") })
 	cli.Must(os.Rename(folder, folder+"-unmounted"))
 	s.ok("buy 100", "put", "trade")
+	stopBehind(t, server)
+}
+
+// stopBehind stops a server whose archive fails.
+func stopBehind(t *testing.T, server *proctest.Process) {
+	t.Helper()
 	err := server.Stop()
 	if exit, is := errors.AsType[*exec.ExitError](err); !is || exit.ExitCode() != cli.ExitOther || !strings.Contains(server.Logged(), "is not up to date for vault main") {
 		t.Errorf("the server ends with %v:\n%s", err, server.Logged())

@@ -140,7 +140,7 @@ func (f *Follower) Close() {
 func (f *Follower) Unfinished() error {
 	for _, name := range slices.Sorted(maps.Keys(f.vaults)) {
 		if v := f.vaults[name]; f.options.Leads == nil && v.failure != "" && v.vault != nil && !v.vault.Removed() {
-			return fmt.Errorf("the archive %v is not up to date for vault %s: %s; remove the cause, and run graven backup or start the server again", f.to, name, v.failure)
+			return fmt.Errorf("the archive %v is not up to date for vault %s: %s; remove the cause, and start the server again", f.to, name, v.failure)
 		}
 	}
 	return nil
