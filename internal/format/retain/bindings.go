@@ -163,6 +163,29 @@ func (s Classes) Bindings() (list []retention.Binding) {
 	return list
 }
 
+// SegmentBindings returns each binding that has ever taken the data subject from a segment of the key.
+func (s Classes) SegmentBindings() (list []retention.Binding) {
+	for _, p := range s.bound.prefixes {
+		first := len(list)
+		for _, v := range p.history {
+			if b := v.binding; b != nil && b.SubjectSegment != 0 && !slices.Contains(list[first:], *b) {
+				list = append(list, *b)
+			}
+		}
+	}
+	return list
+}
+
+// BoundUntil returns the last record that has ended a binding for a key, or 0.
+func (s Classes) BoundUntil(key []byte, b retention.Binding) (end uint64) {
+	for _, seq := range s.bound.changesAfter(key, 0) {
+		if was := s.keyBinding(key, seq); was != nil && *was == b {
+			end = max(end, seq)
+		}
+	}
+	return end
+}
+
 // BindsEncryption reports whether some prefix is bound to an encrypted class.
 func (s Classes) BindsEncryption() bool {
 	return slices.ContainsFunc(s.bound.prefixes, func(p boundPrefix) bool {

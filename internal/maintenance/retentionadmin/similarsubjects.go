@@ -6,6 +6,7 @@ package retentionadmin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
 
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
@@ -93,9 +95,11 @@ func (s segmentSearch) noteKeys(ctx context.Context, q ledger.Query, name string
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		k, own, segment := spacedKey{record.SpaceUser, string(e.Key)}, s.facts.MeantBinding(e.Key), s.binding.SubjectIn(e.Key)
-		switch {
-		case own == nil || *own != s.binding || s.written[k] != nil || s.similar[segment]:
+		k, segment := spacedKey{record.SpaceUser, string(e.Key)}, s.binding.SubjectIn(e.Key)
+		switch covered, err := s.covers(e.Key); {
+		case err != nil:
+			return err
+		case !covered || s.written[k] != nil || s.similar[segment]:
 		case segment != name && strings.TrimSuffix(segment, path.Ext(segment)) != name:
 		case subjects.Same(name, s.subject):
 			s.written[k] = map[uint64]bool{}
@@ -106,6 +110,28 @@ func (s segmentSearch) noteKeys(ctx context.Context, q ledger.Query, name string
 		}
 	}
 	return nil
+}
+
+// covers reports whether the binding is that of a key, or was so while the key existed.
+func (s segmentSearch) covers(key []byte) (bool, error) {
+	if own := s.facts.MeantBinding(key); own != nil && *own == s.binding {
+		return true, nil
+	}
+	end := s.facts.BoundUntil(key, s.binding)
+	if end == 0 {
+		return false, nil
+	}
+	then, err := s.view.At(end)
+	if err != nil {
+		return false, err
+	}
+	for _, err = range then.History(key) {
+		if errors.Is(err, base.ErrNotFound) {
+			break
+		}
+		return err == nil, err
+	}
+	return false, nil
 }
 
 // isReadable reports whether some version of a key can be read.

@@ -1,6 +1,7 @@
 package retentionadmin
 
 // A binding with a subject segment also says whose the earlier keys under its prefix are, although no data key does.
+// Replacing or removing the binding does not change that.
 
 import (
 	"cmp"
@@ -60,8 +61,8 @@ func (p *plan) search(ctx context.Context, subject string) (r remains) {
 			r.unasked++
 		}
 	}
-	for _, b := range p.facts.Bindings() {
-		if b.SubjectSegment == 0 || strings.Contains(subject, "/") {
+	for _, b := range p.facts.SegmentBindings() {
+		if strings.Contains(subject, "/") {
 			continue
 		}
 		folder := b.Scope.Value[:strings.LastIndexByte(b.Scope.Value, '/')+1]

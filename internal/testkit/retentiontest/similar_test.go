@@ -82,3 +82,30 @@ func TestAFolderWithAnotherBindingIsNoSimilarSubject(t *testing.T) {
 	f.Put("p/faq/1", []byte("v"), "", "")
 	f.shreds("faq", 1)
 }
+
+func TestAShredRemembersAnEarlierBinding(t *testing.T) {
+	t.Parallel()
+	scope, override := retention.Scope{Kind: retention.OfPrefix, Value: "q/"}, retention.Change{Reason: "a test", Override: true}
+	for name, change := range map[string]func(f *Fixture){
+		"replaced": func(f *Fixture) {
+			f.recorded(f.Vault.Retention().Bind(t.Context(), retention.Binding{Class: "people", Scope: scope, RequireSubject: true}, override))
+		},
+		"removed": func(f *Fixture) { f.recorded(f.Vault.Retention().Unbind(t.Context(), scope, override)) },
+	} {
+		f := withThreeClasses(t)
+		f.Put("q/ann/clear", []byte("v"), "", "")
+		f.bindPrefix("people", "q/", 2)
+		f.Put("q/ann/encrypted", []byte("v"), "", "")
+		f.Put("q/bob/encrypted", []byte("v"), "", "")
+		change(f)
+		if name == "removed" {
+			f.Put("q/bob/later", []byte("of nobody"), "", "")
+		}
+		if _, err := f.shred("ann"); !errors.Is(err, errreason.StaysReadable) {
+			t.Errorf("after the binding was %s, a shred gives %v", name, err)
+		}
+		if _, err := f.shred("bob"); err != nil {
+			t.Errorf("after the binding was %s, a shred of a subject without clear text gives %v", name, err)
+		}
+	}
+}
