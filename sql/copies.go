@@ -51,7 +51,7 @@ func (c *change) markCopies(w *writer, p *Prepared) error {
 				continue
 			}
 			if into.Subject != 0 {
-				if f := c.flowFrom(p, read.Table); f == flowNone || f == flowSameSubject && !w.metOtherSubject {
+				if f := c.flowFrom(p, read.Table); f == flowNone || f == flowSameSubject && !w.metOtherSubject && !c.exposes(read.Table) {
 					continue
 				}
 			}
@@ -64,6 +64,20 @@ func (c *change) markCopies(w *writer, p *Prepared) error {
 		}
 	}
 	return nil
+}
+
+// exposes reports whether an INSERT selects a private column of a table, other than its data subject, into a column in
+// clear text, such as that of a primary key.
+func (c *change) exposes(from *tables.Table) bool {
+	for i, a := range c.selected[:min(len(c.selected), len(c.targets))] {
+		if a.Table != tableOID(from) || a.Place < 1 || a.Place > len(from.Columns) {
+			continue
+		}
+		if n := from.Columns[a.Place-1].Number; n != from.Subject && !from.InClearText(n) && c.table.InClearText(c.table.Columns[c.targets[i]].Number) {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *temporaries) noteOrigin(from *tables.Table) {

@@ -107,6 +107,16 @@ func TestATemporaryCopyOutlivesItsSource(t *testing.T) {
 	k.shredsOnlyPartially("s3cr3t-ada")
 }
 
+func TestAPrivateValueInAPrimaryKeyIsACopy(t *testing.T) {
+	t.Parallel()
+	k := newSecretKit(t).withPeople()
+	k.must(`CREATE TABLE k (x text PRIMARY KEY, who text, y text) WITH (class = 'customers', data_subject = who);
+		INSERT INTO k SELECT id::text, who, name FROM people`)
+	k.shredded(Shred(t.Context(), k.vault, erasing("s3cr3t-ada")))
+	k.must(`INSERT INTO k SELECT name, who FROM people WHERE name IS NOT NULL`)
+	k.shredsOnlyPartially("s3cr3t-bob")
+}
+
 func TestOnlyAClassWithoutAPeriodDeclaresClearText(t *testing.T) {
 	t.Parallel()
 	k := newSecretKit(t).withPeople()
