@@ -60,18 +60,23 @@ func (r *restoreRun) storeDrillNotes(ctx context.Context, a *cli.App) error {
 	if len(r.ids) > 0 && !slices.ContainsFunc(names, func(name string) bool { return r.ids[name] != "" && r.ids[name] == ids[name] }) {
 		return errOtherStore
 	}
-	source := strings.TrimSuffix(r.Source, "/")
-	if !s3archive.IsURL(source) {
-		source, _ = filepath.Abs(r.Source) // without a path, the next drill replaces this one
-	}
 	var errs []error
 	for _, name := range names {
 		isOther := r.ids[name] != "" && r.ids[name] != ids[name]
 		if failure, covered := r.drillResult(name, names); covered && !isOther {
-			errs = append(errs, recovery.NoteDrill(s, name, recovery.Drill{Time: time.Now(), Failure: failure, Source: source}, len(r.ids) > 0))
+			errs = append(errs, recovery.NoteDrill(s, name, recovery.Drill{Time: time.Now(), Failure: failure, Source: placeName(r.Source), Keys: placeName(r.keyPlace)}, len(r.ids) > 0))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// placeName returns the same text for each spelling of a path or a URL.
+func placeName(place string) string {
+	if place == "" || s3archive.IsURL(place) {
+		return strings.TrimSuffix(place, "/")
+	}
+	path, _ := filepath.Abs(place) // without a path, the next drill replaces this one
+	return path
 }
 
 // drillResult returns why the drill has failed for a vault, or "" if it has passed. A failure that names none of the

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,8 +40,7 @@ func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command, source string) erro
 	case f.ledgerOnly && (len(f.recoveryKeys) > 0 || f.keyBackup != ""):
 		return cli.Usage("--ledger-only cannot be used with --recovery-key or --key-backup")
 	case len(f.recoveryKeys) > 0 && f.keyBackup == "":
-		return cli.WithHint(cli.Usage("%s is not a backup folder with keys in it, so --recovery-key requires --key-backup PLACE", cli.OneLine(source)),
-			"Check the path. If the keys were saved elsewhere, name that place with --key-backup. To restore only the ledger, pass --ledger-only instead.")
+		return f.refuseKeyless(cmd, a, source)
 	case !f.drill && f.drillDir != "":
 		return cli.Usage("--drill-dir requires --drill")
 	case !f.drill && len(f.keys) > 0:
@@ -52,6 +52,17 @@ func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command, source string) erro
 		}
 	}
 	return nil
+}
+
+// refuseKeyless is for a source without keys. A folder may have lost them, which a drill must not pass over.
+func (f *restoreFlags) refuseKeyless(cmd *cobra.Command, a *cli.App, source string) error {
+	err := cli.Usage("%s is not a backup folder with keys in it, so --recovery-key requires --key-backup PLACE", cli.OneLine(source))
+	if info, gone := os.Stat(source); f.drill && source != "-" && !s3archive.IsURL(source) && (gone != nil || info.IsDir()) {
+		r := &restoreRun{outcomes: outcomes{a: a, errs: []error{err}}, keyPlace: filepath.Join(source, keybackup.Subfolder)}
+		r.Source = source
+		r.noteDrill(cmd.Context(), a, cmd.Flags().Changed("store"))
+	}
+	return cli.WithHint(err, "Check the path. If the keys were saved elsewhere, name that place with --key-backup. To restore only the ledger, pass --ledger-only instead.")
 }
 
 func restoreCommand(a *cli.App) *cobra.Command {
@@ -118,7 +129,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
-	r := &restoreRun{outcomes: outcomes{a: a}, advice: memberAdvice, partial: f.partial, ownKeys: f.ownKeys}
+	r := &restoreRun{outcomes: outcomes{a: a}, advice: memberAdvice, partial: f.partial, ownKeys: f.ownKeys, keyPlace: f.keyBackup}
 	r.Run = restoring.Run{Source: source, Earlier: f.before != "", Salvage: f.partial.salvage, Passphrase: a.Conf.Passphrase().Given(), TempDir: f.drillDir, HasKeys: f.hasKeys, LedgerOnly: f.ledgerOnly}
 	if r.upTo, err = f.parseUpTo(archived); err != nil {
 		return err

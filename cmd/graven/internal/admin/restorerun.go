@@ -29,6 +29,7 @@ type restoreRun struct {
 
 	described map[string][]string // the lines of a drill's report, by vault
 	warnings  []string
+	keyPlace  string   // as it was given; may be empty
 	ownKeys   bool     // the keys come from the source's own folder
 	installed bool     // this run has taken private keys from the key backup
 	signable  []string // VAULT=SIZE, for each vault whose log key is saved only up to that size

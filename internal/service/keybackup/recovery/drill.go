@@ -26,6 +26,13 @@ type Drill struct {
 	Failure string    `json:"failure,omitempty"` // empty if it has passed
 	// Source is the backup's absolute path or URL. It is empty if nothing shows that the vault ever had a backup there.
 	Source string `json:"source,omitempty"`
+	// Keys is the same for its key backup. It is empty if the drill took no keys.
+	Keys string `json:"keys,omitempty"`
+}
+
+// repeats reports whether a drill has tested all that an earlier one did.
+func (d Drill) repeats(earlier Drill) bool {
+	return d.Source == earlier.Source && (d.Keys == earlier.Keys || earlier.Keys == "")
 }
 
 // Drills is the outcome so far of the restore drills of a vault's backups.
@@ -48,13 +55,13 @@ func (d Drills) Failed() (_ Drill, found bool) {
 // add makes a drill the last one. found says that its source has a backup of the vault.
 func (d *Drills) add(last Drill, found bool) {
 	earlier := append([]Drill{d.Drill}, d.Others...)
-	if !found && !slices.ContainsFunc(earlier, func(e Drill) bool { return e.Source == last.Source }) {
+	if !found && !slices.ContainsFunc(earlier, func(e Drill) bool { return e.Source == last.Source && e.Keys == last.Keys }) {
 		last.Source = "" // the path may be mistyped, so the next drill of any backup replaces this one
 	}
 	var failed, passed []Drill
 	for _, e := range earlier {
 		switch {
-		case e.Source == "", e.Source == last.Source, last.Time.Sub(e.Time) > drillCountsFor:
+		case e.Source == "", last.repeats(e), last.Time.Sub(e.Time) > drillCountsFor:
 		case e.Failure != "":
 			failed = append(failed, e)
 		default:
