@@ -58,6 +58,14 @@ func TestUnsavedKeys(t *testing.T) {
 		save()
 		expect(false, "")
 	}
+	for pattern, want := range map[string]string{"data/*": "data keys", "signing/*": "signing keys"} {
+		for _, file := range must(filepath.Glob(filepath.Join(place.String(), f.Vault.ID().String(), pattern))) {
+			f.Must(os.Truncate(file, 0))
+			expect(false, want)
+			save()
+			expect(false, "")
+		}
+	}
 	must(f.Vault.Rotate(f.ctx))
 	expect(false, "signing keys")
 	save()

@@ -111,10 +111,11 @@ func Follow(store archive.Store, o FollowOptions) *Follower {
 	return f
 }
 
-// Close stops the Follower, and saves the newest keys.
+// Close stops the Follower, and saves the newest keys. In the time that is left, it looks for keys that the place has lost.
 func (f *Follower) Close() {
 	f.stop()
 	<-f.done
+	began := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), lastPassWithin)
 	defer cancel()
 	f.round(ctx, true)
@@ -123,9 +124,18 @@ func (f *Follower) Close() {
 			t.record(ctx, t.saveIfMounted(ctx))
 		}
 	}
+	spare, end := context.WithCancel(context.Background()) // an interrupted look is no failure
+	defer end()
+	defer context.AfterFunc(ctx, end)()
+	for _, t := range f.vaults {
+		if t.leads && t.tried.Before(began) && ctx.Err() == nil {
+			t.tried, t.rounds = time.Time{}, listEvery-1
+			f.visit(spare, t.public, 0)
+		}
+	}
 }
 
-// Unfinished returns an error if the place lacks the newest keys, or if the replacement of a recovery key is unfinished
+// Unfinished returns an error if the last round has failed, or if the replacement of a recovery key is unfinished
 // there. Call it after Close. In a cluster, the next leader saves the keys.
 func (f *Follower) Unfinished() error {
 	for _, t := range f.vaults {
@@ -133,8 +143,8 @@ func (f *Follower) Unfinished() error {
 		case !t.leads || t.public.Removed():
 		case slices.Contains(recovery.Unfinished(t.public), t.place.String()):
 			return Unfinished(t.place)
-		case f.options.Leads == nil && t.failure != "" && t.report.Keys.Size < t.public.View().Size():
-			return fmt.Errorf("the newest keys of vault %s are not saved: %s; remove the cause, and start the server again", t.v.Name(), t.failure)
+		case f.options.Leads == nil && t.failure != "":
+			return fmt.Errorf("the keys of vault %s may not be saved: %s; remove the cause, and start the server again", t.v.Name(), t.failure)
 		}
 	}
 	return nil

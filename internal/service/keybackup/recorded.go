@@ -5,10 +5,13 @@ package keybackup
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"path"
 	"path/filepath"
+	"reflect"
 	"slices"
+	"strings"
 
 	"graven"
 	"graven/internal/engine/datakeys"
@@ -65,7 +68,7 @@ func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener) (sig
 		recorded = max(recorded, files)
 		batches, hasSigning := files, true
 		if place != nil {
-			if n, has, err := (vaultFiles{place, id}).survey(ctx, v.VKeys()[0]); err == nil || errors.Is(err, graven.ErrNotFound) {
+			if n, has, err := (vaultFiles{place, id}).survey(ctx, v.VKeys()); err == nil || errors.Is(err, graven.ErrNotFound) {
 				batches, hasSigning = n, has
 			}
 		}
@@ -76,8 +79,12 @@ func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener) (sig
 	return signing, found < recorded
 }
 
-// survey counts the files of data keys, and looks for the log's signing key. It also counts a copy of a keyring.
-func (d vaultFiles) survey(ctx context.Context, vkey string) (batches int, signing bool, _ error) {
+// surveyed is how many files of data keys a survey reads.
+const surveyed = 64
+
+// survey counts the files of data keys, less the damaged ones of a random sample, and looks for the signing keys. It also
+// counts a copy of a keyring.
+func (d vaultFiles) survey(ctx context.Context, vkeys []string) (batches int, signing bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
 	names, err := d.place.List(ctx, d.vault)
@@ -88,6 +95,24 @@ func (d vaultFiles) survey(ctx context.Context, vkey string) (batches int, signi
 	if err != nil || !st.intact && !slices.Contains(names, d.vault+"/master") {
 		return 0, false, err
 	}
-	key, err := d.read(ctx, signingFile(vkey))
-	return len(slices.DeleteFunc(names, func(name string) bool { return path.Ext(name) != ".keys" })), key.intact, err
+	names = slices.DeleteFunc(names, func(name string) bool { return path.Ext(name) != ".keys" })
+	if !st.intact {
+		return len(names), false, nil
+	}
+	signing = true
+	for i, vkey := range vkeys {
+		key, err := d.read(ctx, signingFile(vkey))
+		if err != nil {
+			return 0, false, err
+		}
+		signing = signing && (key.intact || i > 0 && key.tag == "") // a signer may hold the others
+	}
+	rand.Shuffle(len(names), reflect.Swapper(names))
+	batches = len(names)
+	for _, name := range names[:min(len(names), surveyed)] {
+		if f, err := d.read(ctx, strings.TrimPrefix(name, d.vault+"/")); err == nil && !f.intact { // a slow place shortens the sample
+			batches--
+		}
+	}
+	return batches, signing, nil
 }

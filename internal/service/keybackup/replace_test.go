@@ -86,23 +86,22 @@ func TestAServerThatStopsDuringAReplacementFails(t *testing.T) {
 	f.Must(stop())
 }
 
-func TestAServerThatStopsWithUnsavedKeysFails(t *testing.T) {
+func TestAServerLooksAtItsKeyBackupWhenItStops(t *testing.T) {
 	f := newFixture(t)
 	o := f.options(time.Hour)
-	stop := func() error {
+	stop := func(meanwhile func()) error {
 		keys := Follow(f.Store, *o)
+		keys.BeforeIndex(f.ctx, f.Vault, f.Vault.View().Size())
+		meanwhile()
 		keys.Close()
 		return keys.Unfinished()
 	}
-	f.Must(stop())
-	f.place.down = graven.ErrUnavailable
-	f.Must(stop()) // nothing is new
-	f.add("cy")
-	if err := stop(); err == nil || !strings.Contains(err.Error(), "the newest keys of vault main are not saved") {
+	f.Must(stop(func() { clear(f.place.files) }))
+	f.expectAll("ann", "bob")
+	fail := func() { f.place.down = graven.ErrUnavailable }
+	if err := stop(fail); err == nil || !strings.Contains(err.Error(), "the keys of vault main may not be saved") {
 		t.Errorf("while the place is down, the server ends with %v", err)
 	}
 	o.Leads = func(string) bool { return true }
-	f.Must(stop())
-	o.Leads, f.place.down = nil, nil
-	f.Must(stop())
+	f.Must(stop(fail))
 }
