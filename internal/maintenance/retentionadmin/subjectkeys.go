@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
+	"graven/internal/format/retain"
 	"graven/record/retention"
 )
 
@@ -20,6 +21,9 @@ import (
 func (a *Admin) HasSubject(ctx context.Context, subject string) (bool, error) {
 	if !a.vault.View().Policy().Retains() {
 		return false, nil
+	}
+	if a.hasDataKey(subject) {
+		return true, nil
 	}
 	p, err := a.plan(ctx, retention.ShredRequest{DataSubject: subject, Partial: true})
 	switch {
@@ -29,6 +33,25 @@ func (a *Admin) HasSubject(ctx context.Context, subject string) (bool, error) {
 		return false, err
 	}
 	return len(p.report.Shredded)+len(p.report.Blocked)+p.report.Readable > p.remains.similar, nil
+}
+
+// hasDataKey reports whether a subject has a data key that is not shredded. After an error it reports false.
+func (a *Admin) hasDataKey(subject string) bool {
+	pseudonym, err := a.vault.Ledger().DataKeys.Pseudonym(subject)
+	if err != nil {
+		return false
+	}
+	facts := a.vault.View().Facts()
+	for listed, err := range facts.Facts(retain.SubjectPrefix + pseudonym + "/") {
+		key, _, malformed := retain.ParseListing(listed.Key)
+		if err != nil || malformed != nil {
+			return false
+		}
+		if marker, err := facts.Fact(key.Marker()); err == nil && marker.Live {
+			return true
+		}
+	}
+	return false
 }
 
 // unknownSubject returns the error for a subject without a data key.
