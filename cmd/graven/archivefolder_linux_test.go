@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -211,8 +212,15 @@ func TestAServerThatStopsBehindItsArchiveFails(t *testing.T) {
 	server, _ := startServer(t, s.dir, "serve", "--listen", "127.0.0.1:0", "--drain", "0s", "--archive", folder, "--archive-every", "1h", "--recovery-key", recoveryPub)
 	awaitRecoveryPoint(t, server, "", func() string { return s.ok("", "status", "-o", "json") })
 	cli.Must(os.Rename(folder, folder+"-unmounted"))
+	s.ok("", "backup", folder+"-earlier")
 	s.ok("buy 100", "put", "trade")
 	stopBehind(t, server)
+	for _, want := range []string{"failing", "ok"} { // until a command has saved what the archive lacks
+		if got := s.ok("", "status"); !regexp.MustCompile(`safeguard +backup +` + want).MatchString(got) {
+			t.Errorf("the backup is not %s:\n%s", want, got)
+		}
+		s.ok("", "backup", folder+"-later")
+	}
 }
 
 // stopBehind stops a server whose archive fails.

@@ -61,6 +61,9 @@ func (r archiveResult) after(known recovery.Rounds) recovery.Rounds {
 func (t *followed) keepReport(archived archiveResult) {
 	r := &t.report
 	r.Note, r.Ledger, r.Follows = t.point, archived.after(r.Ledger), !t.leads
+	if archived.failure != "" {
+		r.Ledger.Wanted = t.v.View().Size()
+	}
 	if !t.tried.IsZero() {
 		r.Keys.Failure = t.failure
 	}

@@ -32,7 +32,7 @@ func (a *assessment) checkBackup() check {
 	byCommand := last != nil && last.Kind != recovery.Archived
 	// A note may be left from a server that no longer archives, and whose work a command has taken over.
 	running := a.Served && p.Ledger.Failure != ""
-	replaced := !a.Remote && !running && byCommand
+	replaced := !a.Remote && !running && byCommand && last.Size >= p.Ledger.Wanted
 	switch {
 	case a.unread.Backup != nil:
 		return unreadable(a.unread.Backup)

@@ -64,10 +64,15 @@ func (r *restoreRun) storeDrillNotes(ctx context.Context, a *cli.App) error {
 	for _, name := range names {
 		isOther := r.ids[name] != "" && r.ids[name] != ids[name]
 		if failure, covered := r.drillResult(name, names); covered && !isOther {
-			errs = append(errs, recovery.NoteDrill(s, name, recovery.Drill{Time: time.Now(), Failure: failure, Source: placeName(r.Source), Keys: placeName(r.keyPlace)}, len(r.ids) > 0))
+			errs = append(errs, recovery.NoteDrill(s, name, recovery.Drill{Time: time.Now(), Failure: failure, Source: placeName(r.Source), Keys: placeName(r.keyPlace)}, len(r.ids) > 0 || r.hasKeysOf(ids[name])))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// hasKeysOf reports whether the source exists, and the key backup is a folder with a vault. It needs no recovery key.
+func (r *restoreRun) hasKeysOf(id string) bool {
+	return id != "" && r.keyPlace != "" && cli.IsDirectory(r.Source) && cli.IsDirectory(filepath.Join(r.keyPlace, id))
 }
 
 // placeName returns the same text for each spelling of a path or a URL.

@@ -13,6 +13,8 @@ type Rounds struct {
 	Time time.Time `json:"time,omitzero"`
 	// Failure is the error of the last round. It is empty after a success.
 	Failure string `json:"failure,omitempty"`
+	// Wanted is the number of records that the vault had when the archive last failed.
+	Wanted uint64 `json:"wanted,omitempty"`
 }
 
 // Progress is what a server's archive and key backup have recorded of one vault. It is zero if the server has neither.
