@@ -20,6 +20,9 @@ func (p *plan) earlierEvents(ctx context.Context, r *remains) error {
 		if err != nil {
 			return err
 		}
+		if now, _ := events.ParseType(settings.Type); settings.N == 1 && now.SubjectField == "" { // its record need not be read
+			continue
+		}
 		stream := string(settings.Key[len(events.Prefix):])
 		batches, err := p.earlierBatches(ctx, stream, r)
 		if err != nil {
