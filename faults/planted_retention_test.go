@@ -47,7 +47,7 @@ var retentionBugs = subsystem{name: "retention", fromCI: []row{
 	{
 		"the erasure report hides a correction without a subject", "internal/tests/protection TestReportsTellTheTruth", "internal/maintenance/retentionadmin/readable.go",
 		`case value.Pseudonym == "":`,
-		`case value.Pseudonym == "": if BUG { return "", nil }`,
+		`case value.Pseudonym == "": if BUG { return "", false, nil }`,
 	},
 	{
 		"a correction drops its subject", "internal/tests/protection TestReportsTellTheTruth", "internal/engine/vault/inherit.go",
