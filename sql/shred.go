@@ -42,10 +42,11 @@ func (r tableRetention) Shred(ctx context.Context, request retention.ShredReques
 
 // shredWithin is Shred with about so many deletes in a transaction.
 func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRequest, deletes int) (*retention.Report, error) {
+	search := rowSearch{}
 	kept := map[encryption.KeyID][]string{} // warnings, by the first key of a transaction, which may be planned again
 	report, err := v.Retention().ShredWith(ctx, request, func(w *graven.View, tx *graven.Tx, keys []encryption.KeyID) (err error) {
 		if len(kept) == 0 && request.DataSubject != "" && !request.Partial {
-			if err := refuseRemainingRows(ctx, v, w, request, keys); err != nil {
+			if err := search.refuseRemainingRows(ctx, v, w, request, keys); err != nil {
 				return err
 			}
 		}
@@ -61,7 +62,7 @@ func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRe
 		}
 	}
 	if request.DataSubject != "" {
-		err = addRemainingRows(ctx, v, request, report, err)
+		err = search.addRemainingRows(ctx, v, request, report, err)
 	}
 	return report, err
 }

@@ -22,18 +22,21 @@ import (
 	"graven/sql/types"
 )
 
+// rowSearch has the definitions that one shred has read, by their ids. It searches before and after its commit.
+type rowSearch map[record.ID]*tables.Table
+
 // refuseRemainingRows refuses to shred some keys of a subject if rows of it would stay readable.
-func refuseRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, request retention.ShredRequest, keys []encryption.KeyID) error {
+func (r rowSearch) refuseRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, request retention.ShredRequest, keys []encryption.KeyID) error {
 	plan := &retention.Report{}
 	for _, id := range keys {
 		plan.Shredded = append(plan.Shredded, retention.KeyReport{DataKey: id.String()})
 	}
-	findRemainingRows(ctx, v, w, request.DataSubject, plan)
+	r.findRemainingRows(ctx, v, w, request.DataSubject, plan)
 	return retain.Incomplete(graven.ErrDenied, request, plan)
 }
 
-func findRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) {
-	warnings, err := earlierRows(ctx, v, w, subject, report)
+func (r rowSearch) findRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) {
+	warnings, err := r.earlierRows(ctx, v, w, subject, report)
 	if err != nil {
 		report.Readable++
 		warnings = append(warnings, fmt.Sprintf("earlier versions of rows may stay readable, because the search for them failed: %v", err))
@@ -43,13 +46,13 @@ func findRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, sub
 
 // addRemainingRows adds [earlierRows] to the result of a subject's erasure. Without a data key of the subject there is no
 // report, so the error names them.
-func addRemainingRows(ctx context.Context, v *graven.Vault, request retention.ShredRequest, report *retention.Report, result error) error {
+func (r rowSearch) addRemainingRows(ctx context.Context, v *graven.Vault, request retention.ShredRequest, report *retention.Report, result error) error {
 	const most = 10
 	if report == nil && !errors.Is(result, graven.ErrNotFound) {
 		return result
 	}
 	into := cmp.Or(report, &retention.Report{})
-	findRemainingRows(ctx, v, v.View(), request.DataSubject, into)
+	r.findRemainingRows(ctx, v, v.View(), request.DataSubject, into)
 	switch refusal := retain.Incomplete(graven.ErrDenied, request, into); {
 	case report != nil && request.DryRun && refusal != nil:
 		report.Waiting, report.Shredded = append(report.Waiting, report.Shredded...), []retention.KeyReport{}
@@ -97,7 +100,7 @@ func otherScales(ctx context.Context, v *graven.Vault, all map[int64]tableVersio
 
 // earlierRows warns of tables in the classes of an erasure that had rows before they were encrypted as they are now.
 // It also adds the subject's [readableRows] to the report.
-func earlierRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) (warnings []string, err error) {
+func (r rowSearch) earlierRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) (warnings []string, err error) {
 	classes := map[string]bool{}
 	covered := slices.Concat(report.Shredded, report.Earlier, report.Blocked, report.Waiting)
 	for _, k := range covered {
@@ -105,7 +108,7 @@ func earlierRows(ctx context.Context, v *graven.Vault, w *graven.View, subject s
 	}
 	catalogs := (&Session{db: &DB{catalogs: map[uint64]*tables.Catalog{}}}).catalogAt // all tables ask for the same ones
 	view := tables.Stored(w).In(record.SpaceSQL)
-	all, err := newestDefinitions(view)
+	all, err := newestDefinitions(view, r)
 	newest := maps.Clone(all)
 	maps.DeleteFunc(newest, func(_ int64, t tableVersion) bool { return t.Subject == 0 })
 	if err != nil || len(newest) == 0 {
@@ -164,7 +167,7 @@ type tableVersion struct {
 }
 
 // newestDefinitions returns the last definition of every table by its identity, dropped tables included.
-func newestDefinitions(w tables.View) (map[int64]tableVersion, error) {
+func newestDefinitions(w tables.View, known map[record.ID]*tables.Table) (map[int64]tableVersion, error) {
 	newest := map[int64]tableVersion{}
 	for name, err := range w.List(graven.Query{Prefix: []byte(tables.TablePrefix), Deleted: true}) {
 		if err != nil {
@@ -179,13 +182,16 @@ func newestDefinitions(w tables.View) (map[int64]tableVersion, error) {
 			if next = e.Seq; !e.Live {
 				continue
 			}
-			text, err := w.Bytes(e)
-			if err != nil {
-				return nil, err
-			}
-			t, err := tables.ReadTable(text)
-			if err != nil {
-				return nil, err
+			t := known[e.Value]
+			if t == nil {
+				text, err := w.Bytes(e)
+				if err == nil {
+					t, err = tables.ReadTable(text)
+				}
+				if err != nil {
+					return nil, err
+				}
+				known[e.Value] = t
 			}
 			if e.Seq > newest[t.Identity()].seq {
 				newest[t.Identity()] = tableVersion{t, e.Seq, end}
