@@ -392,7 +392,7 @@ func (s *Session) name(st *syntax.Prepare) error {
 func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, give func(row []any) error) (string, error) {
 	p := s.statements[st.Name]
 	if p == nil {
-		return "", sqlstate.New(sqlstate.NoStatement, "prepared statement %q does not exist", st.Name)
+		return "", sqlstate.New(sqlstate.NoStatement, "prepared statement %q does not exist", st.Name).From(sqlstate.StatementMissing)
 	}
 	if len(st.Args) != len(p.Params()) {
 		return "", sqlstate.New(sqlstate.Syntax, "wrong number of parameters for prepared statement %q: expected %d, got %d", st.Name, len(p.Params()), len(st.Args))
@@ -438,7 +438,7 @@ func (s *Session) deallocate(name string) (string, error) {
 	}
 	p := s.statements[name]
 	if p == nil {
-		return "", sqlstate.New(sqlstate.NoStatement, "prepared statement %q does not exist", name)
+		return "", sqlstate.New(sqlstate.NoStatement, "prepared statement %q does not exist", name).From(sqlstate.StatementMissing)
 	}
 	delete(s.statements, name)
 	return "DEALLOCATE", p.Close()

@@ -165,7 +165,7 @@ func withDomains(c *tables.Catalog, t *tables.Table) *tables.Table {
 
 func domainViolated(domain, check string) error {
 	e := sqlstate.New(sqlstate.CheckViolation, "value for domain %s violates check constraint %q", domain, check)
-	e.Constraint = check
+	e.Domain, e.Constraint = domain, check
 	return e
 }
 
@@ -189,7 +189,9 @@ func (b *planner) CastToUserType(n *bind.Node, to types.Type, how int) (*bind.No
 	}
 	checked := bind.Apply("domain "+m.Name, t, func(_ *builtin.Env, a []any) (any, error) {
 		if a[0] == nil && m.NotNull {
-			return nil, sqlstate.New(sqlstate.NotNullViolation, "domain %s does not allow null values", m.Name)
+			e := sqlstate.New(sqlstate.NotNullViolation, "domain %s does not allow null values", m.Name)
+			e.Domain = m.Name
+			return nil, e
 		}
 		for i, check := range checks {
 			truths, err := check.run(a)

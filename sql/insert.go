@@ -186,7 +186,7 @@ func (b *planner) assign(n *bind.Node, c *tables.Column, how int) (*bind.Node, e
 	if n.Typ.Kind != types.Unknown && !builtin.Converts(n.Typ, c.Typ, how) {
 		err := b.Wrong(n.At, sqlstate.DatatypeMismatch, "column %q is of type %s but expression is of type %s", c.Name, c.Typ.Plain(), n.Typ.Plain())
 		err.Hint = "You will need to rewrite or cast the expression."
-		return nil, err
+		return nil, err.From(sqlstate.ValueDoesNotFit)
 	}
 	return b.Cast(n, c.Typ, how)
 }

@@ -42,6 +42,19 @@ func (d *definer) createSchema(st *syntax.CreateSchema) error {
 	return d.save(tables.SchemaPrefix, name, &tables.Schema{Number: d.number(name), Name: name})
 }
 
+// SplitName returns the schema and the local name of the table or domain that a [sqlstate.Error] names.
+func (s *Session) SplitName(name string) (schema, local string) {
+	schema, local, dotted := strings.Cut(name, ".")
+	if !dotted {
+		return tables.Public, name
+	}
+	// The failed transaction may have taken the schema with it. Otherwise the dot may be part of a name in public.
+	if c, err := s.catalogNow(); err == nil && (c.Tables.Get(name) != nil || c.Domains.Get(name) != nil) {
+		return c.Split(name)
+	}
+	return schema, local
+}
+
 // member is an object in a schema.
 type member struct {
 	kind, name string

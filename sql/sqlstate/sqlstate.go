@@ -18,6 +18,24 @@ type Error struct {
 	Cause   error  // may be nil
 	// What it is about, for programs: the table, and its column or its constraint; may be empty.
 	Table, Column, Constraint string
+	// Domain is the domain whose constraint is violated; may be empty. Outside the schema public, it and Table begin
+	// with their schema and a dot.
+	Domain string
+	// Routine is the function of PostgreSQL that raises the error. It is set only where drivers act on it.
+	Routine string
+}
+
+// The routines after whose errors drivers prepare a statement again.
+const (
+	ResultChanged    = "RevalidateCachedQuery"  // JDBC, asyncpg and postgres.js
+	StatementMissing = "FetchPreparedStatement" // postgres.js
+	ValueDoesNotFit  = "transformAssignedExpr"  // postgres.js
+)
+
+// From sets the error's routine.
+func (e *Error) From(routine string) *Error {
+	e.Routine = routine
+	return e
 }
 
 // Of says which constraint of which table the error is about.

@@ -266,6 +266,11 @@ func (c *conn) fail(err error, severity string) {
 		c.server.opts.Logger.Error("a statement failed with an internal error", "err", err)
 	}
 	said := response(severity, e)
+	if c.session != nil && e.Table != "" {
+		said.SchemaName, said.TableName = c.session.SplitName(e.Table)
+	} else if c.session != nil && e.Domain != "" {
+		said.SchemaName, said.DataTypeName = c.session.SplitName(e.Domain)
+	}
 	if c.tunnel != nil {
 		said.UnknownFields = c.tunnel.errorFields(errors.Join(e, err))
 	}
@@ -278,14 +283,10 @@ func (c *conn) notify(severity string, what *sqlstate.Error) {
 }
 
 func response(severity string, e *sqlstate.Error) *pgproto3.ErrorResponse {
-	r := &pgproto3.ErrorResponse{
+	return &pgproto3.ErrorResponse{
 		Severity: severity, SeverityUnlocalized: severity, Code: e.Code, Message: e.Message, Detail: e.Detail, Hint: e.Hint, Where: e.Where, Position: int32(e.At),
-		TableName: e.Table, ColumnName: e.Column, ConstraintName: e.Constraint,
+		ColumnName: e.Column, ConstraintName: e.Constraint, Routine: e.Routine,
 	}
-	if e.Table != "" {
-		r.SchemaName = "public"
-	}
-	return r
 }
 
 // handle does what a message says; false: the client has gone.

@@ -178,7 +178,7 @@ func (c *conn) parse(m *pgproto3.Parse) error {
 func (c *conn) bind(m *pgproto3.Bind) error {
 	p := c.prepared[m.PreparedStatement]
 	if p == nil {
-		return sqlstate.New(sqlstate.NoStatement, "prepared statement %q does not exist", m.PreparedStatement)
+		return sqlstate.New(sqlstate.NoStatement, "prepared statement %q does not exist", m.PreparedStatement).From(sqlstate.StatementMissing)
 	}
 	c.asks(p.statement.Text)
 	if c.portals[m.DestinationPortal] != nil && m.DestinationPortal != "" {
@@ -187,6 +187,9 @@ func (c *conn) bind(m *pgproto3.Bind) error {
 	o := &portal{of: p, formats: m.ResultFormatCodes}
 	size := 64 * len(m.Parameters)
 	if p.Prepared != nil {
+		if err := c.revalidate(p); err != nil {
+			return err
+		}
 		kinds := p.Params()
 		if len(m.Parameters) != len(kinds) {
 			return sqlstate.New(sqlstate.ProtocolViolation, "bind message supplies %d parameters, but prepared statement %q requires %d", len(m.Parameters), m.PreparedStatement, len(kinds))
@@ -232,6 +235,19 @@ func (c *conn) bind(m *pgproto3.Bind) error {
 	return nil
 }
 
+// revalidate checks a statement again if a definition has changed.
+func (c *conn) revalidate(p *prepared) error {
+	if !p.Stale() {
+		return nil
+	}
+	if err := c.may(p.statement.Statement); err != nil {
+		return err
+	}
+	ctx, _, end := c.interruptible()
+	defer end()
+	return p.Revalidate(ctx)
+}
+
 // formatted refuses formats that are not those of so many things: there are to be none, one for all, or one for each.
 func formatted(formats string, list []int16, things string, n int) error {
 	if len(list) > 1 && len(list) != n {
@@ -250,7 +266,7 @@ func (c *conn) describeNamed(m *pgproto3.Describe) error {
 	var formats []int16
 	if m.ObjectType == 'S' {
 		if p = c.prepared[m.Name]; p == nil {
-			return sqlstate.New(sqlstate.NoStatement, "prepared statement %q does not exist", m.Name)
+			return sqlstate.New(sqlstate.NoStatement, "prepared statement %q does not exist", m.Name).From(sqlstate.StatementMissing)
 		}
 		d := &pgproto3.ParameterDescription{}
 		if p.Prepared != nil {

@@ -44,12 +44,26 @@ func TestActiveRecord(t *testing.T) {
 	runScript(t, "testdata", "ruby", "active_record.rb")
 }
 
+// TestDriversSurviveMigrations alters a table under prepared statements. TestNode does that for postgres.js.
+func TestDriversSurviveMigrations(t *testing.T) {
+	t.Parallel()
+	t.Run("Python", func(t *testing.T) {
+		skipWithout(t, "python3-asyncpg and python3-psycopg", systemPython, "-c", "import asyncpg, psycopg")
+		runScript(t, "testdata", systemPython, "migrations.py")
+	})
+	t.Run("JDBC", func(t *testing.T) {
+		const driver = "/usr/share/java/postgresql.jar"
+		skipWithout(t, "a JDK and libpostgresql-jdbc-java", "javap", "-cp", driver, "org.postgresql.Driver")
+		runScript(t, "testdata", "java", "-cp", driver, "Migrations.java")
+	})
+}
+
 // TestNode installs the packages of testdata/node/package-lock.json in a temporary directory, and runs the scripts there.
 func TestNode(t *testing.T) {
 	t.Parallel()
 	skipWithout(t, "npm", "npm", "--version")
 	dir := installNodePackages(t, "testdata/node")
-	for _, name := range []string{"Sequelize", "TypeORM", "TypeORM-trees", "Drizzle"} {
+	for _, name := range []string{"Sequelize", "TypeORM", "TypeORM-trees", "Drizzle", "Postgres-js"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runScript(t, dir, "node", strings.ToLower(name)+".js")

@@ -89,7 +89,7 @@ func (t *Table) secretOf(row []any) (*secret, error) {
 	}
 	if err := (retention.Scope{Kind: retention.OfDataSubject, Value: s.subject}).Check(); err != nil {
 		e := sqlstate.New(sqlstate.CheckViolation, "column %q of relation %q must name a data subject: %v", t.Columns[i].Name, t.Name, err)
-		e.Column = t.Columns[i].Name
+		e.Table, e.Column = t.Name, t.Columns[i].Name
 		return nil, e
 	}
 	return s, nil
