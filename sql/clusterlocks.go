@@ -102,9 +102,21 @@ func (s *Session) keysMoved() bool {
 	return s.db.moves.Load() != s.moves || s.leader != nil && s.leader.MovedAt > s.snapshot.Seq()
 }
 
+// reserves reports whether a writer's row locks need requests to the leader.
+func (s *Session) reserves() bool {
+	return s.leader != nil && !(s.optimistic() && s.db.lockClient.GrantsSoft())
+}
+
+func (w *writer) reserve(keys map[string]locks.Mode) error {
+	for key, mode := range keys {
+		keys[key] = w.session.implicit(mode)
+	}
+	return w.session.lockError(w.ctx, w.session.leader.Reserve(w.ctx, keys))
+}
+
 // reserveRows asks the leader at once for the locks that an INSERT of rows is about to take one by one.
 func (w *writer) reserveRows(t *tables.Table, rows [][]any, k *conflict) error {
-	if w.session.leader == nil || !w.session.locking() {
+	if !w.session.reserves() || !w.session.locking() {
 		return nil
 	}
 	w.session.leader.Flush() // what the previous batch has left
@@ -118,12 +130,12 @@ func (w *writer) reserveRows(t *tables.Table, rows [][]any, k *conflict) error {
 		}
 		w.expectParents(keys, touched{table: t, now: row})
 	}
-	return w.session.lockError(w.ctx, w.session.leader.Reserve(w.ctx, keys))
+	return w.reserve(keys)
 }
 
 // reserveChanges is reserveRows for an UPDATE or a DELETE.
 func (w *writer) reserveChanges(c *change, list []changing) error {
-	if w.session.leader == nil || w.session.alone(c.table) {
+	if !w.session.reserves() || w.session.alone(c.table) {
 		return nil
 	}
 	keys := map[string]locks.Mode{}
@@ -137,7 +149,7 @@ func (w *writer) reserveChanges(c *change, list []changing) error {
 		keys[string(one.key)] |= mode | locks.Write
 		w.expectKeys(keys, c.table, one.before, locks.Write)
 	}
-	return w.session.lockError(w.ctx, w.session.leader.Reserve(w.ctx, keys))
+	return w.reserve(keys)
 }
 
 // expectKeys adds the primary key of a row in a mode, and its other unique keys. It leaves errors to the write itself.

@@ -38,10 +38,9 @@ type Options struct {
 	Rows int64
 	// ProofURL is where somebody gets what graven_prove says to a query; nil: nobody serves it.
 	ProofURL func(query string) string
-	// ReadOnly: nothing can be written. Advisory locks are refused, since others would not hear of them.
+	// ReadOnly: nothing can be written. Explicit locks are refused, since others would not hear of them.
 	ReadOnly bool
-	// ReadCommitted gives transactions the isolation level that they ask for, and READ COMMITTED if they name none.
-	// Writers then lock rows and wait for each other. Without it, every transaction is serializable and none waits.
+	// ReadCommitted sets default_transaction_isolation to READ COMMITTED instead of SERIALIZABLE.
 	ReadCommitted bool
 	// Confirm is called when all of a transaction is durable, with its last record, before the client hears so. Its error is
 	// the client's, and undoes nothing. Numbers of sequences and steps of an index do not wait for it. It may be nil.
@@ -56,7 +55,7 @@ type Options struct {
 	Cluster Cluster
 }
 
-// DB is a vault as a database. It is safe for concurrent use.
+// DB is a vault as a database. It is safe for concurrent use. Locks hold among its sessions, so open one for each vault.
 type DB struct {
 	ledger Ledger
 	engine *engine.Engine

@@ -11,9 +11,8 @@
 // in the ledger too, and write a query for package engine, whose tables read the ledger (scan.go). Changed rows pass
 // the table's rules (rules.go) and the writer (writer.go) into the transaction. The definer (define.go) changes the catalogue.
 //
-// A transaction commits on condition that nothing which it has read has changed, so it is serializable and waits for no
-// other. With [Options.ReadCommitted], transactions take locks and can have weaker levels (isolation.go). One that
-// outgrows a record writes the rows of new tables early (large.go).
+// A transaction commits on condition that nothing which it has read has changed, so it is serializable, unless it asks
+// for a weaker level (isolation.go). One that outgrows a record writes the rows of new tables early (large.go).
 //
-// The answer is that of PostgreSQL 15 with C collation, or an error with its SQLSTATE. See docs/reference/sql-dialect.md.
+// The answer is that of PostgreSQL 15 in the locale C.UTF-8, or an error with its SQLSTATE. See docs/reference/sql-dialect.md.
 package sql

@@ -256,7 +256,7 @@ func (k *rowLocker) lock(keys []driver.Value) (bool, error) {
 		if source.mode == 0 {
 			continue
 		}
-		state, row, err := s.latest(s.ctx, source.rowLock, s.alone(source.table), []byte(keys[i].(string)))
+		state, row, err := s.latest(s.ctx, source.rowLock, s.covers(source.table, locks.Exclusive), []byte(keys[i].(string)))
 		if err != nil || state == rowGone {
 			return false, err
 		}

@@ -139,16 +139,17 @@ func (k *conflict) lock(w *writer, t *tables.Table, row []any) (old []any, key [
 	if _, err := w.enter(t, locks.RowExclusive); err != nil {
 		return nil, nil, err
 	}
-	for acquired := true; acquired; {
+	for again := true; again; {
 		mark := s.owner.Mark()
 		if old, key, err = k.find(w, t, row); old == nil || !s.locking() {
 			return old, key, err
 		}
 		s.locks.Release(s.owner, mark) // the holder of the row may need them
-		if acquired = false; k.update != nil {
-			if acquired, err = w.lock(t, key, locks.ForNoKeyUpdate); err != nil {
+		if again = false; k.update != nil {
+			if again, err = w.lock(t, key, locks.ForNoKeyUpdate); err != nil {
 				return nil, nil, err
 			}
+			again = again && w.reader.Exact // otherwise the reader has not moved
 		}
 	}
 	if !floats(s.level()) && w.reader.Writes[string(key)] == nil && !w.reader.Owns(key) {

@@ -70,7 +70,7 @@ func TestBesideTransactions(t *testing.T) {
 	k := newKit(t)
 	other := k.session("bob")
 	k.must("CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1); CREATE TABLE a (n int); CREATE TABLE b (n int)")
-	if err := k.both(other, "BEGIN", ">CREATE TABLE c (p int REFERENCES p); INSERT INTO c VALUES (1)", "DELETE FROM p WHERE id = 1", "COMMIT"); sqlstate.Of(err) != sqlstate.SerializationFailure {
+	if err := k.both(other, "BEGIN; SELECT 1", ">CREATE TABLE c (p int REFERENCES p); INSERT INTO c VALUES (1)", "DELETE FROM p WHERE id = 1", "COMMIT"); sqlstate.Of(err) != sqlstate.SerializationFailure {
 		t.Errorf("a row is deleted that a new foreign key refers to: %v", err)
 	}
 	if err := k.both(other, "BEGIN", ">BEGIN", "INSERT INTO b SELECT count(*) FROM a_history", ">INSERT INTO a SELECT count(*) FROM b_history", ">COMMIT", "COMMIT"); sqlstate.Of(err) != sqlstate.SerializationFailure {

@@ -16,8 +16,8 @@ import (
 	"graven/sql/types"
 )
 
-// With Options.ReadCommitted, the queries of a statement read one snapshot. Its writer locks each key before it changes
-// it, and checks constraints at the newest position. docs/decisions/0040-read-committed.md has the reasons.
+// The queries of a statement read one snapshot. Its writer locks each key before it changes it, and below SERIALIZABLE
+// checks constraints at the newest position. docs/decisions/0040-read-committed.md has the reasons.
 
 // The isolation levels, as SHOW prints them.
 const (
@@ -33,14 +33,16 @@ const defaultIsolation = "default_transaction_isolation"
 type isolated struct {
 	owner      *locks.Owner
 	locks      lockManager
-	leader     *locks.Remote // the same in a cluster, otherwise nil
-	strict     bool          // the transaction fails if it loses its locks
-	lockless   bool          // it is the session of a cursor, whose locks belong to another one
-	snapshot   tables.View   // what the queries of the statement read, and where its names were resolved
-	moves      uint64        // DB.moves before the snapshot was taken
-	moved      bool          // the transaction has changed a primary key
-	arguments  arguments     // of the plan that runs
-	largeTries int           // tries of the present Retry that have written early
+	leader     *locks.Remote                                               // the same in a cluster, otherwise nil
+	waits      func(context.Context) (context.Context, context.CancelFunc) // Session.beginWait, allocated once
+	waited     bool                                                        // for the last lock
+	strict     bool                                                        // the transaction fails if it loses its locks
+	lockless   bool                                                        // it is the session of a cursor, whose locks belong to another one
+	snapshot   tables.View                                                 // what the queries of the statement read, and where its names were resolved
+	moves      uint64                                                      // DB.moves before the snapshot was taken
+	moved      bool                                                        // the transaction has changed a primary key
+	arguments  arguments                                                   // of the plan that runs
+	largeTries int                                                         // tries of the present Retry that have written early
 }
 
 type arguments struct {
@@ -68,9 +70,25 @@ func (s *Session) level() string {
 	return s.settings[defaultIsolation]
 }
 
+// SeesNewCommits reports whether the next statement gets a new snapshot, although a transaction may be open.
+func (s *Session) SeesNewCommits() bool { return s.txn == nil || floats(s.txn.level) }
+
+// readsPresent reports whether the session's isolation level chooses its snapshots.
+func (s *Session) readsPresent() bool { return !s.lockless && s.settings["graven.as_of"] == "" }
+
 // locking reports whether the session locks tables and rows.
-func (s *Session) locking() bool {
-	return s.db.opts.ReadCommitted && !s.db.opts.ReadOnly && !s.lockless && s.settings["graven.as_of"] == ""
+func (s *Session) locking() bool { return !s.db.opts.ReadOnly && s.readsPresent() }
+
+// optimistic reports whether the locks that a statement takes without being told to are soft. Serializable
+// transactions need not wait for each other, because their commits find every conflict.
+func (s *Session) optimistic() bool { return s.level() == serializable }
+
+// implicit returns the mode of such a lock.
+func (s *Session) implicit(mode locks.Mode) locks.Mode {
+	if s.optimistic() {
+		return mode.Soft()
+	}
+	return mode
 }
 
 // setIsolation runs a SET of transaction_isolation or of its default.
@@ -86,7 +104,7 @@ func (s *Session) setIsolation(st *syntax.Set) error {
 		return e
 	case st.Name != defaultIsolation:
 		return s.setModes(level, "")
-	case s.db.opts.ReadCommitted:
+	default:
 		s.put(defaultIsolation, level, st.Local)
 	}
 	return nil
@@ -95,8 +113,8 @@ func (s *Session) setIsolation(st *syntax.Set) error {
 // setModes sets the isolation level and the access mode of the transaction. Either may be empty.
 func (s *Session) setModes(level, access string) error {
 	switch t := s.txn; {
-	case t == nil || level == "" || level == t.level || !s.db.opts.ReadCommitted:
-	case t.asked || t.pinned && s.locking():
+	case t == nil || level == "" || level == t.level:
+	case t.asked || t.pinned && s.readsPresent():
 		return sqlstate.New(sqlstate.ActiveTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
 	case len(t.savepoints) > 0:
 		return sqlstate.New(sqlstate.ActiveTransaction, "SET TRANSACTION ISOLATION LEVEL must not be called in a subtransaction")
@@ -118,7 +136,7 @@ func (s *Session) pin() {
 // resume brings the transaction's reader to the position that the next statement reads.
 func (s *Session) resume() error {
 	t := s.txn
-	if s.statement != nil || t.past || !s.locking() {
+	if s.statement != nil || t.past || !s.readsPresent() {
 		return nil
 	}
 	if t.pinned && !floats(t.level) {

@@ -208,14 +208,82 @@ func deployedStages(t *testing.T) func(*testing.T, string) stage {
 
 func TestSerializableByDefault(t *testing.T) {
 	k := newKit(t)
-	k.must("CREATE TABLE t (a int PRIMARY KEY, b int); INSERT INTO t VALUES (1, 1); SET default_transaction_isolation = 'read committed'")
+	other := k.impatient()
+	k.must("CREATE TABLE t (a int PRIMARY KEY, b int); INSERT INTO t VALUES (1, 1)")
 	k.wants("serializable", "SHOW default_transaction_isolation")
-	k.wants("serializable", "BEGIN; SELECT 1; SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SHOW transaction_isolation")
-	k.must("LOCK TABLE t; SELECT * FROM t FOR UPDATE; UPDATE t SET b = 2")
-	k.reopened(Vault{k.vault}, false).must("UPDATE t SET b = 3")
-	_, _, err := run(k.Session, "COMMIT")
-	if e, ok := errors.AsType[*sqlstate.Error](err); !ok || e.Code != sqlstate.SerializationFailure || !strings.Contains(e.Hint, "--sql-read-committed") {
-		t.Errorf("the conflict does not name the setting: %#v", err)
+	for begin, want := range map[string]string{
+		"BEGIN": "1", "BEGIN ISOLATION LEVEL REPEATABLE READ": "1", "BEGIN ISOLATION LEVEL READ COMMITTED": "2",
+		"BEGIN; SET TRANSACTION ISOLATION LEVEL READ COMMITTED": "2", "SET default_transaction_isolation = 'read committed'; BEGIN": "2",
+	} {
+		readOnly := k.reopened(Vault{k.vault}, false)
+		readOnly.db.opts.ReadOnly = true
+		for _, reader := range []*kit{k, readOnly} {
+			other.must("UPDATE t SET b = 1")
+			reader.wants("1", begin+"; SELECT b FROM t")
+			other.must("UPDATE t SET b = 2")
+			reader.wants(want, "SELECT b FROM t")
+			reader.must("COMMIT; RESET ALL")
+		}
+		readOnly.fails(sqlstate.ReadOnlyTransaction, "BEGIN; LOCK TABLE t")
+	}
+}
+
+// impatient returns a kit for another session of the same DB, which fails instead of waiting for a lock.
+func (k *kit) impatient() *kit {
+	other := &kit{t: k.t, db: k.db, vault: k.vault, Session: k.session("bob")}
+	other.must("SET lock_timeout = 1")
+	return other
+}
+
+// TestWhoWaits runs two open transactions, on one node and on two, with the default level serializable.
+func TestWhoWaits(t *testing.T) {
+	const (
+		begin, committed = "BEGIN; ", "BEGIN ISOLATION LEVEL READ COMMITTED; "
+		update, lockRow  = "UPDATE t SET n = n + 1 WHERE id = 1", "SELECT * FROM t WHERE id = 1 FOR UPDATE"
+		upsert           = "INSERT INTO t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET n = 5"
+		insert, alter    = "INSERT INTO t VALUES (3, 0)", "ALTER TABLE t ADD m int"
+	)
+	one, cluster := newKit(t), newLockCluster(t)
+	for _, pair := range [][2]*kit{{one, one.impatient()}, {cluster.node().kit, cluster.node().impatient()}} {
+		a, b := pair[0], pair[1]
+		a.must("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+		for _, k := range pair {
+			k.must("SET default_transaction_isolation = serializable")
+		}
+		for _, c := range []struct {
+			first, second string
+			waits         bool
+		}{
+			{begin + update, begin + update, false},
+			{begin + upsert, begin + upsert, false},
+			{begin + insert, begin + insert, false},
+			{begin + update, begin + alter, false},
+			{begin + alter, begin + alter, false},
+			{begin + lockRow, begin + "UPDATE t SET n = 1 WHERE id = 2", false},
+			{begin + "LOCK TABLE t IN EXCLUSIVE MODE", begin + "TABLE t", false},
+			{begin + lockRow, begin + lockRow, true},
+			{begin + lockRow, begin + update, true},
+			{begin + lockRow, begin + upsert, true},
+			{begin + lockRow, begin + alter, true},
+			{begin + lockRow, "DELETE FROM t", true},
+			{begin + update, begin + lockRow, true},
+			{begin + alter + "; " + lockRow, begin + update, true},
+			{begin + update, begin + "LOCK TABLE t IN SHARE MODE", true},
+			{begin + "LOCK TABLE t IN SHARE MODE", insert, true},
+			{begin + "LOCK TABLE t", "TABLE t", true},
+			{begin + "TABLE t", begin + "LOCK TABLE t", true},
+			{begin + insert, committed + insert, true},
+			{committed + update, begin + update, true},
+		} {
+			a.must(begin + update + "; ROLLBACK") // from now on the node grants soft locks itself
+			a.must(c.first)
+			_, _, err := run(b.Session, c.second)
+			if err != nil && codeOf(err) != lockNotAvailable || (err != nil) != c.waits {
+				t.Errorf("%s after %s: got %v, want waiting %v", c.second, c.first, err, c.waits)
+			}
+			a.must("ROLLBACK")
+			b.must("ROLLBACK")
+		}
 	}
 }
 

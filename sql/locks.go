@@ -32,6 +32,13 @@ func (s *Session) patience(ctx context.Context) (context.Context, context.Cancel
 	return ctx, func() {}
 }
 
+// beginWait is called before the session waits for a lock.
+func (s *Session) beginWait(ctx context.Context) (context.Context, context.CancelFunc) {
+	s.waited = true
+	s.unclaim() // the holder may be waiting for that
+	return s.patience(ctx)
+}
+
 // lock takes a lock of any kind for the session.
 func (s *Session) lock(ctx context.Context, r locks.Request) (locks.Outcome, error) {
 	if s.owner.Mark() >= maxHeldLocks {
@@ -40,10 +47,7 @@ func (s *Session) lock(ctx context.Context, r locks.Request) (locks.Outcome, err
 		return locks.Busy, e
 	}
 	s.self() // pg_locks names the owner by its process ID
-	r.Waiting = func() (context.Context, context.CancelFunc) {
-		s.unclaim() // the holder may be waiting for that
-		return s.patience(ctx)
-	}
+	r.Waiting, s.waited = s.waits, false
 	outcome, err := s.locks.Acquire(ctx, s.owner, r)
 	return outcome, s.lockError(ctx, err)
 }

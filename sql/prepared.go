@@ -187,7 +187,7 @@ func (p *Prepared) bind(c *tables.Catalog, params []types.Type, typing *bind.Typ
 	b.defined, b.Beside, b.decrypts = map[string]bool{}, &p.beside, p.decrypts
 	p.selects, b.selects = nil, &p.selects
 	p.configures, b.Configures = false, &p.configures
-	if _, explains := p.parsed.Statement.(*syntax.Explain); s.db.opts.ReadCommitted && !explains {
+	if _, explains := p.parsed.Statement.(*syntax.Explain); !explains {
 		b.locked = &lockedRows{}
 	}
 	b.Params, b.Typing = params, typing
@@ -341,9 +341,8 @@ func (p *Prepared) attempt(ctx context.Context, args []any, give func(row []any)
 			}
 		}
 	}
-	if !sameColumns(described, p.columns) {
-		p.columns, p.catalog = described, nil
-		return "", sqlstate.New(sqlstate.FeatureNotSupported, "cached plan must not change result type")
+	if err := p.keepColumns(described); err != nil {
+		return "", err
 	}
 	if err := p.refuseSecretSetting(); err != nil {
 		return "", err

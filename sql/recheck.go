@@ -151,6 +151,9 @@ func (c *change) lockAll(w *writer, p *Prepared, args []any, list []changing) (l
 	if err := w.reserveChanges(c, list); err != nil {
 		return nil, err
 	}
+	if s.optimistic() { // the writer locks each row, and the commit compares it
+		return list, nil
+	}
 	defer w.catchUp()
 	var again *change // the query with pinned rows
 	var sources []rowSource

@@ -19,11 +19,14 @@ type usage struct {
 	covered []byte     // the prefix of an index whose whole range the transaction depends on
 }
 
-// alone reports whether the session has a table to itself, so that it needs no row locks.
-func (s *Session) alone(t *tables.Table) bool {
+// alone reports whether the session's lock on a table makes its writer's row locks unnecessary.
+func (s *Session) alone(t *tables.Table) bool { return s.covers(t, s.implicit(locks.Exclusive)) }
+
+// covers reports whether the session needs no row locks because it has a table in some mode, or exclusively.
+func (s *Session) covers(t *tables.Table, mode locks.Mode) bool {
 	key := tableKey(t)
 	return !s.locking() || tables.IsTemporary(key) ||
-		s.locks.Modes(s.owner, locks.Name{Kind: locks.Table, Key: key})&(locks.Exclusive|locks.AccessExclusive) != 0
+		s.locks.Modes(s.owner, locks.Name{Kind: locks.Table, Key: key})&(mode|locks.Exclusive|locks.AccessExclusive) != 0
 }
 
 // enter locks a table, and moves the reader past the commits that it may have waited for.
@@ -37,7 +40,7 @@ func (w *writer) enter(t *tables.Table, mode locks.Mode) (*usage, error) {
 	}
 	if u.modes&mode != mode {
 		if !u.alone {
-			if _, err := w.session.lockTable(w.ctx, tableLock{tableKey(t), mode}, false); err != nil {
+			if _, err := w.session.lockTable(w.ctx, tableLock{tableKey(t), w.session.implicit(mode)}, false); err != nil {
 				return nil, err
 			}
 		}
@@ -65,9 +68,13 @@ func (w *writer) lock(t *tables.Table, key []byte, mode locks.Mode) (acquired bo
 	if err != nil || u.alone {
 		return false, err
 	}
-	outcome, err := w.session.lock(w.ctx, locks.Request{Name: locks.Name{Kind: locks.Row, Key: string(key)}, Mode: mode})
+	s := w.session
+	outcome, err := s.lock(w.ctx, locks.Request{Name: locks.Name{Kind: locks.Row, Key: string(key)}, Mode: s.implicit(mode)})
 	if outcome == locks.Acquired {
 		w.catchUp()
+	}
+	if err == nil && s.waited && mode != locks.ForKeyShare && s.optimistic() && !w.reader.Owns(key) {
+		err = s.unchanged(key, s.db.view()) // the commit would fail
 	}
 	return outcome == locks.Acquired, err
 }

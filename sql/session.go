@@ -108,7 +108,7 @@ func (db *DB) Session(actor string) (*Session, error) {
 	s := &Session{db: db, actor: actor, conn: conn, configured: configured{defaults, defaults}, first: configured{defaults, defaults}, tables: map[tableAt]string{}, numbers: map[int64]int64{}, ctx: context.Background()}
 	s.made.Memory = &db.engine.Memory
 	s.joinSpace = hashjoin.Space{Engine: db.engine, Conn: conn, Switches: db.fast, Bytes: db.joinBytes, Tick: s.tick}
-	s.owner, s.locks = &locks.Owner{Group: actor}, db.locks
+	s.owner, s.locks, s.waits = &locks.Owner{Group: actor}, db.locks, s.beginWait
 	if db.lockClient != nil {
 		s.useLeaderLocks()
 	}
@@ -380,7 +380,7 @@ func (s *Session) begin() error {
 	r, err := s.reader(true)
 	if err == nil {
 		s.txn = &transaction{reader: r, began: s.db.opts.Now(), readOnly: s.readsOnly(), before: s.configured, level: s.level(), past: !r.Watched}
-		s.txn.pinned = !s.locking()
+		s.txn.pinned = !s.readsPresent()
 		s.snapshot = r.View
 	}
 	return err

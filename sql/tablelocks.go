@@ -63,6 +63,8 @@ func (s *Session) lockTable(ctx context.Context, l tableLock, noWait bool) (lock
 // takeTableLocks reports whether one of the locks is new.
 func (s *Session) takeTableLocks(ctx context.Context, list []tableLock) (acquired bool, err error) {
 	for _, l := range list {
+		asked := l.mode & locks.RowShare // by a locking clause
+		l.mode = asked | s.implicit(l.mode&^asked)
 		outcome, err := s.lockTable(ctx, l, false)
 		if err != nil {
 			return false, err
@@ -83,6 +85,9 @@ func (s *Session) lockTables(ctx context.Context, st *syntax.TableLock) error {
 		"share update exclusive": locks.ShareUpdateExclusive, "share": locks.Share, "share row exclusive": locks.ShareRowExclusive,
 		"exclusive": locks.Exclusive, "access exclusive": locks.AccessExclusive,
 	}[st.Mode]
+	if !s.locking() && mode != locks.AccessShare {
+		return sqlstate.New(sqlstate.ReadOnlyTransaction, "cannot execute LOCK TABLE in a session that reads the past or a read-only database")
+	}
 	c, err := s.catalogNow()
 	if err != nil {
 		return err
@@ -176,14 +181,15 @@ func (s *Session) lockDefinition(ctx context.Context, r *tables.Reader, c *table
 				l.mode = locks.ShareRowExclusive
 			}
 		}
+		l.mode = s.implicit(l.mode)
 		outcome, err := s.lockTable(ctx, l, false)
 		if acquired = outcome == locks.Acquired; err != nil {
 			return err
 		}
 	}
-	outcome, err := s.lockTable(ctx, tableLock{tables.CatalogKey, locks.Exclusive}, false)
+	outcome, err := s.lockTable(ctx, tableLock{tables.CatalogKey, s.implicit(locks.Exclusive)}, false)
 	// An older snapshot differs by the transaction's own reservation, so there the commit's condition has to decide.
-	if err == nil && outcome == locks.Acquired && (floats(s.level()) || !r.WritesEarly()) {
+	if err == nil && outcome == locks.Acquired && (s.waited || !s.optimistic()) && (floats(s.level()) || !r.WritesEarly()) {
 		err = s.unchanged([]byte(tables.CatalogKey), s.db.view())
 	}
 	if err == nil && acquired && r.Exact {

@@ -41,7 +41,8 @@
 // what this client has seen. Behind the first change rows are what the server says, since nobody can prove what is not
 // committed. now() is the server's time on both sides, at most five minutes from the one here. Random values would not
 // be the same on both, so queries with them are refused there. A transaction with [database/sql.TxOptions].ReadOnly is
-// proven to its end, and refuses changes.
+// proven to its end, and refuses changes. READ COMMITTED is refused. FOR UPDATE requires a transaction that may write,
+// and SKIP LOCKED is refused until its first change.
 //
 // BEGIN, COMMIT, ROLLBACK and savepoints may also be said in SQL, on one [database/sql.Conn]; a connection that is given
 // back with an open transaction is closed, and nothing of it happened. Several statements in one text are for Exec, and

@@ -200,7 +200,10 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 	case c.tx != nil && c.tx.changed:
 		return c.writer.QueryContext(ctx, text, args)
 	case c.tx != nil && asks:
-		// The server only notes that this was read.
+		if err := dropLocking(st.Statement); err != nil {
+			return nil, err
+		}
+		// The server only notes that this was read, and takes the locks.
 		if _, err := c.writer.Conn().Exec(ctx, text, values(args)...); err != nil {
 			return nil, err
 		}
@@ -211,6 +214,20 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 	}
 	c.ledger.Context = ctx
 	return c.ask(ctx, st, args)
+}
+
+// dropLocking removes the locking clauses of a query, because the server has run them on the same rows.
+func dropLocking(query any) (err error) {
+	syntax.Walk(query, func(x any) bool {
+		if q, is := x.(*syntax.Query); is {
+			if slices.ContainsFunc(q.Locks, func(l syntax.Locking) bool { return l.Wait != "" && l.Wait != "nowait" }) {
+				err = sqlstate.New(sqlstate.FeatureNotSupported, "the rows that SKIP LOCKED leaves out cannot be verified; use it in the subquery of an UPDATE with RETURNING")
+			}
+			q.Locks = nil
+		}
+		return true
+	})
+	return err
 }
 
 // ofSession reports whether a query asks for what is the server's session's own, its locks and the numbers that it takes,

@@ -2,6 +2,7 @@ package sqldriver
 
 import (
 	"context"
+	databasesql "database/sql"
 	"database/sql/driver"
 	"errors"
 	"fmt"
@@ -45,10 +46,14 @@ type savepoint struct {
 // Begin implements [driver.Conn].
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
 
-// BeginTx implements [driver.ConnBeginTx]. All levels are serializable.
+// BeginTx implements [driver.ConnBeginTx]. It refuses the levels at which statements see newer commits. All others are
+// serializable.
 func (c *conn) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, error) {
 	if c.open() {
 		return nil, errOpen
+	}
+	if err := checkLevel(databasesql.IsolationLevel(o.Isolation).String()); err != nil {
+		return nil, err
 	}
 	if o.ReadOnly || c.session.Setting("graven.as_of") != "" { // in the past there is nothing to write
 		if err := c.client.Update(ctx); err != nil {
@@ -62,6 +67,14 @@ func (c *conn) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, erro
 	}
 	c.tx = t
 	return t, nil
+}
+
+// checkLevel refuses an isolation level at which a transaction has no single position.
+func checkLevel(level string) error {
+	if level = strings.ToUpper(level); level != "READ COMMITTED" && level != "READ UNCOMMITTED" {
+		return nil
+	}
+	return sqlstate.New(sqlstate.FeatureNotSupported, "a verified transaction reads one position, so it cannot be %s; ask for SERIALIZABLE", level)
 }
 
 var errOpen = sqlstate.New(sqlstate.ActiveTransaction, "there is already a transaction in progress")
@@ -206,6 +219,9 @@ func (c *conn) control(ctx context.Context, st sql.Statement) (done bool, err er
 	chained := sqlstate.New(sqlstate.FeatureNotSupported, "AND CHAIN is not supported; begin the next transaction separately")
 	switch s := st.Statement.(type) {
 	case *syntax.Begin:
+		if err := checkLevel(s.Isolation); err != nil {
+			return true, err
+		}
 		_, err := c.BeginTx(ctx, driver.TxOptions{ReadOnly: s.Access == "read only" || c.writes == nil})
 		if err == nil {
 			c.byHand = true
@@ -227,6 +243,13 @@ func (c *conn) control(ctx context.Context, st sql.Statement) (done bool, err er
 	case *syntax.Savepoint, *syntax.Release:
 		return true, c.savepoint(ctx, st)
 	case *syntax.Set:
+		level := s.Isolation
+		if s.Name == "transaction_isolation" || s.Name == "default_transaction_isolation" {
+			level = s.Value
+		}
+		if err := checkLevel(level); err != nil {
+			return true, err
+		}
 		if c.writer != nil {
 			if _, err := c.writer.Conn().Exec(ctx, st.Text); err != nil {
 				return true, err

@@ -33,6 +33,7 @@ type Client struct {
 	mu        sync.Mutex // guards the rest
 	stream    *stream
 	delegated *stream // while it is alive, this node grants read locks itself
+	soft      *stream // the same for soft locks
 	sessions  map[int64]*Remote
 	keep      context.CancelFunc // stops the timer of idleLife
 }
@@ -90,12 +91,15 @@ func (c *Client) receive(s *stream, m message) {
 		if m.Delegated {
 			c.delegated = s
 		}
+		if m.Soft {
+			c.soft = s
+		}
 		if r := c.sessions[m.Session]; r != nil && len(r.replies) < cap(r.replies) {
 			r.replies <- m
 		}
 		return
 	}
-	c.delegated = nil
+	c.delegated, c.soft = nil, nil
 	report := message{Op: opReads}
 	for id, r := range c.sessions {
 		if len(r.reads) > 0 {
@@ -108,14 +112,14 @@ func (c *Client) receive(s *stream, m message) {
 
 func claims(modes map[Name]Mode) (list []claim) {
 	for name, mode := range modes {
-		list = append(list, claim{name, mode})
+		list = append(list, claimOf(name, mode))
 	}
 	return list
 }
 
 // call sends a session's request and returns the reply. A request whose context ends is cancelled, but its reply is
 // still awaited, so that both sides agree on what is held.
-func (c *Client) call(ctx context.Context, s *stream, r *Remote, m message, waiting func() (context.Context, context.CancelFunc)) (message, error) {
+func (c *Client) call(ctx context.Context, s *stream, r *Remote, m message, waiting func(context.Context) (context.Context, context.CancelFunc)) (message, error) {
 	if !s.alive() {
 		return message{}, errBroken
 	}
@@ -144,7 +148,7 @@ func (c *Client) call(ctx context.Context, s *stream, r *Remote, m message, wait
 			}
 			if r.awaited.Store(&m.Locks[0].Name); waiting != nil {
 				var end context.CancelFunc
-				ctx, end = waiting()
+				ctx, end = waiting(ctx)
 				defer end()
 				done = ctx.Done()
 			}
@@ -153,14 +157,38 @@ func (c *Client) call(ctx context.Context, s *stream, r *Remote, m message, wait
 }
 
 // grantRead grants a read lock on this node, if the leader allows that or force is set.
-func (c *Client) grantRead(r *Remote, name Name, force bool) bool {
+func (c *Client) grantRead(r *Remote, g grant, force bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !force && !c.delegated.alive() {
 		return false
 	}
-	c.sessions[r.id], r.reads[name] = r, AccessShare
+	c.sessions[r.id] = r
+	r.reads[g.name] |= g.mode
 	return true
+}
+
+// grantSoft grants a soft lock on this node, if the leader allows that. The lock is lost with the stream, as any other.
+func (c *Client) grantSoft(r *Remote, g grant) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.soft.alive() || r.stream != c.soft && r.relies() {
+		return false
+	}
+	if r.stream != c.soft {
+		r.stream, r.token = c.soft, ""
+		clear(r.spare)
+	}
+	c.sessions[r.id] = r
+	r.reads[g.name] |= g.mode
+	return true
+}
+
+// GrantsSoft reports whether soft locks need no request to the leader at present.
+func (c *Client) GrantsSoft() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.soft.alive()
 }
 
 // Awaited is [Manager.Awaited] for the sessions of this node.

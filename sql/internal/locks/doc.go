@@ -10,6 +10,8 @@
 //	…
 //	manager.Release(owner, mark)
 //
+// A lock can be soft ([Mode.Soft]). Soft locks conflict with the others as usual, but not with each other.
+//
 // Invariants:
 //
 //   - No two owners hold conflicting modes of one lock.
@@ -19,8 +21,8 @@
 //
 // In a cluster, the manager that counts is the leader's, behind a [Server]. Each node has a [Client] with one stream
 // to it, whose end releases that node's locks, and each session has a [Remote]. A commit carries a token, which
-// [Server.Pin] checks. A node grants the read locks of plain queries itself, until the leader recalls them for a
-// request that conflicts. [Server.Pause] empties the table for a planned change of leader.
+// [Server.Pin] checks. A node grants soft locks and the read locks of plain queries itself, until the leader recalls
+// them for a request that may conflict. [Server.Pause] empties the table for a planned change of leader.
 // docs/decisions/0062-sql-locks-at-the-leader.md has the reasons.
 //
 // Constraints rest on the conditions of the ledger transaction, so a writer that takes no locks cannot break one.

@@ -23,10 +23,10 @@ func (m *Manager) List() (list []Entry) {
 			continue
 		}
 		for _, h := range l.holders {
-			list = append(list, Entry{Owner: h.owner.ID, Name: name, Mode: h.modes | h.lasting, Granted: true})
+			list = append(list, Entry{Owner: h.owner.ID, Name: name, Mode: (h.modes | h.lasting).Firm(), Granted: true})
 		}
 		for _, w := range l.queue {
-			list = append(list, Entry{Owner: w.owner.ID, Name: name, Mode: w.Mode, Since: w.since})
+			list = append(list, Entry{Owner: w.owner.ID, Name: name, Mode: w.Mode.Firm(), Since: w.since})
 		}
 	}
 	m.mu.Unlock()

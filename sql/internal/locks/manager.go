@@ -28,7 +28,10 @@ type Manager struct {
 	advisory int            // holders of advisory locks
 	groups   map[string]int // the same, by the group of the owner
 	waiting  map[*waiter]bool
+	unused   []*lock // kept for reuse, so that a short statement allocates none
 }
+
+const maxUnused = 64
 
 // New returns a manager that grants at most limit advisory locks, and at most groupLimit to the owners of one group.
 func New(limit, groupLimit int) *Manager {
@@ -56,6 +59,7 @@ type grant struct {
 type lock struct {
 	holders []holder
 	queue   []*waiter
+	first   [1]holder // the memory of holders while there is only one
 }
 
 type holder struct {
@@ -69,8 +73,8 @@ type Request struct {
 	Mode    Mode
 	Lasting bool // the lock stays until [Manager.Free]
 	NoWait  bool // return [Busy] instead of waiting
-	// Waiting, if set, is called before the request begins to wait. It returns the context that bounds the wait.
-	Waiting func() (context.Context, context.CancelFunc)
+	// Waiting, if set, is called before the request begins to wait. It derives the context that bounds the wait.
+	Waiting func(context.Context) (context.Context, context.CancelFunc)
 }
 
 type waiter struct {
@@ -99,7 +103,7 @@ func (m *Manager) Acquire(ctx context.Context, o *Owner, r Request) (Outcome, er
 	}
 	if r.Waiting != nil {
 		var end context.CancelFunc
-		ctx, end = r.Waiting()
+		ctx, end = r.Waiting(ctx)
 		defer end()
 	}
 	select {
@@ -132,7 +136,12 @@ func (m *Manager) request(o *Owner, r Request) (*waiter, Outcome, error) {
 		return nil, Busy, ErrGroupLimit
 	}
 	if l == nil {
-		l = &lock{}
+		if n := len(m.unused); n > 0 {
+			l, m.unused = m.unused[n-1], m.unused[:n-1]
+		} else {
+			l = &lock{}
+			l.holders = l.first[:0]
+		}
 		m.locks[r.Name] = l
 	}
 	// A holder passes the queue, because the requests in it may be waiting for that holder.
@@ -234,7 +243,9 @@ func (m *Manager) wake(name Name, l *lock) {
 	}
 	clear(l.queue[len(still):])
 	if l.queue = still; len(l.holders) == 0 {
-		delete(m.locks, name)
+		if delete(m.locks, name); len(m.unused) < maxUnused {
+			m.unused = append(m.unused, l)
+		}
 	}
 }
 

@@ -22,7 +22,7 @@ func take(t *testing.T, m *Manager, o *Owner, r Request, want Outcome) {
 // queue starts a request that must wait, and returns when it does.
 func queue(ctx context.Context, m *Manager, o *Owner, r Request) <-chan error {
 	queued, done := make(chan struct{}), make(chan error, 1)
-	r.Waiting = func() (context.Context, context.CancelFunc) {
+	r.Waiting = func(context.Context) (context.Context, context.CancelFunc) {
 		close(queued)
 		return ctx, func() {}
 	}

@@ -3,7 +3,7 @@ package locks
 import "math/bits"
 
 // Mode is a set of lock modes.
-type Mode uint16
+type Mode uint32
 
 // PostgreSQL's table lock modes, from the weakest to the strongest, and one more for keys.
 const (
@@ -41,8 +41,27 @@ var conflictTable = [...]Mode{
 	Write,
 }
 
+const (
+	softShift      = 16
+	firmModes Mode = 1<<softShift - 1
+)
+
+// Soft returns the soft form of some modes. It conflicts with the same firm modes, but with no soft one. It is for
+// owners whose commits settle the conflicts among them.
+func (m Mode) Soft() Mode { return m << softShift }
+
+// IsSoft reports whether m has no firm mode.
+func (m Mode) IsSoft() bool { return m&firmModes == 0 }
+
+// Firm returns m with each soft mode replaced by its firm form.
+func (m Mode) Firm() Mode { return m&firmModes | m>>softShift }
+
 // Conflicts reports whether two owners cannot hold m and other at the same time.
 func (m Mode) Conflicts(other Mode) bool {
+	return (m & firmModes).excludes(other.Firm()) || (m >> softShift).excludes(other&firmModes)
+}
+
+func (m Mode) excludes(other Mode) bool {
 	for ; m != 0; m &= m - 1 {
 		if conflictTable[bits.TrailingZeros16(uint16(m))]&other != 0 {
 			return true

@@ -17,7 +17,7 @@ type pause struct {
 
 // Pause returns when no lock is held, and grants none until resume is called. Sessions that hold locks can finish
 // meanwhile, and the requests of all others wait. If the streams end during the pause, those requests go to the next
-// leader, and no transaction has lost anything.
+// leader, and no transaction has lost anything. Soft locks do not count, because their owners take them again.
 //
 // The error is [ErrInUse] if locks are still held when ctx ends, and at once if a lasting lock is held or another
 // pause is in progress.
@@ -36,7 +36,7 @@ func (s *Server) Pause(ctx context.Context) (resume func(), err error) {
 		s.pause = nil
 		close(p.over)
 	}
-	for recalled := s.recall(ctx); recalled; {
+	for recalled := s.recall(ctx, true); recalled; {
 		if s.idle() {
 			return resume, nil
 		}
@@ -50,13 +50,13 @@ func (s *Server) Pause(ctx context.Context) (resume func(), err error) {
 	return nil, fmt.Errorf("%w: a transaction has not finished in time", ErrInUse)
 }
 
-// idle reports whether every guest is parked.
+// idle reports whether every guest is parked, or has only soft locks.
 func (s *Server) idle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for p := range s.peers {
 		for _, g := range p.guests {
-			if !g.parked {
+			if g.firm && !g.parked {
 				return false
 			}
 		}

@@ -3,6 +3,7 @@ package locks
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -16,6 +17,7 @@ var ErrSessionLost = errors.New("a session-level advisory lock was lost")
 // Remote is one owner's view of the leader's locks, with the methods of a [Manager]. It is for one goroutine at a time.
 type Remote struct {
 	// Restorable reports whether lost table and row locks may be taken again, instead of failing the transaction.
+	// Soft ones always may.
 	Restorable func() bool
 	// Lost is called from another goroutine when a lasting lock is lost.
 	Lost func()
@@ -33,7 +35,7 @@ type Remote struct {
 	awaited atomic.Pointer[Name]
 
 	// Guarded by client.mu.
-	reads   map[Name]Mode // read locks that the leader does not know of
+	reads   map[Name]Mode // locks that the leader does not know of
 	known   *stream       // on which the transaction may hold any lock
 	replies chan message
 }
@@ -44,10 +46,14 @@ func (c *Client) Remote(o *Owner) *Remote {
 }
 
 // isRead reports whether g is the lock that a plain query takes. Its loss fails nothing.
-func (g grant) isRead() bool { return g.name.Kind == Table && g.mode == AccessShare }
+func (g grant) isRead() bool { return g.name.Kind == Table && g.mode.Firm() == AccessShare }
 
 func (r *Remote) relies() bool {
 	return len(r.owner.lasting) > 0 || slices.ContainsFunc(r.owner.held, func(g grant) bool { return !g.isRead() })
+}
+
+func (r *Remote) reliesFirmly() bool {
+	return len(r.owner.lasting) > 0 || slices.ContainsFunc(r.owner.held, func(g grant) bool { return !g.isRead() && !g.mode.IsSoft() })
 }
 
 // do runs requests on a stream that has all the owner's locks, and again on a new one if that breaks.
@@ -70,16 +76,21 @@ func (r *Remote) reconnect(ctx context.Context, dials int) error {
 	var lost []claim
 	for _, g := range r.owner.held {
 		if !g.isRead() {
-			lost = append(lost, claim{g.name, g.mode})
+			lost = append(lost, claimOf(g.name, g.mode))
 		}
 	}
 	if len(r.owner.lasting) > 0 {
 		return ErrSessionLost
 	}
-	if lost != nil && !r.Restorable() || slices.ContainsFunc(lost, func(c claim) bool { return c.Name.Kind == Advisory }) {
+	if r.reliesFirmly() && !r.Restorable() || slices.ContainsFunc(lost, func(c claim) bool { return c.Name.Kind == Advisory }) {
 		return fence.ErrLost
 	}
 	clear(r.spare)
+	if r.token = ""; lost != nil {
+		r.client.mu.Lock()
+		maps.DeleteFunc(r.reads, func(name Name, mode Mode) bool { return !(grant{name, mode}).isRead() }) // they are among the lost
+		r.client.mu.Unlock()
+	}
 	s, err := r.client.connect(ctx, dials)
 	if err == nil && lost != nil {
 		var a message
@@ -101,7 +112,7 @@ func (r *Remote) Acquire(ctx context.Context, o *Owner, q Request) (Outcome, err
 	} else if h != nil {
 		g.mode &^= h.modes
 	}
-	if g.mode == 0 || g.isRead() && r.client.grantRead(r, q.Name, false) {
+	if g.mode == 0 || g.isRead() && r.client.grantRead(r, g, false) || g.mode.IsSoft() && !g.isRead() && r.client.grantSoft(r, g) {
 		return r.mirror.Acquire(ctx, o, q)
 	}
 	dials, optional := maxDials, g.isRead() && !r.relies()
@@ -112,7 +123,7 @@ func (r *Remote) Acquire(ctx context.Context, o *Owner, q Request) (Outcome, err
 	q.Mode = g.mode
 	err := r.do(ctx, dials, func() (err error) { a, err = r.request(ctx, q); return err })
 	if err != nil && optional && !r.stream.alive() && ctx.Err() == nil {
-		r.client.grantRead(r, q.Name, true)
+		r.client.grantRead(r, g, true)
 		return r.mirror.Acquire(ctx, o, q)
 	}
 	if err != nil || a.Locks == nil {
@@ -134,7 +145,7 @@ func (r *Remote) Acquire(ctx context.Context, o *Owner, q Request) (Outcome, err
 // request takes a lock from the spare ones, or asks for it. It holds no spare locks while it waits, because they
 // could cause a deadlock that one server does not have.
 func (r *Remote) request(ctx context.Context, q Request) (a message, err error) {
-	m := message{Op: opAcquire, Locks: []claim{{q.Name, q.Mode}}, Lasting: q.Lasting, NoWait: q.NoWait || len(r.spare) > 0}
+	m := message{Op: opAcquire, Locks: []claim{claimOf(q.Name, q.Mode)}, Lasting: q.Lasting, NoWait: q.NoWait || len(r.spare) > 0}
 	if q.Lasting || r.spare[q.Name]&q.Mode != q.Mode {
 		a, err = r.client.call(ctx, r.stream, r, m, q.Waiting)
 	} else {
@@ -162,7 +173,7 @@ func (r *Remote) Reserve(ctx context.Context, rows map[string]Mode) error {
 	for key, mode := range rows {
 		name := Name{Row, key}
 		if mode &^= r.Modes(r.owner, name) | r.spare[name]; mode != 0 {
-			list = append(list, claim{name, mode})
+			list = append(list, claimOf(name, mode))
 		}
 	}
 	if list == nil {
@@ -177,7 +188,7 @@ func (r *Remote) reserve(ctx context.Context, list []claim) error {
 		return err
 	}
 	for _, c := range a.Locks {
-		r.spare[c.Name] |= c.Mode
+		r.spare[c.Name] |= c.modes()
 	}
 	return r.client.reach(ctx, a.Position)
 }
@@ -189,10 +200,10 @@ func (r *Remote) Modes(o *Owner, name Name) Mode { return r.mirror.Modes(o, name
 func (r *Remote) Release(o *Owner, mark int) {
 	r.client.mu.Lock()
 	for _, g := range o.held[min(mark, o.Mark()):] {
-		if g.isRead() && r.reads[g.name] != 0 {
-			delete(r.reads, g.name)
-		} else {
+		if r.reads[g.name]&g.mode == 0 {
 			r.spare[g.name] |= g.mode
+		} else if r.reads[g.name] &^= g.mode; r.reads[g.name] == 0 {
+			delete(r.reads, g.name)
 		}
 	}
 	r.client.mu.Unlock()
@@ -219,12 +230,15 @@ func (r *Remote) Flush() {
 func (r *Remote) End(moved bool) {
 	r.client.mu.Lock()
 	s := r.known
-	r.known = nil
+	large := r.owner.Mark() > 64 // maps keep the memory of a large transaction
+	if r.known = nil; large {
+		r.reads = map[Name]Mode{}
+	}
 	clear(r.reads)
 	r.client.mu.Unlock()
 	r.release(s, message{Op: opEnd, Moved: moved})
 	r.mirror.Release(r.owner, 0)
-	if s != nil && len(r.owner.lasting) == 0 { // maps keep the memory of a large transaction
+	if large && len(r.owner.lasting) == 0 {
 		r.mirror.locks = map[Name]*lock{}
 	}
 	r.spare = map[Name]Mode{}
@@ -234,7 +248,7 @@ func (r *Remote) End(moved bool) {
 func (r *Remote) Free(o *Owner, name Name, mode Mode) bool {
 	had := r.mirror.Free(o, name, mode)
 	if had && o.lasting[grant{name, mode}] == 0 {
-		r.free([]claim{{name, mode}})
+		r.free([]claim{claimOf(name, mode)})
 	}
 	return had
 }
@@ -243,7 +257,7 @@ func (r *Remote) Free(o *Owner, name Name, mode Mode) bool {
 func (r *Remote) FreeAll(o *Owner) {
 	var list []claim
 	for g := range o.lasting {
-		list = append(list, claim{g.name, g.mode})
+		list = append(list, claimOf(g.name, g.mode))
 	}
 	if r.mirror.FreeAll(o); list != nil {
 		r.free(list)
@@ -261,7 +275,7 @@ func (r *Remote) free(list []claim) {
 // Check returns an error if locks were lost. It asks the leader if ask is set or a lock is lasting, because a node
 // that was paused may not know yet.
 func (r *Remote) Check(ctx context.Context, ask bool) (err error) {
-	if r.relies() && (ask || len(r.owner.lasting) > 0 || !r.stream.alive()) {
+	if r.relies() && (ask && r.reliesFirmly() || len(r.owner.lasting) > 0 || !r.stream.alive()) {
 		_, err = r.ask(ctx, message{Op: opPing})
 	}
 	return err

@@ -22,6 +22,7 @@ type Server struct {
 	tokens    map[string]*guest
 	issued    uint64
 	exclusive map[*guest]bool // their transactions have asked for a table in ACCESS EXCLUSIVE mode
+	stopping  map[*guest]bool // their transactions have asked for a lock that stops writers
 	movedAt   uint64
 	pause     *pause // nil while locks are granted
 }
@@ -32,6 +33,7 @@ type peer struct {
 	position  func() uint64
 	guests    map[int64]*guest
 	delegated bool
+	soft      bool          // it grants soft locks itself
 	recalled  chan struct{} // closed when opReads arrives; nil if none is due
 }
 
@@ -43,12 +45,13 @@ type guest struct {
 	token   string
 	pins    sync.WaitGroup // its commits that are not decided yet
 	cancel  context.CancelFunc
-	parked  bool // it has no locks, and its request waits for the end of a pause
+	firm    bool // it has asked for a lock that is not soft
+	parked  bool // it has no firm locks, and its request waits for the end of a pause
 }
 
 // NewServer returns a server for m. No other server, on any node or at any time, may have the same nonce.
 func NewServer(m *Manager, nonce string) *Server {
-	return &Server{m: m, nonce: nonce, peers: map[*peer]bool{}, tokens: map[string]*guest{}, exclusive: map[*guest]bool{}}
+	return &Server{m: m, nonce: nonce, peers: map[*peer]bool{}, tokens: map[string]*guest{}, exclusive: map[*guest]bool{}, stopping: map[*guest]bool{}}
 }
 
 // Serve answers one [Client] until ctx ends or conn fails, and then releases its locks. position returns the newest record.
@@ -87,24 +90,29 @@ func (s *Server) receive(p *peer, m message, requests *sync.WaitGroup) {
 		}
 	case opReads:
 		for _, read := range m.Reads {
-			s.reserve(p.guest(read), read.Locks)
+			g := p.guest(read)
+			g.firm = g.firm || slices.ContainsFunc(read.Locks, claim.isFirm)
+			s.reserve(g, read.Locks)
 		}
 		if p.recalled != nil {
 			close(p.recalled)
 			p.recalled = nil
 		}
 	default:
-		newcomer := p.guests[m.Session] == nil
-		g := p.guest(m)
+		g, asks := p.guest(m), m.Op == opAcquire || m.Op == opReserve
+		newcomer := asks && !g.firm && slices.ContainsFunc(m.Locks, claim.isFirm)
+		if g.firm = g.firm || newcomer; asks && slices.ContainsFunc(m.Locks, claim.stopsWriters) {
+			s.stopping[g] = true
+		}
 		ctx, cancel := context.WithCancel(p.ctx)
 		g.cancel = cancel
 		requests.Go(func() {
 			defer cancel()
 			var a message // grants nothing
-			if !newcomer || m.Op != opAcquire && m.Op != opReserve || s.admit(ctx, g) {
+			if !newcomer || s.admit(ctx, g) {
 				a = s.answer(ctx, g, m)
 			}
-			s.reply(g, a)
+			s.reply(g, a, asks && slices.ContainsFunc(m.Locks, claim.isSoftWrite))
 		})
 	}
 }
@@ -112,7 +120,7 @@ func (s *Server) receive(p *peer, m message, requests *sync.WaitGroup) {
 func (s *Server) answer(ctx context.Context, g *guest, m message) (a message) {
 	switch {
 	case m.Op == opAcquire && len(m.Locks) == 1:
-		outcome, err := s.acquire(ctx, g, Request{Name: m.Locks[0].Name, Mode: m.Locks[0].Mode, Lasting: m.Lasting, NoWait: m.NoWait})
+		outcome, err := s.acquire(ctx, g, Request{Name: m.Locks[0].Name, Mode: m.Locks[0].modes(), Lasting: m.Lasting, NoWait: m.NoWait})
 		if a.Refusal = max(0, slices.Index(refusals, err)); outcome != Busy {
 			a.Locks = m.Locks
 		}
@@ -121,7 +129,7 @@ func (s *Server) answer(ctx context.Context, g *guest, m message) (a message) {
 	case m.Op == opDrop, m.Op == opEnd, m.Op == opFree:
 		s.release(g, m)
 	case m.Op == opList:
-		s.recall(ctx) // a silent node's read locks are left out
+		s.recall(ctx, true) // a silent node's own locks are left out
 		a.Entries = s.m.List()
 	case m.Op == opBlockers:
 		a.Blockers = s.m.Blockers(m.Subject)
@@ -129,13 +137,16 @@ func (s *Server) answer(ctx context.Context, g *guest, m message) (a message) {
 	return a
 }
 
-func (s *Server) reply(g *guest, a message) {
+// reply answers a request. Only a node that has asked for a soft lock may go on to grant them, so that a cluster
+// without soft locks recalls none.
+func (s *Server) reply(g *guest, a message, soft bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := g.peer
 	if g.Mark() == 0 && len(g.lasting) == 0 {
 		delete(p.guests, g.session)
 		delete(s.exclusive, g)
+		delete(s.stopping, g)
 		s.notePause()
 	} else if g.token == "" {
 		s.issued++
@@ -143,21 +154,26 @@ func (s *Server) reply(g *guest, a message) {
 		s.tokens[g.token] = g
 	}
 	p.delegated = p.delegated || len(s.exclusive) == 0 && p.recalled == nil && s.pause == nil
+	p.soft = p.soft || soft && len(s.stopping) == 0 && p.recalled == nil
+	a.Soft = p.soft
 	a.Op, a.Session, a.Token, a.Position, a.MovedAt, a.Delegated = opReply, g.session, g.token, p.position(), s.movedAt, p.delegated
 	p.send(a)
 }
 
 func (s *Server) acquire(ctx context.Context, g *guest, r Request) (Outcome, error) {
 	waits := sync.OnceFunc(func() { g.peer.send(message{Op: opWaits, Session: g.session}) })
-	r.Waiting = func() (context.Context, context.CancelFunc) {
+	r.Waiting = func(ctx context.Context) (context.Context, context.CancelFunc) {
 		waits()
 		return ctx, func() {}
 	}
-	if r.Name.Kind == Table && r.Mode.Conflicts(AccessShare) {
-		s.mu.Lock()
-		s.exclusive[g] = true
-		s.mu.Unlock()
-		for !s.recall(ctx) {
+	if claimOf(r.Name, r.Mode).stopsWriters() {
+		stopsReaders := r.Mode&AccessExclusive != 0
+		if stopsReaders {
+			s.mu.Lock()
+			s.exclusive[g] = true
+			s.mu.Unlock()
+		}
+		for !s.recall(ctx, stopsReaders) {
 			if r.NoWait || ctx.Err() != nil {
 				return Busy, nil
 			}
@@ -169,20 +185,21 @@ func (s *Server) acquire(ctx context.Context, g *guest, r Request) (Outcome, err
 
 func (s *Server) reserve(g *guest, list []claim) (granted []claim) {
 	return slices.DeleteFunc(list, func(c claim) bool {
-		_, outcome, _ := s.m.request(&g.Owner, Request{Name: c.Name, Mode: c.Mode, NoWait: true})
+		_, outcome, _ := s.m.request(&g.Owner, Request{Name: c.Name, Mode: c.modes(), NoWait: true})
 		return outcome == Busy
 	})
 }
 
-// recall brings the read locks that nodes have granted into the manager, and reports whether all arrived in time.
-func (s *Server) recall(ctx context.Context) bool {
+// recall brings the locks that nodes have granted into the manager, and reports whether all arrived in time. Without
+// reads, it leaves alone the nodes that grant only read locks.
+func (s *Server) recall(ctx context.Context, reads bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, recallWithin)
 	defer cancel()
 	due := map[*peer]chan struct{}{}
 	s.mu.Lock()
 	for p := range s.peers {
-		if p.delegated {
-			p.delegated, p.recalled = false, make(chan struct{})
+		if p.soft || reads && p.delegated {
+			p.delegated, p.soft, p.recalled = false, false, make(chan struct{})
 			p.send(message{Op: opRecall})
 		}
 		if p.recalled != nil {
@@ -219,13 +236,14 @@ func (s *Server) release(g *guest, m message) {
 			continue
 		}
 		s.m.mu.Lock()
-		s.m.drop(&g.Owner, c.Name, c.Mode, 0)
+		s.m.drop(&g.Owner, c.Name, c.modes(), 0)
 		s.m.mu.Unlock()
 	}
 	if m.Op == opEnd {
 		s.m.Release(&g.Owner, 0)
 		s.mu.Lock()
 		delete(s.exclusive, g)
+		delete(s.stopping, g)
 		s.mu.Unlock()
 	}
 }

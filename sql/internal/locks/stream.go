@@ -25,13 +25,26 @@ const (
 	opReads  // to the leader, after opRecall: Reads
 	opReply
 	opWaits  // to a node: the session's request has begun to wait
-	opRecall // to a node: report the read locks that it has granted, and grant no more
+	opRecall // to a node: report the locks that it has granted, and grant no more
 )
 
+// claim has the soft modes in a field of their own, which a leader of release 0.5.0 ignores.
 type claim struct {
-	Name Name
-	Mode Mode
+	Name       Name
+	Mode, Soft Mode
 }
+
+func claimOf(name Name, mode Mode) claim { return claim{name, mode & firmModes, mode >> softShift} }
+
+func (c claim) modes() Mode  { return c.Mode | c.Soft.Soft() }
+func (c claim) isFirm() bool { return c.Mode != 0 }
+
+// isSoftWrite reports whether c is a soft lock other than that of a plain query.
+func (c claim) isSoftWrite() bool { return !c.isFirm() && !(grant{c.Name, c.modes()}).isRead() }
+
+// stopsWriters reports whether c is a firm table lock that can conflict with a soft lock of a writer. Each firm row
+// lock comes after such a lock.
+func (c claim) stopsWriters() bool { return c.Name.Kind == Table && c.Mode&^AccessShare != 0 }
 
 type message struct {
 	Op              op
@@ -50,6 +63,7 @@ type message struct {
 	Position  uint64 // the leader's newest record
 	MovedAt   uint64 // no primary key was changed after this record
 	Delegated bool   // the node may grant read locks until opRecall
+	Soft      bool   // the same for soft locks
 	Entries   []Entry
 	Blockers  []int64
 }

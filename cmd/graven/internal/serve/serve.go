@@ -142,7 +142,7 @@ func serveCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.s3Listen, "s3-listen", "", "address and port for S3 clients; each vault is a bucket; see graven manual s3")
 	f.StringSliceVar(&o.s3Domains, "s3-domain", nil, "host name under which S3 clients may name their bucket, as in BUCKET.DOMAIN; may be repeated")
 	f.DurationVar(&o.sqlTimeout, "sql-timeout", 0, "time limit for a SQL statement if its session sets no statement_timeout (0: no limit)")
-	f.BoolVar(&o.readCommitted, "sql-read-committed", false, "give SQL transactions the isolation level that they ask for, by default READ COMMITTED, instead of always SERIALIZABLE; see graven manual sql-transactions")
+	f.BoolVar(&o.readCommitted, "sql-read-committed", false, "run SQL transactions that ask for no isolation level at READ COMMITTED instead of SERIALIZABLE; see graven manual sql-transactions")
 	f.DurationVar(&o.cosign.Timeout, "witness-timeout", 0, "how long a witness has to cosign a checkpoint; see graven witnesses (default 5s)")
 	f.StringVar(&o.url, "public-url", "", "external URL of this server, used for proof links and the console (default: the listen address)")
 	f.StringVar(&o.cluster, "cluster", "", "run as a cluster node with this ticket directory, creating the store if missing; with --tenants, a directory of tickets named after tenants; see graven cluster")

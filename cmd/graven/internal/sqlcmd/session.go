@@ -124,9 +124,9 @@ func notify(a *cli.App, severity string, what *sqlstate.Error) {
 	a.Talk("%s", cli.OneLine(severity+": "+strings.TrimSuffix(what.Error(), " ("+what.Code+")")))
 }
 
-// refresh lets the next statement see the server's newest state. A transaction stays where it began.
+// refresh lets the next statement see the server's newest state. Above READ COMMITTED, a transaction stays where it began.
 func (s *sqlSession) refresh(ctx context.Context) error {
-	if s.remote == nil || s.Status() != 'I' && len(s.pending) == 0 {
+	if s.remote == nil || !s.SeesNewCommits() && len(s.pending) == 0 {
 		return nil
 	}
 	return s.remote.Refresh(ctx)
