@@ -17,8 +17,9 @@ func TestLoadForms(t *testing.T) {
 	t.Parallel()
 	const german = "ID;Name;ZIP;Price;Born;\n1;Müller;01234;12,50;04.03.2021;\n;;;;;\n2;plum, dried;20095;-1.234,56;31.12.2020;\n3;\"a \"\"b\"\"\";80331;;15.1.1999;\n"
 	forms := map[string]string{
-		"cr": strings.ReplaceAll(loadSample, "\n", "\r"), "german": german, "sep": "sep=;\r\n" + german, "1252": strings.ReplaceAll(german, "ü", "\xfc"),
-		"title": "Orders, all;;;;;\nPrinted on:;2021-03-04;;;;\n\n" + german, "utf-16": inputForms(loadSample)["utf-16le"], "mark": "\uFEFF" + loadSample,
+		"cr": strings.ReplaceAll(loadSample, "\n", "\r"), "german": german, "sep": "sep=;\r\n" + german, "joined": strings.Replace(german, ";;;;;\n", "\uFEFFID;Name;ZIP;Price;Born;\n", 1),
+		"currency": strings.NewReplacer("12,50", "12,50 €", "-1.234,56", "-1.234,56\u00a0€").Replace(german),
+		"title":    "Orders, all;;;;;\nPrinted on:;2021-03-04;;;;\n\n" + german, "utf-16": inputForms(loadSample)["utf-16le"], "mark": "\uFEFF" + loadSample,
 		"tsv":    "id\tname\tzip\tprice\tborn\n1\tMüller\t01234\t12.50\t3/4/2021\n2\tplum, dried\t20095\t-1,234.56\t12/31/2020\n3\ta \"b\"\t80331\t\t1/15/1999",
 		"padded": strings.ReplaceAll(strings.ReplaceAll(loadSample, ",", ", "), ",  ", ", "),
 		"jsonl": `{"id":1,"name":"M\u00fcller","zip":"01234","price":12.50,"born":"2021-03-04"}` + "\n\n" +
@@ -60,7 +61,11 @@ func TestLoadQuestions(t *testing.T) {
 		{"note;n\na;1,5\nb;2,5\nSumme;4,1\nStand: 31.03.2021;\n", "line 4: this row looks like a total", "--last-line 3", "2.5,,b"},
 		{"day;n\n14.03.2021;1,5\n15.03.2021;2,5\n;4,0\n", "line 4: this row looks like a total", "", ""},
 		{"note;n\na;1,5\nb;2,5\nSumme März;4,0\nc;1\nd;2\ne;3\nf;4\n", "line 4: this row looks like a total", "", ""},
-		{"id;n\n1;1.204,50 €\n", "as plain numbers", "", ""},
+		{"id;n\n1;1.204,50 €\n2;$5\n", `"1.204,50 €" and a value in $ are in one column`, "", ""},
+		{"id,n\n1,19%\n", "percent sign", "--type n=numeric", "1,,,19"},
+		{"id,note\n01234,x\n", "--type id=integer", "--type id=integer", "1234,"},
+		{"id;note\n1;Gda\xf1sk\n", "line 2: the text is not UTF-8", "--encoding windows-1250", "Gdańsk"},
+		{"i\x00d\x00\n\x001\x00", "line 1: the text is not UTF-8", "--encoding utf-16le", "1,"},
 		{"id;n\n1,23457E+15;1\n", "has shortened", "", ""},
 		{"id,n\n,kg\n1,2\n2,3\n", "--first-line 3", "--first-line 3", "1,,,2"},
 		{"id,colour\n1,red\n", "--ignore", "--ignore colour", "1,,,,,none"},
@@ -97,12 +102,12 @@ func TestLoadQuestions(t *testing.T) {
 	s.wantRun("n\n1.2391\n", []string{"load", "books.prices", "-", "--round"}, cli.ExitOK)
 	s.wantRun("", []string{"sql", "-o", "csv", "SELECT -n AS n, '-' || n AS t FROM books.prices"}, cli.ExitOK, "-1.24,'-1.24")
 	for text, want := range map[string]string{
-		"a;b\nWAHR;19%\nFALSCH;7%\n":                  `"19%" on line 2 has a unit`,
+		"a;b\nWAHR;19%\nFALSCH;7%\n":                  `"19%" has a percent sign`,
 		"a;b\nWAHR;1\nFALSCH;2\n":                     "(a boolean, b bigint)",
 		"id,name,n\n1,Total SA,1\n2,b,2\n3,,3\n":      "(id bigint, name text, n bigint)",
 		"price\n1,5\n2,25\n":                          "(price numeric)",
 		"Unit Price (€),,On?\n1.5,x,TRUE\n":           `(unit_price numeric, column_2 text, "on" boolean)`,
-		"phone,code,n\n123 456 789,12E3,1\n":          "(phone text, code text, n bigint)",
+		"phone,code,n\n+49 171 234,12E3,1\n":          "(phone text, code text, n bigint)",
 		"name\nDoe, John\nRoe, Jane\n":                "--header-line",
 		"a,b;c\nd,e;f\n":                              "--delimiter",
 		"1,2\n3,4\n":                                  "--no-header",
@@ -118,63 +123,92 @@ func TestLoadQuestions(t *testing.T) {
 	}
 }
 
-// TestLoadReportsGuesses also follows the advice of each note or error, which must then be gone.
-func TestLoadReportsGuesses(t *testing.T) {
+// TestLoadRefusesDoubts also follows the advice of each error, which must let the load pass.
+func TestLoadRefusesDoubts(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	s := newScratchStore(t)
-	s.ok("", "sql", "CREATE TABLE old (a numeric, b text); CREATE TABLE coarse (cents numeric(6,2), whole numeric(6), at timestamp(0))")
-	for _, c := range []struct {
-		words, text  string
-		code         int
-		said, advice string
-	}{
-		{"new", "a,b\n1,\"x\ny, z\"\n", cli.ExitOK, "each is a complete row", "--quote none"},
-		{"new", "\"a\" x,b\nc,d\ne,f\n", cli.ExitOK, "line 1 has a misplaced quote", "--quote none"},
-		{"new", "Mar 1 10:00:01 up\nMar 1 10:00:02 down\n", cli.ExitUsage, "like the values below", "--no-header"},
-		{"new", "ann,a@example.com\nbob,b@example.com\n", cli.ExitOK, "like the values below", "--no-header"},
-		{"new", "package,release 1.2.0\nzlib,v1.2.13\n", cli.ExitOK, "like the values below", "--no-header"},
-		{"new", "id,note\r\n1,\"\r\n2,x\r\n3,12\"\r\n", cli.ExitOK, "quotes join lines 2 to 4", "--quote none"},
-		{"new", "id\tcode\n1\t\"if x:\n\treturn\"\n", cli.ExitOK, "each is a complete row", "--quote none"},
-		{"new", "id,text\n1,\"\nDear Ann,\"\n", cli.ExitOK, "each is a complete row", "--quote none"},
-		{"new", "id,who,text\n1,ann,\"\nred, green,\"\n", cli.ExitOK, "each is a complete row", "--quote none"},
-		{"new", "text\n\"\nhello\n\"\n", cli.ExitOK, "each is a complete row", "--quote none"},
-		{"new", "level=info msg=up\nlevel=warn msg=slow\n", cli.ExitUsage, "like the values below", "--no-header"},
-		{"new", "GET /a\nGET /b,c\n", cli.ExitUsage, "could be the header", "--no-header --delimiter none"},
-		{"new --no-header", "GET /a\nGET /b,c\n", cli.ExitUsage, "1 of 2 values", "--delimiter none"},
-		{"new", "a|b\n-+-\n1|x\n2|y\n", cli.ExitUsage, "1 of 2 values", "--first-line 3"},
-		{"new", "a,b\n1,x\n2\n3,y\n", cli.ExitUsage, "leave out the complete row on line 4", ""},
-		{"new", "a,b\n1,x\nend\n,\n", cli.ExitUsage, "footer", "--last-line 2"},
-		{"new", "a,b\nx,y\n\uFEFFa,b\n", cli.ExitOK, "line 3 repeats the header", ""},
-		{"new", "a, b\n1, \"Lee, K\"\n2, \"Wu, J\"\n", cli.ExitOK, "(a bigint, b text)", ""},
-		{"new", "a\n2021-03-04T10:00:00.123456000+01\n2021-03-04T10:00:00.1234567Z\n", cli.ExitOK, "line 3 are rounded to 6", "--round"},
-		{"coarse", "at\n2021-03-04 23:59:59.6\n", cli.ExitOK, "rounded to 0", "--round"},
-		{"coarse", "cents\n0.239\n", cli.ExitUsage, "than the 2 that", "--round"},
-		{"coarse", "whole\n2.5\n", cli.ExitUsage, "than the 0 that", "--round"},
-		{"new", "ann,n/a\nbob,3\n", cli.ExitOK, "taken as the header", "--no-header"},
-		{"old --columns b", "ann\nbob\n", cli.ExitOK, "taken as the header", "--no-header"},
-		{"new", "a,b\n\"101,102\",1.5\n", cli.ExitOK, "the number 101102", "--type a=text"},
-		{"new", "a;b\n101,102;1,5\n", cli.ExitOK, "the number 101.102", "--type a=text"},
-		{"new", "a;b\n101,102;x\n", cli.ExitUsage, "ambiguous", "--type a=text"},
-		{"new", "a,b\n\"1,2\",x\n", cli.ExitOK, "the number 1.2", "--type a=text"},
-		{"new", "a,b\n171 234 567,1.5\n", cli.ExitOK, "the number 171234567", "--type a=text"},
-		{"new", "a\n1.9\n1.10\n", cli.ExitOK, "the number 1.10", "--type a=text"},
-		{"new", "Phone\n555.0123\n", cli.ExitOK, "the number 555.0123", "--type phone=text"},
-		{"new --first-year 2000 --date-order dmy", "version\n1.2.10\n", cli.ExitOK, "the date 2010-02-01", "--type version=text"},
-		{"old", "a,b\n+49171,x\n", cli.ExitOK, "the number 49171", "--ignore a"},
-		{"old", `{"a":"192.168.100.200","b":"x"}`, cli.ExitOK, "the number 192168100200", "--ignore a"},
-		{"new", "a;b\n192.168.100.200;1,5\n", cli.ExitOK, "(a text, b numeric)", ""},
-		{"new", "a,b\n192.168.100.200,1.234\n", cli.ExitOK, "(a text, b numeric)", ""},
-		{"new", "a,b\nNan,Infinity\nInf,infinity\n", cli.ExitOK, "(a text, b text)", ""},
+	s.ok("", "sql", `CREATE TABLE old (a numeric, b text); CREATE TABLE derived (a int, twice int GENERATED ALWAYS AS (2 * a) STORED);
+		CREATE TABLE coarse (cents numeric(6,2), whole numeric(6), at timestamp(0), clock time(0), small real)`)
+	keys := func(n int) (text string) {
+		for i := range n {
+			text += fmt.Sprintf(`{"k%d":1}`+"\n", i)
+		}
+		return text
+	}
+	for _, c := range []struct{ words, text, said, advice string }{
+		{"new", "\"a\" x,b\nc,d\ne,f\n", "line 1: this line has a misplaced quote", "--quote none"},
+		{"new", "Mar 1 10:00:01 up\nMar 1 10:00:02 down\n", "like the values below", "--no-header"},
+		{"new", "ann,a@example.com\nbob,b@example.com\n", "like the values below", "--no-header"},
+		{"new", "package,release 1.2.0\nzlib,v1.2.13\n", "like the values below", "--header-line 1"},
+		{"new", "A-1,pears\nA-20,plums\n", "like the values below", "--no-header"},
+		{"new", "Ann,Kent\nBob,Essex\nCy,Kent\n", "like the values below", "--no-header"},
+		{"new", "ann,n/a\nbob,3\n", "like the values below", "--header-line 1"},
+		{"new", "ann,$5\nbob,$3\n", `found the value "$5"`, "--no-header"},
+		{"new", "level=info msg=up\nlevel=warn msg=slow\n", "like the values below", "--no-header"},
+		{"old --columns b", "ann\nbob\n", "--columns does not say", "--no-header"},
+		{"old", "1,x\na,b\n2,y\n", "the line above it looks like data", "--header-line 2"},
+		{"new", "id,note\r\n1,\"\r\n2,x\r\n3,12\"\r\n", "quotes join lines 2 to 4", "--quote none"},
+		{"new", "item\tplace\nplums\t\"\nfigs\t\"\n", "quotes join lines 2 to 3", "--quote none"},
+		{"new", "text\n\"\nhello\n\"\n", "each is a complete row", "--quote none"},
+		{"new", "GET /a\nGET /b,c\n", "could be the header", "--no-header --delimiter none"},
+		{"new --no-header", "GET /a\nGET /b,c\n", "1 of 2 values", "--delimiter none"},
+		{"new", "a|b\n-+-\n1|x\n2|y\n", "1 of 2 values", "--first-line 3"},
+		{"new", "a,b\n1,x\n2\n3,y\n", "leave out the complete row on line 4", ""},
+		{"new", "a,b\n1,x\nend\n,\n", "footer", "--last-line 2"},
+		{"new", "a,b\nx,y\nb,a\ny,x\n", "line 3: this row looks like another header", "--no-header --first-line 2"},
+		{"new", "Report,\n\na,b\nx,y\nReport,\n\na,b\n", "line 7: this row looks like another header", ""},
+		{"new", "word\nx\nword\n", "line 3: this row looks like another header", "--no-header --first-line 2"},
+		{"new", "a\n2021-03-04T10:00:00.123456000+01\n2021-03-04T10:00:00.1234567Z\n", "line 3, ", "--round"},
+		{"coarse", "at\n2021-03-04 23:59:59.6\n", "than the 0 that", "--round"},
+		{"coarse", "clock\n23:59:59.6\n", "than the 0 that", "--round"},
+		{"coarse", "cents\n0.239\n", "than the 2 that", "--round"},
+		{"coarse", "whole\n2.5\n", "than the 0 that", "--round"},
+		{"coarse", "small\n16777216\n16777217\n", "line 3, ", "--round"},
+		{"derived", "a,twice\n1,3\n", "is generated", "--ignore twice"},
+		{"old --type a=text", "a\n1\n", "has the type numeric", ""},
+		{"new", "a,b\n\"101,102\",1.5\n", "the number 101102", "--type a=text"},
+		{"new --decimal point", "a,b\n\"101,102,103\",x\n", "the number 101102103", "--type a=bigint"},
+		{"new", "a;b\n101,102;1,5\n", "the number 101.102", "--decimal comma"},
+		{"new", "a;b\n101,102;x\n", "ambiguous", "--type a=text"},
+		{"new", "a,b\n\"1,2\",x\n", "the number 1.2", "--decimal comma"},
+		{"new", "a,b\n171 234 567,1.5\n", "the number 171234567", "--type a=text"},
+		{"new", "a\n1.9\n1.10\n", "may be a version", "--type a=numeric"},
+		{"new", "Phone\n555.0123\n", "may be a version or a code", "--type phone=text"},
+		{"new", "a,b\n1,x\x00\n", "NUL character", ""},
+		{"new", "a\n9\n(12)\n", "the number -12", "--type a=bigint"},
+		{"new", "a,b\nx,n/a\ny,9\nz,100\n", `"n/a" is not a number`, "--null=n/a"},
+		{"new", "a,b\nx,-\ny,-\nz,$9\n", `"-" is not a number`, "--null=-"},
+		{"new", "a\n9\nNaN\n", `"NaN" is not a number`, "--null=NaN"},
+		{"new", "a\n9\n100\nca. 50\n", `"ca. 50" is not a number`, "--type a=text"},
+		{"new", "a\n31.12.2020\nunknown\n", `"unknown" is not a date`, "--null=unknown"},
+		{"old", "a,b\n+49171,x\n", "the number 49171", "--type a=numeric"},
+		{"old", `{"a":"192.168.100.200","b":"x"}`, "the number 192168100200", "--type a=numeric"},
+		{"new", keys(1601), "line 1601: the file has more than 1600 columns", ""},
 	} {
 		words := "load " + c.words + " - --create --dry-run "
-		s.wantRun(c.text, strings.Fields(words), c.code, c.said, c.advice)
-		if c.advice == "" {
-			continue
+		s.wantRun(c.text, strings.Fields(words), cli.ExitUsage, c.said, c.advice)
+		if c.advice != "" {
+			s.wantRun(c.text, strings.Fields(words+c.advice), cli.ExitOK)
 		}
-		if code, _, stderr := s.run(strings.NewReader(c.text), strings.Fields(words+c.advice)...); code != cli.ExitOK || strings.Contains(stderr, c.said) {
-			t.Errorf("%q with %s: exit code %d: %s", c.text, c.advice, code, stderr)
-		}
+	}
+	for text, want := range map[string]string{
+		"a,b\n1,\"x\ny, z\"\n":                                                         "(a bigint, b text)",
+		"id\tcode\n1\t\"if x:\n\treturn\"\n":                                           "(id bigint, code text)",
+		"a, b\n1, \"Lee, K\"\n2, \"Wu, J\"\n":                                          "(a bigint, b text)",
+		"name,city\nAnn,Kent\nname,city\nBob,Kent\n":                                   "would load 2 rows",
+		"a;b\n192.168.100.200;1,5\n":                                                   "(a text, b numeric)",
+		"a,b\n192.168.100.200,1.234\n":                                                 "(a text, b numeric)",
+		"a,b\nNan,Infinity\nInf,infinity\n":                                            "(a text, b text)",
+		"a,b,c\n$9,+1.50,9.5\n100,(2.00),10.50\n":                                      "(a bigint, b numeric, c numeric)",
+		"a,b\n\"1,234\",CHF 5.50\n\"2,000.50\",CHF -1\n":                               "(a numeric, b numeric)",
+		"Phone,n\n+1.5551234,1\u00a0200\n":                                             "(phone text, n bigint)",
+		"version,mobile_revenue\n2,1.5\n10,2.5\n":                                      "(version bigint, mobile_revenue numeric)",
+		"release,tag\n1.2.10,1.2\n1.2.11,1.2.3\n":                                      "(release text, tag text)",
+		"house,zip,dial,title\n12,01234,+49,1984\n14a,n/a,+1,Emma\n7,20095,+44,Dune\n": "(house text, zip text, dial text, title text)",
+		keys(1600): "would load 1600 rows",
+	} {
+		s.wantRun(text, strings.Fields("load new - --create --dry-run"), cli.ExitOK, want)
 	}
 }
 

@@ -28,10 +28,10 @@ func loadCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "load TABLE FILE",
 		Short: "Load a CSV, TSV or JSON Lines file into a table",
-		Long: "Load the rows of FILE into an SQL table. FILE is CSV, TSV or JSON Lines; - is standard input. The\n" +
-			"encoding, the delimiter, the header and the spelling of numbers and dates are detected, and reported\n" +
-			"on standard error. If a value has two readings, as 03/04/2021 has, nothing is written, and the\n" +
-			"error names the flag to set.\n\n" +
+		Long: "Load the rows of FILE into an SQL table. FILE is CSV, TSV or JSON Lines; - is standard input. It is\n" +
+			"read as UTF-8, unless its byte order mark or --encoding says otherwise. The delimiter, the header and\n" +
+			"the spelling of numbers and dates are detected. If the file has two readings, as 03/04/2021 has,\n" +
+			"nothing is written, and the error names the flag to set.\n\n" +
 			"Rows are committed in batches. After an error or an interruption, the same command resumes. Rows\n" +
 			"that are already loaded are not loaded again. \"graven manual load\" has the details.",
 		Example: "  graven load orders orders.csv --create --key id\n" +
@@ -46,12 +46,12 @@ func loadCommand(a *cli.App) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&o.Create, "create", false, "create the table from the file, unless it exists")
 	f.StringSliceVar(&o.Key, "key", nil, "with --create, make these `COLUMNS` the primary key")
-	f.StringArrayVar(&o.Types, "type", nil, "with --create, set a column's type as `COLUMN=TYPE`; can be repeated")
+	f.StringArrayVar(&o.Types, "type", nil, "set a new column's type as `COLUMN=TYPE`, or confirm an existing one's; can be repeated")
 	f.StringVar(&o.Class, "class", "", "with --create, encrypt the rows in this retention `CLASS`")
 	f.StringVar(&o.SubjectColumn, "subject-column", "", "with --class, the `COLUMN` that names the person whom each row is about")
 	f.BoolVar(&dryRun, "dry-run", false, "examine the file and report what would be loaded, without writing")
 	f.StringVar(&o.Format, "format", "", "read the file in this `FORMAT`: csv, tsv or jsonl")
-	f.StringVar(&o.Encoding, "encoding", "", "the `NAME` of the file's encoding, such as utf-8, windows-1250 or shift_jis")
+	f.StringVar(&o.Encoding, "encoding", "", "the `NAME` of the file's encoding, such as windows-1250 or shift_jis; the default is utf-8")
 	f.StringVar(&o.Delimiter, "delimiter", "", "the `CHARACTER` between values, or tab, or none")
 	f.StringVar(&o.Quote, "quote", "", "the `CHARACTER` around quoted values, or none; the default is the double quote")
 	f.IntVar(&o.HeaderLine, "header-line", 0, "the names of the columns are on line `N`")
@@ -63,7 +63,7 @@ func loadCommand(a *cli.App) *cobra.Command {
 	f.StringArrayVar(&o.Nulls, "null", nil, "this `TEXT` means NULL, as an empty value does; can be repeated")
 	f.BoolVar(&o.Trim, "trim", false, "remove white space around text values")
 	f.StringVar(&o.Decimal, "decimal", "", "the decimal `MARK`: point or comma")
-	f.BoolVar(&o.Round, "round", false, "round numbers that have more decimal places than their column")
+	f.BoolVar(&o.Round, "round", false, "round numbers and seconds that have more digits than their column keeps")
 	f.StringVar(&o.DateOrder, "date-order", "", "the `ORDER` of day, month and year: dmy, mdy or ymd")
 	f.IntVar(&o.FirstYear, "first-year", 0, "two-digit years are in the hundred years from `YEAR` on")
 	f.StringVar(&o.TimeZone, "time-zone", "", "the `ZONE` of timestamps that have no UTC offset")
@@ -150,7 +150,7 @@ func loadError(name string, err error) error {
 	if _, ok := errors.AsType[*tableload.RowError](err); ok {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	return cli.TextError(name, err)
+	return err
 }
 
 // rereadable opens a file, or standard input for "-", so that it can be read several times. Anything

@@ -29,7 +29,12 @@ const (
 	Shifted          // has a UTC offset other than zero
 	Local            // has no UTC offset
 	ShortYear        // has a year of two digits
-	Parts            // has thousands separators and no decimal mark, so it may be a list or an address
+	Parts            // has commas, points or spaces between thousands and no decimal mark, so it may be a list or an address
+	Padded           // has a leading zero, as codes do
+	Marked           // has a decimal mark
+	Negative         // begins with a minus sign
+	Money            // has a currency
+	Percent          // has a percent sign
 )
 
 // The decimal marks.
@@ -39,8 +44,15 @@ const (
 )
 
 // Number returns the number that text spells with this decimal mark, or "" if it spells none.
+// The number is without its unit; see [CutUnit].
 func Number(text string, mark int) (number string, traits Traits) {
+	text, unit := CutUnit(text)
 	text, sign, traits := cutSign(text)
+	if unit == "%" {
+		traits |= Percent
+	} else if unit != "" {
+		traits |= Money
+	}
 	if text == "" || text[0] > '9' {
 		if word := strings.ToLower(text); word == "nan" || word == "inf" || word == "infinity" {
 			return sign + text, Doubtful | Fraction
@@ -71,18 +83,18 @@ func Number(text string, mark int) (number string, traits Traits) {
 		} else if separator != ',' {
 			traits |= Grouped
 		}
-		if !marked {
+		if !marked && strings.ContainsRune(",. ", separator) {
 			traits |= Parts
 		}
 	}
 	if len(whole) > 1 && whole[0] == '0' {
-		traits |= Doubtful
+		traits |= Doubtful | Padded
 	}
 	if len(whole) > 18 {
 		traits |= Long
 	}
 	if fraction != "" {
-		return sign + whole + "." + fraction + exponent, traits | Fraction
+		return sign + whole + "." + fraction + exponent, traits | Fraction | Marked
 	}
 	return sign + whole + exponent, traits
 }
@@ -91,7 +103,7 @@ func Number(text string, mark int) (number string, traits Traits) {
 func cutSign(text string) (rest, sign string, traits Traits) {
 	for _, minus := range [...]string{"-", "−", "'-"} { // -o csv writes the last
 		if rest, found := strings.CutPrefix(text, minus); found {
-			return rest, "-", 0
+			return rest, "-", Negative
 		}
 	}
 	if rest, found := strings.CutPrefix(text, "+"); found {

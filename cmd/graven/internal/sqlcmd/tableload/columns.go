@@ -11,6 +11,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"graven/cmd/graven/internal/sqlcmd/tabular"
+	"graven/internal/format/shellword"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -34,20 +35,28 @@ type table []*column
 
 // find returns the column that a name in a file means: the one with that name, or else the only one
 // that differs from it in nothing but case, spaces and punctuation.
-func (t table) find(name string) *column {
-	bare := func(s string) string { return strings.ReplaceAll(sqlName(s), "_", "") }
-	for _, form := range []func(string) string{func(s string) string { return s }, sqlName, bare} {
-		var found []*column
-		for _, c := range t {
-			if form(name) != "" && form(c.name) == form(name) {
-				found = append(found, c)
-			}
-		}
-		if len(found) == 1 {
-			return found[0]
+func (t table) find(name string) *column { return t.finder()(name) }
+
+// finder returns [table.find] for many names.
+func (t table) finder() func(name string) *column {
+	forms := func(name string) [3]string {
+		plain := sqlName(name)
+		return [3]string{name, plain, strings.ReplaceAll(plain, "_", "")}
+	}
+	index := [3]map[string][]*column{{}, {}, {}}
+	for _, c := range t {
+		for i, form := range forms(c.name) {
+			index[i][form] = append(index[i][form], c)
 		}
 	}
-	return nil
+	return func(name string) *column {
+		for i, form := range forms(name) {
+			if found := index[i][form]; form != "" && len(found) == 1 {
+				return found[0]
+			}
+		}
+		return nil
+	}
 }
 
 func (t table) names() string {
@@ -123,12 +132,13 @@ func (l *Load) fileColumns(profiles []*profile, existing table) (list table, err
 			headings[i] = stored[i].name
 		}
 	}
+	find := existing.finder()
 	for i, heading := range headings {
 		c := &column{name: heading, place: i, profile: &profile{}}
 		if profiles != nil {
 			c.profile = profiles[i]
 		}
-		if sqlName(heading) == "" && existing.find(heading) == nil {
+		if sqlName(heading) == "" && find(heading) == nil {
 			if c.name = fmt.Sprint("column_", i+1); c.profile.values == 0 {
 				continue
 			}
@@ -152,9 +162,9 @@ func (l *Load) matchColumns(existing table, profiles []*profile) (table, error) 
 		return nil, err
 	}
 	var matched table
-	headings := map[*column]string{}
+	headings, find := map[*column]string{}, existing.finder()
 	for _, c := range list {
-		target := existing.find(c.name)
+		target := find(c.name)
 		switch other, taken := headings[target]; {
 		case target == nil:
 			return nil, mistake("the file's column %q is not in table %s, which has %s; leave it out with --ignore, "+
@@ -163,8 +173,8 @@ func (l *Load) matchColumns(existing table, profiles []*profile) (table, error) 
 			return nil, mistake("the file's columns %q and %q both mean column %q; name the file's columns with --columns", other, c.name, target.name)
 		case !target.generated:
 			matched = append(matched, &column{name: target.name, typ: target.typ, position: target.position, place: c.place, profile: c.profile})
-		case profiles != nil:
-			l.note("column %q is generated, so its values in the file are not used", target.name)
+		default:
+			return nil, mistake("column %q is generated, so it cannot take the file's values; leave them out with --ignore %s", target.name, shellword.Quote(c.name))
 		}
 		headings[target] = c.name
 	}
@@ -177,7 +187,7 @@ func (l *Load) matchColumns(existing table, profiles []*profile) (table, error) 
 	return sortedByName(matched)
 }
 
-// newColumns names the columns of a new table, and applies --type.
+// newColumns names the columns of a new table.
 func (l *Load) newColumns(profiles []*profile) (table, error) {
 	list, err := l.fileColumns(profiles, nil)
 	if err != nil {
@@ -191,19 +201,31 @@ func (l *Load) newColumns(profiles []*profile) (table, error) {
 		}
 		headings[name], c.name, c.position = c.name, name, i
 	}
+	return sortedByName(list)
+}
+
+// applyTypes sets the types of --type. A table that exists must have them.
+func (l *Load) applyTypes(existing table) error {
+	list := table(l.columns)
+	find := list.finder()
 	for _, given := range l.opts.Types {
 		name, typeText, _ := strings.Cut(given, "=")
-		c := list.find(name)
+		c := find(name)
 		if c == nil || typeText == "" {
-			return nil, mistake("--type %q: expected COLUMN=TYPE, with one of the columns %s", given, list.names())
+			return mistake("--type %q: expected COLUMN=TYPE, with one of the columns %s", given, list.names())
 		}
 		result, err := l.resultOf("SELECT CAST(NULL AS " + typeText + ")")
 		if err != nil {
-			return nil, mistake("--type %q: %v", given, err)
+			return mistake("--type %q: %v", given, err)
 		}
-		c.typ, c.typeText = result[0].Type, typeText
+		if existing == nil {
+			c.typ = result[0].Type
+		} else if c.typ.Kind != result[0].Type.Kind || c.typ.Array != result[0].Type.Array {
+			return mistake("--type %q: table %s exists, and this column has the type %s; change it with ALTER TABLE, or remove the flag", given, l.Table(), c.typ)
+		}
+		c.typeText = typeText
 	}
-	return sortedByName(list)
+	return nil
 }
 
 // sortedByName puts columns in an order that does not depend on the file's.

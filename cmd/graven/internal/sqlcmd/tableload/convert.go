@@ -27,8 +27,6 @@ func (l *Load) convert(row tabular.Row) (sql.CopyRow, error) {
 		switch {
 		case l.isNull(cell):
 			continue
-		case strings.Contains(cell.Text, "\x00"):
-			return out, tabular.Errorf(row.Line, c.name, "the value has a NUL character, which SQL text cannot hold; remove it")
 		case c.typ.IsText():
 			text = cell.Text
 		case isJSON && cell.Kind == tabular.String:

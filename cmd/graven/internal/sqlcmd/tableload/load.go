@@ -36,18 +36,15 @@ type Options struct {
 
 	Create bool
 	Key    []string // the primary key of a new table
-	Types  []string // COLUMN=TYPE, for a new table
+	Types  []string // COLUMN=TYPE; for a table that exists, it confirms the type
 
 	Class         string // the encrypted retention class of a new table; a table that exists must have it
 	SubjectColumn string // likewise, the column that names each row's data subject
 
-	Columns []string // names for the file's columns, in place of its header
-	Ignore  []string // columns of the file that are not loaded
-
 	Nulls     []string // texts that mean NULL
 	Decimal   string   // point or comma
 	DateOrder string   // dmy, mdy or ymd
-	Round     bool     // numbers may be rounded to the scale of their column
+	Round     bool     // numbers and seconds may be rounded to what their column keeps
 	FirstYear int      // of the hundred that two-digit years are in
 	TimeZone  string   // of timestamps without an offset
 
@@ -98,7 +95,8 @@ func Prepare(ctx context.Context, s *sql.Session, data *io.SectionReader, o Opti
 		}
 	}
 	if existing != nil && o.Columns == nil {
-		o.Known = func(name string) bool { return existing.find(name) != nil }
+		find := existing.finder()
+		o.Known = func(name string) bool { return find(name) != nil }
 	}
 	if l.file, err = tabular.Open(data, o.Options); err != nil {
 		return nil, err
@@ -121,6 +119,9 @@ func Prepare(ctx context.Context, s *sql.Session, data *io.SectionReader, o Opti
 		l.columns, err = l.newColumns(profiles)
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := l.applyTypes(existing); err != nil {
 		return nil, err
 	}
 	if err := l.settleSpellings(); err != nil {

@@ -1,11 +1,13 @@
 package tableload
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"graven/cmd/graven/internal/sqlcmd/spelling"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
+	"graven/internal/format/shellword"
 	"graven/sql/types"
 )
 
@@ -43,12 +45,6 @@ func (q *question) misfit(c *column) spelling.Example {
 	return q.evidence(c).Misfit()
 }
 
-// plain reports whether a column without a type certainly holds values of this kind.
-func (q *question) plain(c *column) bool {
-	fitting := q.fitting(c)
-	return c.profile.values > 0 && len(fitting) > 0 && q.evidence(c).With(fitting[0], spelling.Doubtful).Line == 0
-}
-
 func wrongValue(c *column, value spelling.Example, format string, args ...any) error {
 	if c.inferred {
 		format, args = format+"; to keep the values as they are, set --type %s=text", append(args, c.name)
@@ -63,7 +59,7 @@ func (l *Load) settleSpellings() error {
 	var open []*column
 	for _, c := range l.columns {
 		if c.typ.Kind == types.Unknown {
-			c.typ, c.inferred, open = l.broadType(c, numbers, dates), true, append(open, c)
+			c.typ, c.inferred, open = broadType(c), true, append(open, c)
 		}
 	}
 	for _, q := range []*question{numbers, dates} {
@@ -80,46 +76,25 @@ func (l *Load) settleSpellings() error {
 				return err
 			}
 		}
-		if err := l.checkLosses(c); err != nil {
+		if err := cmp.Or(l.checkLosses(c), l.checkNumbers(c)); err != nil {
 			return err
 		}
-		l.noteGuess(c)
 	}
 	return nil
 }
 
-// broadType chooses among numbers, dates and the other types for a new column. In doubt it is text,
-// which keeps every value as it is written.
-func (l *Load) broadType(c *column, numbers, dates *question) types.Type {
+// broadType chooses among numbers, dates and the other types for a new column. A few values that do not fit the
+// others do not make it text, which would sort the others wrongly. They are refused later.
+func broadType(c *column) types.Type {
 	switch p := c.profile; {
 	case p.nested > 0 && p.nested == p.values:
 		return types.Of(types.JSONB)
 	case p.booleans > 0 && p.booleans == p.values:
 		return types.Of(types.Bool)
-	case numbers.plain(c) && p.lookalikes.addresses == p.values:
-		value := p.lookalikes.first
-		l.note("column %q is text, because %.40q on line %d looks like an IP address (--type)", c.name, value.Text, value.Line)
-		return types.Of(types.Text)
-	case numbers.plain(c):
+	case c.holdsNumbers():
 		return types.Of(types.Numeric)
-	case dates.plain(c):
+	case c.holdsDates():
 		return types.Of(types.Timestamp)
-	case p.losses.withUnit.Line > 0 && p.losses.units*2 >= p.values:
-		value := p.losses.withUnit
-		l.note("column %q is text, because %.40q on line %d has a unit; to compute with it, save it as plain numbers", c.name, value.Text, value.Line)
-		return types.Of(types.Text)
-	}
-	for _, q := range []*question{numbers, dates} {
-		if e := q.evidence(c); e.Valid*2 >= c.profile.values && e.Valid > 0 && !l.file.JSON {
-			if fitting := q.fitting(c); len(fitting) > 0 {
-				value := e.With(fitting[0], spelling.Doubtful)
-				l.note("column %q is text, to keep values such as %.40q on line %d as they are (--type)", c.name, value.Text, value.Line)
-			} else {
-				value := q.misfit(c)
-				l.note("column %q is text, because %.40q on line %d is not a %s like the others (--null, --type)", c.name, value.Text, value.Line, q.noun)
-			}
-			break
-		}
 	}
 	return types.Of(types.Text)
 }
@@ -154,7 +129,7 @@ func (l *Load) answer(q *question) error {
 		switch {
 		case len(proven) == 1 && slices.Contains(q.fitting(c), proven[0]):
 			c.convention = proven[0]
-		case len(proven) == 0 && q.noun == "number" && l.file.Delimiter == ',' && !strings.Contains(value.Text, ","):
+		case len(proven) == 0 && q.noun == "number" && l.file.Delimiter == ',' && !strings.Contains(value.Text, ",") && !c.has(spelling.Money):
 			// Where the comma is the decimal mark, spreadsheets separate values with semicolons.
 			c.convention = spelling.Point
 			l.note("--decimal point for %.40q on line %d, because commas separate the values", value.Text, value.Line)
@@ -177,10 +152,12 @@ func (l *Load) unreadable(q *question, c *column) error {
 		return wrongValue(c, value, "is not written like the %ss above it; correct the file, and set %s to find the values that differ", q.noun, q.flag)
 	case q.noun == "date" && numbers != [2]string{}:
 		return wrongValue(c, value, "is a number, not a date; if a spreadsheet wrote it, format the column as dates and save the file again")
-	case q.noun == "number" && hasUnit(value.Text):
-		return wrongValue(c, value, "has a unit, which the column would drop; format the column as plain numbers and save the file again")
 	}
-	return wrongValue(c, value, "is not a %s; correct it, or if it stands for a missing value, name it with --null", q.noun)
+	return notValue(c, value, q.noun)
+}
+
+func notValue(c *column, value spelling.Example, noun string) error {
+	return wrongValue(c, value, "is not a %s; correct it, or if it stands for a missing value, set --null=%.80s", noun, shellword.Quote(value.Text))
 }
 
 // narrowType finishes the type of a new column, now that its convention is known.
@@ -192,10 +169,6 @@ func (l *Load) narrowType(c *column) {
 	case isDate(c.typ) && !has(dates, spelling.Timed):
 		c.typ = types.Of(types.Date)
 	case !isNumber(c.typ) || has(numbers, spelling.Fraction):
-	case has(numbers, spelling.Grouped) && l.opts.Decimal == "" && !l.hasFractions(c.convention):
-		value := numbers.With(c.convention, spelling.Grouped)
-		c.typ = types.Of(types.Text)
-		l.note("column %q is text, because %.40q on line %d may not be a number (--decimal, --type)", c.name, value.Text, value.Line)
 	case !has(numbers, spelling.Long):
 		c.typ = types.Of(types.Int8)
 	}

@@ -38,8 +38,8 @@ func (l *Load) checkOptions() (err error) {
 		return mistake("--no-header and --header-line exclude each other")
 	case o.Again && o.Resume:
 		return mistake("--again and --resume exclude each other")
-	case !o.Create && len(o.Key)+len(o.Types) > 0:
-		return mistake("--key and --type describe a new table, so they require --create")
+	case !o.Create && len(o.Key) > 0:
+		return mistake("--key describes a new table, so it requires --create")
 	case o.SubjectColumn != "" && o.Class == "":
 		return mistake("--subject-column requires --class")
 	case o.TimeZone == "":
@@ -55,6 +55,8 @@ func (l *Load) checkOptions() (err error) {
 // profile is what the values of one column of the file have in common.
 type profile struct {
 	values, booleans, nested int
+	markers                  int // how many values seem to stand for a missing one
+	marker                   spelling.Example
 	numbers, dates           spelling.Evidence
 	losses                   losses
 	lookalikes               lookalikes
@@ -71,8 +73,8 @@ func numbersOf(c tabular.Cell, text string) (numbers [2]string, traits [2]spelli
 		if c.Kind == tabular.Number { // JSON has one spelling
 			numbers[mark], traits[mark] = spelling.Number(text, spelling.Point)
 			traits[mark] &^= spelling.Doubtful
-		} else if numbers[mark], traits[mark] = spelling.Number(text, mark); c.Kind == tabular.String {
-			traits[mark] |= spelling.Doubtful
+		} else {
+			numbers[mark], traits[mark] = spelling.Number(text, mark)
 		}
 	}
 	return numbers, traits
@@ -94,21 +96,29 @@ func (l *Load) observe(profiles []*profile, row tabular.Row) {
 		} else if c.Kind != tabular.String && isBoolean(text) {
 			p.booleans++
 		}
+		if strings.Contains(text, "\x00") {
+			p.losses.withNUL.Keep(value)
+		}
+		if spelling.IsMarker(text) {
+			p.markers++
+			p.marker.Keep(value)
+		}
 		// Once a column is clearly of another kind, more values add nothing.
 		const patience = 20
-		if p.losses.units > 0 || p.values < patience {
-			p.losses.addText(value)
-		}
-		if p.numbers.Valid > 0 || p.values < patience {
+		seen := p.values - p.markers
+		if p.numbers.Valid > 0 || seen < patience {
 			numbers, traits := numbersOf(c, text)
+			if !hasDigit(text) { // NaN and Infinity say nothing about the other values
+				traits = [2]spelling.Traits{spelling.Fraction, spelling.Fraction}
+			}
 			p.numbers.Add(value, numbers[:], traits[:])
 			p.losses.addNumber(value, numbers)
-			p.lookalikes.add(c, value, traits)
+			p.lookalikes.add(c, value, numbers, traits)
 		}
-		if p.dates.Valid*2 >= p.values-patience || len(p.dates.Fitting()) > 0 {
+		p.losses.addSeconds(value)
+		if p.dates.Valid*2 >= seen-patience || len(p.dates.Fitting()) > 0 {
 			dates, traits := l.datesOf(text)
 			p.dates.Add(value, dates[:], []spelling.Traits{traits, traits, traits})
-			p.losses.addTime(value, dates)
 			if l.zone != nil && traits&spelling.Timed != 0 && traits&spelling.Local != 0 {
 				p.losses.addLocalTime(value, dates, l.zone)
 			}
@@ -125,7 +135,7 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 	}
 	var first tabular.Row
 	sums := &totals{json: l.file.JSON, isNull: l.isNull}
-	lastLine, repeated := 0, false
+	lastLine := 0
 	rows, err := l.each(ctx, "checking", func(row tabular.Row) error {
 		if grow(); l.Rows == 0 {
 			first = row // it is compared with the others below
@@ -134,30 +144,25 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 		}
 		l.Rows++
 		sums.add(row)
-		if !repeated && l.file.RepeatsHeader(row) {
-			repeated = true
-			l.note("line %d repeats the header, and counts as a row; if files were joined, remove such lines or load each file by itself", row.Line)
-		}
 		lastLine = row.Line
 		return nil
 	})
 	if err != nil {
-		l.noteTotals(sums, "") // the error may be about a footer below one
 		return nil, err
 	}
 	grow()
 	if l.checksum = rows.Checksum(); rows.Skipped > 0 {
 		l.note("empty rows are skipped: %d", rows.Skipped)
 	}
-	if rows.Joined != "" {
-		l.note("%s", rows.Joined)
+	if rows.Headers > 0 {
+		l.note("repetitions of the header are skipped: %d", rows.Headers)
 	}
 	if l.Rows > 1 {
 		if l.Rows > 2 && !l.file.JSON && l.opts.FirstLine == 0 && l.isSubheading(profiles, first) {
 			return nil, tabular.Errorf(first.Line, "", "this row has text where all others have numbers or dates, like a row of units; "+
 				"skip it with --first-line %d, or load it with --first-line %d", first.Line+1, first.Line)
 		}
-		if err := l.reportTotals(sums, lastLine); err != nil {
+		if err := l.checkTotals(sums, lastLine, rows.Cut); err != nil {
 			return nil, err
 		}
 	}
@@ -170,7 +175,7 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 func (l *Load) isSubheading(others []*profile, row tabular.Row) (found bool) {
 	for i, c := range row.Cells {
 		p, text := others[i], strings.TrimSpace(c.Text)
-		if p.values == 0 || max(p.numbers.Valid, p.dates.Valid) < p.values || text == "" || l.isNull(c) {
+		if p.values == 0 || max(p.numbers.Valid, p.dates.Valid) < p.values || text == "" || l.isNull(c) || spelling.IsMarker(text) {
 			continue
 		}
 		if strings.ContainsAny(text, "0123456789") {

@@ -14,6 +14,8 @@ const (
 	moreTotalWords = `grandtotal|overall|\pL*summen?|\pL*gesamt\pL*|(teil)?ergebnis|zusammen|totaux|(sub)?total(es?|i|t)|totais|\pL*totaal|soma|somma|` +
 		`(del)?summa|i alt|yhteensä|kokku|razem|ogółem|łącznie|celkem|součet|spolu|összesen|végösszeg|ukupno|skupaj|toplam|jumlah|tổng|` +
 		`итог|всего|сумма|разом|всього|общо|σύνολο|συνολο|סה["״]כ|(ال)?مجموع|(ال)?إجمالي|कुल|σ|∑`
+	// These count only as the whole label, and together with the figures.
+	wholeTotalWords = `all|alle|everything|together|combined|net|tous|todos`
 	// These scripts have no spaces between words.
 	joinedTotalWords = `[合总總総小集][计計]|汇总|[합총소]계|รวม`
 )
@@ -21,7 +23,7 @@ const (
 var (
 	totalLabel    = regexp.MustCompile(`(?i)^(` + totalWords + `):?$`)
 	totalPrefix   = regexp.MustCompile(`(?i)^(` + totalWords + `)(:| |$)`)
-	totalAnywhere = regexp.MustCompile(`(?i)(^|\PL)(` + totalWords + `|` + moreTotalWords + `)(\PL|$)|` + joinedTotalWords)
+	totalAnywhere = regexp.MustCompile(`(?i)(^|\PL)(` + totalWords + `|` + moreTotalWords + `)(\PL|$)|^(` + wholeTotalWords + `):?$|` + joinedTotalWords)
 	// After another word, "sum" usually means an amount, as in "lump sum".
 	ordinarySum = regexp.MustCompile(`(?i)\pL[ -]sum\b`)
 )

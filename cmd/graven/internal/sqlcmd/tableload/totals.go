@@ -2,7 +2,6 @@ package tableload
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"graven/cmd/graven/internal/sqlcmd/tabular"
@@ -11,19 +10,8 @@ import (
 const (
 	// footerRows is how many rows may follow a total, such as a date or a signature.
 	footerRows = 3
-	// listedTotals is how many totals are reported by their lines.
-	listedTotals = 10
 	// convincing is the weight from which figures are hardly sums by chance. See [sum.weigh].
 	convincing = 4
-)
-
-// verdict says whether a row is a total.
-type verdict int
-
-const (
-	ordinary verdict = iota
-	likely           // it gets a note
-	certain          // the file is refused
 )
 
 // content ranks what a cell holds. A total often has less than the other rows: no date, or a label in place of an id.
@@ -42,17 +30,15 @@ type totals struct {
 
 	columns  []columnSums
 	rows     int
-	first    figureRow   // the first row with figures; only the end of the file shows whether it is a total
-	headed   bool        // its label says so
-	data     int         // how many ordinary rows have figures
-	lastData int         // the line of the last one
-	closing  tabular.Row // that row, if no figures follow it and it is [evidence.undated]
-	named    int         // the line of the last row with the exact label
-	namedAt  int         // that row's number
+	first    figureRow // the first row with figures; only the end of the file shows whether it is a total
+	headed   bool      // its label says so
+	data     int       // how many ordinary rows have figures
+	lastData int       // the line of the last one
+	closing  int       // that line, if no figures follow it and it would be a total at the end of the file
+	named    int       // the line of the last row with the exact label
+	namedAt  int       // that row's number
 
-	lines   []int // of the first totals, in order
-	count   int   // of all totals
-	certain int   // the line of the first that is certain; 0: none
+	earliest int // the line of the first total; 0: none
 }
 
 // columnSums has the sums that a total may repeat, by decimal mark.
@@ -112,16 +98,14 @@ func (t *totals) read(row tabular.Row) figureRow {
 
 func (t *totals) add(row tabular.Row) {
 	if r := t.read(row); r.figures > 0 {
-		v, e := certain, t.compareWithEarlier(r)
-		if !t.isPlainTotal(r) {
-			v = t.judge(r, e)
+		e := t.compareWithEarlier(r)
+		total := t.isPlainTotal(r) || t.judge(r, e)
+		if t.closing = 0; total {
+			t.record(row.Line)
+		} else if t.couldClose(r, e) {
+			t.closing = row.Line
 		}
-		t.closing = tabular.Row{}
-		if v == ordinary && e.undated {
-			t.closing = row
-		}
-		t.record(row.Line, v)
-		t.addUp(r, v)
+		t.addUp(r, total)
 	}
 	t.rows++
 	if label := firstText(row); !t.json && len(label) < 20 && totalLabel.MatchString(label) {
@@ -129,8 +113,8 @@ func (t *totals) add(row tabular.Row) {
 	}
 }
 
-func (t *totals) addUp(r figureRow, v verdict) {
-	if v == ordinary {
+func (t *totals) addUp(r figureRow, total bool) {
+	if !total {
 		t.data, t.lastData = t.data+1, r.Line
 	}
 	if t.first.Line == 0 {
@@ -140,7 +124,7 @@ func (t *totals) addUp(r figureRow, v verdict) {
 		c, cell := &t.columns[i], r.cell(i)
 		for mark, f := range cell.figures {
 			c.all[mark].add(f)
-			if v != ordinary {
+			if total {
 				c.group[mark] = sum{}
 				continue
 			}
@@ -150,7 +134,7 @@ func (t *totals) addUp(r figureRow, v verdict) {
 				c.rest[mark].add(f)
 			}
 		}
-		if lowers := t.data <= 2 || cell.content < c.least; lowers && v == ordinary {
+		if lowers := t.data <= 2 || cell.content < c.least; lowers && !total {
 			c.least = cell.content
 		}
 	}
@@ -181,7 +165,9 @@ type evidence struct {
 	sums    int  // the weight of its figures that add up several rows
 	best    int  // of the best of them
 	repeats int  // of those that repeat the only row of a group
+	several int  // of the best that adds up at least three rows
 	others  int  // how many other cells it fills
+	figures int  // how many of those have digits, as an id or a date has
 	sparse  bool // it lacks something that every ordinary row has
 	undated bool // it has an empty cell where they have dates or numbers
 }
@@ -192,14 +178,19 @@ func (e *evidence) add(cell figureCell, least content, candidates ...[2]sum) {
 	for mark, f := range cell.figures {
 		for i := 0; f.value != 0 && i < len(candidates); i++ {
 			if s := candidates[i][mark]; s.terms > 1 {
-				sums = max(sums, s.weigh(f))
+				weight := s.weigh(f)
+				if sums = max(sums, weight); s.terms > 2 && s.equals(f) {
+					e.several = max(e.several, weight)
+				}
 			} else {
 				repeats = max(repeats, s.weigh(f))
 			}
 		}
 	}
 	if sums+repeats == 0 && cell.content != nothing {
-		e.others++
+		if e.others++; cell.content == digits {
+			e.figures++
+		}
 	}
 	e.sums, e.best, e.repeats = e.sums+sums, max(e.best, sums), e.repeats+repeats
 	if cell.content < least {
@@ -228,93 +219,68 @@ func (t *totals) compareWithEarlier(r figureRow) (e evidence) {
 	return e
 }
 
-// judge is certain only if the figures, the label and the shape of a row agree. A payee may be called Total.
-func (t *totals) judge(r figureRow, e evidence) verdict {
-	amongTotals := e.sparse && t.certain > 0
-	if e.sums+e.repeats == 0 && !amongTotals {
-		return ordinary
+// judge reports whether the figures of a row, and its label or its shape, suggest a total. A payee may be called
+// Total, small figures add up by chance, and an optional column may have been filled so far.
+func (t *totals) judge(r figureRow, e evidence) bool {
+	if e.sums+e.repeats == 0 {
+		return false
 	}
 	onlySums := e.others <= 1 // besides a label
-	// Small figures add up by chance, and an optional column may have been filled so far.
-	telling := e.sums > 0 && (onlySums || e.best > 2)
 	if !saysTotal(r.Row) {
-		sparseSum := e.sparse && telling && (e.best > 1 || e.others == 0 || e.undated)
-		if e.sums >= convincing || sparseSum {
-			return likely
-		}
-		return ordinary
+		unnamed := e.sparse && e.figures == 0 && (e.best > 2 || e.undated && e.best > 1)
+		return unnamed || e.several >= convincing && onlySums && e.figures == 0
 	}
-	shaped := onlySums || e.sparse
-	repeatsFigure := e.repeats > 2 && !t.headed
 	switch {
-	case telling && e.undated, shaped && e.best >= convincing:
-		return certain
-	case telling, e.sums > 1, e.sums > 0 && e.undated, amongTotals:
-		return likely
-	case onlySums && e.sparse, onlySums && repeatsFigure: // of a group with one row
-		return likely
+	case e.sums > 0 && (e.undated || onlySums && e.figures == 0), e.best > 2 && e.sparse, e.best >= convincing:
+		return true
 	}
-	return ordinary
+	return onlySums && e.figures == 0 && (e.undated || e.repeats > 2 && !t.headed) // of a group with one row
 }
 
-func (t *totals) record(line int, v verdict) {
-	if v == ordinary {
-		return
+// couldClose reports whether a row is a total if no figures follow it. The end of a file requires less evidence.
+func (t *totals) couldClose(r figureRow, e evidence) bool {
+	if e.undated && t.data > 2 && saysTotal(r.Row) { // its figures may include rows that the file lacks
+		return true
 	}
-	if earliest := t.certain == 0 || line < t.certain; earliest && v == certain {
-		t.certain = line
-	}
-	if at, known := slices.BinarySearch(t.lines, line); !known {
-		t.count++
-		t.lines = slices.Insert(t.lines, at, line)[:min(t.count, listedTotals)]
+	return e.figures == 0 && (e.several > 1 && e.others <= 1 || e.several > 0 && e.undated)
+}
+
+func (t *totals) record(line int) {
+	if line > 0 && (t.earliest == 0 || line < t.earliest) {
+		t.earliest = line
 	}
 }
 
 // finish judges the first row and the last ones. Near the end of a spreadsheet, the exact label is enough.
 func (t *totals) finish() {
-	if t.certain == 0 && t.namedAt > 2 && t.rows-t.namedAt <= footerRows {
-		t.record(t.named, certain)
-	} else if t.data > 3 && saysTotal(t.closing) { // its figures may include rows that the file lacks
-		t.record(t.closing.Line, likely)
+	if t.namedAt > 2 && t.rows-t.namedAt <= footerRows {
+		t.record(t.named)
 	}
-	if t.data > 2 {
+	if t.record(t.closing); t.data > 2 {
 		var e evidence
 		for i, c := range t.columns {
 			e.add(t.first.cell(i), c.least, c.rest)
 		}
-		t.record(t.first.Line, t.judge(t.first, e))
+		if t.judge(t.first, e) {
+			t.record(t.first.Line)
+		}
 	}
 }
 
-// refusal offers to skip a total only at either end of the figures. Elsewhere, ordinary rows would go with it.
-func (t *totals) refusal(lastLine int) error {
-	skip := ""
-	if t.lines[0] == t.certain && t.certain >= t.lastData {
-		skip = fmt.Sprintf(" stop before it with --last-line %d,", t.certain-1)
-	} else if t.certain == t.first.Line {
-		skip = fmt.Sprintf(" start after it with --first-line %d,", t.certain+1)
-	}
-	return tabular.Errorf(t.certain, "", "this row looks like a total; remove such rows,%s or load all rows with --last-line %d", skip, lastLine)
-}
-
-// reportTotals refuses a file with a certain total, unless --last-line says where to end. It points to all others.
-func (l *Load) reportTotals(t *totals, lastLine int) error {
-	t.finish()
-	if t.certain == 0 || l.opts.LastLine > 0 {
-		l.noteTotals(t, ", and is loaded as a row")
+// checkTotals refuses a file with a total, unless --last-line includes every row. One that cuts off a footer says
+// nothing about the rows above it. Skipping is offered only at either end of the figures: elsewhere, ordinary rows would go too.
+func (l *Load) checkTotals(t *totals, lastLine int, cut bool) error {
+	if t.finish(); t.earliest == 0 || l.opts.LastLine > 0 && !cut {
 		return nil
 	}
-	if t.count > 1 {
-		l.noteTotals(t, "")
+	skip, keep := "", fmt.Sprintf("load all rows with --last-line %d", lastLine)
+	if t.earliest >= t.lastData {
+		skip = fmt.Sprintf(" stop before it with --last-line %d,", t.earliest-1)
+	} else if t.earliest == t.first.Line {
+		skip = fmt.Sprintf(" start after it with --first-line %d,", t.earliest+1)
 	}
-	return t.refusal(lastLine)
-}
-
-func (l *Load) noteTotals(t *totals, outcome string) {
-	for _, line := range t.lines {
-		l.note("line %d looks like a total%s", line, outcome)
+	if cut {
+		keep = fmt.Sprintf("load it too by removing the lines after line %d", l.opts.LastLine)
 	}
-	if more := t.count - len(t.lines); more > 0 {
-		l.note("later rows that look like totals: %d", more)
-	}
+	return tabular.Errorf(t.earliest, "", "this row looks like a total; remove such rows,%s or %s", skip, keep)
 }

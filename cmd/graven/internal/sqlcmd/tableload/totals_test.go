@@ -14,24 +14,18 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-var totalNote = regexp.MustCompile(`^line (\d+) looks like a total`)
-
-// surveyed returns the lines that notes call totals, and the error. A bar in text ends a line.
-func surveyed(t *testing.T, text string, o tabular.Options) (noted, refusal string) {
+// surveyed returns the error for a file. A bar in text ends a line.
+func surveyed(t *testing.T, text string, o tabular.Options) (refusal string) {
 	text = strings.ReplaceAll(text, "|", "\n")
 	file, err := tabular.Open(io.NewSectionReader(strings.NewReader(text), 0, int64(len(text))), o)
 	if err != nil {
 		t.Fatalf("%q: %v", text, err)
 	}
-	l := &Load{file: file, opts: Options{Options: o, Note: func(note string) {
-		if m := totalNote.FindStringSubmatch(note); m != nil {
-			noted = strings.TrimSpace(noted + " " + m[1])
-		}
-	}}}
+	l := &Load{file: file, opts: Options{Options: o}}
 	if _, err := l.survey(t.Context()); err != nil {
 		refusal = err.Error()
 	}
-	return noted, refusal
+	return refusal
 }
 
 func TestTotals(t *testing.T) {
@@ -43,51 +37,58 @@ func TestTotals(t *testing.T) {
 		remove = "remove such rows, or load"
 	)
 	advice := regexp.MustCompile(`(stop|start|load all)[a-z ]* --\w+-line (\d+)`)
-	for _, c := range []struct{ text, noted, refusal string }{
-		{header + rows + "Transactions Total,,352.75", "", stop + "4"},
-		{header + rows + "** Kontosumme **,-,352.75||,,|Printed by Ada,,", "", stop + "4"},
-		{header + rows + "3月合計,,352.75", "", stop + "4"},
-		{header + rows + "March,Razem,352.75", "", stop + "4"},
-		{header + rows + "Account total,,353", "", stop + "4"},
-		{header + rows + "Account total,,352.76", "", stop + "4"},
-		{header + rows + ",,352.75", "", stop + "4"},
-		{header + rows + "Account total,,352.75|End of report", "5", "footer"},
-		{header + "Account total,,352.75|" + rows, "", "start after it with --first-line 3"},
-		{header + rows + "A total,,352.75|" + rows + "B total,,352.75|All,,705.50", "5 9 10", remove},
-		{header + "Inn,2024-01-01,5|A total,,5|" + rows + "B total,,352.75|Grand total,,357.75", "3 7 8", remove},
-		{header + rows + "Total,,352.75|" + rows, "", remove},
-		{"p,n|North,30|a,10|b,20|South,1201|c,1200|d,1|Net total,1231", "", stop + "7"},
-		{"n;p|1.200,50 €;a|-200,25 €;b|1.000,25 €;Konto gesamt", "", stop + "3"},
-		{"p\tn|a\t$1,200.50|b\t($200.25)|c\t-$1|Net total\t$999.25", "", stop + "4"},
-		{"p;n|a;-1 200,50 kr|b;-3,25 kr|Summa;-1 203,75 kr", "", stop + "3"},
-		{"p,count,price,amount|a,2,5,10|b,3,7,21|Order total,5,,31", "", stop + "3"},
-		{json + `{"p":"Account total","n":42.75}`, "", stop + "2"},
+	for _, c := range []struct{ text, refusal string }{
+		{header + rows + "Transactions Total,,352.75", stop + "4"},
+		{header + rows + "** Kontosumme **,-,352.75||,,|Printed by Ada,,", stop + "4"},
+		{header + rows + "3月合計,,352.75", stop + "4"},
+		{header + rows + "March,Razem,352.75", stop + "4"},
+		{header + rows + "Account total,,353", stop + "4"},
+		{header + rows + "Account total,,352.76", stop + "4"},
+		{header + rows + ",,352.75", stop + "4"},
+		{header + rows + "Account total,,352.75|End of report", "footer"},
+		{header + "Account total,,352.75|" + rows, "start after it with --first-line 3"},
+		{header + rows + "A total,,352.75|" + rows + "B total,,352.75|All,,705.50", remove},
+		{header + "Inn,2024-01-01,5|A total,,5|" + rows + "B total,,352.75|Grand total,,357.75", remove},
+		{header + rows + "Total,,352.75|" + rows, remove},
+		{"p,n|North,30|a,10|b,20|South,1201|c,1200|d,1|Net total,1231", stop + "7"},
+		{"n;p|1.200,50 €;a|-200,25 €;b|1.000,25 €;Konto gesamt", stop + "3"},
+		{"p\tn|a\t$1,200.50|b\t($200.25)|c\t-$1|Net total\t$999.25", stop + "4"},
+		{"p;n|a;-1 200,50 kr|b;-3,25 kr|Summa;-1 203,75 kr", stop + "3"},
+		{"p,count,price,amount|a,2,5,10|b,3,7,21|Order total,5,,31", stop + "3"},
+		{json + `{"p":"Account total","n":42.75}`, stop + "2"},
 
-		{json + `{"n":42.75}`, "3", ""},
-		{header + "Rent,2024-03-01,800.00|Account Total,,800.00", "3", ""},
-		{header + "First,2024-03-01,500.00|Second,2024-04-01,500.00|Lump sum,,1000.00", "4", ""},
-		{header + rows + "Account total,,400.10", "5", ""},
-		{header + rows + "Everything,,352.75", "5", ""},
-		{header + rows + "Inn,2024-03-06,352.75", "5", ""},
-		{header + rows + "Petrol Total,2024-03-06,352.75", "5", ""},
-		{header + ",,352.75|" + rows, "2", ""},
-		{"n,p|1,a|2,b|3,", "4", ""},
-		{"p,n|a,$1|b,$2|,$3", "4", ""},
-		{"p,memo,n|a,x,8|b,y,1|Petrol Total,,9|c,,2", "4", ""},
-		{"p,id,n|a,1,80|b,2,30|Petrol Total,3,110", "4", ""},
-		{"p,n|a,10|b,20|Petrol Total,30", "4", ""},
+		{"p,n|a,10.00|b,20.00|c,30.50|All,60.50", stop + "4"},
+		{"p,n|a,10|b,20|All,30", stop + "3"},
+		{"p,n|a,10|b,20|c,35|Fruit,65", stop + "4"},
+		{"p,n|a,10.10|b,20|c,35.15|Fruit,65.25|d,7", remove},
+		{json + `{"n":42.75}`, stop + "2"},
+		{header + "Rent,2024-03-01,800.00|Account Total,,800.00", "line 3: this row looks like a total"},
+		{header + "First,2024-03-01,500.00|Second,2024-04-01,500.00|Third,2024-05-01,1000.00|Rent,,2000.00", stop + "4"},
+		{header + rows + "Account total,,400.10", "line 5: this row looks like a total"},
+		{header + rows + "Everything,,352.75", "line 5: this row looks like a total"},
+		{header + rows + "Petrol Total,2024-03-06,352.75", "line 5: this row looks like a total"},
+		{header + ",,352.75|" + rows, "start after it with --first-line 3"},
+		{"p,n|a,$1|b,$2|,$3", "line 4: this row looks like a total"},
+		{"p,memo,n|a,x,8|b,y,1|Petrol Total,,9|c,,2", "line 4: this row looks like a total"},
+		{"p,id,n|a,1,80|b,2,30|Petrol Total,3,110", "line 4: this row looks like a total"},
+		{"p,n|a,10|b,20|Petrol Total,30", "line 4: this row looks like a total"},
 
-		{header + rows + "Petrol Total,,60|Total Energies,2024-03-07,70", "", ""},
-		{"id,p,n|1,a,1|2,b,2|3,c,3", "", ""},
-		{"id,p,memo,n|1,a,x,7|2,b,y,9|3,Petrol Total,,50", "", ""},
-		{"p,n|a,0|b,0|Petrol Total,0|,0", "", ""},
-		{"p,n|a,0|b,12.75|c,12.75", "", ""},
-		{"p,n|a,10|b,20|Summer,30", "", ""},
-		{json + `{"p":"Total","n":7}`, "", ""},
+		{header + rows + "Petrol Total,,60|Total Energies,2024-03-07,70", ""},
+		{header + rows + "Inn,2024-03-06,352.75", ""},
+		{"n,p|1,a|2,b|3,", ""},
+		{"id,p,n|1,a,5|2,b,7|3,c,", ""},
+		{"id,p,n|1,a,10|2,b,20|3,,30", ""},
+		{"p,n|a,100.25|b,200.50|c,300.75", ""},
+		{"id,p,n|1,a,1|2,b,2|3,c,3", ""},
+		{"id,p,memo,n|1,a,x,7|2,b,y,9|3,Petrol Total,,50", ""},
+		{"p,n|a,0|b,0|Petrol Total,0|,0", ""},
+		{"p,n|a,0|b,12.75|c,12.75", ""},
+		{"p,n|a,10|b,20|Summer,30", ""},
+		{json + `{"p":"Total","n":7}`, ""},
 	} {
-		noted, refusal := surveyed(t, c.text, tabular.Options{})
-		if noted != c.noted || !strings.Contains(refusal, c.refusal) || (refusal == "") != (c.refusal == "") {
-			t.Errorf("%s: the notes name %q, and the error is %q; expected %q and %q", c.text, noted, refusal, c.noted, c.refusal)
+		refusal := surveyed(t, c.text, tabular.Options{})
+		if !strings.Contains(refusal, c.refusal) || (refusal == "") != (c.refusal == "") {
+			t.Errorf("%s: the error is %q, expected %q", c.text, refusal, c.refusal)
 		}
 		for _, m := range advice.FindAllStringSubmatch(refusal, -1) {
 			line, _ := strconv.Atoi(m[2])
@@ -95,10 +96,13 @@ func TestTotals(t *testing.T) {
 			if m[1] == "start" {
 				o = tabular.Options{FirstLine: line}
 			}
-			if noted, refusal := surveyed(t, c.text, o); refusal != "" || (noted != "") != (m[1] == "load all") {
-				t.Errorf("%s: after %q, the notes name %q, and the error is %q", c.text, m[0], noted, refusal)
+			if refusal := surveyed(t, c.text, o); refusal != "" {
+				t.Errorf("%s: after %q, the error is %q", c.text, m[0], refusal)
 			}
 		}
+	}
+	if refusal := surveyed(t, header+rows+"Account total,,352.75|End of report", tabular.Options{LastLine: 5}); !strings.Contains(refusal, stop+"4") {
+		t.Errorf("a total above a footer that is cut off: the error is %q", refusal)
 	}
 }
 
@@ -139,22 +143,23 @@ func randomExport(r *rand.Rand) (text, total string) {
 func TestTotalsInGeneratedFiles(t *testing.T) {
 	tally.FromCI(t)
 	files, r := tally.Cases(1000, 1000, 50000), rand.New(rand.NewPCG(tally.Seed(1), 2))
-	falseNotes, missed := 0, map[string]int{}
+	doubted, missed := 0, map[string]int{}
 	for range files {
 		text, total := randomExport(r)
-		if noted, refusal := surveyed(t, text, tabular.Options{}); refusal != "" {
-			t.Errorf("%.300s: %s", text, refusal)
-		} else if noted != "" {
-			falseNotes++
+		if refusal := surveyed(t, text, tabular.Options{}); refusal != "" {
+			// Without an id or a date, a row whose figures happen to add up cannot be told from a total.
+			if doubted++; strings.HasPrefix(text, "payee,id") || strings.HasPrefix(text, "payee,day") {
+				t.Errorf("%.300s: %s", text, refusal)
+			}
 		}
-		for _, label := range []string{"Account Total", "Everything"} {
-			if noted, refusal := surveyed(t, text+strings.Replace(total, "LABEL", label, 1), tabular.Options{}); noted+refusal == "" {
+		for _, label := range []string{"Account Total", "Fruit"} {
+			if surveyed(t, text+strings.Replace(total, "LABEL", label, 1), tabular.Options{}) == "" {
 				missed[label]++
 			}
 		}
 	}
-	t.Logf("of %d files, %d get a false note; missed totals: %v", files, falseNotes, missed)
-	if falseNotes > files/100 || missed["Account Total"] > 0 || missed["Everything"] > files/10 {
+	t.Logf("of %d files, %d are doubted without a total; missed totals: %v", files, doubted, missed)
+	if doubted > files/100 || missed["Account Total"] > 0 || missed["Fruit"] > files/10 {
 		t.Error("too many rows are misjudged")
 	}
 }

@@ -2,15 +2,15 @@ package tabular
 
 import (
 	"bufio"
-	"bytes"
+	"cmp"
 	"io"
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
-
-	"graven/textfile"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // otherFormats are the first bytes of files that are not text, with advice.
@@ -22,16 +22,13 @@ var otherFormats = [][2]string{
 	{"PGCOPY\n\xff", "the file is in the binary format of COPY; load it with: graven sql 'COPY table FROM STDIN (FORMAT binary)'"},
 }
 
-// text decodes the file's bytes.
+// text decodes the file's bytes as their byte order mark says, or else as the options do.
 func (f *File) text(raw io.Reader) io.Reader {
-	if f.encoding != nil {
-		raw = f.encoding.NewDecoder().Reader(raw)
-	}
-	return textfile.NewReader(raw)
+	return transform.NewReader(raw, unicode.BOMOverride(cmp.Or(f.encoding, encoding.Nop).NewDecoder()))
 }
 
-// findEncoding settles the encoding, and checks that all of the file is valid in it.
-func (f *File) findEncoding() error {
+// checkEncoding checks that all of the file is text in its encoding.
+func (f *File) checkEncoding() error {
 	head := make([]byte, 8)
 	n, _ := f.data.ReadAt(head, 0) // an error comes again below
 	start := string(head[:n])
@@ -40,7 +37,6 @@ func (f *File) findEncoding() error {
 			return Errorf(0, "", "%s", other[1])
 		}
 	}
-	declared := f.opts.Encoding != "" || strings.HasPrefix(start, "\uFEFF")
 	if f.opts.Encoding != "" {
 		e, err := htmlindex.Get(strings.Replace(strings.ToLower(f.opts.Encoding), "win1", "windows-1", 1))
 		if err != nil {
@@ -49,71 +45,25 @@ func (f *File) findEncoding() error {
 		if name, _ := htmlindex.Name(e); name != "utf-8" {
 			f.encoding = e
 		}
-	} else if strings.HasPrefix(start, "\xff\xfe") || strings.HasPrefix(start, "\xfe\xff") {
-		f.note("encoding UTF-16, from the byte order mark (--encoding)")
 	}
-	found, err := f.survey()
-	switch {
-	case err != nil || found.badLine == 0:
-		return err
-	case declared:
-		return Errorf(found.badLine, "", "the text is not valid in the file's encoding; set the right one with --encoding")
-	case found.multibyte:
-		return Errorf(found.badLine, "", "the text is not UTF-8, although other text in the file is; correct this line, or set --encoding")
-	case found.foreign:
-		return Errorf(found.badLine, "", "the text is neither UTF-8 nor Western European; set --encoding, for example to windows-1251, shift_jis or gbk")
-	}
-	f.encoding = charmap.Windows1252
-	f.note("encoding Windows-1252, because line %d is not UTF-8; its first such byte is read as %q (--encoding)", found.badLine, string(charmap.Windows1252.DecodeByte(found.bad)))
-	return nil
-}
-
-// findings are what the bytes of a file say about its encoding.
-type findings struct {
-	badLine   int  // of the first invalid byte; 0: there is none
-	bad       byte // that byte
-	multibyte bool // there are valid UTF-8 characters beyond ASCII
-	foreign   bool // there are bytes that Windows-1252 lacks, or words with no ASCII letter
-}
-
-func (f *File) survey() (found findings, err error) {
+	// A decoder writes U+FFFD for what it cannot read. In UTF-8, which passes unchanged, that is an ordinary character.
+	decoded := f.encoding != nil || strings.HasPrefix(start, "\xff\xfe") || strings.HasPrefix(start, "\xfe\xff")
 	in := bufio.NewReaderSize(f.text(f.raw()), 64<<10)
-	line, run, last := 1, 0, byte(0)
-	for {
-		block, err := in.Peek(in.Size())
-		if err != nil && !isEOF(err) {
-			return found, err
+	for line, last := 1, rune(0); ; {
+		r, size, err := in.ReadRune()
+		switch {
+		case isEOF(err):
+			return nil
+		case err != nil:
+			return err
+		case r == utf8.RuneError && decoded:
+			return Errorf(line, "", "the text is not valid in the file's encoding; correct it, or set the right one with --encoding")
+		case r == utf8.RuneError && size == 1, r == 0 && line == 1:
+			return Errorf(line, "", "the text is not UTF-8; name its encoding with --encoding, such as windows-1252 (Western Europe), "+
+				"windows-1250 (Central Europe), windows-1254 (Turkey), windows-1251, shift_jis or utf-16le")
+		case r == '\r', r == '\n' && last != '\r':
+			line++
 		}
-		end := len(block)
-		if err == nil {
-			end -= utf8.UTFMax // a character may continue in the next block
-		}
-		i := 0
-		for size := 1; i < end; i, size = i+size, 1 {
-			c := block[i]
-			if c == '\r' || c == '\n' && last != '\r' {
-				line++
-			}
-			if last = c; c < utf8.RuneSelf {
-				run = 0
-				continue
-			}
-			var r rune
-			r, size = utf8.DecodeRune(block[i:])
-			// A decoder writes U+FFFD for what it cannot read.
-			if r != utf8.RuneError || size > 1 && f.encoding == nil {
-				found.multibyte = true
-				continue
-			}
-			if found.badLine == 0 {
-				found.badLine, found.bad = line, c
-			}
-			run++
-			found.foreign = found.foreign || run > 3 || bytes.IndexByte([]byte("\x81\x8d\x8f\x90\x9d"), c) >= 0
-		}
-		if err != nil {
-			return found, nil
-		}
-		_, _ = in.Discard(i)
+		last = r
 	}
 }

@@ -35,8 +35,9 @@ func (f *File) object(number int, line string) (Row, error) {
 		value, rest = cutValue(strings.TrimLeft(rest, " \t:"))
 		place, known := f.keys[key.Text]
 		if !known {
-			if place = len(f.Header); place == maxColumns {
-				return row, Errorf(number, key.Text, "the file has more than %d different keys", maxColumns)
+			place = len(f.Header)
+			if err := f.checkWidth(number, place+1); err != nil {
+				return row, err
 			}
 			name := strings.Clone(key.Text)
 			f.keys[name], f.Header = place, append(f.Header, name)

@@ -75,7 +75,7 @@ func (f *File) findLayout(head string) (err error) {
 	}
 	if o.NoHeader {
 		f.Header = make([]string, max(len(s.rows[0].Cells), s.columns))
-		return nil
+		return f.checkWidth(s.rows[0].Line, width(s.rows[0]))
 	}
 	s = f.withPadding(head, s)
 	at, err := f.findHeader(s)
@@ -83,7 +83,7 @@ func (f *File) findLayout(head string) (err error) {
 		return err
 	}
 	header := s.rows[at]
-	f.above = s.ends[at]
+	f.titled, f.above = at > 0 || f.above > 0 || o.HeaderLine > 1, s.ends[at]
 	if f.padded = width(header) > 1 && isPadded(header); f.padded {
 		f.note("a space follows each delimiter, and is not part of the value")
 		padded := f.split(head, f.Delimiter, header.Line-1)
@@ -91,19 +91,16 @@ func (f *File) findLayout(head string) (err error) {
 			header = padded.rows[0]
 		}
 	}
-	for _, c := range header.Cells {
+	for i, c := range header.Cells {
 		f.Header = append(f.Header, strings.TrimSpace(c.Text))
-	}
-	if f.above > header.Line && o.Quote == "" {
-		f.note("quotes join lines %d to %d into the header; %s", header.Line, f.above, quoteAdvice)
-	}
-	if s.misquoted > 0 && s.misquoted < header.Line {
-		f.note("line %d has a misplaced quote, and is skipped; %s", s.misquoted, quoteAdvice)
+		if name := folded(c.Text); name != "" {
+			f.keys[name] = i
+		}
 	}
 	if o.HeaderLine == 0 && at > 0 {
 		f.note("the header is on line %d; the lines above it are skipped (--header-line)", header.Line)
 	}
-	return nil
+	return f.checkWidth(header.Line, filled(header))
 }
 
 // withPadding splits a sample again if its rows are wider than the first only because spaces hide their quotes.
@@ -215,7 +212,7 @@ func (f *File) findHeader(s *sample) (int, error) {
 	case f.opts.HeaderLine > 0:
 		return 0, nil
 	case s.known > 0:
-		return s.knownAt, nil
+		return s.knownAt, s.checkTitle(s.knownAt)
 	}
 	used := 0
 	for _, row := range s.rows {
@@ -242,18 +239,23 @@ func (f *File) findHeader(s *sample) (int, error) {
 	if !gap && (at+1 == len(s.rows) || valueIn(s.rows[at+1]) == "") {
 		return 0, Errorf(header.Line, "", "this line or one above it could be the header; name the right one with --header-line; %s", logAdvice)
 	}
-	return at, f.judgeHeader(s, at)
+	return at, cmp.Or(s.checkTitle(at), f.checkHeader(s, at))
 }
 
 // valueIn returns the first cell of a row that is a number or a date, or "".
 func valueIn(row Row) string {
 	for _, c := range row.Cells {
-		text := strings.TrimSpace(c.Text)
-		point, _ := spelling.Number(text, spelling.Point)
-		comma, _ := spelling.Number(text, spelling.Comma)
-		if dates, _ := spelling.Dates(text, 2000); (point+comma != "" || dates != [3]string{}) && strings.ContainsAny(text, "0123456789") {
+		if text := strings.TrimSpace(c.Text); isValue(text) {
 			return text
 		}
 	}
 	return ""
+}
+
+// isValue reports whether text is a number or a date. Percentages also name columns.
+func isValue(text string) bool {
+	point, _ := spelling.Number(text, spelling.Point)
+	comma, _ := spelling.Number(text, spelling.Comma)
+	dates, _ := spelling.Dates(text, 2000)
+	return (point+comma != "" || dates != [3]string{}) && strings.ContainsAny(text, "0123456789") && !strings.Contains(text, "%")
 }

@@ -1,7 +1,6 @@
 package tabular
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -11,29 +10,18 @@ import (
 
 const quoteAdvice = "if quotes are ditto or inch marks in this file, set --quote none"
 
-// record reads the next record. Unless the quote was chosen, it refuses a record in which ditto marks almost certainly join
-// rows, and notes others that have several lines.
+// record reads the next record. Unless the quote was chosen, it refuses a record in which ditto marks may join rows.
 func (r *Rows) record() (Row, error) {
 	row, err := r.lines.record()
-	r.quotes = r.quotes || slices.ContainsFunc(row.Cells, func(c Cell) bool {
-		return c.Kind == Quoted && (strings.Contains(c.Text, `"`) || !r.file.betweenMarks(c.Text))
-	})
-	if err != nil || r.lines.line == row.Line || r.file.opts.Quote != "" {
+	r.doubled = r.doubled || slices.ContainsFunc(row.Cells, func(c Cell) bool { return c.Kind == Quoted && strings.Contains(c.Text, `"`) })
+	if err != nil || r.doubled || r.lines.line == row.Line || r.file.opts.Quote != "" {
 		return row, err
 	}
-	joined := fmt.Sprintf("quotes join lines %d to %d into one row", row.Line, r.lines.line)
-	if r.Joined == "" {
-		r.Joined = joined + "; " + quoteAdvice
-	}
 	for i, c := range row.Cells {
-		if !r.file.spansRows(c.Text, i, len(row.Cells)) {
-			continue
+		if r.file.betweenMarks(c.Text) && r.file.spansRows(c.Text, i, len(row.Cells)) {
+			return row, Errorf(row.Line, "", `quotes join lines %d to %d into one row, although each is a complete row; %s, or else --quote '"'`,
+				row.Line, r.lines.line, quoteAdvice)
 		}
-		const complete = ", although each is a complete row; " + quoteAdvice
-		if !r.quotes && r.file.betweenDittos(c.Text, row.Cells[:i]) {
-			return row, Errorf(row.Line, "", `%s, or else --quote '"'`, joined+complete)
-		}
-		r.Joined = joined + complete
 	}
 	return row, nil
 }
@@ -55,22 +43,7 @@ func (f *File) spansRows(text string, column, columns int) bool {
 			return false
 		}
 	}
-	return len(lines) > 1 && (columns > 1 || f.betweenMarks(text))
-}
-
-// betweenDittos reports whether a value is almost certainly the text between two ditto marks: each quote would be a value
-// of its own, in rows with at least three columns. Real text can be indented, or end with a comma or a line break.
-// The last of those rows must have numbers and dates where the cells before the value have them.
-func (f *File) betweenDittos(text string, before []Cell) bool {
-	lines := strings.Split(strings.ReplaceAll(strings.Trim(text, " "), "\r", "\n"), "\n")
-	first, last, delimiter := lines[0], lines[len(lines)-1], string(f.Delimiter)
-	for i, below := range strings.Split(last, delimiter) {
-		if i < len(before) && valueIn(Row{Cells: before[i : i+1]}) != "" && valueIn(Row{Cells: []Cell{{Text: below}}}) == "" {
-			return false
-		}
-	}
-	return (first == "" || strings.HasPrefix(first, delimiter)) && (last == "" || strings.HasSuffix(last, delimiter)) &&
-		strings.Trim(first+last, " "+delimiter) != "" && strings.Count(first+last, delimiter) > 1
+	return len(lines) > 1
 }
 
 // betweenMarks reports whether the quote before a value could be a ditto mark, and the one after it a ditto or inch mark.

@@ -1,6 +1,6 @@
 // Package tabular reads the rows of CSV, TSV and JSON Lines files as spreadsheets and people save them.
 //
-// [Open] finds the encoding, the format, the delimiter and the header, and lists what it has found in
+// [Open] finds the format, the delimiter and the header, and lists what it has found in
 // [File.Notes]. Each finding has an option that replaces it. If the file does not settle a question,
 // the error names the flag of graven load that does. The package does not interpret values.
 //
@@ -29,6 +29,9 @@ import (
 // maxRow limits the bytes of one row.
 const maxRow = 64 << 20
 
+// tableColumns is the most columns that an SQL table has.
+const tableColumns = 1600
+
 // Options replace what [Open] would detect. The zero value detects everything.
 type Options struct {
 	Format    string // csv, tsv or jsonl
@@ -41,6 +44,9 @@ type Options struct {
 	NoHeader   bool
 	// FirstLine and LastLine limit the rows to those that start on these lines; 0: no limit.
 	FirstLine, LastLine int
+
+	Columns []string // names for the file's columns, in place of its header
+	Ignore  []string // columns of the file that the caller leaves out
 
 	// Known reports whether a name is that of a column which the caller expects; nil: none is expected.
 	Known func(name string) bool
@@ -115,11 +121,12 @@ type File struct {
 
 	data     *io.SectionReader
 	opts     Options
-	encoding encoding.Encoding // nil: UTF-8, or UTF-16 with a byte order mark
+	encoding encoding.Encoding // of the options; nil: UTF-8
 	quote    byte              // 0: none
 	padded   bool              // a space follows each delimiter
 	above    int               // the last line that is not data
-	keys     map[string]int    // of JSON: places in Header
+	titled   bool              // text precedes the header
+	keys     map[string]int    // places in Header: by key in JSON, and otherwise by [folded] name
 }
 
 // looksLikeJSON matches an object, also after comment lines, which are then reported as errors.
@@ -128,7 +135,7 @@ var looksLikeJSON = regexp.MustCompile(`^(?:(?://|#|/\*)[^\r\n]*\s+)*\{\s*["}]`)
 // Open examines a file.
 func Open(data *io.SectionReader, o Options) (*File, error) {
 	f := &File{data: data, opts: o, keys: map[string]int{}}
-	if err := f.findEncoding(); err != nil {
+	if err := f.checkEncoding(); err != nil {
 		return nil, err
 	}
 	head, err := io.ReadAll(io.LimitReader(f.text(f.raw()), sampleBytes))
@@ -164,14 +171,15 @@ func (f *File) raw() io.Reader { return io.NewSectionReader(f.data, 0, f.data.Si
 
 // Rows reads a file from its first row to its last.
 type Rows struct {
-	Skipped int    // empty rows so far
-	Joined  string // a note about a row of several lines; empty: there was none
+	Skipped int  // empty rows so far
+	Headers int  // repetitions of the header so far
+	Cut     bool // the rows have ended at [Options.LastLine], and text follows
 
-	file   *File
-	source *tally
-	lines  *splitter
-	quotes bool // a value has shown that its writer uses quotes, so it would have doubled a ditto mark
-	begun  bool // a row has fitted the header
+	file    *File
+	source  *tally
+	lines   *splitter
+	doubled bool // a value has a doubled quote, so its writer would have doubled a ditto mark
+	begun   bool // a row has fitted the header
 }
 
 // tally counts and checksums what is read.
@@ -206,6 +214,7 @@ func (r *Rows) Next() (Row, error) {
 	f := r.file
 	for {
 		if last := f.opts.LastLine; last > 0 && r.lines.line >= last {
+			r.Cut = r.textFollows()
 			return Row{}, io.EOF
 		}
 		if skipped := r.lines.line < max(f.above, f.opts.FirstLine-1); skipped || f.JSON {
@@ -228,11 +237,36 @@ func (r *Rows) Next() (Row, error) {
 		if err != nil {
 			return row, err
 		}
+		if repeats, err := f.repeatsHeader(row); err != nil {
+			return row, err
+		} else if repeats {
+			r.Headers++
+			continue
+		}
 		if filled(row) > 0 || len(f.Header) == 1 && row.Cells[0].Kind == Quoted {
 			return row, r.fit(&row)
 		}
 		r.Skipped++
 	}
+}
+
+// textFollows reads on until it finds a line that is not an empty row.
+func (r *Rows) textFollows() bool {
+	for {
+		line, err := r.lines.wholeLine()
+		if err != nil || strings.Trim(line, " \t"+string(r.file.Delimiter)) != "" {
+			return !isEOF(err)
+		}
+	}
+}
+
+// checkWidth refuses more names than a table can take, before rows of that width are read.
+func (f *File) checkWidth(line, names int) error {
+	if names > tableColumns+len(f.opts.Ignore) {
+		return Errorf(line, "", "the file has more than %d columns or keys, which is the most that a table can have; "+
+			"split the file, or nest the keys in one object", tableColumns)
+	}
+	return nil
 }
 
 // fit checks that a row has the columns of the header. Empty cells without a name may be added or missing.
