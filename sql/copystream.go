@@ -50,12 +50,9 @@ func (c *CopyIn) Load(ctx context.Context, data io.Reader, control CopyControl) 
 			}
 		}
 	}()
-	ignored := false
 	for last := false; !last; {
 		var batch []copyRow
-		if batch, last = c.readBatch(reader); last && (len(batch) == 0 || batch[len(batch)-1].Err == nil) {
-			ignored, _ = reader.Discard() // its error is source.err
-		}
+		batch, last = c.readBatch(reader)
 		if err := wait(); err != nil {
 			return "", err
 		}
@@ -73,9 +70,6 @@ func (c *CopyIn) Load(ctx context.Context, data io.Reader, control CopyControl) 
 	}
 	if err := wait(); err != nil {
 		return "", err
-	}
-	if ignored {
-		s.tell("NOTICE", sqlstate.New(sqlstate.Success, `the data after the end marker \. was ignored`))
 	}
 	return c.tag(), nil
 }

@@ -111,7 +111,7 @@ func TestCopyFormats(t *testing.T) {
 		want        [][]any
 	}{
 		{"", "a\\tb\t\\N\n\\x41\\102\\q\t\\\\N\n", [][]any{{"a\tb", nil}, {"ABq", `\N`}}},
-		{"", "a\tb\\\nc\n\\.\nwhat is behind it", [][]any{{"a", "b\nc"}}},
+		{"", "a\tb\\\nc\n\\.\n \n", [][]any{{"a", "b\nc"}}},
 		{"(DELIMITER '|', NULL '-', HEADER)", "t|u\na\\|b|-\n", [][]any{{"a|b", nil}}},
 		{"(FORMAT csv)", "\"\",\n\"a,\"\"b\",\"line\nline\"\n \"x\" ,\\.\n", [][]any{{"", nil}, {`a,"b`, "line\nline"}, {" x ", `\.`}}},
 		{"(FORMAT csv, DELIMITER ';', NULL 'x', HEADER true, FREEZE false)", "t;u\nx;\"x\"\n;a,b", [][]any{{nil, "x"}, {"", "a,b"}}},
@@ -141,7 +141,7 @@ func TestCopyFormats(t *testing.T) {
 	if _, err := c.PgConn().CopyTo(t.Context(), &out, "COPY (SELECT 1 AS a, 'x' AS b, NULL AS c) TO STDOUT (FORMAT csv, FORCE_QUOTE (b, c), HEADER)"); err != nil || out.String() != "a,b,c\n1,\"x\",\n" {
 		t.Errorf("%q, %v", out.String(), err)
 	}
-	for _, test := range [][2]string{{"(FORMAT csv)", "\"a,b\n"}, {"", "a\tb\\"}, {"(FORMAT csv)", "a,b\nc,d\r\n"}, {"", "a\n"}, {"", "a\tb\tc\n"}, {"(HEADER match)", "t\tx\na\tb\n"}} {
+	for _, test := range [][2]string{{"(FORMAT csv)", "\"a,b\n"}, {"", "a\tb\\"}, {"", "a\tb\\.\nc\td\n"}, {"(FORMAT csv)", "a,b\n\\.\nc,d\n"}, {"(FORMAT csv)", "a,b\nc,d\r\n"}, {"", "a\n"}, {"", "a\tb\tc\n"}, {"(HEADER match)", "t\tx\na\tb\n"}} {
 		if _, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(test[1]), "COPY a FROM STDIN "+test[0]); codeOf(err) != sqlstate.BadCopy {
 			t.Errorf("%s %q: %v", test[0], test[1], err)
 		}

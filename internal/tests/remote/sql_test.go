@@ -44,7 +44,7 @@ func sameAsLocally(remote user) {
 		{"sql -o csv", "CREATE SEQUENCE q START 3; INSERT INTO t VALUES (nextval('q'), '-1') RETURNING *, -id, ARRAY[1.50], NULL::bool, ''; SELECT lastval()", 0, 2},
 		{"sql -o json", "BEGIN; TABLE t; UPDATE t SET s = 'a'; SAVEPOINT p; DELETE FROM t; ROLLBACK TO p; TABLE t; COMMIT; TABLE t", 0, 1},
 		{"sql", "BEGIN; DELETE FROM t WHERE id = 2;\nINSERT INTO t VALUES (1); COMMIT", 7, 0},
-		{"sql", "BEGIN; DELETE FROM t", 0, 0},
+		{"sql", "BEGIN; DELETE FROM t", 2, 0},
 		{"sql", "DELETE FROM t; SELEC", 2, 0},
 		{"sql", "BEGIN; DELETE FROM t WHERE false; SET timezone = 'Asia/Tokyo'; COMMIT; BEGIN; SET timezone = 'UTC'; ROLLBACK; SELECT '2020-01-01Z'::timestamptz", 0, 0},
 		{"sql", "SELECT set_config('search_path', '', false); DELETE FROM t", 7, 0},

@@ -11,8 +11,8 @@
 // A [Reader] holds one row at a time, of at most [MaxRow] bytes. The package knows nothing about
 // types: a value is text in UTF-8, or in the binary format the bytes of its type.
 //
-// Two inputs that PostgreSQL accepts are refused here, because they only arise when data is cut
-// off: text that ends in a lone backslash, and binary data that ends inside a row's count of values.
+// Three inputs that PostgreSQL accepts are refused here, because rows would be lost: text that ends in a
+// lone backslash, binary data that ends inside a row's count of values, and data after the line \. in text.
 //
 //	rows := copyfmt.NewReader(file, copyfmt.Options{CSV: true, Delimiter: ',', Quote: '"', Escape: '"', Columns: names})
 //	for {

@@ -2,6 +2,7 @@ package copyfmt
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
 
@@ -36,7 +37,7 @@ type Reader struct {
 	buf     []byte
 }
 
-// NewReader returns a reader of the data in r. It may read past the end marker.
+// NewReader returns a reader of the data in r.
 func NewReader(r io.Reader, o Options) *Reader {
 	reader := &Reader{in: bufio.NewReaderSize(r, 64<<10), opts: o}
 	for _, c := range []byte{'\n', '\r', '\\', o.Quote, o.Escape} {
@@ -69,7 +70,7 @@ func (r *Reader) Read() (Row, error) {
 		return row, err
 	}
 	if r.ended && row.Text == "" {
-		return row, io.EOF
+		return row, cmp.Or(r.checkRest(), io.EOF)
 	}
 	if len(r.opts.Columns) == 0 && row.Text == "" {
 		return row, nil
@@ -91,16 +92,19 @@ func (r *Reader) Read() (Row, error) {
 	return row, nil
 }
 
-// Discard reads what follows the end of the data, and reports whether any of it is not white space.
-func (r *Reader) Discard() (ignored bool, err error) {
+// checkRest reads what follows the end of the data, which must be white space.
+func (r *Reader) checkRest() error {
 	for {
 		c, err := r.in.ReadByte()
 		if errors.Is(err, io.EOF) {
-			return ignored, nil
+			return nil
 		} else if err != nil {
-			return ignored, err
+			return err
+		} else if c > ' ' {
+			err := badData(`data follows the end-of-copy marker \.`)
+			err.Hint = `Remove the marker. If it is a value, write it as "\." in CSV, or as \\. in the text format.`
+			return err
 		}
-		ignored = ignored || c > ' '
 	}
 }
 

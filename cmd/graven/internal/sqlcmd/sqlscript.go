@@ -71,7 +71,7 @@ func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSourc
 			}
 		}
 		if want != onlyReads && s.inTransaction() {
-			a.Talk("note: the statements end inside a transaction, so its changes were rolled back; add COMMIT to keep them")
+			return cli.Usage("the statements end inside a transaction, so its changes were rolled back; end it with COMMIT or ROLLBACK")
 		}
 		return nil
 	})

@@ -55,7 +55,9 @@ func (r *rows) next() error {
 		return &Error{s.line, errors.New("the script ends in the rows of a COPY, so the dump is incomplete; run pg_dump again")}
 	case r.ended && !r.filled:
 		return &Error{r.copyLine, errors.New(`no rows follow COPY FROM STDIN; put them on the next lines and end them with \., or name a file with \copy`)}
-	case r.ended || r.midLine:
+	case r.ended:
+		return &Error{s.line, errors.New(`the script ends in the rows of a COPY, so it may be incomplete; if no row is missing, end them with a line \.`)}
+	case r.midLine:
 		return nil
 	}
 	return err
