@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/format/csvcell"
 	"graven/sql/proven"
 )
 
@@ -15,7 +16,7 @@ type Table struct {
 	Number  int64
 	earlier []int64  // the numbers that it had before
 	columns []string // their names
-	kinds   []cellKind
+	kinds   []csvcell.Kind
 	primary []string // the names of the primary key's columns
 	def     proven.Definition
 }
@@ -47,7 +48,7 @@ func readTable(doc []byte) (*Table, error) {
 	names := map[uint64]string{}
 	for _, c := range columns {
 		t.columns, names[c.Column] = append(t.columns, c.Name), c.Name
-		t.kinds = append(t.kinds, kindOfColumn(c.Type))
+		t.kinds = append(t.kinds, csvcell.OfColumn(c.Type))
 	}
 	for _, number := range primary {
 		t.primary = append(t.primary, names[number])
@@ -66,17 +67,17 @@ func (t *Table) Header(version int) []byte {
 	for i := range names {
 		names[i] = &t.columns[i]
 	}
-	return csvLine(names, func(int) cellKind { return textIn(version) })
+	return csvLine(names, func(int) csvcell.Kind { return textIn(version) })
 }
 
 // Line returns the line of that file for a row's document.
 func (t *Table) Line(version int, doc []byte) ([]byte, error) {
 	values, err := t.def.Row(doc)
-	return csvLine(values, func(column int) cellKind {
+	return csvLine(values, func(column int) csvcell.Kind {
 		if version > 3 {
 			return t.kinds[column]
 		}
-		return typedCell
+		return csvcell.Typed
 	}), err
 }
 
@@ -89,20 +90,20 @@ func (t *Table) IsMisspelled() bool {
 func (t *Table) IsMisread(doc []byte) bool {
 	values, _ := t.def.Row(doc)
 	for i, v := range values {
-		if v != nil && t.kinds[i].isMisread(*v) {
+		if v != nil && t.kinds[i].IsMisread(*v) {
 			return true
 		}
 	}
 	return false
 }
 
-func csvLine(values []*string, kindOf func(column int) cellKind) (line []byte) {
+func csvLine(values []*string, kindOf func(column int) csvcell.Kind) (line []byte) {
 	for i, v := range values {
 		if i > 0 {
 			line = append(line, ',')
 		}
 		if v != nil {
-			line = kindOf(i).appendCell(line, *v)
+			line = kindOf(i).Append(line, *v)
 		}
 	}
 	return append(line, '\n')

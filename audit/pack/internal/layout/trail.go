@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"graven/audit/pack"
+	"graven/internal/format/csvcell"
 	"graven/record"
 )
 
@@ -191,10 +192,10 @@ func (e *Entry) AppendLines(csv, jsonl []byte, width int) ([]byte, []byte) {
 			jsonl = append(jsonl, ',')
 		}
 		plain := c.bare || isPlain(c.text)
-		if i < width && (c.bare || plain && kind == typedCell) {
+		if i < width && (c.bare || plain && kind == csvcell.Typed) {
 			csv = append(csv, c.text...)
 		} else if i < width {
-			csv = kind.appendCell(csv, c.text)
+			csv = kind.Append(csv, c.text)
 		}
 		jsonl = append(append(append(jsonl, '"'), columns[i]...), `":`...)
 		switch {

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
+
+	"graven/internal/format/csvcell"
 )
 
 // CSVAnnotation marks a command that prints a listing, so that it accepts -o csv.
@@ -69,50 +72,40 @@ func (l *Listing) Row(cells ...any) error {
 	for i, cell := range cells {
 		fields[i] = l.field(cell)
 	}
-	line := strings.Join(fields, ",")
-	if line == "" {
-		line = `""` // many readers skip an empty line
-	}
-	_, err := io.WriteString(l.App.Out, line+"\r\n")
+	_, err := io.WriteString(l.App.Out, strings.Join(fields, ",")+"\r\n")
 	return err
 }
 
-// csvNumber is a cell that a spreadsheet is to read as a number, so that its minus sign is not escaped.
-type csvNumber string
-
-// field encodes one cell. A *string is a value of SQL: as in PostgreSQL's CSV, NULL is an empty field
-// and the empty string is "". Package encoding/csv cannot make that distinction, and it changes the
-// line endings inside a field.
-func (l *Listing) field(cell any) string {
-	var text string
-	quoted := false
-	switch v := cell.(type) {
-	case nil:
-	case csvNumber:
-		return string(v)
-	case *string:
-		if v != nil {
-			text, quoted = *v, *v == ""
-		}
-	default:
-		text = fmt.Sprint(v)
-	}
-	text = spreadsheetText(text)
-	if l.Terminal {
-		text = EscapeText(text, "\t\n")
-	}
-	// Spreadsheets in many locales split an unquoted field at a semicolon or tab.
-	if quoted || strings.ContainsAny(text, ",\"\r\n;\t") {
-		return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
-	}
-	return text
+// CSVCell is a cell whose kind its Go type does not show.
+type CSVCell struct {
+	Text string
+	Kind csvcell.Kind
 }
 
-// spreadsheetText puts an apostrophe before text that a spreadsheet would take for a formula. Text that
-// already looks like the result gets one too, so that removing one apostrophe restores every cell.
-func spreadsheetText(text string) string {
-	if rest := strings.TrimLeft(text, "'"); rest != "" && strings.IndexByte("=+-@\t\r", rest[0]) >= 0 {
-		return "'" + text
+// field encodes one cell as audit packages do. A *string is a value of SQL: as in PostgreSQL's CSV, NULL is an
+// empty field and the empty string is "".
+func (l *Listing) field(cell any) string {
+	var c CSVCell
+	switch v := cell.(type) {
+	case nil:
+		return ""
+	case CSVCell:
+		c = v
+	case *string:
+		if v == nil {
+			return ""
+		}
+		c = CSVCell{*v, csvcell.Text}
+	default:
+		if c = (CSVCell{fmt.Sprint(v), csvcell.Text}); c.Text == "" {
+			return ""
+		}
+		if value := reflect.ValueOf(v); value.CanInt() || value.CanUint() || value.CanFloat() || value.Kind() == reflect.Bool {
+			c.Kind = csvcell.Number
+		}
 	}
-	return text
+	if l.Terminal {
+		c.Text = EscapeText(c.Text, "\t\n")
+	}
+	return string(c.Kind.Append(nil, c.Text))
 }

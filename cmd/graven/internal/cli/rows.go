@@ -3,21 +3,22 @@ package cli
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"text/tabwriter"
+
+	"graven/internal/format/csvcell"
 )
 
 // PrintRowsCSV writes rows of a query as CSV, after the column names if they are the first. nil is NULL.
-func (a *App) PrintRowsCSV(names []string, rows [][]*string, numeric []bool, first bool) error {
+func (a *App) PrintRowsCSV(names []string, rows [][]*string, kinds []csvcell.Kind, first bool) error {
 	l := a.Listing(names...)
 	l.begun = !first
 	return a.Buffered(func() error {
 		cells := make([]any, len(names))
 		for _, row := range rows {
 			for i, v := range row {
-				if cells[i] = v; v != nil && numeric[i] && finiteNumber.MatchString(*v) {
-					cells[i] = csvNumber(*v)
+				if cells[i] = v; v != nil {
+					cells[i] = CSVCell{*v, kinds[i]}
 				}
 			}
 			if err := l.Row(cells...); err != nil {
@@ -27,9 +28,6 @@ func (a *App) PrintRowsCSV(names []string, rows [][]*string, numeric []bool, fir
 		return l.End(nil)
 	})
 }
-
-// finiteNumber is checked because the values can come from a server that is not trusted.
-var finiteNumber = regexp.MustCompile(`^-?\d+(\.\d+)?(e[-+]\d+)?$`)
 
 // PrintRows writes rows under their names, each on one line. nil is NULL; the text NULL stands in quotation marks, and
 // so does that which has some already.

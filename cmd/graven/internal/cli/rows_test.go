@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/csvcell"
 	"graven/sql/proven"
 )
 
@@ -15,12 +16,18 @@ func TestCSVCells(t *testing.T) {
 	for _, text := range []string{"plain", "", "=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", "'=1", "'a", "a;=1", "a,\"b\"\r\nc\n"} {
 		rows = append(rows, []*string{&text, nil})
 	}
-	if err := a.PrintRowsCSV([]string{"=name", "null"}, rows, []bool{false, false}, true); err != nil {
+	if err := a.PrintRowsCSV([]string{"=name", "null"}, rows, []csvcell.Kind{csvcell.Text, csvcell.Text}, true); err != nil {
 		t.Fatal(err)
 	}
 	wantText(t, out.String(), strings.Join([]string{
-		"'=name,null", "plain,", `"",`, "'=1+1,", "'+1,", "'-1,", "'@SUM(A1),", "\"'\t=1\",", "\"'\r=1\",", "''=1,", "'a,", `"a;=1",`, "\"a,\"\"b\"\"\r\nc\n\",", "",
+		"'=name,null", "plain,", `"",`, "'=1+1,", "'+1,", "'-1,", "'@SUM(A1),", "\"'\t=1\",", "\"'\r=1\",", "''=1,", "''a,", `"a;=1",`, "\"a,\"\"b\"\"\r\nc\n\",", "",
 	}, "\r\n"))
+
+	out.Reset()
+	if err := a.Listing("a", "b", "c", "d", "e", "f").Row(-4.5, "007", 7, true, CSVCell{"=1", csvcell.Number}, CSVCell{"2021-03-04", csvcell.Typed}); err != nil {
+		t.Fatal(err)
+	}
+	wantText(t, out.String(), "a,b,c,d,e,f\r\n-4.5,'007,7,true,'=1,2021-03-04\r\n")
 
 	out.Reset()
 	l := a.Listing("only")
@@ -28,7 +35,7 @@ func TestCSVCells(t *testing.T) {
 	if l.Row(nil) != nil || l.Row("\x1b[2J\r") != nil {
 		t.Fatal("writing failed")
 	}
-	wantText(t, out.String(), "only\r\n\"\"\r\n\\x1b[2J\\r\r\n")
+	wantText(t, out.String(), "only\r\n\r\n\\x1b[2J\\r\r\n")
 }
 
 // TestForgedRowsExit: rows that are not proven are a failed verification, for scripts too.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/csvcell"
 	"graven/internal/service/eventlog/eventsearch"
 	"graven/record"
 	"graven/record/events"
@@ -187,7 +188,11 @@ func (p *printer) printFields(m *eventsearch.Match) error {
 	if p.app.CSV() {
 		cells := make([]any, len(p.fields))
 		for i, field := range p.fields {
-			cells[i] = joinValues(m.ValuesSeq(p.spelling(m, field)))
+			name := p.spelling(m, field)
+			text := joinValues(m.ValuesSeq(name))
+			if cells[i] = text; text != "" && text == string(m.JSON(name)) { // neither a string nor a list
+				cells[i] = cli.CSVCell{Text: text, Kind: csvcell.Number}
+			}
 		}
 		return p.listing.Row(cells...)
 	}

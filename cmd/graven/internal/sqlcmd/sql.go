@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/csvcell"
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -68,16 +69,16 @@ const (
 
 // result collects the rows of a statement, and prints full blocks.
 type result struct {
-	a       *cli.App
-	names   []string
-	numeric []bool
-	rows    [][]*string
-	size    int
-	begun   bool // a block has been printed
+	a     *cli.App
+	names []string
+	kinds []csvcell.Kind
+	rows  [][]*string
+	size  int
+	begun bool // a block has been printed
 }
 
 func (r *result) column(name string, t types.Type) {
-	r.names, r.numeric = append(r.names, name), append(r.numeric, t.IsNumber())
+	r.names, r.kinds = append(r.names, name), append(r.kinds, csvcell.OfColumn(t.String()))
 }
 
 func (r *result) add(row []*string) error {
@@ -85,7 +86,7 @@ func (r *result) add(row []*string) error {
 		return nil
 	}
 	if len(r.rows) == ResultRows || r.size >= resultBytes {
-		if err := printResult(r.a, r.names, r.rows, r.numeric, !r.begun, false); err != nil {
+		if err := printResult(r.a, r.names, r.rows, r.kinds, !r.begun, false); err != nil {
 			return err
 		}
 		r.rows, r.size, r.begun = r.rows[:0], 0, true
@@ -108,7 +109,7 @@ func (r *result) end(tag string, err error) error {
 		r.a.Talk("%s", tag)
 		return nil
 	}
-	return printResult(r.a, r.names, r.rows, r.numeric, !r.begun, true)
+	return printResult(r.a, r.names, r.rows, r.kinds, !r.begun, true)
 }
 
 // oneStatement runs a statement and prints its rows.
@@ -138,10 +139,10 @@ func oneStatement(ctx context.Context, a *cli.App, s *sqlSession, st sql.Stateme
 
 // printResult prints a block of rows: a table, CSV, or with --output json an object each. One value alone is
 // printed as it is: a proof, for a file.
-func printResult(a *cli.App, names []string, rows [][]*string, numeric []bool, first, last bool) error {
+func printResult(a *cli.App, names []string, rows [][]*string, kinds []csvcell.Kind, first, last bool) error {
 	switch {
 	case a.CSV():
-		return a.PrintRowsCSV(names, rows, numeric, first)
+		return a.PrintRowsCSV(names, rows, kinds, first)
 	case a.JSON():
 		names = distinctNames(names)
 		return a.Buffered(func() error {
