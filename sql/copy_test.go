@@ -84,8 +84,9 @@ func (p copyPair) compare(text, data string) (out string, ok bool) {
 	if e, ok := errors.AsType[*pgconn.PgError](theirErr); ok {
 		theirs = copyFailure(e.Code, e.Message, e.Where)
 	}
-	// Package copyfmt explains these two. A bad character in the look-ahead is reported before a bad line end.
-	cutOff := strings.Contains(ours, "ends with a backslash") || strings.Contains(ours, "unexpected EOF") && theirErr == nil
+	// Package copyfmt explains these three. A bad character in the look-ahead is reported before a bad line end.
+	cutOff := strings.Contains(ours, "ends with a backslash") ||
+		(strings.Contains(ours, "unexpected EOF") || strings.Contains(ours, "data follows the end-of-copy marker")) && theirErr == nil
 	twoErrors := codeOf(err) == sqlstate.BadCopy && strings.HasPrefix(codeOf(theirErr), "22") && !strings.Contains(text, "binary") && strings.ContainsRune(data, '\uFFFD')
 	if ours != theirs && !cutOff && !twoErrors {
 		p.t.Errorf("%s with %q\n  ours:   %s\n  theirs: %s", text, data, ours, theirs)
