@@ -133,7 +133,7 @@ func TestEventSearchesEqualJQ(t *testing.T) {
 			t.Errorf("%v finds %d bytes and saves %d, but jq finds %d", search, len(found), len(saved), len(lines))
 		}
 		wantParts(t, mustRun(t, s.store, "verify", proof, "--vkey", s.vkey), fmt.Sprintf("matches    %d\n", len(expected)))
-		query := fmt.Sprintf("SELECT event ->> 'n' AS n FROM graven.events WHERE stream = 'app' AND time BETWEEN '%s' AND '%s' AND %s ORDER BY (event ->> 'n')::int",
+		query := fmt.Sprintf("SELECT (event ->> 'n')::int AS n FROM graven.events WHERE stream = 'app' AND time BETWEEN '%s' AND '%s' AND %s ORDER BY (event ->> 'n')::int",
 			from.Format(time.RFC3339), to.Format(time.RFC3339), strings.ReplaceAll(c.sql, "USER", user))
 		if rows := strings.Fields(mustRun(t, s.store, append([]string{"sql", query, "-o", "csv"}, place...)...)); !slices.Equal(rows[1:], expected) {
 			t.Errorf("%s gives %d rows, but jq finds %d", query, len(rows)-1, len(expected))

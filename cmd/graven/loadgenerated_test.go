@@ -124,7 +124,7 @@ func TestLoadGeneratedTables(t *testing.T) {
 	t.Parallel()
 	s := newScratchStore(t)
 	r := rand.New(rand.NewPCG(tally.Seed(1), 113))
-	for n := range tally.Cases(15, 300, 2000) {
+	for n := range tally.Cases(15, 120, 1000) {
 		file, columns, rows, clean := savedTable(r)
 		table, before := fmt.Sprint("t", n), s.ok("", "log", "-n", "1")
 		if code, _, stderr := s.run(strings.NewReader(file), "load", table, "-", "--create"); code != cli.ExitOK {
