@@ -302,7 +302,7 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 		err = w.find(c.source, p, args, give)
 		return len(out), out, err
 	}
-	if err := w.uses(c.table); err != nil {
+	if err := cmp.Or(w.uses(c.table), w.mayWriteRows(c.table)); err != nil {
 		return 0, nil, err
 	}
 	if p.feed != nil {

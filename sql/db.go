@@ -70,6 +70,8 @@ type DB struct {
 	lockServer *locks.Server // nil without Options.Cluster
 	lockClient *locks.Client // likewise
 
+	notIngested sync.Map // tables, see ingested.go
+
 	backends  backends
 	memo      tables.Memo
 	census    eventlog.Census

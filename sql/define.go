@@ -26,6 +26,10 @@ type definer struct {
 
 // define runs a statement about tables.
 func (s *Session) define(ctx context.Context, r *tables.Reader, st syntax.Statement) (tag string, err error) {
+	before, err := s.catalogOf(r)
+	if err != nil {
+		return "", err
+	}
 	d, end, err := s.definer(ctx, r)
 	if err != nil {
 		return "", err
@@ -78,6 +82,9 @@ func (s *Session) define(ctx context.Context, r *tables.Reader, st syntax.Statem
 		tag, err = "COMMENT", d.comment(st)
 	default:
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "this statement is not supported")
+	}
+	if err == nil {
+		err = d.keptIngested(st, before)
 	}
 	if err != nil {
 		return "", err

@@ -187,6 +187,7 @@ func (p *Prepared) bind(c *tables.Catalog, params []types.Type, typing *bind.Typ
 	b.defined, b.Beside, b.decrypts = map[string]bool{}, &p.beside, p.decrypts
 	p.selects, b.selects = nil, &p.selects
 	p.configures, b.Configures = false, &p.configures
+	b.Incomparable = new(error)
 	if _, explains := p.parsed.Statement.(*syntax.Explain); !explains {
 		b.locked = &lockedRows{}
 	}
@@ -218,6 +219,9 @@ func (p *Prepared) bind(c *tables.Catalog, params []types.Type, typing *bind.Typ
 	}
 	if b.FellBack {
 		s.warn(sqlstate.Warning, "the statement is valid only with the types of release 0.3.0, so it may compute as that release did; give each NULL in coalesce, CASE or VALUES the type of the other values")
+	}
+	if err := *b.Incomparable; err != nil {
+		return err
 	}
 	p.locks, p.forRows = b.tableLocks(p.change), b.locked.any()
 	p.params, p.catalog, p.defined, p.tidied = b.Params, c, b.defined, s.tidied

@@ -85,6 +85,7 @@ type transaction struct {
 	pinned     bool   // its snapshot and its level are fixed
 	past       bool   // it reads the position of graven.as_of
 	asked      bool   // there was a statement that reads or writes
+	ingests    bool   // it has moved the cursor of an ingest, see ingested.go
 	kept       int    // bytes of settings that savepoints keep, about
 	waiting
 }

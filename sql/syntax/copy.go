@@ -126,7 +126,7 @@ func (s *Copy) Selection() Parsed {
 	}
 	sel := &Select{From: []From{&TableRef{Name: s.Table}}}
 	for _, name := range s.Columns {
-		sel.Items = append(sel.Items, Item{Expr: &Column{Name{Name: name}}})
+		sel.Items = append(sel.Items, Item{Expr: &Column{Name: Name{Name: name}}})
 	}
 	if s.Columns == nil {
 		sel.Items = []Item{{Star: true}}

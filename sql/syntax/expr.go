@@ -75,6 +75,15 @@ func (p *parser) signed(sign token) Expr {
 	return &Unary{sign.text, p.above(bindSign), sign.at}
 }
 
+// CastColumn returns the column that x is, apart from casts, or nil.
+func CastColumn(x Expr) *Column {
+	if cast, is := x.(*Cast); is {
+		return CastColumn(cast.X)
+	}
+	c, _ := x.(*Column)
+	return c
+}
+
 // postfix reads ::type, [i], .name and COLLATE.
 func (p *parser) postfix(x Expr) Expr {
 	for ; ; p.taller() {
@@ -91,6 +100,9 @@ func (p *parser) postfix(x Expr) Expr {
 		case p.takes("["):
 			x = p.subscript(x, t.at)
 		case p.takes("collate"):
+			if c := CastColumn(x); c != nil {
+				c.Collated = true
+			}
 			p.collations.collate(x, p.collation(t.at))
 		default:
 			return x
@@ -303,7 +315,7 @@ func (p *parser) primary() Expr {
 	}
 	if p.ahead(1).text == "." && p.ahead(2).text == "*" && p.ahead(2).kind == operator {
 		p.next()
-		return &Column{Name{Name: t.text, At: t.at}}
+		return &Column{Name: Name{Name: t.text, At: t.at}}
 	}
 	n := p.qualified()
 	if p.takes("(") {
@@ -316,7 +328,7 @@ func (p *parser) primary() Expr {
 		p.next()
 		return &Cast{&Const{StringConst, s.text, s.at}, UserType(n), t.at}
 	}
-	return &Column{n}
+	return &Column{Name: n}
 }
 
 // parentheses reads a query, a row or an expression.

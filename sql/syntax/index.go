@@ -63,7 +63,7 @@ func (p *parser) indexKey() (k IndexKey) {
 	case p.ahead(1).text == "(" || p.ahead(1).text == ".":
 		k.Expr = p.source(func() Expr { x = p.collations.follow(p.primary()); return x })
 	default:
-		k.Expr = p.source(func() Expr { x = &Column{Name{Name: p.name()}}; return x })
+		k.Expr = p.source(func() Expr { x = &Column{Name: Name{Name: p.name()}}; return x })
 	}
 	if c, ok := x.(*Column); ok {
 		k.Column = c.Name.Name

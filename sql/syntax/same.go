@@ -29,7 +29,7 @@ func same(a, b reflect.Value) bool {
 		return true
 	case reflect.Struct:
 		for i := range a.NumField() {
-			if a.Type().Field(i).Name != "At" && !same(a.Field(i), b.Field(i)) {
+			if name := a.Type().Field(i).Name; name != "At" && name != "Collated" && !same(a.Field(i), b.Field(i)) {
 				return false
 			}
 		}

@@ -165,7 +165,10 @@ type (
 	// Param is $N.
 	Param struct{ N, At int }
 	// Column is a column, maybe of a table that is named.
-	Column struct{ Name }
+	Column struct {
+		Name
+		Collated bool // it, or a cast of it, has a COLLATE clause
+	}
 	// Unary is an operator before its operand: -, +, not, ~.
 	Unary struct {
 		Op string

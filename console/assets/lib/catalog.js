@@ -11,7 +11,7 @@ import { keyText, primaryKey, quoteName } from './sqlkey.js';
 
 /** @typedef {import('./snapshot.js').Vault} Vault */
 /** @typedef {import('./snapshot.js').Version} Version */
-/** @typedef {{ column: number, name: string, member: string, type: string, enum?: string, domain?: string }} Column */
+/** @typedef {{ column: number, name: string, member: string, type: string, enum?: string, domain?: string, comment?: string }} Column */
 /**
  * @typedef {object} Table
  * @property {string} name With its schema, unless that is public.

@@ -83,7 +83,8 @@ export class Selection {
     };
     const where = conditions.map(([name, test, value]) => tests.get(test)?.(column(name), value)).join(' AND ');
     // Pages fit together only if the order is total.
-    const ties = table.places.length > 0 ? table.places.map((i) => comparable(table.columns[i])) : table.columns.flatMap((c) => [textOfColumn(c), `t.${quoted(c.name)} IS NULL`]);
+    const ingested = table.columns.some((c) => c.comment?.startsWith('graven:differs=')); // SQL refuses to sort by such a column
+    const ties = ingested ? ['t.graven_key'] : table.places.length > 0 ? table.places.map((i) => comparable(table.columns[i])) : table.columns.flatMap((c) => [textOfColumn(c), `t.${quoted(c.name)} IS NULL`]);
     this.#vault = vault;
     this.#columns = table.columns.map((c) => `CASE WHEN t.${quoted(c.name)} IS NOT NULL THEN ${textOfColumn(c)} END`).join(', ');
     this.#from = `FROM ${sqlName(catalog, table.name, 'public')} AS t AS OF SYSTEM TIME ${at}${where && ` WHERE ${where}`}`;

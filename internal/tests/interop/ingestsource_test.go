@@ -231,11 +231,11 @@ func (p *ingestPair) ledgerRows(script string) (rows []map[string]*string) {
 	return rows
 }
 
-// tamper changes the ledger's tables behind the ingest's back.
+// tamper changes the ledger's tables behind the ingest's back, by passing for it.
 func (p *ingestPair) tamper(script string) {
 	p.Helper()
-	if p.server == "" {
-		p.want(0, []string{"sql", script})
+	if script = "UPDATE graven_ingest SET step = step + 1; " + script; p.server == "" {
+		p.want(0, []string{"sql", "BEGIN; " + script + "; COMMIT"})
 		return
 	}
 	body, _ := json.Marshal(map[string]string{"sql": script})

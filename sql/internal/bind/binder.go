@@ -48,6 +48,9 @@ type Binder struct {
 	RoundsLiterals  bool                   // quoted literals are rounded as in release 0.4.0, see literalscale.go
 	NumericLiterals map[int]NumericLiteral // collects those that this rule is about, by their offsets; nil: nobody asks
 
+	Incomparable *error      // gets the refusal of a use of ingested columns, see differences.go; nil: nobody asks
+	operands     Differences // of those that were checked so far of the present expression
+
 	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
 
 	budget    budget
@@ -114,6 +117,8 @@ type Attribute struct {
 	Place   int
 	Origin  Origin
 	pin     *Pin // in a view: the stored column that it is
+
+	Differs Differences
 
 	Indexed bool // an index of its table has it
 	// Sorted is the hidden column of a stored table that has this column's value, but one greater than all others in
@@ -223,7 +228,7 @@ func (b *Binder) Expr(x syntax.Expr, s *Scope) (*Node, error) {
 	var n *Node
 	var err error
 	check := func() error {
-		n, err = b.check(x, s)
+		n, err = b.checkDiffering(x, s)
 		return err
 	}
 	// A SELECT collects steps from some kinds of expressions. With these, only all of it can be bound again.

@@ -349,6 +349,7 @@ func (b *Binder) orderText(n *Node, o syntax.Order) (string, error) {
 			return "", err
 		}
 	}
+	b.sorts(n, o.Expr)
 	if err := pgfmt.Comparable(n.Typ); err != nil {
 		return "", b.At(err, n.At)
 	}

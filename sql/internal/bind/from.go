@@ -270,7 +270,7 @@ func (b *Binder) joinText(j *syntax.Join, s *Scope) (string, error) {
 func (b *Binder) alias(j *syntax.Join, s *Scope) error {
 	r := &Relation{Name: j.Alias}
 	for _, c := range s.Columns {
-		r.Columns = append(r.Columns, &Attribute{Name: c.name, Typ: c.node.Typ, Text: b.Emit(c.node), fields: c.node.fields})
+		r.Columns = append(r.Columns, &Attribute{Name: c.name, Typ: c.node.Typ, Text: b.Emit(c.node), fields: c.node.fields, Differs: c.node.differs})
 		if c.node.isColumn() {
 			r.Columns[len(r.Columns)-1].pin = c.node.Cols[0].pin
 		}
@@ -318,6 +318,7 @@ func (b *Binder) joinCondition(j *syntax.Join, l, r, both *Scope) (conditions []
 		if err != nil {
 			return nil, err
 		}
+		b.dependsOn((a.differs|c.differs)&differsInValue, j.At)
 		same, err := b.compare("=", a, c, j.At)
 		if err != nil {
 			return nil, err

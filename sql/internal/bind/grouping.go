@@ -158,7 +158,7 @@ func (b *Binder) groupBy(sel *syntax.Select, items []Output, order []syntax.Orde
 		if !g.IsConst { // the engine would take a number for a column's
 			texts = append(texts, b.term(g.shown))
 		}
-		g.shown.Cols = nil
+		g.shown.Cols, g.shown.differs = nil, g.differs
 	}
 	if texts == nil {
 		texts = []string{"(1+1)"}
@@ -191,6 +191,7 @@ func (b *Binder) addGroup(x syntax.Expr, items []Output, s, in *Scope) (int, err
 	if g.Node, err = b.typed(g.Node); err != nil {
 		return 0, err
 	}
+	b.equates(g.Node)
 	if err := pgfmt.Comparable(g.Typ); err != nil {
 		return 0, b.At(err, g.At)
 	}
@@ -268,6 +269,7 @@ func (b *Binder) asGroup(x syntax.Expr, s *Scope) (*Node, error) {
 		return nil, nil
 	}
 	if i := slices.IndexFunc(s.groups, func(g group) bool { return g.written != nil && b.same(g.written, x) }); i >= 0 {
+		b.operands |= s.groups[i].differs
 		return s.groups[i].shown, nil
 	}
 	if s.groupings == nil || contains(x, func(x any) bool {

@@ -175,7 +175,7 @@ func (b *Binder) indexCondition(r *Relation, facts whereFacts) (string, error) {
 	table.Columns = copied(r.presentColumns(), func(a *Attribute) string { return a.Text })
 	alone := &Scope{Relations: []*Relation{&table}}
 	for _, a := range table.Columns {
-		a.pin = nil
+		a.pin, a.Differs = nil, 0
 		alone.Columns = append(alone.Columns, visible{a.Name, a.node(0)})
 	}
 	t := r.Indexed.Table

@@ -44,6 +44,8 @@ type Node struct {
 	whole   *Relation    // of a whole row whose fields may have other names than the columns
 	At      int          // in the statement, for errors
 
+	differs Differences
+
 	Volatile  bool    // it must be evaluated exactly once for each row, see volatile.go
 	single    bool    // a scalar subquery that is volatile, but runs only once
 	lookup    bool    // a column compared with the result of such a query: an index may be searched for that
@@ -91,6 +93,7 @@ func Native(t types.Type, text string, over ...*Node) *Node {
 	}
 	n := &Node{Typ: t, Text: text, Key: text}
 	for _, o := range over {
+		n.differs |= o.differs.in(t)
 		n.Cols, n.far, n.Volatile = append(n.Cols, o.Cols...), n.far || o.far, n.Volatile || o.Volatile
 		n.guessed = n.guessed || o.guessed
 	}
@@ -110,6 +113,7 @@ func Apply(name string, t types.Type, do builtin.Function, args ...*Node) *Node 
 	for i, a := range args {
 		keys[i] = a.Typ.String() + " " + a.Key
 		n.Cols = append(n.Cols, a.Cols...)
+		n.differs |= a.differs.in(t)
 		n.Wild, n.far, n.Volatile = n.Wild || a.Wild, n.far || a.far, n.Volatile || a.Volatile
 		n.guessed = n.guessed || a.guessed
 	}

@@ -28,6 +28,7 @@ func (b *Binder) Query(q *syntax.Query, outer *Scope) (text string, columns []*A
 }
 
 func (b *Binder) query(q *syntax.Query, outer *Scope) (text string, columns []*Attribute, err error) {
+	defer b.yields(b.operands, &columns)
 	q = unwrapped(q)
 	if q.Locks != nil {
 		b.unstable++
@@ -206,7 +207,7 @@ func (b *Binder) outputOrder(list []syntax.Order, columns []*Attribute) (string,
 		if i < 0 {
 			return "", b.Wrong(1, sqlstate.FeatureNotSupported, "ORDER BY on a UNION/INTERSECT/EXCEPT result must be on one of the result columns")
 		}
-		text, err := b.orderText(Native(columns[i].Typ, columns[i].Text), o)
+		text, err := b.orderText(columns[i].node(0), o)
 		if err != nil {
 			return "", err
 		}
@@ -358,13 +359,15 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 		if r, err = b.Cast(r, operandType(t), loosely(rc[i])); err != nil {
 			return "", nil, err
 		}
+		differs := lc[i].Differs | rc[i].Differs
 		if !op.All || op.Op != "union" {
+			b.dependsOn(differs&differsInValue, op.At)
 			if err := pgfmt.Comparable(t); err != nil {
 				return "", nil, b.At(err, op.At)
 			}
 		}
 		c := &Attribute{Name: lc[i].Name, Typ: t, Text: "c" + itoa(i+1), Loose: lc[i].Loose && rc[i].Loose, pin: pin}
-		c.passed = cmp.Or(l.parameter(), r.parameter())
+		c.passed, c.Differs = cmp.Or(l.parameter(), r.parameter()), differs
 		if c.Loose {
 			c.length = length
 		}

@@ -43,7 +43,10 @@ func (b *Binder) recursive(w *Common, c syntax.CTE, outer *Scope) (before []stri
 		if err != nil {
 			return nil, "", err
 		}
-		r.columns = append(r.columns, &Attribute{Name: a.Name, Typ: n.Typ, Text: a.Text})
+		if !op.All {
+			b.dependsOn(a.Differs&differsInValue, c.At)
+		}
+		r.columns = append(r.columns, &Attribute{Name: a.Name, Typ: n.Typ, Text: a.Text, Differs: a.Differs})
 		list = append(list, b.Ordered(n)+" AS "+a.Text)
 	}
 	if w.Columns, err = b.Renamed(r.columns, c.Columns, c.At, c.Name); err != nil {

@@ -91,7 +91,7 @@ func (b *Binder) wholeRow(name syntax.Name, s *Scope) (*Node, error) {
 // node is a column as an expression.
 func (a *Attribute) node(at int) *Node {
 	n := Native(a.Typ, a.Text)
-	n.Cols, n.At, n.fields = []*Attribute{a}, at, a.fields
+	n.Cols, n.At, n.fields, n.differs = []*Attribute{a}, at, a.fields, a.Differs
 	n.passed = a.passed
 	return n
 }
@@ -110,7 +110,7 @@ func copied(fields []*Attribute, text func(f *Attribute) string) (out []*Attribu
 // part is a field of a row as an expression.
 func (n *Node) part(f *Attribute) *Node {
 	out := Native(f.Typ, f.Text)
-	out.At, out.fields, out.Cols, out.far = n.At, f.fields, n.Cols, n.far
+	out.At, out.fields, out.Cols, out.far, out.differs = n.At, f.fields, n.Cols, n.far, n.differs.in(f.Typ)
 	if i := slices.IndexFunc(n.Cols, func(c *Attribute) bool { return c.Text == f.Text }); i >= 0 {
 		out.Cols = n.Cols[i : i+1]
 	}

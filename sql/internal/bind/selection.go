@@ -43,6 +43,9 @@ func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (
 			return "", nil, err
 		}
 		r.columns[i].pin = b.View.through(sel, r.items[i])
+		if sel.Distinct {
+			b.equates(r.nodes[i])
+		}
 		if err := pgfmt.Comparable(r.nodes[i].Typ); err != nil && sel.Distinct {
 			return "", nil, b.At(err, sel.At)
 		}
@@ -148,7 +151,7 @@ func (b *Binder) outputColumn(r *result, i int, s *Scope) (err error) {
 	if text, _ := n.Value.(string); loose {
 		c.length = utf8.RuneCountInString(text)
 	}
-	if n.isColumn() {
+	if c.Differs = n.differs; n.isColumn() {
 		c.Table, c.Place, c.Database = n.Cols[0].Table, n.Cols[0].Place, n.Cols[0].Database
 		c.Indexed = n.Cols[0].Indexed
 	}

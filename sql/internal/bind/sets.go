@@ -118,6 +118,9 @@ func (b *Binder) set(calls []*setCall, ordinal bool) (text string, columns []*At
 		for _, column := range c.columns {
 			names = append(names, "c"+itoa(len(names)+1))
 			columns, t.types = append(columns, &Attribute{Name: column.Name, Typ: column.Type, Text: names[len(names)-1]}), append(t.types, column.Type)
+			for _, a := range c.args {
+				columns[len(columns)-1].Differs |= a.differs.in(column.Type)
+			}
 		}
 		for _, a := range c.args {
 			args = append(args, b.Emit(a))

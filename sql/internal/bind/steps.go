@@ -334,6 +334,7 @@ func (b *Binder) sortKey(o syntax.Order, r *result, s *Scope) (k sortKey, err er
 	if err := b.grouped(k.node, s); err != nil {
 		return k, err
 	}
+	b.sorts(k.node, o.Expr)
 	return k, b.At(pgfmt.Comparable(k.node.Typ), k.node.At)
 }
 

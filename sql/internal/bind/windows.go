@@ -233,6 +233,7 @@ func (b *Binder) window(w *syntax.Window, s *Scope, at int) (text string, nodes 
 		if err != nil {
 			return "", nil, false, err
 		}
+		b.equates(n)
 		terms.WriteString(map[bool]string{true: "PARTITION BY ", false: ","}[i == 0] + b.Ordered(n))
 		nodes = append(nodes, n)
 	}
@@ -244,6 +245,7 @@ func (b *Binder) window(w *syntax.Window, s *Scope, at int) (text string, nodes 
 		if err != nil {
 			return "", nil, false, err
 		}
+		b.sorts(n, o.Expr)
 		terms.WriteString(map[bool]string{true: " ORDER BY ", false: ","}[i == 0] + b.term(n) + direction(o, n))
 		nodes = append(nodes, n)
 	}

@@ -1,0 +1,141 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+	"graven/sql/types"
+)
+
+// Differences says in what a column of an ingested table does not compare as its source's does. An expression inherits
+// them from its operands, and a statement whose answer could depend on one is refused.
+type Differences uint8
+
+const (
+	differsInValue Differences = 1 << iota // the ledger has only the text of a value of another type
+	differsInOrder
+	differsInCase
+)
+
+// DifferencesOf reads the comment of a column (docs/format.md, section 42).
+func DifferencesOf(comment string) (d Differences) {
+	list, is := strings.CutPrefix(comment, "graven:differs=")
+	if !is {
+		return 0
+	}
+	for word := range strings.SplitSeq(list, ",") {
+		if i := slices.Index([]string{"value", "order", "case"}, word); i >= 0 {
+			d |= 1 << i
+		}
+	}
+	return d
+}
+
+// in returns those that a result of type t keeps.
+func (d Differences) in(t types.Type) Differences {
+	switch {
+	case d == 0, t.Elem().IsText(), t.Kind == types.Record:
+		return d
+	case t.Kind == types.JSON, t.Kind == types.JSONB:
+		return d &^ differsInValue
+	}
+	return 0
+}
+
+// dependsOn notes that the statement's answer depends on some differences.
+func (b *Binder) dependsOn(d Differences, at int) {
+	if d == 0 || b.Incomparable == nil || *b.Incomparable != nil {
+		return
+	}
+	what, hint := "has another letter case in its source", `Write COLUMN COLLATE "C" for the letter case of ASCII, or give the vault the source's locale and run the ingest again.`
+	if d&differsInValue != 0 {
+		what, hint = "is only the text of its source's value", "Write COLUMN::text to use it as text."
+	} else if d&differsInOrder != 0 {
+		what, hint = "has another collation in its source", `Write COLUMN COLLATE "C" to sort it by its bytes.`
+	}
+	e := b.Wrong(at, sqlstate.FeatureNotSupported, "the answer could differ from that of the ingested database, because a column in this expression %s", what)
+	e.Hint, *b.Incomparable = hint, e
+}
+
+// equates notes that the statement tests values for equality.
+func (b *Binder) equates(n *Node) { b.dependsOn(n.differs&differsInValue, n.At) }
+
+// sorts notes that the statement sorts by n, which is written as x.
+func (b *Binder) sorts(n *Node, x syntax.Expr) {
+	if b.equates(n); !hasCollation(x) {
+		b.dependsOn(n.differs&differsInOrder, n.At)
+	}
+}
+
+// hasCollation reports whether x is a column, or a cast of one, with a COLLATE clause.
+func hasCollation(x syntax.Expr) bool {
+	c := syntax.CastColumn(x)
+	return c != nil && c.Collated
+}
+
+// checkDiffering is [Binder.check], and gives the result its differences.
+func (b *Binder) checkDiffering(x syntax.Expr, s *Scope) (*Node, error) {
+	outer := b.operands
+	b.operands = 0
+	n, err := b.check(x, s)
+	if err == nil && n.differs|b.operands != 0 {
+		same := *n
+		same.differs = b.inherit(x, n).in(n.Typ)
+		n = &same
+		outer |= n.differs
+	}
+	b.operands = outer
+	return n, err
+}
+
+// inherit notes the differences on which the operation x depends, and returns those that it passes on to its result n.
+func (b *Binder) inherit(x syntax.Expr, n *Node) Differences {
+	d, used := b.operands, differsInValue
+	ordering := []string{"<", "<=", ">", ">="}
+	switch x := x.(type) {
+	case *syntax.Column:
+		if x.Collated {
+			return n.differs & differsInValue
+		}
+		return n.differs
+	case checked:
+		return n.differs
+	case *syntax.Cast:
+		return d &^ differsInValue
+	case *syntax.Is, *syntax.Exists, *syntax.Scalar, *syntax.ArrayQuery, *syntax.Array, *syntax.Row, *syntax.Case, *syntax.Subscript, *syntax.Field:
+		return d
+	case *syntax.Binary:
+		if slices.Contains(ordering, x.Op) {
+			used |= differsInOrder
+		}
+	case *syntax.Quantified:
+		if slices.Contains(ordering, x.Op) {
+			used |= differsInOrder
+		}
+	case *syntax.Call:
+		if slices.Contains(passesValues, x.Name.Name) && !x.Distinct {
+			used = 0
+		} else if slices.Contains([]string{"min", "max", "least", "greatest"}, x.Name.Name) || x.Within || x.Distinct && x.Name.Name != "count" {
+			used |= differsInOrder.in(n.Typ)
+		}
+	}
+	if usesCtype(x) {
+		used |= differsInCase
+	}
+	b.dependsOn(d&used, n.At)
+	return d
+}
+
+// passesValues are the functions that neither compare nor interpret their arguments.
+var passesValues = strings.Fields(`count coalesce pg_typeof concat concat_ws format array_agg string_agg unnest lag lead first_value last_value nth_value
+	to_json to_jsonb row_to_json json_agg jsonb_agg json_build_object jsonb_build_object json_build_array jsonb_build_array`)
+
+// yields makes the columns of a query the only operands that it adds to those from before.
+func (b *Binder) yields(before Differences, columns *[]*Attribute) {
+	b.operands = before
+	for _, c := range *columns {
+		b.operands |= c.Differs
+	}
+}
