@@ -17,7 +17,7 @@ func TestIngest(t *testing.T) {
 	c := newSourceCluster(t)
 	for name, test := range map[string]func(*ingestPair){
 		"types": ingestTypes, "keys": ingestKeys, "definitions": ingestDefinitions, "compare": ingestCompare, "erased": ingestErased,
-		"rewrites": ingestRewrites, "withheld": ingestWithheld, "replaced": ingestReplaced,
+		"rewrites": ingestRewrites, "withheld": ingestWithheld, "replaced": ingestReplaced, "answers": ingestAnswers,
 	} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 		t.Run(name+" on a server", func(t *testing.T) {
@@ -30,7 +30,7 @@ func TestIngest(t *testing.T) {
 		"publication": ingestPublication, "large": ingestLarge, "slot": ingestSlot, "following": ingestFollowing,
 		"unpublished": ingestUnpublished, "shapes": ingestShapes, "parameters": ingestParameters,
 		"gaps": ingestGaps, "time": ingestSourceTime, "order": ingestOrder, "expiring": ingestExpiring,
-		"between": ingestBetweenChecks,
+		"between": ingestBetweenChecks, "relatives": ingestRelatives,
 	} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 	}
@@ -41,6 +41,8 @@ func TestIngest(t *testing.T) {
 		p.exec(`INSERT INTO "größe" VALUES (2, 'Ærø')`)
 		p.wantEqual(`"größe"`)
 	})
+	t.Run("locale", func(t *testing.T) { ingestLocale(c, t) })
+	t.Run("standby", func(t *testing.T) { ingestStandby(c.pair(t, "")) })
 	t.Run("refusals", func(t *testing.T) { ingestRefusals(c, c.pair(t, "")) })
 }
 
@@ -152,7 +154,7 @@ func ingestPublication(p *ingestPair) {
 	p.exec("ALTER TABLE parts ATTACH PARTITION high FOR VALUES FROM (10) TO (20)", "UPDATE parts SET v = 'e' WHERE id = 11")
 	p.wantEqual("parts")
 	p.exec("ALTER PUBLICATION p DROP TABLE later", "ALTER PUBLICATION p SET (publish_via_partition_root = false)", "INSERT INTO parts VALUES (3, 'd')")
-	p.want(0, p.words("--once"), "public.later was dropped or has left the publication", "consistent=false")
+	p.want(7, p.words("--once"), "public.later was dropped or has left the publication", "--retire")
 	p.want(3, p.words("--once", "--retire", "other"), "no table other")
 	p.want(0, p.words("--once", "--retire", "later", "--retire", "public.parts"), "consistent=true")
 	p.wantEqual("low", "later")

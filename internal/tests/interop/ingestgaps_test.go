@@ -24,16 +24,16 @@ func (p *ingestPair) wantOperations(table, expected string) {
 // ingestGaps has the gaps that a repair alone cannot close, and one that only a comparison finds.
 func ingestGaps(p *ingestPair) {
 	p.exec(`CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE gone (id int PRIMARY KEY); CREATE TABLE long (id text PRIMARY KEY);
-		CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE UNLOGGED TABLE part PARTITION OF parts DEFAULT;
+		CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parts DEFAULT;
 		INSERT INTO long VALUES ('a'), (repeat('x', 2000)); CREATE PUBLICATION p FOR TABLE t, gone, long, parts WITH (publish_via_partition_root)`)
-	p.want(7, p.words("--once"), "warning: gap (key)", "warning: gap (unlogged)")
+	p.want(7, p.words("--once"), "warning: gap (key)")
 	p.exec("UPDATE long SET id = repeat('y', 2000) WHERE id = 'a'; UPDATE long SET id = 'b' WHERE id LIKE 'x%'; INSERT INTO t VALUES (1); INSERT INTO parts VALUES (1)",
 		"ALTER PUBLICATION p DROP TABLE gone; INSERT INTO gone VALUES (1)")
 	p.want(7, p.words("--once"), "warning: gap (left)")
-	p.wantOpenGaps("key public.long, left public.gone, unlogged public.parts")
+	p.wantOpenGaps("key public.long, left public.gone")
 	p.wantValue("SELECT t.id || long.id || parts.id FROM t, long, parts", "1b1")
 	p.want(1, p.words("--compare"), "no longer publishes", "differences=2")
-	p.exec("DELETE FROM long WHERE id <> 'b'; ALTER TABLE part SET LOGGED; ALTER PUBLICATION p ADD TABLE gone")
+	p.exec("DELETE FROM long WHERE id <> 'b'; ALTER PUBLICATION p ADD TABLE gone")
 	p.tamper("DELETE FROM t")
 	p.want(0, p.words("--once", "--compare-every", "1ms"), "warning: gap (differs): table public.t", "copied=2 ", "consistent=true")
 	p.exec("ALTER PUBLICATION p SET (publish = 'insert')", "DELETE FROM t")
@@ -69,14 +69,15 @@ func ingestRewrites(p *ingestPair) {
 func ingestOrder(p *ingestPair) {
 	p.exec(`CREATE TYPE level AS ENUM ('low', 'high'); CREATE TABLE t (id int PRIMARY KEY, l level, cash money, n numeric, a int[]);
 		INSERT INTO t VALUES (1, 'low', -9, 9, '{1}'), (3, 'high', 1000.5, 1000, '[0:0]={1}'); CREATE PUBLICATION p FOR ALL TABLES`)
-	p.catchUp(`column "a" of table public.t is text in the ledger`)
+	p.catchUp(`column "a" of table public.t is now text`)
+	p.want(7, []string{"sql", "SELECT max(a) FROM t"}, "only the text")
 	const order = "SELECT string_agg(l || ' ' || cash, ', ' ORDER BY l) FROM t"
 	p.exec("ALTER TYPE level ADD VALUE 'medium' BEFORE 'high'", "INSERT INTO t VALUES (2, 'medium', 20, 'NaN')", "UPDATE t SET n = 20 WHERE id = 2")
 	p.catchUp()
 	p.wantValue(order, "low -9.00, medium 20.00, high 1000.50")
 	p.exec("UPDATE t SET a = NULL WHERE id = 3")
 	p.want(0, p.words("--once", "--retype"), "consistent=true")
-	p.wantValue("SELECT concat_ws(' ', max(n), max(cash), max(pg_typeof(a)::text)) FROM t", "1000 1000.50 integer[]")
+	p.wantValue("SELECT concat_ws(' ', max(n), max(cash), max(pg_typeof(a)::text), max(a)) FROM t", "1000 1000.50 integer[] {1}")
 	p.exec("ALTER TYPE level RENAME VALUE 'low' TO 'x'; ALTER TYPE level RENAME VALUE 'high' TO 'low'; ALTER TYPE level RENAME VALUE 'x' TO 'high'",
 		"ALTER TYPE level RENAME TO rank; CREATE TABLE level (id int)")
 	p.catchUp()
@@ -101,11 +102,11 @@ func ingestWithheld(p *ingestPair) {
 	p.exec("INSERT INTO plain VALUES (1); SELECT pg_logical_emit_message(true, 'graven', 'it''s $1')", "SELECT pg_logical_emit_message(false, 'graven', 'no'); INSERT INTO plain VALUES (2)",
 		claim+"UPDATE bare SET id = 0 WHERE id = 1", claim+"INSERT INTO t VALUES (9, 'ada'); DELETE FROM t WHERE id = 9")
 	p.catchUp()
-	p.wantValue(claims, "- the source claims: it's $1, - -, clerk the source claims: s3cr3t, clerk the source claims a reason")
+	p.wantValue(claims, "- the source claims: it's $1, - -, clerk the source claims: s3cr3t, clerk the source claims a reason, clerk the source claims a reason")
 	p.want(0, []string{"shred", "--data-subject", "ada"})
 	p.exec(claim + "UPDATE bare SET id = 1 WHERE id = 0")
 	p.catchUp()
-	p.wantValue(claims, "- the source claims: it's $1, - -, clerk -, clerk the source claims a reason, clerk the source claims a reason")
+	p.wantValue(claims, "- the source claims: it's $1, - -, clerk -, clerk -, clerk -, clerk the source claims a reason")
 
 	p.exec(claim + "UPDATE t SET who = who WHERE id = 2")
 	p.catchUp()

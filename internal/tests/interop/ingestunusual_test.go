@@ -53,11 +53,6 @@ func ingestShapes(p *ingestPair) {
 	p.exec("DROP TABLE graven_ingest")
 	p.want(0, p.words("--once", "--resync"))
 	p.wantEqual("parts")
-	p.exec("CREATE TABLE payments (id int PRIMARY KEY); CREATE TABLE cards (PRIMARY KEY (id)) INHERITS (payments); INSERT INTO cards VALUES (1)")
-	for _, flag := range []string{"--once", "--compare"} {
-		p.want(0, p.words(flag), "does not follow inheritance", "public.payments", "cards")
-	}
-	p.wantEqual("cards")
 }
 
 func ingestParameters(p *ingestPair) {

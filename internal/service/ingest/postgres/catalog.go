@@ -17,14 +17,13 @@ type catalogFacts struct {
 	Partitioned bool
 	Tree        []uint32    // the OIDs of the table and its partitions
 	Ancestors   [][2]string // the schemas and names of the tables of which it is a partition
-	Children    []string    // the tables that inherit from it, and are not partitions
 	Filter      string
 	Identity    string             // pg_class.relreplident
 	PartialKey  bool               // only a part of the key is published
 	Generated   []string           // columns that the stream leaves out
 	Implicit    bool               // it is published with its schema or database, and so not while it is unlogged
 	Misfit      string             // a partition whose changes would not identify their rows in this table
-	Silent      string             // the table or a partition, if it is unlogged or foreign
+	Collations  map[int]uint32     // by number: the OID of a column's collation, or 0
 	Dropped     map[int]uint32     // by number: the transaction that dropped a column
 	Missing     map[string]*string // by column: its value in rows that are older than it
 }
@@ -65,7 +64,6 @@ SELECT json_build_object(
 	'Partitioned', c.relkind = 'p', 'Filter', p.rowfilter, 'Identity', c.relreplident, 'Tree', tree.oids::int8[],
 	'Ancestors', (SELECT json_agg(ARRAY[s.nspname, a.relname]) FROM pg_class a JOIN pg_namespace s ON s.oid = a.relnamespace
 		WHERE c.relispartition AND a.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid))) AND a.oid <> c.oid),
-	'Children', (SELECT json_agg(inhrelid::regclass::text ORDER BY inhrelid) FROM pg_inherits WHERE inhparent = c.oid AND c.relkind <> 'p'),
 	'Generated', (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND NOT attisdropped
 		AND NOT (v.generated AND attname = ANY (p.attnames))),
 	'Implicit', NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = b.oid AND prrelid = c.oid),
@@ -73,7 +71,7 @@ SELECT json_build_object(
 		JOIN pg_index i ON i.indrelid = l.oid AND CASE l.relreplident WHEN 'i' THEN i.indisreplident WHEN 'd' THEN i.indisprimary END
 		WHERE t.isleaf AND t.level > 0 AND (k.names IS NULL OR NOT k.names <@
 			(SELECT array_agg(attname) FROM pg_attribute WHERE attrelid = l.oid AND attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])))),
-	'Silent', (SELECT min(oid::regclass::text) FROM pg_class WHERE oid = ANY (tree.oids) AND (relkind = 'f' OR relkind = 'r' AND relpersistence <> 'p')),
+	'Collations', (SELECT json_object_agg(attnum, attcollation::int8) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
 	'Dropped', (SELECT json_object_agg(attnum, xmin::text::int8) FROM pg_attribute WHERE attrelid = c.oid AND attisdropped),
 	'Missing', (SELECT json_object_agg(attname, array_to_string(attmissingval, '')) FROM pg_attribute WHERE attrelid = ANY (tree.oids) AND atthasmissing AND NOT attisdropped))
 FROM pg_publication_tables p JOIN pg_publication b USING (pubname)
@@ -100,6 +98,9 @@ func (s *source) published(ctx context.Context, conn *pgconn.PgConn, oid uint32)
 			}
 		}
 		if err := s.chooseTypes(ctx, t); err != nil {
+			return nil, err
+		}
+		if err := s.noteDifferences(ctx, t); err != nil {
 			return nil, err
 		}
 		if err := t.settleKey(); err != nil {

@@ -18,6 +18,9 @@ func (in *ingester) checkTables(ctx context.Context, at point) error {
 	if err := checkStateClasses(ctx, in.db); err != nil {
 		return err
 	}
+	if err := in.loadLocale(ctx); err != nil {
+		return err
+	}
 	published, err := in.src.published(ctx, in.src.conn, 0)
 	if err == nil {
 		err = in.checkPartitions(ctx, published...)
@@ -28,7 +31,6 @@ func (in *ingester) checkTables(ctx context.Context, at point) error {
 	if err != nil {
 		return err
 	}
-	in.warnOfInheritance(published)
 	compares := in.CompareEvery > 0 && at.time.Sub(in.state.compared.time) >= in.CompareEvery
 	// The gaps come first, because a snapshot waits for the source's open transactions.
 	p := in.state.plan(stepState)

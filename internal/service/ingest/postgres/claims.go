@@ -108,7 +108,9 @@ func (in *ingester) protectsReason(ctx context.Context, p *plan, e *event, whole
 	}
 	if e.first > 0 || e.end == 0 { // the other parts may change any table
 		for oid := range p.tables {
-			writes[oid] = false
+			if e.tables == nil || e.tables[oid] {
+				writes[oid] = false
+			}
 		}
 	}
 	for oid, sure := range writes {

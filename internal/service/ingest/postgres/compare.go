@@ -103,9 +103,6 @@ func compareOnce(ctx context.Context, open Opener, o Options, found func(Differe
 		if err := snap.pin(ctx, t); err != nil {
 			return result, err
 		}
-		if text := inheritanceWarning(t); text != "" && o.Note != nil {
-			o.Note(text)
-		}
 	}
 	if err := src.awaitIngest(ctx, open, ledger.slot, snap.lsn); err != nil {
 		return result, err

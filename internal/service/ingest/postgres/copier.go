@@ -262,9 +262,6 @@ func (c *copier) flush(ctx context.Context) error {
 // remaining returns the details of the gaps that the copy has not ended, by their causes.
 func (c *copier) remaining(t *table) map[string]string {
 	details := map[string]string{}
-	if silent := c.source.catalog.Silent; silent != "" {
-		details[gapUnlogged] = fmt.Sprintf(unloggedDetail, t, silent)
-	}
 	if c.oversized > 0 || len(t.Key) < len(c.source.Key) && c.withheld == 0 {
 		details[gapKey] = fmt.Sprintf(keyDetail, t)
 	}

@@ -23,6 +23,9 @@ func (in *ingester) firstCopy(ctx context.Context) error {
 	if row[0] != "t" {
 		return ingest.Errorf(nil, slotsHint, "the source has fewer than two free replication slots")
 	}
+	if err := in.adoptLocale(ctx); err != nil {
+		return err
+	}
 	in.Note("taking a snapshot of the source; this waits for its open transactions")
 	snap, err := in.src.snapshot(ctx)
 	if err != nil {
@@ -106,7 +109,6 @@ func (in *ingester) defineTables(ctx context.Context, snap *snapshot) (unpublish
 	if err := in.checkPartitions(ctx, snap.tables...); err != nil {
 		return nil, err
 	}
-	in.warnOfInheritance(snap.tables)
 	for _, source := range snap.tables {
 		if err := in.inheritErasures(ctx, source); err != nil {
 			return nil, err
@@ -175,6 +177,7 @@ func (in *ingester) copyTable(ctx context.Context, snap *snapshot, c *copier) er
 	t := p.tables[c.source.OID].clone()
 	for i, was := range t.Columns {
 		if column := &t.Columns[i]; was.provisional() && c.fits[i] && !c.source.needsText(was) {
+			column.Differs = c.source.numbered(was.Number).Differs
 			if column.AsText, column.Interim = false, (storedType{}); column.declared() != was.declared() {
 				p.retype(t, *column, "text")
 			}

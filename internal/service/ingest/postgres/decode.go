@@ -43,6 +43,8 @@ type event struct {
 	refusals  int  // how often it did not fit the ledger's rows
 	defined   bool // the tables fit its changes
 	claims    []claim
+	undone    bool            // the next part begins by removing a row that this one inserts
+	tables    map[uint32]bool // of a part: those that its whole transaction changes; nil: not known
 }
 
 // A transaction beyond these sizes is not held in memory. It is far beyond what one record takes.

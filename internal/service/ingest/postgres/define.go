@@ -118,6 +118,9 @@ func (in *ingester) describe(ctx context.Context, e *event, c *change) (then, no
 			then.Key = key // the stream gives neither the order nor unpublished columns
 		}
 	}
+	if err := in.src.noteDifferences(ctx, then); err != nil {
+		return nil, nil, err
+	}
 	if old != nil && hidesKey(r) { // until a snapshot or a row shows that the key is gone
 		then.Key = old.keyIn(then)
 	}

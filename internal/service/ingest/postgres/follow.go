@@ -38,6 +38,11 @@ func (in *ingester) followTo(ctx context.Context, limit pglogrepl.LSN) error {
 
 // step waits briefly for the stream, and applies what it has before limit.
 func (in *ingester) step(ctx context.Context, limit pglogrepl.LSN) error {
+	if time.Since(in.asked) > positionEvery {
+		if err := in.checkAsynchronous(ctx); err != nil {
+			return err
+		}
+	}
 	var batch []*event
 	reached := in.position
 	for changes, size, wait := 0, 0, true; len(batch) < batchEvents && changes < batchChanges && size < batchBytes; wait = false {
@@ -151,6 +156,12 @@ func (in *ingester) applySome(ctx context.Context, batch []*event) ([]*event, er
 
 // splitFirst divides the first event after n changes.
 func splitFirst(batch []*event, n int) []*event {
+	if e := batch[0]; e.first == 0 && e.end != 0 {
+		e.tables = map[uint32]bool{}
+		for _, c := range e.changes {
+			e.tables[c.relation.RelationID] = true
+		}
+	}
 	head, tail := *batch[0], *batch[0]
 	head.changes, head.end = head.changes[:n], 0
 	tail.changes, tail.first = tail.changes[n:], tail.first+n
@@ -168,6 +179,11 @@ func (in *ingester) prepare(ctx context.Context, after state, batch []*event) ([
 	}
 	if e.defined {
 		return batch, nil
+	}
+	if n := firstUndo(e.changes); n < len(e.changes) {
+		batch = splitFirst(batch, n)
+		e = batch[0]
+		e.undone = true
 	}
 	n, err := in.define(ctx, after, e)
 	if err != nil {
@@ -192,7 +208,7 @@ func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan
 	}
 	if p.xid, p.committed, p.lsn, p.part = e.xid, e.committed, e.end, 0; e.end == 0 {
 		p.lsn, p.part = e.commit, e.first+len(e.changes)
-		if after.part == 0 {
+		if after.part == 0 && !e.undone {
 			p.notef("source transaction %d alters a table between its changes or is too large for one ledger transaction, and is written in parts; graven_ingest.consistent is false until the last", e.xid)
 		}
 	}

@@ -24,7 +24,6 @@ const (
 	gapUnpublished = "unpublished"
 	gapDropped     = "dropped"
 	gapLeft        = "left"
-	gapUnlogged    = "unlogged"
 	gapKey         = "key"
 	gapErased      = "erased"
 )
@@ -32,7 +31,6 @@ const (
 // remedies say how to end the gaps that a repair alone cannot close.
 var remedies = map[string]string{
 	gapLeft:     "Publish the table again. To stop following it, run the command once with --retire TABLE.",
-	gapUnlogged: "Run ALTER TABLE … SET LOGGED in the source, or detach the partition.",
 	gapKey:      "Change or delete those rows in the source, or give the table another replica identity.",
 	gapErased:   "Delete all erased rows in the source, or exclude them with a row filter. Then run the command once with --copy-missing TABLE.",
 }
@@ -116,7 +114,6 @@ const (
 	unpublishedDetail = "rows of table %s may have changed in a way that PostgreSQL does not publish; they will be checked against a snapshot"
 	joinedDetail      = "table %s is new in the publication; its earlier rows will be copied"
 	leftDetail        = "table %s was dropped or has left the publication; the ledger keeps its last rows"
-	unloggedDetail    = "not all changes of table %s arrive, because %s is unlogged or foreign"
 	keyDetail         = "table %s has rows whose key is too long for the ledger; the limit is about 1,000 bytes"
 )
 
@@ -127,8 +124,6 @@ func (p *plan) suspect(t, now *table) *table {
 		return p.doubt(t, gapJoined, joinedDetail, t)
 	case now == nil || t.Shape == "": // nothing to compare
 		return t
-	case now.catalog.Silent != "" && !p.hasGap(t.OID, gapUnlogged):
-		return p.doubt(t, gapUnlogged, unloggedDetail, t, now.catalog.Silent)
 	case !t.mayDiffer(now):
 		return t
 	case t.Attributes != now.Attributes && (t.Shape == now.Shape || now.catalog.Partitioned):
@@ -181,10 +176,10 @@ func (in *ingester) tellGap(g gap) {
 	in.Metrics.lastGap.SetToCurrentTime()
 }
 
-// refusedRows returns an error if the ledger has not taken rows that the source sent.
-func (s state) refusedRows() error {
+// lastingGap returns an error if a table lacks changes until the operator acts.
+func (s state) lastingGap() error {
 	for _, oid := range slices.Sorted(maps.Keys(s.tables)) {
-		for _, cause := range []string{gapKey, gapErased} {
+		for _, cause := range []string{gapKey, gapErased, gapLeft} {
 			if row, open := s.gaps[gap{oid, cause}]; open {
 				return ingest.Errorf(nil, remedies[cause], "the ledger has caught up, except that %s", row.detail)
 			}

@@ -1,34 +1,34 @@
 package postgres
 
 import (
-	"fmt"
-	"strings"
+	"context"
+
+	"graven/internal/service/ingest"
 )
 
-// inheritanceWarning returns "" unless other tables inherit from a table. PostgreSQL publishes their rows under their own names.
-func inheritanceWarning(t *table) string {
-	const most = 5
-	children := t.catalog.Children
-	if len(children) == 0 {
-		return ""
-	}
-	names := strings.Join(children[:min(len(children), most)], ", ")
-	if len(children) > most {
-		names += fmt.Sprintf(" and %d more", len(children)-most)
-	}
-	return fmt.Sprintf("warning: the ledger does not follow inheritance, so its table %s has only the rows of SELECT * FROM ONLY %[1]s; "+
-		"those of the child tables %s are in tables of their own, if they are published", t, names)
-}
+// hiddenRows finds a published table of which a query shows rows that the stream does not send under its name.
+const hiddenRows = `
+WITH published AS (SELECT relid::regclass AS name FROM pg_get_publication_tables($1))
+SELECT name, 'child', l.oid::regclass FROM published JOIN pg_inherits ON inhparent = name JOIN pg_class l ON l.oid = inhrelid WHERE NOT l.relispartition
+UNION ALL SELECT name, l.relkind::text, l.oid FROM published, pg_class l
+	WHERE l.oid = ANY (name::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(name))) AND (l.relkind = 'f' OR l.relkind = 'r' AND l.relpersistence <> 'p')
+ORDER BY 1, 3 LIMIT 1`
 
-// warnOfInheritance warns once for each parent table, and again if its children change.
-func (in *ingester) warnOfInheritance(tables []*table) {
-	for _, t := range tables {
-		if text := inheritanceWarning(t); text != "" && in.parents[t.OID] != text {
-			if in.parents == nil {
-				in.parents = map[uint32]string{}
-			}
-			in.parents[t.OID] = text
-			in.Note(text)
-		}
+// checkRelatives refuses a table whose copy would lack the rows of a child table or of a partition.
+func (s *source) checkRelatives(ctx context.Context) error {
+	row, err := s.row(ctx, hiddenRows, s.publication)
+	if row == nil {
+		return err
 	}
+	table, other := row[0], row[2]
+	hint := "Leave the table out of the publication: ALTER PUBLICATION " + ingest.Quote(s.publication) + " DROP TABLE ONLY " + table + ". A publication of all tables or of a schema must name its tables instead."
+	switch row[1] {
+	case "child":
+		err = ingest.Errorf(nil, hint, "table %s would lack the rows of its child table %s, because PostgreSQL publishes them only under that name", table, other)
+	case "f":
+		err = ingest.Errorf(nil, hint, "PostgreSQL does not publish all changes of table %s, because %s is a foreign table", table, other)
+	default:
+		err = ingest.Errorf(nil, "Run: ALTER TABLE "+other+" SET LOGGED", "PostgreSQL does not publish all changes of table %s, because %s is unlogged", table, other)
+	}
+	return loss(gapPublication, err)
 }

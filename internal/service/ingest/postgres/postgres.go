@@ -86,13 +86,13 @@ type ingester struct {
 
 	unencrypted map[uint32]bool     // by OID: the tables that the present batch has found so
 	enums       map[string][]string // the labels of the ledger's enums, by their quoted names
-	parents     map[uint32]string   // by OID: the last warning about the children of a table
 	indexes     rowIndexes
 
 	src      *source
 	stream   *stream
 	position pglogrepl.LSN // every transaction that ends up to here is in the ledger
 	next     *event        // taken from the stream, and not applied yet
+	asked    time.Time     // when the source last confirmed that its commits do not wait for the stream
 }
 
 // Run ingests until ctx ends, or with [Options.Once] until the ledger has all that the source had committed. It reconnects
@@ -157,6 +157,12 @@ func (in *ingester) attempt(ctx context.Context) (err error) {
 	defer in.src.close()
 	defer in.indexes.reset() // the outcome of the last commit may be unknown
 	in.known = true
+	if err := in.checkAsynchronous(ctx); err != nil {
+		return err
+	}
+	if err := in.loadLocale(ctx); err != nil {
+		return err
+	}
 	if err := in.claim(ctx); err != nil {
 		return err
 	}
@@ -178,6 +184,9 @@ func (in *ingester) follow(ctx context.Context) error {
 	}
 	found, err := in.src.checkSlot(ctx, in.state)
 	if err != nil {
+		return err
+	}
+	if err := in.checkAsynchronous(ctx); err != nil { // a copy may have taken long
 		return err
 	}
 	if in.stream, err = startStream(ctx, in.src, in.state.slot, found); err != nil {
@@ -346,7 +355,7 @@ func (in *ingester) keepUp(ctx context.Context) error {
 			}
 		}
 		if in.healthy = true; in.Once {
-			return in.state.refusedRows()
+			return in.state.lastingGap()
 		}
 		for pause := time.Now(); time.Since(pause) < positionEvery; {
 			if err := in.step(ctx, noLimit); err != nil {
@@ -394,7 +403,7 @@ func (in *ingester) commitAll(ctx context.Context, plans []*plan) (done int, err
 		}
 	}
 	in.Metrics.setState(in.state)
-	if in.stream != nil {
+	if in.stream != nil && in.checkAsynchronous(ctx) == nil { // a confirmation could end the wait of a commit; the next step reports a failure
 		in.stream.confirm(in.state.lsn)
 	}
 	if errors.Is(err, ingest.ErrNoRow) {

@@ -42,7 +42,11 @@ func (t *table) where(row []*string, args *arguments) string {
 	}
 	var terms []string
 	for _, name := range t.Key {
-		terms = append(terms, ingest.Quote(name)+" = "+args.add(row[t.column(name)]))
+		i, column := t.column(name), ingest.Quote(name)
+		if c := t.Columns[i]; c.opaque() {
+			column += "::" + c.declared()
+		}
+		terms = append(terms, column+" = "+args.add(row[i]))
 	}
 	return " WHERE " + strings.Join(terms, " AND ")
 }

@@ -204,7 +204,7 @@ func (p *plan) accommodate(t *table, row []*string, source *table) *table {
 			t.Columns[i].AsText = true
 			p.retype(t, t.Columns[i])
 			p.save(t)
-			p.notef("column %q of table %s is now text, because it has a value that Graven's type %s cannot hold", c.Name, source, c.sqlType())
+			p.notef("column %q of table %s is now text, because it has a value that Graven's type %s cannot hold; queries that compare it are refused until --retype converts it back", c.Name, source, c.sqlType())
 		}
 	}
 	return t

@@ -129,6 +129,8 @@ type source struct {
 	publication string
 	conn        *pgconn.PgConn
 	types       map[uint32]mapping
+	collations  map[uint32]collation
+	vaultLocale string // lc_ctype of the ledger; empty: not known
 	timeline    uint32
 	moneyScale  int // digits after the point
 }
@@ -141,7 +143,7 @@ func connect(ctx context.Context, a *Address, publication string) (*source, erro
 	if err != nil {
 		return nil, err
 	}
-	s := &source{address: a, publication: publication, conn: conn, types: map[uint32]mapping{}}
+	s := &source{address: a, publication: publication, conn: conn, types: map[uint32]mapping{}, collations: map[uint32]collation{}}
 	row, err := s.row(ctx, `SELECT current_setting('server_version_num'), current_setting('wal_level'), pg_is_in_recovery(),
 		(SELECT system_identifier FROM pg_control_system()), (SELECT oid FROM pg_database WHERE datname = current_database()),
 		CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END, scale(0::money::numeric)`)
@@ -205,7 +207,7 @@ func (s *source) checkPublication(ctx context.Context) error {
 		return loss(gapPublication, ingest.Errorf(nil, "Run: ALTER PUBLICATION "+name+" SET (publish = 'insert, update, delete, truncate')",
 			"publication %q does not publish all kinds of change, so the ledger would differ from the source", s.publication))
 	}
-	return nil
+	return s.checkRelatives(ctx)
 }
 
 func (s *source) checkIdentity(ledger state) error {

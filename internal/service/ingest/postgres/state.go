@@ -202,6 +202,7 @@ type plan struct {
 	actor, reason string   // as the source claims them
 	notes         []string // to tell when it is durable
 	opened        []gap
+	marks         []markedColumn
 
 	statements ingest.Transaction
 	records    ingest.Transaction // statements about the state
@@ -245,6 +246,7 @@ func (p *plan) keep(t *table) {
 }
 
 func (p *plan) save(t *table) {
+	p.markColumns(p.tables[t.OID], t)
 	p.keep(t)
 	p.dirty[t.OID] = true
 }
@@ -295,7 +297,7 @@ func (p *plan) transaction() ingest.Transaction {
 			&p.kind, unlessZero(p.actor), timeText(p.sourceTime), unlessZero(p.complete.lsn), timeText(p.complete.time), unlessZero(last.lsn), unlessZero(last.xid), timeText(last.time),
 		},
 		One: true,
-	}}, p.statements, p.records)
+	}}, p.statements, p.comments(), p.records)
 	for _, oid := range slices.Sorted(maps.Keys(p.dirty)) {
 		st := ingest.Statement{SQL: "DELETE FROM graven_ingest_tables WHERE publication = $1 AND source_oid = $2", Args: ingest.Texts(p.publication, strconv.FormatUint(uint64(oid), 10))}
 		if t := p.tables[oid]; t != nil {

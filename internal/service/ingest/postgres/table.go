@@ -51,6 +51,7 @@ type column struct {
 	Version string     `json:"version,omitempty"` // of its row in pg_attribute, at the last snapshot
 	Unsure  bool       `json:"unsure,omitempty"`  // a migration may have given the rows other values
 	WasKey  bool       `json:"was_key,omitempty"` // it was in a key that was dropped since the last repair
+	Differs string     `json:"differs,omitempty"` // in what it does not compare as in the source; see [column.comment]
 }
 
 // provisional reports whether the column has another type than its own.

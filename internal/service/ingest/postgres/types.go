@@ -55,7 +55,6 @@ func nativeType(oid uint32, modifier int32) (_ storedType, ok bool) {
 const (
 	oidType          = 26
 	moneyType        = 790
-	timeWithZoneType = 1266
 )
 
 // mapping is how the ledger stores a type of the source.
@@ -63,6 +62,7 @@ type mapping struct {
 	storedType
 	enum  uint32 // the OID of the enum of which the values or their elements are
 	money bool
+	text  bool // the ledger has only the text of the values or their elements
 }
 
 // chooseTypes gives the columns of a source table their types in the ledger, except for [ingester.chooseEnums].
@@ -72,6 +72,9 @@ func (s *source) chooseTypes(ctx context.Context, t *table) error {
 		m, err := s.typeFor(ctx, c.SourceType, c.SourceModifier)
 		if err != nil {
 			return err
+		}
+		if m.text {
+			c.Differs = differsInValue
 		}
 		if c.Type, c.Money = m.storedType, m.money; m.money {
 			c.Scale = s.moneyScale
@@ -89,16 +92,16 @@ func (s *source) typeFor(ctx context.Context, oid uint32, modifier int32) (mappi
 		return m, nil
 	}
 	row, err := s.row(ctx, "SELECT coalesce(nullif(typbasetype, 0), typelem), typtypmod, typinput = 'array_in'::regproc AND typdelim = ',', typtype FROM pg_type WHERE oid = $1", *number(oid))
-	m := mapping{storedType: stored(textType)}
+	m := mapping{storedType: stored(textType), text: true}
 	switch {
 	case err != nil, row == nil: // the type may have been dropped since
 		return m, err
 	case oid == oidType:
-		m.storedType = stored(types.Of(types.Int8))
+		m = mapping{storedType: stored(types.Of(types.Int8))}
 	case oid == moneyType:
-		m.storedType, m.money = stored(types.Of(types.Numeric)), true
+		m = mapping{storedType: stored(types.Of(types.Numeric)), money: true}
 	case row[3] == "e":
-		m.enum = oid
+		m.enum, m.text = oid, false
 	case row[3] == "d", row[2] == "t":
 		base, _ := strconv.ParseUint(row[0], 10, 32)
 		baseModifier, _ := strconv.ParseInt(row[1], 10, 32)
@@ -107,7 +110,7 @@ func (s *source) typeFor(ctx context.Context, oid uint32, modifier int32) (mappi
 		}
 	}
 	if element := m.sql(); row[2] == "t" && (element.Array || element.IsText() && m.enum == 0 || element.Kind == types.Padded || m.money) {
-		m = mapping{storedType: stored(types.ArrayOf(textType))}
+		m = mapping{storedType: stored(types.ArrayOf(textType)), text: m.text || m.money || element.Array || element.Kind == types.Padded}
 	} else if row[2] == "t" {
 		m.storedType = stored(types.ArrayOf(types.Of(element.Kind)))
 	}
@@ -152,9 +155,20 @@ func interimType(a, b types.Type) storedType {
 	return storedType{}
 }
 
-// checkTypes warns of text columns that do not compare as in the source. With [Options.Retype], it plans to convert those
-// that can have a better type.
+// checkTypes marks the columns that do not compare as in the source. With [Options.Retype], it plans to convert those that
+// can have a better type.
 func (in *ingester) checkTypes(ctx context.Context, published []*table) error {
+	marks := in.state.plan(stepDefinition)
+	for _, source := range published {
+		if t := marks.tables[source.OID]; t != nil {
+			if next := in.marked(t, source); !slices.Equal(next.Columns, t.Columns) {
+				marks.save(next)
+			}
+		}
+	}
+	if err := in.commitChanges(ctx, marks); err != nil {
+		return err
+	}
 	for _, source := range published {
 		for _, now := range source.Columns {
 			t := in.state.tables[source.OID]
@@ -162,13 +176,7 @@ func (in *ingester) checkTypes(ctx context.Context, published []*table) error {
 			if c.SourceType != now.SourceType || c.SourceModifier != now.SourceModifier || c.Unsure {
 				continue
 			}
-			const warning = "column %q of table %s is text in the ledger, so it does not compare as in the source"
-			switch better := c.Type != now.Type || c.Enum == "" && in.src.types[c.SourceType].enum != 0 || c.AsText && !t.needsText(c); {
-			case c.SourceType == timeWithZoneType:
-				in.db.Warnf(warning, c.Name, t)
-			case better && !in.Retype:
-				in.db.Warnf(warning+"; run the command once with --retype to convert it if its values allow that", c.Name, t)
-			case better:
+			if in.Retype && (in.untyped(c, now) || c.AsText && !t.needsText(c)) {
 				if err := in.chooseEnums(ctx, in.src.conn, source); err != nil {
 					return err
 				}
