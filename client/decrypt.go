@@ -121,16 +121,21 @@ func (c *Client) findErased(ctx context.Context, key []byte, at record.Moment) (
 	if err != nil {
 		return nil, err
 	}
+	return c.withContent(ctx, key, f) // it succeeds if the key was written again meanwhile
+}
+
+// withContent reads the value of a version that came without it.
+func (c *Client) withContent(ctx context.Context, key []byte, f *Found) (_ *Found, err error) {
 	value := c.valueStream(ctx, key, f.Version)
 	defer value.Close()
-	if f.Size > maxContent {
-		_, err = value.Read(make([]byte, 1))
-	} else { // it succeeds if the key was written again meanwhile
+	if f.Size <= maxWhole {
 		f.Content, err = io.ReadAll(value)
-		f.Key = value.key
+	} else if _, err = value.Read(make([]byte, 1)); err == nil { // an erasure is the better answer
+		err = fmt.Errorf("its value has %d bytes, and Get reads at most %d into memory; use Lookup and Value", f.Size, maxWhole)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("key %q: %w", key, err)
 	}
+	f.Key = value.key
 	return f, nil
 }

@@ -23,6 +23,9 @@ const (
 	maxContent = 3 << 20 // of a value that an answer has with it
 	maxPage    = 1000    // keys
 
+	// maxWhole bounds a value that [Client.Get] reads into memory.
+	maxWhole = 256 << 20
+
 	// maxOpLines bounds the ops of a wide transaction: that there are so many is only what the
 	// log says. 100,000 ops with keys of 1 KiB have half of it.
 	maxOpLines = 256 << 20
@@ -185,8 +188,7 @@ func asked(r *proof.Result, at record.Moment, about func(record.Moment) string) 
 // Found is a version of a key that has a value, as it is proven.
 type Found struct {
 	proof.Version
-	// Content are the bytes of the value; nil if it has more than 3 MiB, or if they were not
-	// asked for: see [Client.Value].
+	// Content are the bytes of the value. [Client.Lookup] leaves them out.
 	Content []byte
 	// Proof is the file that shows it to others.
 	Proof []byte
@@ -197,6 +199,7 @@ type Found struct {
 
 // Get returns the version of a key that is in force now, or was at a moment. [ErrNotFound] is
 // proven too, and so is [retention.ErrErased], unless [Options.TrustErasures] is set.
+// A value above 256 MiB is refused: read it with [Client.Lookup] and [Client.Value].
 func (c *Client) Get(ctx context.Context, key []byte, at record.Moment) (*Found, error) {
 	return c.find(ctx, key, at, false)
 }
@@ -241,8 +244,10 @@ func (c *Client) find(ctx context.Context, key []byte, at record.Moment, without
 		return nil, fmt.Errorf("key %q: %w: it was deleted by record %d", key, ErrNotFound, f.Seq)
 	case !f.Live:
 		return nil, fmt.Errorf("key %q: %w", key, ErrNotFound)
-	case withoutValue || f.Size > maxContent:
+	case withoutValue:
 		return f, nil
+	case f.Size > maxContent:
+		return c.withContent(ctx, key, f)
 	}
 	f.Content = a.Msg.Value
 	stored := f.Content
