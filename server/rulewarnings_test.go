@@ -15,8 +15,6 @@ func TestSlipsReachTheCaller(t *testing.T) {
 	const rules, bind = "POST /graven.v1.RetentionService/", "PUT /retention/main/bindings"
 	const grant = "POST " + adminAPI + "CreateGrant"
 	for _, c := range []struct{ request, body, warning string }{
-		{"PUT /values/main/k?reason=late", "v", "header Graven-Reason"},
-		{"DELETE /values/main/k?Reason=late", "", "header Graven-Reason"},
 		{"PUT /values/main/k?_=1", "v", ""},
 		{rules + "SetClass", `{"vault":"main","class":{"name":"people","keep":"1y6mo","mode":"governance","encrypt":true}}`, ""},
 		{bind, `{"class":"people","scope":{"kind":"table","value":"staf"}}`, "does not exist"},
@@ -76,5 +74,28 @@ func TestWriteOnceRuleNeedsBothSpellings(t *testing.T) {
 		if answer.StatusCode != c.status || !strings.Contains(body, c.says) {
 			t.Errorf("%+q: status %d: %s", c.prefix, answer.StatusCode, body)
 		}
+	}
+}
+
+func TestAReasonInTheQueryIsRefused(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	for _, c := range []struct{ request, body, refusal string }{
+		{"PUT /values/main/k?reason=", "v", ""},
+		{"PUT /values/main/k?season=late", "v", ""},
+		{"GET /values/main/k?reason=late", "", ""},
+		{"PUT /values/main/k?reason=late", "w", "header Graven-Reason"},
+		{"PUT /values/main/k?subject=ann", "w", "header Graven-Data-Subject"},
+		{"DELETE /values/main/k?Reason=late", "", "header Graven-Reason"},
+		{"POST /graven.v1.LedgerService/Commit?reason=late", `{"vault":"main","ops":[{"put":{"key":"k","text":"w"}}]}`, "would not be recorded"},
+	} {
+		method, path, _ := strings.Cut(c.request, " ")
+		answer, body := r.do(t, method, path, strings.NewReader(c.body), "Content-Type", "application/json")
+		if refused := answer.StatusCode == http.StatusBadRequest; refused != (c.refusal != "") || !strings.Contains(body, c.refusal) {
+			t.Errorf("%s: status %d, expected the refusal %q: %s", c.request, answer.StatusCode, c.refusal, body)
+		}
+	}
+	if _, body := r.do(t, http.MethodGet, "/values/main/k", nil); body != "v" {
+		t.Errorf("the value is %q", body)
 	}
 }

@@ -35,6 +35,26 @@ func resembles(name string, names []string) bool {
 	})
 }
 
+// ChangesWrite reports whether a parameter resembles a condition, a class, a data subject, or one of the other names.
+func ChangesWrite(name string, others ...string) bool {
+	return resembles(name, slices.Concat(conditionNames, writeNames, others))
+}
+
+// checkUnrecorded refuses an unknown parameter with which a writer means to record a reason or a data subject.
+func (route *Rules) checkUnrecorded(name string) error {
+	for word, header := range map[string]string{"reason": ReasonHeader, "subject": SubjectHeader} {
+		if route.effect == reading || !resembles(name, []string{word, header}) {
+			continue
+		}
+		advice := "/openapi.json lists what this route takes"
+		if slices.Contains(route.headers, header) {
+			advice = "send it in the header " + header
+		}
+		return invalid("query parameter %.100q would not be recorded by %s; %s", name, route.Name, advice)
+	}
+	return nil
+}
+
 // Significant reports whether ignoring a parameter of this name could change the result.
 func (route *Rules) Significant(name string) bool {
 	return resembles(name, route.Query) ||
@@ -68,6 +88,9 @@ func (route *Rules) checkQuery(r *http.Request) error {
 		case !slices.Contains(known, name):
 			if route.Significant(name) && (!empty || resembles(name, []string{"dryrun", "ifabsent", "ifpresent"})) { // these need no value
 				return invalid("query parameter %.100q does not apply to %s, which takes %s", name, route.Name, cmp.Or(strings.Join(known, ", "), "none"))
+			}
+			if err := route.checkUnrecorded(name); err != nil && !empty {
+				return err
 			}
 		case empty && slices.Contains(route.needValue, name):
 			return invalid("query parameter %q is empty; give it a value or leave it out", name)
