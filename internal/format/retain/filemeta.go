@@ -49,11 +49,20 @@ type listedFile struct {
 // filesIn returns the files in a part. known is false if the part exists, but cannot be read from this disk.
 func (f *finder) filesIn(part Use) (files []listedFile, known bool, err error) {
 	where, err := f.Locate(part)
-	switch {
-	case err != nil, where.State == retention.Erased, part.Op.Size > MaxFileMeta+encryption.Overhead:
+	if err != nil {
 		return nil, true, err
-	case where.State != retention.Readable:
-		return nil, false, nil
+	}
+	files, known = f.filesAt(part, where.State)
+	return files, known, nil
+}
+
+// filesAt is filesIn for a part that has been located.
+func (f *finder) filesAt(part Use, state retention.State) (files []listedFile, known bool) {
+	switch {
+	case state == retention.Erased, part.Op.Size > MaxFileMeta+encryption.Overhead:
+		return nil, true
+	case state != retention.Readable:
+		return nil, false
 	}
 	text, unreadable := f.Plaintext(part)
 	for line := range bytes.Lines(text) {
@@ -67,7 +76,7 @@ func (f *finder) filesIn(part Use) (files []listedFile, known bool, err error) {
 			continue
 		}
 		if entry.V > 1 {
-			return nil, false, nil
+			return nil, false
 		}
 		if entry.Type == "file" {
 			text, _ := entry.Mtime.(string)
@@ -75,7 +84,7 @@ func (f *finder) filesIn(part Use) (files []listedFile, known bool, err error) {
 			files = append(files, listedFile{cmp.Or(entry.Name, string(entry.Name64)), modified})
 		}
 	}
-	return files, unreadable == nil, nil
+	return files, unreadable == nil
 }
 
 // namesUnder returns the names of all files that a folder has had.
@@ -90,49 +99,6 @@ func (f *finder) namesUnder(stem []byte) (names []string, err error) {
 		}
 	}
 	return names, nil
-}
-
-// mentions has the parts of a folder by the names of their files. Those that cannot be read are under the empty name.
-type mentions map[string][]mention
-
-// mention is a part that may describe a file, with what it says of it.
-type mention struct {
-	*Use
-	modified   time.Time
-	unreadable bool
-}
-
-func (f *finder) mentionsIn(stem []byte) (mentions, error) {
-	if m, known := f.folders[string(stem)]; known {
-		return m, nil
-	}
-	m, count := mentions{}, 1
-	for part, err := range f.valuesUnder(record.SpaceUser, slices.Concat(stem, []byte(FileMetaMarker))) {
-		if err != nil {
-			return nil, err
-		}
-		if !IsFileMeta(part.Op) || !bytes.Equal(stemOf(part), stem) {
-			continue
-		}
-		files, known, err := f.filesIn(part)
-		if err != nil {
-			return nil, err
-		}
-		if !known {
-			files = []listedFile{{}}
-		}
-		part.Op = new(*part.Op) // the other ops of its record need not stay in memory
-		for _, file := range files {
-			m[file.name] = append(m[file.name], mention{&part, file.modified, !known})
-		}
-		count += len(files)
-	}
-	if f.mentions > maxRemembered {
-		f.folders, f.mentions = map[string]mentions{}, 0
-	}
-	f.folders[string(stem)] = m
-	f.mentions += min(count, maxRemembered/4) // a huge folder must not be read again for each of its files
-	return m, nil
 }
 
 // DescribedFiles returns the versions that a part describes. One that cannot be read may describe any file of its folder,

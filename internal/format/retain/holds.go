@@ -30,7 +30,10 @@ type hold struct {
 
 // holdCache keeps the holds for the [Classes] of all positions between two changes of a hold. It is filled on first
 // use, because most writes need no holds. It is safe for concurrent use.
-type holdCache struct{ set atomic.Pointer[holdSet] }
+type holdCache struct {
+	set     atomic.Pointer[holdSet]
+	folders folderCache // whose dates those holds need
+}
 
 // holdsAt returns the holds at the end of a log. A nil cache remembers nothing.
 func (c *holdCache) holdsAt(log Log) (*holdSet, error) {

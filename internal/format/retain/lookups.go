@@ -45,8 +45,8 @@ type finder struct {
 	puts     map[uint64]map[string]Use // by record and stored key
 	putCount int
 	hashed   map[string][]byte // the keys whose versions are named by a hash, by that hash; nil until it is needed
-	folders  map[string]mentions
-	mentions int                   // in all folders
+	folders  folderCache
+	shared   *folderCache          // see [Reader.ShareFolders]; may be nil
 	tables   map[int64]*earlyTable // by number; nil until it is needed
 }
 
@@ -56,7 +56,7 @@ func newFinder(log Log) *finder {
 	if !can {
 		return nil
 	}
-	return &finder{Lookups: lookups, log: log, puts: map[uint64]map[string]Use{}, folders: map[string]mentions{}}
+	return &finder{Lookups: lookups, log: log, puts: map[uint64]map[string]Use{}}
 }
 
 // WithoutKeyring makes the reader ask for no data key, for a caller that is judging one. It then keeps a value whenever

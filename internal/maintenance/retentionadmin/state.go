@@ -29,6 +29,7 @@ func (a *Admin) readAt(w *ledger.View) (s *state, err error) {
 	if s.reader, err = retain.NewReader(s.view.Facts(), s.facts.Classes); err != nil {
 		return nil, err
 	}
+	s.reader.ShareFolders()
 	s.now, err = s.reader.Now(a.vault.Clock().Trusted())
 	return s, err
 }
