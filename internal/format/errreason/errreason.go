@@ -26,10 +26,11 @@ const (
 	AfterCommit       Reason = "after-commit" // an SQL request has statements after its COMMIT
 	AlreadyHeld       Reason = "already-held" // the matter has a hold on exactly this selection
 	AppendOnly        Reason = "append-only"
-	ApprovalsOn       Reason = "approvals-on" // the change would get around the approvals
-	Binding           Reason = "binding"      // the write does not fit the binding of its key
-	ClassRule         Reason = "class-rule"   // the rules of a retention class forbid it
-	EmptyDates        Reason = "empty-dates"  // the selection of a hold has values, but none within its dates
+	ApprovalsOn       Reason = "approvals-on"   // the change would get around the approvals
+	Binding           Reason = "binding"        // the write does not fit the binding of its key
+	BlockDisposed     Reason = "block-disposed" // while a backup was copying; a repetition continues it
+	ClassRule         Reason = "class-rule"     // the rules of a retention class forbid it
+	EmptyDates        Reason = "empty-dates"    // the selection of a hold has values, but none within its dates
 	ExternalMasterKey Reason = "external-master-key"
 	FilesProtected    Reason = "files-protected"   // the vault's files may not be deleted
 	HoldsUnconfirmed  Reason = "holds-unconfirmed" // a restore may have lost legal holds
@@ -78,7 +79,7 @@ var all = []Reason{
 	AfterCommit, AppendOnly, ApprovalsOn, Binding, ClassRule, ExternalMasterKey, FilesProtected, HoldsUnconfirmed, KeyNotLost, KeyTooLong, KeyringIncomplete,
 	LeftOut, Mirror, NameRetired, NeedsApproval, NeedsClass, NeedsFeature, NeedsGrant, NeedsOverride, NeedsSignatures, NeedsSubject, NoSigningKey,
 	OperatorRemoves, PeriodFixed, RequestOp, ResultTooLarge, StaysReadable, UnknownClass, UnrecordedShred, VaultClosed, VaultOp, VaultOpen, WriteOnce,
-	AlreadyHeld, EmptyDates, OtherVaults,
+	AlreadyHeld, BlockDisposed, EmptyDates, OtherVaults,
 	AwaitsWriteOff, DeltaMismatch, ExposedFile, HomeOnly, KeyringLocked, LostInSalvage, NotAProof, UnknownLogKey, WrongMethod,
 }
 

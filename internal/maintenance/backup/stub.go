@@ -11,6 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/errreason"
 	"graven/internal/storage/block"
 	"graven/record"
 )
@@ -111,7 +112,7 @@ func (p *backupPlan) lost(rec record.Block) (planned, error) {
 // disposedMeanwhile explains the error of a block that went while it was copied.
 func disposedMeanwhile(err error) error {
 	if block.IsDisposed(err) {
-		return fmt.Errorf("%w: %v while the backup was running; run the backup again", base.ErrBusy, err)
+		return errreason.BlockDisposed.Errorf("%w: %v while the backup was running; run the backup again", base.ErrBusy, err)
 	}
 	return base.WrapDamage(err)
 }

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx/owner"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
@@ -213,6 +214,19 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 	return err
 }
 
+// despiteDisposals continues a copy from a later checkpoint if a block of its own was disposed of meanwhile. The target
+// keeps what it has got, and each repetition has a block less to copy.
+func despiteDisposals(copyTo copyFunc) copyFunc {
+	const mostDisposals = 1000
+	return func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
+		r, err := copyTo(name, o)
+		for n := 0; n < mostDisposals && errors.Is(err, errreason.BlockDisposed); n++ {
+			r, err = copyTo(name, o)
+		}
+		return r, err
+	}
+}
+
 // each backs up every vault to a target that may hold earlier backups. set is nil unless that is a folder with
 // several vaults. It returns only errors that end the command.
 func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error, *graven.BackupReport) error, set *backupset.Writer) error {
@@ -222,7 +236,7 @@ func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error
 			b.fail(name, cli.WithHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""))
 			continue
 		}
-		r, err := b.vault(ctx, name, copyTo)
+		r, err := b.vault(ctx, name, despiteDisposals(copyTo))
 		diverged[name] = errors.Is(err, graven.ErrConflict) && !s3archive.Archived(err)
 		switch {
 		case endsCommand(ctx, err):
