@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/service/storesocket"
 	"graven/proof"
 	"graven/server/digest"
 	"graven/server/internal/routes"
@@ -32,7 +33,6 @@ func (s *Server) checked(route *routes.Rules, next http.Handler) http.Handler {
 		}
 		switch {
 		case err == nil:
-			warnCaller(r.Context(), route.Ignored(r)...)
 			next.ServeHTTP(w, r)
 		case route.Typed:
 			refuseAs(w, r, err)
@@ -195,6 +195,6 @@ func (s *Server) uploadHost() uploads.Host {
 			return func() { s.charge(who, -n) }, s.hold(who, n)
 		},
 		Fail: func(w http.ResponseWriter, err error) { fail(w, cutOff(err)) }, Refuse: refuse,
-		ErrClosed: errEnding, MaxRequest: maxRequest, BehindGateway: s.opts.Gateway != "", IDSuffix: s.idSuffix(),
+		Session: storesocket.Session, ErrClosed: errEnding, MaxRequest: maxRequest, BehindGateway: s.opts.Gateway != "", IDSuffix: s.idSuffix(),
 	}
 }

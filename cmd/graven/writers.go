@@ -39,7 +39,11 @@ func chooseTargets(a *cli.App, cmd *cobra.Command) {
 			stale := target.Publish(cmd.Context(), a.Conf.Store)
 			return cmp.Or(run(cmd, argv), stale)
 		}
-		defer target.Choose(cmd.Context(), a)()
+		end, err := target.Choose(cmd.Context(), a)
+		if err != nil {
+			return err
+		}
+		defer end()
 		if makesKeys(cmd) {
 			if err := target.CheckProtections(a); err != nil {
 				return err

@@ -19,13 +19,16 @@ const URL = "http://store.invalid"
 type Client struct {
 	store, actor string
 	transport    *http.Transport
+
+	session string // see [Client.Begin]
+	end     func()
 }
 
 // Find returns a client if a server of the store answers, and otherwise an error. actor is the name for the client's writes.
 //
 //safeguard:none only commands use it
 func Find(ctx context.Context, store, actor string) (*Client, error) {
-	c := &Client{store: store, actor: actor}
+	c := &Client{store: store, actor: actor, end: func() {}}
 	probe, err := c.dial(ctx, "", "")
 	if err != nil {
 		return nil, err
@@ -66,6 +69,7 @@ func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set(tokenHeader, n.Token)
 	r.Header.Set(actorHeader, url.QueryEscape(c.actor))
+	r.Header.Set(sessionHeader, c.session)
 	return c.transport.RoundTrip(r)
 }
 
@@ -97,5 +101,8 @@ func (c *Client) Publish(ctx context.Context) error {
 	return err
 }
 
-// Close closes the idle connections.
-func (c *Client) Close() { c.transport.CloseIdleConnections() }
+// Close ends the session, and closes the idle connections.
+func (c *Client) Close() {
+	c.end()
+	c.transport.CloseIdleConnections()
+}

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"sync"
 )
 
 // OnlyChecksHeader makes a status have only the vault's safeguards. It counts only on the socket.
@@ -20,7 +21,7 @@ const (
 	tokenHeader = "Graven-Socket-Token"
 	// actorHeader has the name that the caller gives itself, escaped as in a query.
 	actorHeader = "Graven-Socket-Actor"
-	// publishPath is the only request that the API lacks; see [Client.Publish].
+	// publishPath is a request that the API lacks; see [Client.Publish].
 	publishPath = "/socket/publish"
 )
 
@@ -30,6 +31,10 @@ type Listener struct {
 	folder   folder
 	token    string
 	noteFile string
+
+	sessions sync.Map // the result of [Session], by id
+	closed   chan struct{}
+	closing  sync.Once
 }
 
 // Listen opens the socket of a store, whose lock the caller must hold until it has closed the listener. protections are
@@ -47,7 +52,7 @@ func Listen(store string, protections []string) (*Listener, error) {
 	if err := writeNote(store, n); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	return &Listener{Listener: l, folder: f, token: n.Token, noteFile: filepath.Join(store, NoteFile)}, nil
+	return &Listener{Listener: l, folder: f, token: n.Token, noteFile: filepath.Join(store, NoteFile), closed: make(chan struct{})}, nil
 }
 
 // Accept hangs up on other users.
@@ -63,6 +68,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 
 // Close implements [net.Listener].
 func (l *Listener) Close() error {
+	l.closing.Do(func() { close(l.closed) })
 	err := os.Remove(l.noteFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -80,8 +86,11 @@ func (l *Listener) Handler(api http.Handler, publish func(context.Context) error
 			http.Error(w, "this socket is for the store's owner", http.StatusUnauthorized)
 		case err != nil:
 			http.Error(w, actorHeader+": "+err.Error(), http.StatusBadRequest)
+		case r.URL.Path == sessionPath:
+			l.serveSession(w, r)
 		case r.URL.Path != publishPath:
-			api.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, actor)))
+			session, _ := l.sessions.Load(r.Header.Get(sessionHeader))
+			api.ServeHTTP(w, r.WithContext(context.WithValue(context.WithValue(r.Context(), callerKey{}, actor), sessionKey{}, session)))
 		default:
 			if err := publish(r.Context()); err != nil {
 				http.Error(w, err.Error(), http.StatusServiceUnavailable)

@@ -28,6 +28,9 @@ type Host struct {
 	Open func(ctx context.Context, vault string) (*graven.Vault, Owner, error)
 	// Hold counts n bytes against the memory of that caller.
 	Hold func(ctx context.Context, n int64) (release func(), err error)
+	// Session returns a channel that is closed when the caller of a request has ended, or nil. The uploads of such a caller
+	// end with it, and have no limits, because it is the store's owner.
+	Session func(context.Context) <-chan struct{}
 	// Fail answers with an error. Refuse does so with a given status.
 	Fail   func(http.ResponseWriter, error)
 	Refuse func(http.ResponseWriter, int, connect.Code, error)

@@ -82,6 +82,7 @@ func (u *Set) CreateUpload(w http.ResponseWriter, r *http.Request) {
 		u.failUpload(w, err)
 		return
 	}
+	up.session = u.host.Session(r.Context())
 	id, err := u.begin(up, time.Now())
 	if err != nil {
 		up.release()

@@ -25,6 +25,9 @@ type Set struct {
 	Idle   time.Duration // uploadIdle, and less in tests
 	sweep  *time.Timer   // runs as long as there are any
 	closed bool
+
+	sessions map[<-chan struct{}]bool // those whose end is awaited
+	ended    chan struct{}            // closed by Close; nil until there is a session
 }
 
 const (
@@ -56,6 +59,8 @@ type Upload struct {
 	release  func() // returns the memory that was reserved for request; may be called twice
 	end      func() // of [graven.Vault.BeginUpload]
 
+	session <-chan struct{} // see [Host.Session]
+
 	sending sync.Mutex    // held by the request that sends
 	staged  chan struct{} // closed when content and err are there
 	content graven.Content
@@ -76,8 +81,9 @@ func (u *Set) begin(up *Upload, now time.Time) (id string, err error) {
 	if u.closed {
 		return "", u.host.ErrClosed
 	}
-	u.forgetIdle(now)
-	if err := u.makeRoom(up.owner); err != nil {
+	if up.session != nil {
+		u.await(up.session)
+	} else if err := u.makeRoom(up.owner, now); err != nil {
 		return "", err
 	}
 	up.end = up.vault.BeginUpload()
@@ -131,7 +137,8 @@ func (t *uploadUsage) add(up *Upload) {
 
 // makeRoom refuses a new upload for owner if a limit is reached. Uploads that a transaction has used
 // do not count. They are kept only for a repeated commit, and the oldest gives way.
-func (u *Set) makeRoom(owner Owner) error {
+func (u *Set) makeRoom(owner Owner, now time.Time) error {
+	u.forgetIdle(now)
 	var all, own, used uploadUsage
 	var oldest string
 	var since time.Time
@@ -139,6 +146,9 @@ func (u *Set) makeRoom(owner Owner) error {
 		up.mu.Lock()
 		last, isUsed := up.last, up.used
 		up.mu.Unlock()
+		if up.session != nil {
+			continue
+		}
 		if isUsed {
 			if used.add(up); oldest == "" || last.Before(since) {
 				oldest, since = id, last
@@ -208,6 +218,10 @@ func (u *Set) Close() {
 	u.closed = true
 	if u.sweep != nil {
 		u.sweep.Stop()
+	}
+	if u.sessions != nil {
+		close(u.ended)
+		u.sessions = nil
 	}
 	for _, up := range u.list {
 		up.discard()

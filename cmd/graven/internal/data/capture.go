@@ -140,8 +140,12 @@ func (c *capture) run(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, files.remove())
 	}
-	defer target.Choose(context.WithoutCancel(ctx), c.a)() // the store's server may have started or stopped meanwhile
-	if err := c.commit(context.WithoutCancel(ctx), files, run); err != nil {
+	end, err := target.Choose(context.WithoutCancel(ctx), c.a) // the store's server may have started or stopped meanwhile
+	if err == nil {
+		defer end()
+		err = c.commit(context.WithoutCancel(ctx), files, run)
+	}
+	if err != nil {
 		outcome, unknown := "was not recorded", errors.Is(err, graven.ErrUnknown) || errors.As(err, new(*client.UnconfirmedError))
 		if unknown {
 			outcome = "may not be recorded"

@@ -45,7 +45,11 @@ const (
 // withSQL opens a session. parameters are for the session on a server, and a reason among them also for that here.
 func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string]string, do func(ctx context.Context, s *sqlSession) error) (err error) {
 	if want != onlyReads {
-		defer target.Choose(ctx, a)()
+		end, err := target.Choose(ctx, a)
+		if err != nil {
+			return err
+		}
+		defer end()
 	}
 	s := &sqlSession{}
 	var users func(context.Context) ([]sql.User, error)

@@ -19,9 +19,11 @@ import (
 const (
 	// storeLock is the file that a writer of the store has locked.
 	storeLock = "lock"
-	// While another process has the store, a command looks for the socket at this interval, and for this long.
-	lookEvery, lookFor = 20 * time.Millisecond, time.Second
-	// publishWithin bounds the wait for a server whose disk hangs.
+	// While another process has the store, a command looks for the socket at this interval.
+	lookEvery = 20 * time.Millisecond
+	// leastWait is what remains of a longer --lock-wait for taking the lock, however long the command has looked.
+	leastWait = time.Second
+	// publishWithin bounds the wait for a server that is paused, or whose disk hangs.
 	publishWithin = 10 * time.Second
 )
 
@@ -40,14 +42,25 @@ func RemembersLog(v Ledger) bool {
 // Choose decides how a command that is going to write reaches the store: through its server if one runs, and otherwise
 // through its files. Commands that only read need no choice, because they can always use the files.
 //
-// The caller must call end when the command is done.
-func Choose(ctx context.Context, a *cli.App) (end func()) {
+// Unless it fails, the caller must call end when the command is done.
+func Choose(ctx context.Context, a *cli.App) (end func(), _ error) {
 	if a.Conf.Server != "" {
-		return func() {}
+		return func() {}, nil
 	}
-	socket := awaitSocket(ctx, a)
+	socket, left := awaitSocket(ctx, a)
 	if a.Socket = socket; socket == nil {
-		return func() {}
+		all := a.Conf.LockWait
+		a.Conf.LockWait = min(all, max(left, leastWait))
+		return func() { a.Conf.LockWait = all }, nil
+	}
+	limit := max(a.Conf.LockWait, publishWithin)
+	within, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if err := socket.Begin(within); err != nil && within.Err() != nil { // the command's own requests report other errors
+		socket.Close()
+		return nil, cmp.Or(context.Cause(ctx), cli.WithHint(
+			&AnsweredError{fmt.Sprintf("store %s: its server has not answered within %v", a.Conf.Store, limit), graven.ErrBusy},
+			"Nothing was written. Check that the server is not paused, or raise --lock-wait."))
 	}
 	return func() {
 		socket.Close()
@@ -56,7 +69,7 @@ func Choose(ctx context.Context, a *cli.App) (end func()) {
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })() // a signal leaves less time
 		// This is for tools that copy the files next, such as cp. A command that reads asks again, and reports a failure.
 		_ = Publish(last, a.Conf.Store)
-	}
+	}, nil
 }
 
 // Publish returns when a reader of a store's files sees all that its writer, if it has one, has acknowledged. It would
@@ -82,27 +95,27 @@ func Publish(ctx context.Context, store string) error {
 		"Look at the log of the process that has the store, and run the command again."))
 }
 
-// awaitSocket returns nil unless a server has the store. It waits a moment, because the holder of the lock may be a
-// server that is starting.
-func awaitSocket(ctx context.Context, a *cli.App) *storesocket.Client {
+// awaitSocket returns nil unless a server has the store. It waits as long as for the lock, because its holder may be
+// a server that is starting. left is the rest of that time.
+func awaitSocket(ctx context.Context, a *cli.App) (_ *storesocket.Client, left time.Duration) {
 	actor := a.Conf.Actor
 	if a.Conf.Sign != "" { // each request names the signer
 		actor = ""
 	}
-	for left := min(a.Conf.LockWait, lookFor); IsLocked(a.Conf.Store); left -= lookEvery {
+	for left = a.Conf.LockWait; IsLocked(a.Conf.Store); left -= lookEvery {
 		if socket, err := storesocket.Find(ctx, a.Conf.Store, actor); err == nil {
-			return socket
+			return socket, left
 		}
 		if left <= 0 {
 			break
 		}
 		select {
 		case <-ctx.Done():
-			return nil
+			return nil, left
 		case <-time.After(lookEvery):
 		}
 	}
-	return nil
+	return nil, left
 }
 
 // IsLocked reports whether another process has the store open for writing.
