@@ -126,11 +126,9 @@ func (a *attacher) decideFile(r *layout.Record, op *record.Op, s layout.Selected
 	}
 	if isUntimely && len(own) > 0 {
 		fits, err = a.scopes.FitsByOwnDate(r, op, own, facts)
-		a.hasOwnDated = a.hasOwnDated || fits
 	}
 	if !fits && isRespelled {
 		fits = a.scopes.HoldsRespelled(r, op, own)
-		a.hasOwnDated = a.hasOwnDated || fits && !a.scopes.HoldsRespelled(r, op, nil)
 		a.hasRespelled = a.hasRespelled || fits
 	}
 	if fits {

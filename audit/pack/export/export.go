@@ -97,7 +97,6 @@ type writer struct {
 	effort  effort
 	hasGzip bool // a value is a compressed batch of events
 
-	hasOwnDated  bool // a file is attached for its own date
 	hasRespelled bool // a version is attached because its key looks like one of a hold
 }
 
@@ -230,9 +229,6 @@ func (w *writer) writeContents(wanted *seqSet) error {
 	}
 	if err := w.noteAbsentStream(); err != nil {
 		return err
-	}
-	if w.hasOwnDated && !w.report.Selection.OwnDates { // otherwise the plan has the note
-		w.report.Notes = append(w.report.Notes, layout.OwnDatesNote)
 	}
 	w.noteSpellings()
 	if w.hasGzip {

@@ -9,7 +9,7 @@ import (
 	"graven/record/retention"
 )
 
-// OwnDatesNote is among the notes of a package that selects by own dates, or has a file only because of one.
+// OwnDatesNote is among the notes of a package that selects by own dates, or whose matter has a hold with dates.
 const OwnDatesNote = layout.OwnDatesNote
 
 // RespelledNote is among the notes of a matter's package that has a held key in another Unicode spelling.

@@ -27,6 +27,12 @@ function censusOf(notes) {
 }
 
 /**
+ * Tells whether the selection, or a hold of its matter, takes files by their own dates.
+ * @type {(selection: Report["selection"], plan: Selector["plan"]) => boolean}
+ */
+const goesByOwnDates = ({ ownDates }, { scopes }) => Boolean(ownDates) || scopes.some((scope) => scope.startsWith("dates:"));
+
+/**
  * The limits of this package that its report does not show, in short. `proven` and `unchecked` have them in full.
  * @type {(report: Report, selector: Selector, undecodedRows: number) => string[]}
  */
@@ -37,7 +43,7 @@ export function doubts({ selection, position, notes }, { plan, unproven }, undec
     ...(plan.search?.proven(position, censusOf(notes)).slice(1) ?? []),
     plan.search && "Not proven: that every event reached the vault in time, or that what it says is true.",
     (plan.version === 1 || unproven || hasAttachments) && "Not proven: that the notes on the records, such as reasons, locks and tags, are complete.",
-    (selection.ownDates || notes.some((note) => note.includes("by its own date"))) && "Not proven: the files' own dates, which are their writers' claims, or that every file with such a date is here.",
+    goesByOwnDates(selection, plan) && "Not proven: the files' own dates, which are their writers' claims, or that every file with such a date is here.",
     selection.pseudonym && "Not proven: whose pseudonym this is, or that no other record concerns that person.",
     undecodedRows > 0 && 'Not checked: some labels in the column "row" of the list of records.',
   ].filter((sentence) => typeof sentence === "string");
@@ -83,7 +89,7 @@ export function unchecked({ counts, selection }, { plan, unproven }, { signed, u
     !plan.complete && `That no ${filteredValue(selection)} Only a package with the whole log proves that.`,
     (plan.version === 1 || unproven) && `That no ${COMPANIONS} of an entry is missing.`,
     plan.version > 2 && selection.hold && "That the later S3 tags, the file metadata and the versions from before a binding belong to the matter, and that none is missing.",
-    selection.ownDates && "That a file which is selected by its own date has that date, and that no such file is missing.",
+    goesByOwnDates(selection, plan) && "That a file which is selected by its own date has that date, and that no such file is missing.",
     selection.pseudonym && "Whose pseudonym it is, and whether values that were not written for the data subject concern that person.",
     !signed && "Who made the package. Its report is not signed, so anyone may have chosen the selection and written index.html and README.txt.",
     counts.stamped > 0 && !tokensChecked &&

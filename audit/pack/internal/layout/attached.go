@@ -89,7 +89,12 @@ func (p *Plan) HoldsRespelled(r *Record, op *record.Op, own []time.Time) bool {
 	return false
 }
 
-// OwnDatesNote is in the report of each package that selects by own dates, or has a file only because of one.
+// goesByOwnDates reports whether the selection, or a hold of its matter, takes files by their own dates.
+func (p *Plan) goesByOwnDates() bool {
+	return p.selection.OwnDates || slices.ContainsFunc(p.Scopes, func(s retention.Scope) bool { return s.Kind == retention.OfDates })
+}
+
+// OwnDatesNote is in the report of each package that may have files because of their own dates.
 const OwnDatesNote = "NOT PROVEN: that a file which is selected by its own date has that date, and that no such file is missing. " +
 	"The date is the claim of the file's writer, and the vault has chosen the files."
 

@@ -365,7 +365,7 @@ func (p *Plan) omissions() (notes []string) {
 	if p.Version > 2 && p.selection.Hold != "" {
 		notes = append(notes, attachedNote)
 	}
-	if p.selection.OwnDates {
+	if p.goesByOwnDates() {
 		notes = append(notes, OwnDatesNote)
 	}
 	for _, why := range slices.Sorted(maps.Keys(p.omitted)) {
