@@ -85,8 +85,17 @@ func TestReadsNamesUnrecordedPeriods(t *testing.T) {
 	expect(store, "not recorded before", 0, "--by", "ann")
 	mustRun(t, store, "policy", "set", "--reads", "off")
 	expect(store, "not been recorded since", 1, "k")
+	mustRun(t, store, "put", "old/k", saveFile(t, "value", "v"))
 	mustRun(t, store, "policy", "set", "--reads", "strict")
-	expect(store, "not recorded between", 1, "--never")
+	mustRun(t, store, "put", "new/k", saveFile(t, "value", "v"))
+	if got := mustRun(t, store, "reads", "--never", "--prefix", "new/"); got != "new/k\n" {
+		t.Errorf("for a key that is younger than the periods, --never gives %q", got)
+	}
+	for output, want := range map[string]string{"text": "unrecorded: reads were not recorded between", "json": `"cause":"off"`, "csv": "old/k,reads were not recorded between"} {
+		if got := mustRun(t, store, "reads", "--never", "-o", output); !strings.Contains(got, want) || strings.Contains(got, "recorded before") {
+			t.Errorf("--never gives %q, expected %q", got, want)
+		}
+	}
 	expect(store, "not recorded between", 1, "k", "--prove", filepath.Join(dir, "report"))
 	expect(store, "no matching reads", 0, "--until", "2001-01-01")
 	mustRun(t, store, "backup", backup, "--recovery-key", recoveryPub)

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/unrecorded"
 	"graven/proof"
 	"graven/reads"
 	"graven/record"
@@ -124,8 +125,13 @@ func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error 
 	if err != nil {
 		return err
 	}
+	periods, err := target.UnrecordedPeriods(ctx, a, readLedgerName(a))
+	if err != nil && !errors.Is(err, graven.ErrNoVault) { // withReads explains that
+		return err
+	}
 	var keys [][]byte
 	err = target.WithView(ctx, a, "", func(w target.View) error {
+		periods = slices.DeleteFunc(periods, func(p unrecorded.Period) bool { return endsBeforeKeys(w, q, p) })
 		for e, err := range w.List(q) {
 			if err != nil {
 				return err
@@ -137,9 +143,13 @@ func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error 
 	if err != nil {
 		return err
 	}
-	l := a.Listing("key")
+	l := a.Listing("key", "unrecorded")
 	return l.End(withReads(ctx, a, func(w readView) error {
 		named, err := reads.NamedInProofs(w)
+		if err != nil {
+			return err
+		}
+		except, err := printUnrecorded(a, periods)
 		if err != nil {
 			return err
 		}
@@ -155,12 +165,11 @@ func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error 
 			if never++; limit > 0 && never > limit {
 				continue
 			}
-			if err := l.Print(map[string]any{"key": cli.FormatKey(key)}, func(w io.Writer) { fmt.Fprintln(w, cli.FormatKey(key)) }, cli.FormatKey(key)); err != nil {
+			if err := l.Print(map[string]any{"key": cli.FormatKey(key)}, func(w io.Writer) { fmt.Fprintln(w, cli.FormatKey(key)) }, cli.FormatKey(key), except); err != nil {
 				return err
 			}
 		}
 		a.Talk("%d of %d keys were never requested, as of record %d of %s; lists, records or SQL queries may still have revealed them, see: graven reads KEY", never, len(keys), w.Seq(), readLedgerName(a))
-		warnUnrecorded(ctx, a, cli.Period{}, true)
 		return printGaps(a, l, w, cli.Period{})
 	}))
 }

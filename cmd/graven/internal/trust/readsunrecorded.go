@@ -3,8 +3,13 @@ package trust
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
 	"time"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/unrecorded"
@@ -26,4 +31,32 @@ func warnUnrecorded(ctx context.Context, a *cli.App, during cli.Period, claimsNo
 			a.Talk("note: %s", cli.OneLine(p.Text))
 		}
 	}
+}
+
+// endsBeforeKeys reports whether a period ended before the first key of a range was written.
+func endsBeforeKeys(w target.View, q graven.Query, p unrecorded.Period) bool {
+	if p.To.IsZero() {
+		return false
+	}
+	then, err := w.AtTime(p.To)
+	if err != nil {
+		return false
+	}
+	q.Deleted, q.Limit = true, 1
+	for range then.List(q) { // after an error too, the period is shown
+		return false
+	}
+	return true
+}
+
+// printUnrecorded makes the periods for which a report does not hold part of its result. CSV has no place for them but
+// a cell, which it returns.
+func printUnrecorded(a *cli.App, periods []unrecorded.Period) (cell string, err error) {
+	var texts []string
+	for _, p := range periods {
+		if texts = append(texts, p.Text); !a.CSV() {
+			err = errors.Join(err, a.Print(map[string]any{"unrecorded": p}, func(w io.Writer) { fmt.Fprintln(w, "unrecorded:", p.Text) }))
+		}
+	}
+	return strings.Join(texts, "; "), err
 }
