@@ -180,7 +180,7 @@ func TestReasons(t *testing.T) {
 	k := newSecretKit(t)
 	k.bind("customers", "p", "who")
 	k.wants("1|\\N\n2|local\n3|session\n4|\\N", `CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE p (id serial, who text); INSERT INTO t VALUES (1);
-		SET graven.reason = 'session'; BEGIN; INSERT INTO t VALUES (2); SET LOCAL graven.reason = 'local'; COMMIT; INSERT INTO t VALUES (3);
+		SET graven.reason = 'session'; BEGIN; SET LOCAL graven.reason = 'local'; INSERT INTO t VALUES (2); COMMIT; INSERT INTO t VALUES (3);
 		RESET graven.reason; INSERT INTO t VALUES (4); SELECT id, graven_reason(seq) FROM t_history`)
 	k.wants(`\N|\N|\N`, `SELECT graven_reason(0), graven_reason(-1), graven_reason(9999)`)
 	k.fails(sqlstate.InvalidParameter, `SET graven.reason = '`+strings.Repeat("x", record.MaxReason+1)+`'`)

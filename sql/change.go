@@ -232,7 +232,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 	if err != nil {
 		return "", err
 	}
-	written := s.written
+	written, changes := s.written, r.Changes
 	var out [][]any
 	if p.change == nil {
 		err = s.guarded(ctx, r, p.parsed.Statement, func() (err error) {
@@ -241,6 +241,9 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 		})
 	} else {
 		tag, out, err = p.change.run(ctx, s, r, p, args)
+	}
+	if err == nil && r.Changes != changes && !p.change.onlyTemporary() {
+		err = s.bindReason(r)
 	}
 	if err == nil && s.txn == nil {
 		err = s.confirm(ctx, written, s.commit(ctx, r))

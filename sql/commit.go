@@ -22,7 +22,7 @@ import (
 func (s *Session) commit(ctx context.Context, r *tables.Reader) error {
 	err := s.giveWay(ctx, func(o claim) bool { return o.reads.Meets(maps.Keys(r.Writes)) })
 	if err == nil {
-		r.Reason = s.settings[ReasonSetting]
+		r.Reason = s.reasonFor(r)
 		err = s.submitFenced(ctx, r)
 	}
 	if !s.insists || !lost(err) {

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"slices"
 
 	"graven/record"
@@ -9,8 +10,26 @@ import (
 	"graven/sql/sqlstate"
 )
 
-// ReasonSetting says why a session writes. Its value at the commit becomes [graven.Tx.Reason].
+// ReasonSetting says why a session writes. A transaction has one reason, which becomes [graven.Tx.Reason]: the
+// first value under which it writes, or else the value at its commit.
 const ReasonSetting = "graven.reason"
+
+// bindReason is called after each statement that has written. A record has one reason for all its changes, so it refuses a second one.
+func (s *Session) bindReason(r *tables.Reader) error {
+	if now := s.settings[ReasonSetting]; s.reasonFor(r) != now && now != "" {
+		// The reasons stay out of the message, because it may be logged and they may be erased.
+		err := sqlstate.New(sqlstate.ActiveTransaction, "the transaction has written under another value of %s, and can have only one", ReasonSetting)
+		err.Hint = "Set one reason before the first change, or COMMIT before you set the next one."
+		return err
+	}
+	r.Reason = s.reasonFor(r)
+	return nil
+}
+
+// reasonFor returns the reason that the writes of a reader would be committed with.
+func (s *Session) reasonFor(r *tables.Reader) string {
+	return cmp.Or(r.Reason, s.settings[ReasonSetting])
+}
 
 // Transactions is a [View] that also reads the ops of records. Without it, reasons and [ErasedRows] are not available.
 type Transactions interface {

@@ -57,7 +57,8 @@ func (q *Series) Cut(ctx context.Context) bool {
 		s.Fail()
 		return false
 	}
-	tx.Actor, tx.Reason, q.reader = s.actor, s.settings[ReasonSetting], s.txn.reader
+	tx.Actor, tx.Reason, q.reader = s.actor, s.reasonFor(s.txn.reader), s.txn.reader
+	q.reader.Reason = ""
 	earlier, part := q.parts, &seriesPart{placed: make(chan struct{})}
 	q.parts = append(q.parts, part)
 	q.running.Go(func() {

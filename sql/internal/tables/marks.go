@@ -13,6 +13,7 @@ type mark struct {
 	undo, noted, dated int  // the lengths of these lists
 	ahead              View // the position of the early writes; nil: there were none
 	special            bool
+	reason             string
 }
 
 // Mark remembers the state of the transaction. Marks nest, and the result is the depth of this one.
@@ -21,7 +22,7 @@ func (r *Reader) Mark() int {
 		r.date(r.View.Seq())
 	}
 	r.logs = true
-	r.marks = append(r.marks, mark{len(r.undo), len(r.noted), len(r.dated), r.ahead(), r.special})
+	r.marks = append(r.marks, mark{len(r.undo), len(r.noted), len(r.dated), r.ahead(), r.special, r.Reason})
 	return len(r.marks) - 1
 }
 
@@ -39,7 +40,7 @@ func (r *Reader) Rewind(depth int) error {
 		return err
 	}
 	m := &r.marks[depth]
-	r.marks, r.special = r.marks[:depth+1], m.special
+	r.marks, r.special, r.Reason = r.marks[:depth+1], m.special, m.reason
 	for i := len(r.undo) - 1; i >= m.undo; i-- {
 		r.set(r.undo[i].key, r.undo[i].old)
 		r.undoes -= sizeOf(r.undo[i].key, r.undo[i].old)

@@ -386,7 +386,7 @@ func (in *ingester) commitAll(ctx context.Context, plans []*plan) (done int, err
 	for i, p := range plans {
 		list[i] = p.transaction()
 		if p.reason != "" || i > 0 && plans[i-1].reason != "" { // a series keeps the setting
-			list[i] = append(list[i], ingest.Because(cmp.Or(p.reason, in.db.Reason())))
+			list[i] = append(ingest.Transaction{ingest.Because(cmp.Or(p.reason, in.db.Reason()))}, list[i]...)
 		}
 	}
 	// A crash before a commit leaves the old cursor, and the source sends the transaction again. A crash after it leaves
