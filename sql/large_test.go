@@ -160,6 +160,7 @@ func TestRandomLargeTransactions(t *testing.T) {
 		random := rand.New(rand.NewPCG(uint64(seed), 41))
 		plain, base := newKit(t), newKit(t)
 		k, _ := base.cramped(seed%2 == 0)
+		k.db.limits.HoldBytes = []int{0, 16 << 10, 48 << 10, 1 << 20}[random.IntN(4)]
 		both := func(text string) error {
 			want, wantTag, wantErr := run(plain.Session, text)
 			got, tag, err := run(k.Session, text)
@@ -190,5 +191,30 @@ func TestRandomLargeTransactions(t *testing.T) {
 		_ = both("COMMIT; SELECT graven_check('t'), graven_check('c')")
 		_ = both("CREATE TABLE fresh (a int); TABLE fresh")
 		_ = both(look)
+	}
+}
+
+// TestAFailedLargeTransactionLeavesNoRows has its edge at Limits.HoldBytes.
+func TestAFailedLargeTransactionLeavesNoRows(t *testing.T) {
+	t.Parallel()
+	const fill = "INSERT INTO t SELECT generate_series(1, 200)"
+	for _, text := range []string{
+		"BEGIN; " + fill + "; ROLLBACK",
+		"BEGIN; CREATE TABLE u AS SELECT generate_series(1, 100) AS n; CREATE INDEX ON u (n); ROLLBACK",
+		"BEGIN; SAVEPOINT s; " + fill + "; ROLLBACK TO s; COMMIT",
+		"BEGIN; " + fill + "; INSERT INTO t VALUES (1); COMMIT",
+	} {
+		for hold, kept := range map[int]bool{48 << 10: false, 16 << 10: true} {
+			plain := newKit(t)
+			plain.must("CREATE TABLE t (n int PRIMARY KEY)")
+			k, l := plain.cramped(false)
+			k.db.limits.HoldBytes = hold
+			if _, _, err := run(k.Session, text); err != nil && sqlstate.Of(err) != sqlstate.UniqueViolation {
+				t.Fatal(err)
+			}
+			if largest := l.largest.Load(); largest == 0 || (largest > 2) != kept { // a reservation has only definitions
+				t.Errorf("%s\nwith space for %d bytes, the largest record has %d ops", text, hold, largest)
+			}
+		}
 	}
 }

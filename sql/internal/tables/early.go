@@ -16,6 +16,7 @@ import (
 // therefore writes such keys early, in many records, and its last record publishes the definitions. Before the first
 // early write it commits a greater "last" in the catalogue, so that no later table gets a number that has keys.
 // The entries of a new index are written in the same way, after a greater "last" in the table's definition.
+// What is in the ledger stays there after a rollback, so such keys wait in memory up to [Limits.HoldBytes].
 // docs/decisions/0041-large-transactions.md has the reasons.
 
 // Outlet is the ledger, as a transaction needs it for early writes. Stage and Commit are called from other goroutines.
@@ -31,12 +32,13 @@ type Outlet interface {
 type Limits struct {
 	Keys, Bytes           int
 	BatchKeys, BatchBytes int
+	HoldBytes             int // of writes under reserved numbers that wait in memory for the commit
 	SortBytes             int // of the entries of a new index that are sorted together
 }
 
 // DefaultLimits leave some space in the last record for definitions and conditions.
 func DefaultLimits() Limits {
-	return Limits{Keys: record.MaxOps - 2000, Bytes: graven.MaxInline * 3 / 4, BatchKeys: 8192, BatchBytes: 4 << 20, SortBytes: 48 << 20}
+	return Limits{Keys: record.MaxOps - 2000, Bytes: graven.MaxInline * 3 / 4, BatchKeys: 8192, BatchBytes: 4 << 20, HoldBytes: 64 << 20, SortBytes: 48 << 20}
 }
 
 func (r *Reader) limits() Limits {
@@ -51,6 +53,8 @@ type early struct {
 	written                       // what has reached the ledger
 	successors map[version]uint64 // for a version of a definition, the reservation that replaced it
 	changed    map[string]uint64  // for the prefix of an index, the last record with a key of it
+	spilled    bool               // the transaction has begun to write early; until then, pending is empty
+	keys, size int                // of the writes in memory that are under reserved numbers
 	pending    []keyed            // writes that are in no record yet; some may have been overwritten
 	bytes      int                // of pending
 	overlaps   bool               // pending may have a key that is also in flight
@@ -67,7 +71,21 @@ func (r *Reader) Owns(key []byte) bool { return r.early != nil && holds(r.early.
 // Crowded reports whether the transaction is close to the limits of one record.
 func (r *Reader) Crowded() bool {
 	l := r.limits()
-	return len(r.Writes)-r.temporary+len(r.present) >= l.Keys || r.Size >= l.Bytes
+	keys, size := r.forLastRecord()
+	return keys+len(r.present) >= l.Keys || size >= l.Bytes
+}
+
+// forLastRecord measures the writes that are not under reserved numbers.
+func (r *Reader) forLastRecord() (keys, size int) {
+	if keys, size = len(r.Writes)-r.temporary, r.Size; r.early != nil {
+		return keys - r.early.keys, size - r.early.size
+	}
+	return keys, size
+}
+
+// holding reports whether the writes under reserved numbers can still wait for the commit.
+func (r *Reader) holding() bool {
+	return r.early != nil && !r.early.spilled && r.early.size+r.undoes < r.limits().HoldBytes
 }
 
 // HoldsRowsOf reports whether writes to the rows of the table with a number are waiting for the last record.
@@ -84,13 +102,14 @@ func (r *Reader) counters() (c Counters, err error) {
 	return c, err
 }
 
-// Relieve moves all writes to tables and indexes that the transaction has numbered out of memory and into the ledger.
+// Relieve moves all writes to tables and indexes that the transaction has numbered out of its last record. They
+// go to the ledger once there are too many to hold.
 func (r *Reader) Relieve() error {
 	if r.Outlet == nil || r.Held {
 		return nil
 	}
 	r.retry = r.Size + r.limits().BatchBytes/4
-	if err := r.reserve(); err != nil {
+	if err := r.reserve(); err != nil || r.holding() {
 		return err
 	}
 	before := len(r.Writes)
@@ -108,13 +127,16 @@ func (r *Reader) forgetOwned() {
 	r.Ranges = slices.DeleteFunc(r.Ranges, func(s Span) bool { return r.Owns(s.From) })
 }
 
-// requeue makes all writes to reserved tables that are in memory pending.
+// requeue counts the writes to reserved tables that are in memory. After a spill, it makes all of them pending.
 func (r *Reader) requeue() {
 	e := r.early
-	e.pending, e.bytes, e.overlaps, r.orderUsed = nil, 0, true, false
+	e.pending, e.bytes, e.keys, e.size, e.overlaps, r.orderUsed = nil, 0, 0, 0, true, false
 	for key, w := range r.Writes {
-		if e.owns(key) {
-			e.pending, e.bytes = append(e.pending, keyed{key, w}), e.bytes+sizeOf(key, w)
+		if !e.owns(key) {
+			continue
+		}
+		if e.keys, e.size = e.keys+1, e.size+sizeOf(key, w); e.spilled {
+			e.pending, e.bytes = append(e.pending, keyed{key, w}), e.size
 		}
 	}
 	slices.SortFunc(e.pending, func(a, b keyed) int { return cmp.Compare(a.key, b.key) })
@@ -125,6 +147,12 @@ func (r *Reader) putEarly(key string, w *Write) error {
 	e, old := r.early, r.Writes[key]
 	r.remember(key, old)
 	r.set(key, w)
+	if !e.spilled {
+		if r.Held || r.holding() {
+			return nil
+		}
+		return r.send()
+	}
 	e.pending, e.bytes, e.overlaps = append(e.pending, keyed{key, w}), e.bytes+sizeOf(key, w), e.overlaps || old != nil
 	if l := r.limits(); r.Held || len(e.pending) < l.BatchKeys && e.bytes < l.BatchBytes {
 		return e.err
@@ -149,7 +177,7 @@ func (r *Reader) finishEarly() error {
 // got their number after the mark are left as they are, since no definition will name them.
 func (r *Reader) takeBack(m *mark) error {
 	e := r.early
-	if e == nil {
+	if e == nil || !e.spilled {
 		return nil
 	}
 	named, err := r.stillNamed()

@@ -32,6 +32,10 @@ type flight struct {
 // send starts records for all pending writes.
 func (r *Reader) send() error {
 	e, l := r.early, r.limits()
+	if !e.spilled {
+		e.spilled = true
+		r.requeue()
+	}
 	if !r.orderUsed {
 		r.dropOrder()
 	}

@@ -121,6 +121,8 @@ func (r *Reader) set(key string, w *Write) {
 	}
 	if IsTemporary(key) {
 		r.temporary += len(r.Writes) - before
+	} else if e := r.early; e.owns(key) {
+		e.keys, e.size = e.keys+len(r.Writes)-before, e.size+sizeOf(key, w)-sizeOf(key, old)
 	}
 }
 
@@ -259,7 +261,7 @@ func (r *Reader) put(key []byte, w *Write) error {
 			return err
 		}
 	}
-	if !r.Owns(key) && r.Crowded() && (r.Size >= r.retry || len(r.Writes)-r.temporary >= record.MaxOps) {
+	if keys, _ := r.forLastRecord(); !r.Owns(key) && r.Crowded() && (r.Size >= r.retry || keys >= record.MaxOps) {
 		if err := r.Relieve(); err != nil {
 			return err
 		}
@@ -278,7 +280,7 @@ func (r *Reader) put(key []byte, w *Write) error {
 				return err
 			}
 		}
-		if len(r.Writes)-r.temporary >= record.MaxOps {
+		if keys, _ := r.forLastRecord(); keys >= record.MaxOps {
 			return TooMany()
 		}
 	}
