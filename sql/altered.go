@@ -1,15 +1,15 @@
 package sql
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"graven/record"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
+	"graven/sql/types"
 )
 
 // altered holds the notices about the definition of a table whose history or difference a statement has read.
@@ -48,15 +48,24 @@ func (a *altered) note(w tables.View, table string, change lineage.Alteration) e
 	}
 	if tx, ok := rec.Body.(*record.Tx); ok {
 		a.notices[change.Seq] = sqlstate.New(sqlstate.Success, "table %q: record %d by actor %q %s", table, change.Seq, tx.Actor, change.What)
-		if change.AsText != nil {
-			a.notices[change.Seq].Hint = fmt.Sprintf("Only text holds the old and the new values of %s, so a history or a difference that has both "+
-				"compares and sorts them as text. Cast them first.", quotedList(change.AsText))
-		}
 	}
 	return nil
 }
 
-func quotedList(names []string) string { return `"` + strings.Join(names, `", "`) + `"` }
+// retyped marks a column of a history or a difference that is text only because no other type holds all its values.
+// Text would sort 9 after 100. present is the table's definition, and may be nil.
+func retyped(present *tables.Table, c tables.Column) bind.Differences {
+	if present == nil || !c.Typ.Elem().IsText() {
+		return 0
+	}
+	switch now := present.ByNumber(c.Number); {
+	case now == nil || now.Typ.Elem().IsText():
+		return 0
+	case now.Typ.Kind == types.Enum:
+		return bind.Relabelled
+	}
+	return bind.Retyped
+}
 
 func (a *altered) tell(s *Session) {
 	for _, seq := range slices.Sorted(maps.Keys(a.notices)) {

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"bytes"
+	"cmp"
 	"database/sql/driver"
 	"hash/maphash"
 	"iter"
@@ -16,6 +17,7 @@ import (
 	"graven/sql/internal/bind"
 	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
 
@@ -105,7 +107,15 @@ type ledgerSource struct {
 	session *Session
 	table   *ledgerTable
 	slot    int
-	events  *bind.EventTable // nil for other tables
+	events  *bind.EventTable   // nil for other tables
+	uses    *bind.KeyValueUses // only of graven.keys
+}
+
+// notSearchable is the error for a value that a search would skip in silence.
+func notSearchable(key []byte) error {
+	err := sqlstate.New(sqlstate.BadBytes, "the value of key %.200q is not UTF-8 text, so it cannot be searched or computed with", key)
+	err.Hint = "To leave such values out, add AND value IS NOT NULL. WHERE value IS NULL lists their keys."
+	return err
 }
 
 // Choose implements [engine.Table]. The plan is made of the words group, needles, from, to, below, one and back, and of
@@ -238,6 +248,10 @@ func (c *ledgerCursor) Column(i int) (driver.Value, error) {
 		return nil, err
 	}
 	if c.source.table == ledgerTables["keys"] && c.source.table.columns[i].Name == "value" && v == nil && err == nil {
+		if uses := c.source.uses; uses.Searched && !uses.NullTested {
+			id, _ := c.row[c.source.table.id]() // it is in memory
+			return nil, notSearchable(id.([]byte))
+		}
 		id, err := c.ID()
 		c.source.session.leftOutOf(keysTable).notText.add(id)
 		return nil, err
@@ -266,6 +280,10 @@ func (b *planner) shownTable(source *ledgerSource) (text string, columns []*bind
 	for i, c := range t.columns {
 		names, kinds = append(names, "c"+itoa(i+1)), append(kinds, c.Type)
 		columns = append(columns, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: names[i], NotNull: i == 0 && c.Type.Kind != types.Text})
+		if t == ledgerTables["keys"] && c.Name == "value" {
+			b.KeyValues = cmp.Or(b.KeyValues, &bind.KeyValueUses{})
+			columns[i].Differs, source.uses = bind.MayBeBytes, b.KeyValues
+		}
 	}
 	if t == eventTable {
 		names = append(names, needlesName)

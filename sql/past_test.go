@@ -198,7 +198,7 @@ func TestOtherKeys(t *testing.T) {
 	k.wants("insert|007", "SELECT operation, n FROM a_history WHERE id = 1 ORDER BY seq, operation")
 	k.wants("0", "SELECT count(*) FROM a_diff("+one+", "+two+")")
 	k.must("ALTER TABLE a RENAME TO b; UPDATE b SET n = '9' WHERE id = 2; ALTER TABLE b ALTER COLUMN n TYPE int USING n::int")
-	k.wants("-|1|007\n+|1|7\n-|2|8\n+|2|9", "SELECT * FROM b_diff("+two+", now()) ORDER BY n")
+	k.wants("-|1|007\n+|1|7\n-|2|8\n+|2|9", "SELECT * FROM b_diff("+two+", now()) ORDER BY n::text")
 	k.wants("+|1|007\n-|1|7\n+|2|8\n-|2|9", "SELECT * FROM b_diff(now(), "+two+") ORDER BY n") // as the texts that they were
 	k.wants("007\n7", "SELECT n FROM b_history WHERE id = 1")
 	k.wants("007", "SELECT n FROM a_history AS OF SYSTEM TIME "+one+" WHERE id = 1")

@@ -48,8 +48,9 @@ type Binder struct {
 	RoundsLiterals  bool                   // quoted literals are rounded as in release 0.4.0, see literalscale.go
 	NumericLiterals map[int]NumericLiteral // collects those that this rule is about, by their offsets; nil: nobody asks
 
-	Incomparable *error      // gets the refusal of a use of ingested columns, see differences.go; nil: nobody asks
-	operands     Differences // of those that were checked so far of the present expression
+	Incomparable *error        // gets the refusal of a use of ingested columns, see differences.go; nil: nobody asks
+	KeyValues    *KeyValueUses // nil: the statement has not read graven.keys
+	operands     Differences   // of those that were checked so far of the present expression
 
 	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
 

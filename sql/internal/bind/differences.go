@@ -9,15 +9,29 @@ import (
 	"graven/sql/types"
 )
 
-// Differences says in what a column of an ingested table does not compare as its source's does. An expression inherits
-// them from its operands, and a statement whose answer could depend on one is refused.
+// Differences says in what the text of a column does not compare as the value that it stands for: that of an ingested
+// table's source, of a history's earlier type, or of a key. An expression inherits them from its operands, and a
+// statement whose answer could depend on one is refused.
 type Differences uint8
 
+// The differences. The first three are those of [DifferencesOf].
 const (
-	differsInValue Differences = 1 << iota // the ledger has only the text of a value of another type
-	differsInOrder
+	onlyText Differences = 1 << iota // the ledger has only the text of a value of another type
+	otherCollation
 	differsInCase
+	Retyped    // only text holds the values of all types that a column has had
+	Relabelled // likewise, but the present type is an enum, whose labels have one spelling
+	MayBeBytes // it is NULL where a key's value is no text; see [KeyValueUses]
+
+	differsInValue = onlyText | Retyped | MayBeBytes
+	differsInOrder = otherCollation | Relabelled
 )
+
+// KeyValueUses says what a statement does with the values of keys. Whether one is no text shows only when it is read.
+type KeyValueUses struct {
+	Searched   bool // its answer depends on their text
+	NullTested bool // it asks which are NULL
+}
 
 // DifferencesOf reads the comment of a column (docs/format.md, section 42).
 func DifferencesOf(comment string) (d Differences) {
@@ -46,7 +60,15 @@ func (d Differences) in(t types.Type) Differences {
 
 // dependsOn notes that the statement's answer depends on some differences.
 func (b *Binder) dependsOn(d Differences, at int) {
-	if d == 0 || b.Incomparable == nil || *b.Incomparable != nil {
+	if d&MayBeBytes != 0 && b.KeyValues != nil {
+		b.KeyValues.Searched = true
+	}
+	if d &^= MayBeBytes; d == 0 || b.Incomparable == nil || *b.Incomparable != nil {
+		return
+	}
+	if d&(Retyped|Relabelled) != 0 {
+		e := b.Wrong(at, sqlstate.DatatypeMismatch, "a column in this expression has changed its type, so its old and new values are text, and require a cast")
+		e.Hint, *b.Incomparable = "Cast the column to its present type, as in COLUMN::integer or COLUMN::timestamptz.", e
 		return
 	}
 	what, hint := "has another letter case in its source", `Write COLUMN COLLATE "C" for the letter case of ASCII, or give the vault the source's locale and run the ingest again.`
@@ -103,8 +125,14 @@ func (b *Binder) inherit(x syntax.Expr, n *Node) Differences {
 	case checked:
 		return n.differs
 	case *syntax.Cast:
+		b.dependsOn(d&MayBeBytes, n.At)
 		return d &^ differsInValue
-	case *syntax.Is, *syntax.Exists, *syntax.Scalar, *syntax.ArrayQuery, *syntax.Array, *syntax.Row, *syntax.Case, *syntax.Subscript, *syntax.Field:
+	case *syntax.Is:
+		if d&MayBeBytes != 0 && b.KeyValues != nil {
+			b.KeyValues.NullTested = true
+		}
+		return d
+	case *syntax.Exists, *syntax.Scalar, *syntax.ArrayQuery, *syntax.Array, *syntax.Row, *syntax.Case, *syntax.Subscript, *syntax.Field:
 		return d
 	case *syntax.Binary:
 		if slices.Contains(ordering, x.Op) {

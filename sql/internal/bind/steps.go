@@ -319,10 +319,13 @@ func (b *Binder) sortKey(o syntax.Order, r *result, s *Scope) (k sortKey, err er
 	if k.item < 0 {
 		k.item = slices.IndexFunc(r.items, func(it Output) bool { return it.Node == nil && b.same(it.Expr, o.Expr) })
 	}
-	if k.item < 0 {
+	if k.item >= 0 {
+		b.sorts(r.nodes[k.item], o.Expr)
+	} else {
 		if k.node, err = b.Expr(o.Expr, s); err != nil {
 			return k, err
 		}
+		b.sorts(k.node, o.Expr) // the output with the same key may lack its cast
 		if k.node, err = b.typed(s.steps.windowKey(k.node)); err != nil {
 			return k, err
 		}
@@ -334,7 +337,6 @@ func (b *Binder) sortKey(o syntax.Order, r *result, s *Scope) (k sortKey, err er
 	if err := b.grouped(k.node, s); err != nil {
 		return k, err
 	}
-	b.sorts(k.node, o.Expr)
 	return k, b.At(pgfmt.Comparable(k.node.Typ), k.node.At)
 }
 

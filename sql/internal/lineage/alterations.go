@@ -13,8 +13,6 @@ import (
 type Alteration struct {
 	Seq  uint64
 	What string // such as: dropped column "note"
-	// AsText are the columns that it gave a type which shares no other type than text with the one before.
-	AsText []string
 }
 
 // alterations returns those that began any era but the first, the oldest first.
@@ -41,7 +39,7 @@ func alterations(eras []era) (list []Alteration, err error) {
 			}
 		}
 		if used && what != nil {
-			list = append(list, Alteration{now.since, strings.Join(what, ", "), asText(was.table, now.table)})
+			list = append(list, Alteration{now.since, strings.Join(what, ", ")})
 		}
 	}
 	return list, nil
@@ -68,15 +66,6 @@ func describe(was, now *tables.Table) (parts []string) {
 		}
 	}
 	return parts
-}
-
-func asText(was, now *tables.Table) (names []string) {
-	for _, c := range now.Columns {
-		if o := was.ByNumber(c.Number); o != nil && !c.Typ.Elem().IsText() && !c.Typ.Same(o.Typ) && Holding(c.Typ, o.Typ).Elem().IsText() {
-			names = append(names, c.Name)
-		}
-	}
-	return names
 }
 
 // Alterations returns those of the table, the oldest first.
