@@ -141,6 +141,8 @@ func TestLoadRefusesDoubts(t *testing.T) {
 		{"new", "Mar 1 10:00:01 up\nMar 1 10:00:02 down\n", "like the values below", "--no-header"},
 		{"new", "ann,a@example.com\nbob,b@example.com\n", "like the values below", "--no-header"},
 		{"new", "package,release 1.2.0\nzlib,v1.2.13\n", "like the values below", "--header-line 1"},
+		{"new", "ann,a@example.com\n", `found "a@example.com"`, "--no-header"},
+		{"new", "a;b\nx;€1,759\n", "is ambiguous", "--decimal comma"},
 		{"new", "A-1,pears\nA-20,plums\n", "like the values below", "--no-header"},
 		{"new", "Ann,Kent\nBob,Essex\nCy,Kent\n", "like the values below", "--no-header"},
 		{"new", "ann,n/a\nbob,3\n", "like the values below", "--header-line 1"},
@@ -206,7 +208,8 @@ func TestLoadRefusesDoubts(t *testing.T) {
 		"version,mobile_revenue\n2,1.5\n10,2.5\n":                                      "(version bigint, mobile_revenue numeric)",
 		"release,tag\n1.2.10,1.2\n1.2.11,1.2.3\n":                                      "(release text, tag text)",
 		"house,zip,dial,title\n12,01234,+49,1984\n14a,n/a,+1,Emma\n7,20095,+44,Dune\n": "(house text, zip text, dial text, title text)",
-		keys(1600): "would load 1600 rows",
+		"a,b\nx,\"$1,200\"\ny,$9\n":                                                    "(a text, b bigint)",
+		keys(1600):                                                                     "would load 1600 rows",
 	} {
 		s.wantRun(text, strings.Fields("load new - --create --dry-run"), cli.ExitOK, want)
 	}

@@ -133,6 +133,8 @@ func (l *Load) answer(q *question) error {
 			// Where the comma is the decimal mark, spreadsheets separate values with semicolons.
 			c.convention = spelling.Point
 			l.note("--decimal point for %.40q on line %d, because commas separate the values", value.Text, value.Line)
+		case q.noun == "number" && strings.Contains(value.Text, ",") && slices.Contains([]string{"$", "£"}, c.profile.lookalikes.unit):
+			c.convention = spelling.Point // nobody writes three decimal places of these after a comma
 		default:
 			return wrongValue(c, value, "is ambiguous; set %s", strings.Join(choices, " or "))
 		}

@@ -147,8 +147,8 @@ func TestTotalsInGeneratedFiles(t *testing.T) {
 	for range files {
 		text, total := randomExport(r)
 		if refusal := surveyed(t, text, tabular.Options{}); refusal != "" {
-			// Without an id or a date, a row whose figures happen to add up cannot be told from a total.
-			if doubted++; strings.HasPrefix(text, "payee,id") || strings.HasPrefix(text, "payee,day") {
+			// A row whose figures happen to add up can be told from a total only by its date, and if its label is ordinary.
+			if doubted++; strings.Contains(text, ",day,") && !strings.Contains(text, "Total") {
 				t.Errorf("%.300s: %s", text, refusal)
 			}
 		}

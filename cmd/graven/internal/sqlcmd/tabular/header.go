@@ -82,6 +82,9 @@ func (f *File) checkHeader(s *sample, at int) error {
 	for i, c := range header.Cells {
 		name := strings.TrimSpace(c.Text)
 		pattern := digitRuns.ReplaceAllString(name, "0")
+		if len(below) == 0 && alike(name, name) {
+			return doubt("expected the names of the columns, found %.80q", name)
+		}
 		if name != "" && slices.ContainsFunc(below, func(row Row) bool {
 			value := strings.TrimSpace(row.Cell(i).Text)
 			if slices.EqualFunc(row.Cells, header.Cells, func(a, b Cell) bool { return folded(a.Text) == folded(b.Text) }) {
