@@ -16,7 +16,7 @@ func (k *kit) hintsOf(text string) (hints string) {
 
 func TestReindexNamesIndexesOfAnotherLocale(t *testing.T) {
 	k := newKit(t)
-	k.must("CREATE TABLE t (name text); CREATE INDEX x ON t (lower(name))")
+	k.must(k.chooseLocale("C") + "CREATE TABLE t (name text); CREATE INDEX x ON t (lower(name))")
 	if hints := k.hintsOf("REINDEX INDEX x"); hints != "" {
 		t.Errorf("before the change, the hints are %q", hints)
 	}
