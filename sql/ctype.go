@@ -7,6 +7,7 @@ import (
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/ctype"
+	"graven/sql/internal/leftout"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -15,10 +16,21 @@ import (
 // The catalogue names the vault's rule for letter case. Queries, views and defaults follow it. An index, a check or a
 // generated column keeps the rule under which it was defined, because stored entries and rows depend on that.
 
-// alterDatabase chooses the vault's rule.
+const duplicateDatabase = "42P04"
+
+// alterDatabase chooses the vault's rule. A dump does that with CREATE DATABASE, before the first definition.
 func (d *definer) alterDatabase(st *syntax.AlterDatabase) error {
 	s := d.session
-	if s.databaseNamed(st.Name) != s.db.opts.Name {
+	own := s.databaseNamed(st.Name) == s.db.opts.Name
+	if st.Create && !own {
+		e := sqlstate.New(sqlstate.FeatureNotSupported, "CREATE DATABASE is not supported")
+		e.Hint = leftout.DatabaseHint
+		return e
+	}
+	if st.Create && d.counters.Last > 0 {
+		return sqlstate.New(duplicateDatabase, "database %q already exists", st.Name)
+	}
+	if !own {
 		e := sqlstate.New(sqlstate.NoDatabase, "database %q does not exist", st.Name)
 		e.Hint = "A session can alter only its own database, which is " + builtin.QuoteName(s.db.opts.Name) + "."
 		return e
@@ -29,13 +41,17 @@ func (d *definer) alterDatabase(st *syntax.AlterDatabase) error {
 		e.Hint = "Use 'C.UTF-8' for Unicode's letter case, or 'C' for that of ASCII. Both sort by bytes."
 		return e
 	}
+	if rule != ctype.C && d.counters.Ctype == ctype.C {
+		if err := d.refuseLooseViews(); err != nil {
+			return err
+		}
+	}
 	d.warnOfOtherCtypes(rule)
 	if rule == d.counters.Ctype {
 		_, _, err := d.reader.Get([]byte(tables.CatalogKey)) // another transaction may be changing the rule
 		return err
 	}
 	d.counters.Ctype, d.catalog.Ctype = rule, rule
-	d.counters.V = max(d.counters.V, tables.CtypeVersion)
 	return d.changed()
 }
 
@@ -97,11 +113,16 @@ func (d *definer) warnOfOtherCtypes(rule ctype.Rule) {
 			warn(fmt.Sprintf("check constraint %q of domain %q", k.Name, m.Name), k.Ctype, checkAdvice, k.Expr)
 		}
 	}
+}
+
+// refuseLooseViews refuses a change from the locale C that would reach a view which has asked for that locale.
+func (d *definer) refuseLooseViews() error {
 	for _, v := range d.catalog.Views.Values() {
-		if list, err := syntax.Parse("CREATE VIEW v AS " + v.Query); rule != ctype.C && err == nil && len(list) == 1 && list[0].LooseCollation {
-			d.session.tell("WARNING", looseCollation(fmt.Sprintf("view %q", v.Name)))
+		if list, err := syntax.Parse("CREATE VIEW v AS " + v.Query); err == nil && len(list) == 1 && list[0].LooseCollation {
+			return looseCollation(fmt.Sprintf("view %q", v.Name))
 		}
 	}
+	return nil
 }
 
 // ctype returns the rule that the session's next statement gets.
@@ -126,18 +147,26 @@ func (s *Session) locale() string {
 	return rule.Locale()
 }
 
-// warnOfLooseCollation warns if a statement has a COLLATE "C" that may not have PostgreSQL's effect.
-func (s *Session) warnOfLooseCollation(st *syntax.Parsed) {
+// refuseLooseCollation refuses a statement with a COLLATE "C" that may not have PostgreSQL's effect.
+func (s *Session) refuseLooseCollation(st *syntax.Parsed) error {
 	if !st.LooseCollation {
-		return
+		return nil
 	}
-	if rule, err := s.ctype(); err == nil && rule != ctype.C { // the statement reports any error
-		s.tell("WARNING", looseCollation("the statement"))
+	switch st.Statement.(type) {
+	case *syntax.Query, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Chain, *syntax.Explain, *syntax.Copy, *syntax.Declare, *syntax.Prepare, *syntax.CreateIndex:
+		if !bind.HasCtypeOperation(st.Statement) { // the collation ends with the statement, and only orders
+			return nil
+		}
 	}
+	rule, err := s.ctype()
+	if err != nil || rule == ctype.C {
+		return err
+	}
+	return looseCollation("the statement")
 }
 
-func looseCollation(where string) *sqlstate.Error {
-	e := sqlstate.New(sqlstate.Warning, `COLLATE "C" in %s does not select the letter case of ASCII for later uses of the value`, where)
-	e.Hint = `Write it in each operation that needs it, as in lower(name COLLATE "C"). The order is that of C in any case.`
+func looseCollation(where string) error {
+	e := sqlstate.New(sqlstate.FeatureNotSupported, `COLLATE "C" in %s is not supported in the locale C.UTF-8, because later uses of the value would lose it`, where)
+	e.Hint = `Remove it, since all text sorts as in C. For the letter case of ASCII, write it in each operation, as in lower(name COLLATE "C").`
 	return e
 }

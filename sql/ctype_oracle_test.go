@@ -18,15 +18,20 @@ import (
 // inUnicode returns a vault and a database of PostgreSQL that have the locale C.UTF-8.
 func inUnicode(t *testing.T) (*kit, *oracle) {
 	t.Helper()
+	return inLocale(t, "C.UTF-8")
+}
+
+func inLocale(t *testing.T, locale string) (*kit, *oracle) {
+	t.Helper()
 	k, first := newKit(t), newOracle(t)
-	k.must(k.chooseLocale("C.UTF-8"))
-	for _, text := range []string{"DROP DATABASE IF EXISTS unicode", "CREATE DATABASE unicode TEMPLATE template0 LOCALE 'C.UTF-8'"} {
+	k.must(k.chooseLocale(locale))
+	for _, text := range []string{"DROP DATABASE IF EXISTS localized", "CREATE DATABASE localized TEMPLATE template0 LOCALE '" + locale + "'"} {
 		if _, err := first.run(text); err != nil {
 			t.Fatal(err)
 		}
 	}
 	socket := first.conn.Conn().RemoteAddr().String()
-	conn, err := pgconn.Connect(t.Context(), "host="+socket[:strings.LastIndex(socket, "/")]+" user=postgres dbname=unicode")
+	conn, err := pgconn.Connect(t.Context(), "host="+socket[:strings.LastIndex(socket, "/")]+" user=postgres dbname=localized")
 	if err != nil {
 		t.Fatal(err)
 	}

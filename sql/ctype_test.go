@@ -15,6 +15,13 @@ func (k *kit) chooseLocale(locale string) string {
 	return `ALTER DATABASE "` + k.db.opts.Name + `" SET lc_ctype = '` + locale + "';"
 }
 
+// newKitInC returns a kit whose catalogue has the locale C, as those of release 0.5.0 and earlier begin.
+func newKitInC(t testing.TB) *kit {
+	k := newKit(t)
+	k.must(k.chooseLocale("C"))
+	return k
+}
+
 // warnings returns the messages of the notices that some statements give.
 func (k *kit) warnings(text string) (messages []string) {
 	k.t.Helper()
@@ -47,9 +54,43 @@ func (k *kit) wantsCatalog(want string) {
 
 const localeFacts = "SELECT upper('müller'), current_setting('lc_ctype'), datctype, datcollate, setting FROM pg_database, pg_settings WHERE name = 'lc_ctype'"
 
+func TestNewCatalogueKnowsAllLetters(t *testing.T) {
+	t.Parallel()
+	const unicode = "MÜLLER|C.UTF-8|C.UTF-8|C|C.UTF-8"
+	k := newKit(t)
+	k.wants(unicode, localeFacts)
+	k.must("CREATE TABLE t (login text); CREATE UNIQUE INDEX ON t (lower(login)); INSERT INTO t VALUES ('Özil')")
+	k.wantsCatalog(`{"v":4,"last":1,"ctype":"unicode-15.0"}`)
+	k.fails(sqlstate.UniqueViolation, "INSERT INTO t VALUES ('özil')")
+
+	large, _ := newKit(t).cramped(false) // the first catalogue is that of a reservation
+	large.wants(unicode, "BEGIN; CREATE TABLE t AS SELECT generate_series(1, 2000) AS n; ROLLBACK;"+localeFacts)
+
+	old := newKitInC(t)
+	old.must("CREATE TABLE t (n int)")
+	old.wantsCatalog(`{"v":1,"last":1}`)
+	old.reopened(Vault{old.vault}, false).wants("MüLLER|C|C|C|C", localeFacts)
+}
+
+// The statements are those of pg_dump --create.
+func TestDumpChoosesTheLocale(t *testing.T) {
+	t.Parallel()
+	const create = "CREATE DATABASE main WITH TEMPLATE = template0 ENCODING = 'UTF8' LOCALE_PROVIDER = libc "
+	k := newKit(t)
+	k.wants("C", create+"LOCALE = 'C'; SHOW lc_ctype")
+	k.wants("C.UTF-8", create+"LC_COLLATE = 'C' LC_CTYPE = 'C.UTF-8'; SHOW lc_ctype")
+	for _, text := range []string{
+		create + "LOCALE = 'de_DE.UTF-8'", create + "LC_COLLATE = 'de_DE.UTF-8' LC_CTYPE = 'C'", create + "LOCALE = 'C' OWNER = ann",
+		"CREATE DATABASE other LOCALE = 'C'", "CREATE DATABASE main",
+	} {
+		k.fails(sqlstate.FeatureNotSupported, text)
+	}
+	k.fails(duplicateDatabase, "CREATE TABLE t (n int);"+create+"LOCALE = 'C'")
+}
+
 func TestCtypeIsChosenInATransaction(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newKitInC(t)
 	const ascii, unicode = "MüLLER|C|C|C|C", "MÜLLER|C.UTF-8|C.UTF-8|C|C.UTF-8"
 	k.must("CREATE TABLE t (d date);" + k.chooseLocale("POSIX"))
 	k.wantsCatalog(`{"v":1,"last":1}`)
@@ -61,8 +102,9 @@ func TestCtypeIsChosenInATransaction(t *testing.T) {
 	k.wants(unicode, "BEGIN;"+k.chooseLocale("C.UTF-8")+"INSERT INTO t VALUES ('infinity'); COMMIT;"+localeFacts)
 	k.must("CREATE TABLE u (n int)")
 	k.wantsCatalog(`{"v":4,"last":2,"ctype":"unicode-15.0"}`)
-	k.wants(ascii, `ALTER DATABASE "`+k.db.opts.Name+`" RESET lc_ctype;`+localeFacts)
+	k.wants(ascii, k.chooseLocale("C")+localeFacts)
 	k.wantsCatalog(`{"v":4,"last":2}`)
+	k.wants(unicode, `ALTER DATABASE "`+k.db.opts.Name+`" RESET lc_ctype;`+localeFacts)
 
 	k.fails(sqlstate.FeatureNotSupported, k.chooseLocale("de_DE.UTF-8"))
 	k.fails(sqlstate.NoDatabase, "ALTER DATABASE other SET lc_ctype TO 'C.UTF-8'")
@@ -73,7 +115,7 @@ func TestCtypeIsChosenInATransaction(t *testing.T) {
 
 func TestCtypeReachesOpenSessions(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newKitInC(t)
 	k.must(`CREATE TABLE t (s text DEFAULT upper('ü')); INSERT INTO t VALUES ('Über'); CREATE VIEW v AS SELECT lower(s) FROM t;
 		PREPARE q AS SELECT count(*), (SELECT * FROM v LIMIT 1) FROM t WHERE s ILIKE $1`)
 	k.wants("0|Über", "EXECUTE q('über')")
@@ -97,7 +139,7 @@ const ctypeDefinitions = `CREATE DOMAIN small AS text CHECK (VALUE = lower(VALUE
 
 func TestDefinitionsKeepC(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newKitInC(t)
 	k.must(ctypeDefinitions + "INSERT INTO t VALUES (1, 'Ü', 'Ä', 'Ö')")
 	const keeps = " keeps the letter case of locale C"
 	want := []string{
@@ -159,7 +201,7 @@ func TestDefinitionsKeepUnicode(t *testing.T) {
 
 func TestGeneratedColumnKeepsC(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newKitInC(t)
 	k.must("CREATE TABLE t (s text, old text GENERATED ALWAYS AS (upper(s)) STORED); INSERT INTO t VALUES ('aü');" + k.chooseLocale("C.UTF-8"))
 	k.wants("Aü|AÜ\nBä|BÄ", "ALTER TABLE t ADD new text GENERATED ALWAYS AS (upper(s)) STORED; INSERT INTO t VALUES ('bä'); SELECT old, new FROM t ORDER BY s")
 }
@@ -179,33 +221,33 @@ func TestUnknownCtypeIsRefused(t *testing.T) {
 	}
 }
 
-func TestLooseCollationWarns(t *testing.T) {
+func TestLooseCollationIsRefused(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	if got := k.warnings(`CREATE TABLE t (s text COLLATE "C"); CREATE VIEW v AS SELECT s COLLATE "C" FROM t`); got != nil {
-		t.Errorf("a vault with locale C warns: %q", got)
-	}
-	if got := k.warnings(k.chooseLocale("C.UTF-8")); len(got) != 1 || !strings.Contains(got[0], `view "v"`) {
-		t.Errorf("the warnings are %q, expected one about the view", got)
-	}
-	for text, want := range map[string]int{
-		`CREATE TABLE a (s text COLLATE "C")`:                                    1,
-		`CREATE TABLE b (s text DEFAULT '' COLLATE "POSIX")`:                     1,
-		`CREATE TABLE c AS SELECT s COLLATE "C" FROM t`:                          1,
-		`CREATE DOMAIN d AS text COLLATE "C"`:                                    1,
-		`ALTER TABLE a0 ALTER s TYPE text COLLATE "C"`:                           1,
-		`SELECT lower(s) FROM (SELECT s COLLATE "C" FROM t) q`:                   1,
-		`SELECT lower(format('%s', s COLLATE "C")) FROM t`:                       1,
-		`DO $$ BEGIN CREATE TABLE e (s text COLLATE "C"); END $$`:                1,
-		`CREATE TABLE f (s text COLLATE "default")`:                              0,
-		`CREATE TABLE g (s text CHECK (s COLLATE "C" ~ '^\w+$'))`:                0,
-		`CREATE INDEX ON t (s COLLATE "C", lower(s COLLATE "C"))`:                0,
-		`SELECT lower(s COLLATE "C") FROM t ORDER BY s COLLATE "C"`:              0,
-		`DELETE FROM t WHERE s COLLATE "C" NOT ILIKE 'a' OR s < 'b' COLLATE "C"`: 0,
+	k := newKitInC(t)
+	k.must(`CREATE TABLE t (s text COLLATE "C"); CREATE VIEW v AS SELECT s COLLATE "C" FROM t`)
+	k.fails(sqlstate.FeatureNotSupported, k.chooseLocale("C.UTF-8"))
+	k.must("DROP VIEW v;" + k.chooseLocale("C.UTF-8"))
+	for text, refused := range map[string]bool{
+		`CREATE TABLE a (s text COLLATE "C")`:                                    true,
+		`CREATE TABLE b (s text DEFAULT '' COLLATE "POSIX")`:                     true,
+		`CREATE TABLE c AS SELECT s COLLATE "C" FROM t`:                          true,
+		`CREATE DOMAIN d AS text COLLATE "C"`:                                    true,
+		`ALTER TABLE a0 ALTER s TYPE text COLLATE "C"`:                           true,
+		`SELECT lower(s) FROM (SELECT s COLLATE "C" FROM t) q`:                   true,
+		`SELECT lower(format('%s', s COLLATE "C")) FROM t`:                       true,
+		`DO $$ BEGIN CREATE TABLE e (s text COLLATE "C"); END $$`:                true,
+		`SELECT s FROM (SELECT s COLLATE "C" FROM t) q ORDER BY s`:               false,
+		`CREATE TABLE f (s text COLLATE "default")`:                              false,
+		`CREATE TABLE g (s text CHECK (s COLLATE "C" ~ '^\w+$'))`:                false,
+		`CREATE INDEX ON t (s COLLATE "C", lower(s COLLATE "C"))`:                false,
+		`SELECT lower(s COLLATE "C") FROM t ORDER BY s COLLATE "C"`:              false,
+		`DELETE FROM t WHERE s COLLATE "C" NOT ILIKE 'a' OR s < 'b' COLLATE "C"`: false,
 	} {
-		if got := k.warnings("BEGIN; CREATE TABLE a0 (s text);" + text + "; ROLLBACK"); len(got) != want {
-			t.Errorf("%s warns %q, expected %d warnings", text, got, want)
+		_, _, err := run(k.Session, "BEGIN; CREATE TABLE a0 (s text);"+text)
+		if (err != nil) != refused || err != nil && !strings.Contains(err.Error(), `COLLATE "C" in the statement`) {
+			t.Errorf("%s ends with %v, expected a refusal: %v", text, err, refused)
 		}
+		k.must("ROLLBACK")
 	}
 	k.wants(`CREATE INDEX i ON public.t USING btree (lower(s COLLATE "C"))`, `CREATE INDEX i ON t (lower(s COLLATE "C")); SELECT pg_get_indexdef('i'::regclass)`)
 }

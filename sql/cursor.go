@@ -402,20 +402,17 @@ func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, 
 		return "", err
 	}
 	b := s.planner(c, text)
-	args := make([]any, len(st.Args))
+	args, params := make([]any, len(st.Args)), p.Params()
 	for i, x := range st.Args {
 		n, err := b.Expr(x, &bind.Scope{NoAggs: "EXECUTE parameters", NoWindows: "EXECUTE parameters"})
-		if c, is := x.(*syntax.Const); err == nil && is && c.Kind == syntax.StringConst {
-			err = p.CheckText(i, c.Text)
-		}
 		if err == nil && i < len(p.declared) && p.declared[i].Kind == types.Unresolved {
 			n, err = b.Cast(n, p.declared[i], builtin.Assigned) // it checks the constraints of a domain
 		}
-		if to := p.Params()[i]; err == nil && to.Kind == types.Padded { // unlike a column, it may drop trailing spaces
+		if to := params[i]; err == nil && to.Kind == types.Padded { // unlike a column, it may drop trailing spaces
 			n, err = b.Cast(n, pgfmt.SelfPadded(to), builtin.Assigned)
 		}
 		if err == nil {
-			n, err = b.Cast(n, p.Params()[i], builtin.Assigned)
+			n, err = b.Cast(n, params[i], builtin.Assigned)
 		}
 		if err == nil && !n.Settled() {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "a subquery as a parameter of EXECUTE is not supported")
@@ -490,7 +487,7 @@ func (p *Prepared) preparePortal() error {
 		if err != nil {
 			return err
 		}
-		p.params, p.earlier = slices.Clone(q.Params()), q.earlier
+		p.params = slices.Clone(q.Params())
 		return q.Close()
 	case *syntax.Fetch:
 		c, err := s.cursorNamed(st.Name)

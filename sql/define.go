@@ -78,6 +78,9 @@ func (s *Session) define(ctx context.Context, r *tables.Reader, st syntax.Statem
 		tag, err = "ALTER "+strings.ToUpper(st.Kind), d.move(st)
 	case *syntax.AlterDatabase:
 		tag, err = "ALTER DATABASE", d.alterDatabase(st)
+		if st.Create {
+			tag = "CREATE DATABASE"
+		}
 	case *syntax.Comment:
 		tag, err = "COMMENT", d.comment(st)
 	default:
@@ -190,7 +193,7 @@ func (d *definer) changed() error {
 	if _, _, err := d.reader.Get([]byte(tables.CatalogKey)); err != nil {
 		return err
 	}
-	d.counters.V = max(d.counters.V, 1)
+	d.counters = d.counters.Versioned()
 	text, err := json.Marshal(d.counters)
 	if err != nil {
 		return err

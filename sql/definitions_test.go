@@ -148,7 +148,7 @@ func TestUserObjectsInThePast(t *testing.T) {
 	}
 }
 
-// A vault stays readable for release 0.1.0 until a definition needs version 2.
+// A vault in the locale C stays readable for release 0.1.0 until a definition needs version 2.
 func TestCatalogVersion(t *testing.T) {
 	for text, want := range map[string]int{
 		"CREATE INDEX ON t (a); CREATE VIEW v AS TABLE t; CREATE SEQUENCE s; ALTER TABLE t ADD b text DEFAULT 'x'": 1,
@@ -162,7 +162,7 @@ func TestCatalogVersion(t *testing.T) {
 		"ALTER TABLE t SET (append_only)":    2,
 		"TRUNCATE t; CREATE TABLE u (a int)": 1,
 	} {
-		k := newKit(t)
+		k := newKitInC(t)
 		k.must("CREATE TABLE t (a int); " + text)
 		c, err := tables.ReadCatalog(tables.NewReader(tables.Stored(k.vault.View()), false))
 		if err != nil || c.V != want {

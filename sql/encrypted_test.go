@@ -136,6 +136,7 @@ func TestEncryptedWritePaths(t *testing.T) {
 
 func TestEncryptedDefinitions(t *testing.T) {
 	k := newSecretKit(t)
+	k.must(k.chooseLocale("C"))
 	k.fixture.Class("plain", "1y", retention.Governance, false)
 	k.tells("", `the rows of table "people" are encrypted; columns that stay in clear text and cannot be erased: id, town, code`, peopleTable)
 	k.must(`CREATE TABLE towns (name text PRIMARY KEY)`)

@@ -286,9 +286,9 @@ func TestGoldenTables(t *testing.T) {
 	}
 }
 
-// writesGolden runs statements with a fixed clock and fixed randomness.
+// writesGolden runs statements in the locale C, with a fixed clock and fixed randomness.
 func writesGolden(t *testing.T, statements []string) goldenTables {
-	k := newKit(t)
+	k := newKitInC(t)
 	k.db.opts.Rand, k.db.opts.Now = new(steady), func() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
 	for _, text := range statements {
 		k.must(text)

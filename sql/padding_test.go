@@ -92,9 +92,8 @@ func TestPaddingShowsButDoesNotCompare(t *testing.T) {
 	if err != nil || p.Columns()[0].Type != types.Of(types.Padded) {
 		t.Errorf("got the columns %v: %v", p.Columns(), err)
 	}
-	k.must(`CREATE VIEW w AS SELECT c, v FROM t; CREATE OR REPLACE VIEW w AS SELECT coalesce(c, 'x') AS c, v FROM t UNION SELECT NULL, NULL`)
-	k.must(`CREATE VIEW x AS SELECT v FROM t; CREATE OR REPLACE VIEW x AS SELECT * FROM (SELECT v FROM t UNION SELECT '') AS q`)
-	k.must(`CREATE VIEW y AS SELECT greatest(0, id::numeric(9,2)) AS n FROM t; CREATE OR REPLACE VIEW y AS SELECT greatest(0, id)::numeric(9,2) AS n FROM t`)
+	k.fails(sqlstate.BadTableDefinition, `CREATE VIEW w AS SELECT c FROM t; CREATE OR REPLACE VIEW w AS SELECT coalesce(c, 'x') AS c FROM t`)
+	k.fails(sqlstate.BadTableDefinition, `CREATE VIEW y AS SELECT greatest(0, id::numeric(9,2)) AS n FROM t; CREATE OR REPLACE VIEW y AS SELECT id::numeric(9,2) AS n FROM t`)
 	k.fails(sqlstate.FeatureNotSupported, `UPDATE t SET list[2] = 'a'`)
 }
 

@@ -165,8 +165,6 @@ func (r *parameterTrial) compare(text string, runs bool) (cause, example string)
 	switch {
 	case err != nil && sqlstate.Of(err) == sqlstate.Internal:
 		return wrongOutcome + causeOf(err), example
-	case pgErr != nil && sqlstate.Of(err) == "42P08":
-		return "PostgreSQL refuses the statement, and Graven the value", example
 	case pgErr != nil && (err != nil || wantErr != nil):
 		return "PostgreSQL refuses the statement, and it cannot be compared with literals", example
 	case pgErr != nil && slices.Equal(got, want):
@@ -248,10 +246,7 @@ func otherTypes(p *Prepared, described *pgconn.StatementDescription) string {
 func (r *parameterTrial) inGraven(p *Prepared, texts []string) (rows []string, err error) {
 	args := make([]any, len(texts))
 	for i, text := range texts {
-		if args[i], err = r.ParseValue(p.Params()[i], text); err == nil {
-			err = p.CheckText(i, text)
-		}
-		if err != nil {
+		if args[i], err = r.ParseValue(p.Params()[i], text); err != nil {
 			return nil, err
 		}
 	}

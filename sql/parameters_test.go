@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"graven/sql/sqlstate"
-	"graven/sql/types"
 )
 
 func parameterKit(t *testing.T) *kit {
@@ -121,45 +120,23 @@ func TestLiteralsIgnorePreferredTypes(t *testing.T) {
 	parameterKit(t).wants("smallint", `SELECT pg_typeof(abs('-1999'))`)
 }
 
-// PostgreSQL refuses these statements. They work for a value that no use changes.
+// PostgreSQL 15 refuses the statements with these codes, except that it has 42P08 for 42P18.
 func TestInconsistentParameters(t *testing.T) {
-	for _, c := range []struct{ text, harmless, changed string }{
-		{`INSERT INTO bills (id, label) VALUES ($1, $1)`, "7", "0009"},
-		{`INSERT INTO bills (id, due, sent) VALUES (1, $1, $1)`, "2026-03-02", "2026-03-02 14:45"},
-		{`INSERT INTO bills (id, sent) SELECT 1, $1 FROM bills WHERE due < $1`, "2026-03-02", "2026-03-02 14:45"},
-		{`INSERT INTO bills (id, sent) SELECT 1, v FROM (SELECT $1 AS v FROM bills WHERE due < $1) x`, "2026-03-02", "2026-03-02 14:45"},
-		{`INSERT INTO bills (id, label) SELECT 1, (SELECT $1) FROM bills WHERE id = $1`, "8", "0008"},
-		{`SELECT id FROM bills WHERE $1 IS NULL OR due < $1 AND sent < $1`, "2026-03-02", "2026-03-02 14:45"},
-		{`UPDATE bills SET due = $1, sent = $1`, "2026-03-02", "2026-03-02 14:45"},
-		{`SELECT $1::text FROM bills WHERE id = $1`, "8", "0008"},
-		{`SELECT id FROM bills WHERE (due, sent) = ($1, $1)`, "2026-03-02", "2026-03-02 14:45"},
-		{`SELECT round(abs($1) / 100, 2)`, "-1900", "-1999"},
-	} {
-		k := parameterKit(t)
-		k.must("PREPARE s AS " + c.text)
-		k.fails("42P08", "EXECUTE s('"+c.changed+"')")
-		k.must("EXECUTE s('" + c.harmless + "')")
-		k.must("CREATE TABLE other (id int)") // the statement is bound again
-		k.fails("42P08", "EXECUTE s('"+c.changed+"')")
-	}
-}
-
-// A cast of a cast is asked for, whatever the statement does with its other parameters.
-func TestCastsBesideInconsistentParameter(t *testing.T) {
 	k := parameterKit(t)
-	k.must(`PREPARE s AS SELECT $2::numeric::int FROM bills WHERE $1 IS NULL OR id = $1`)
-	k.wants("2", `EXECUTE s('8', '1.5')`)
-}
-
-func TestInconsistentParameterWithoutText(t *testing.T) {
-	p := parameterKit(t).prepared(`INSERT INTO bills (amount, id) VALUES ($1, $1)`)
-	for text, want := range map[string]string{"5.0": "", "6.5": "42P08"} {
-		v, err := types.Parse(p.Params()[0], text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := p.Run(t.Context(), []any{v}, nil); (err == nil) != (want == "") || err != nil && sqlstate.Of(err) != want {
-			t.Errorf("%s ends with %v, expected code %q", text, err, want)
-		}
+	for text, code := range map[string]string{
+		`INSERT INTO bills (id, label) VALUES ($1, $1)`:                                              "42P08",
+		`INSERT INTO bills (id, due, sent) VALUES (1, $1, $1)`:                                       "42P08",
+		`INSERT INTO bills (id, sent) SELECT 1, $1 FROM bills WHERE due < $1`:                        "42P08",
+		`INSERT INTO bills (id, sent) SELECT 1, v FROM (SELECT $1 AS v FROM bills WHERE due < $1) x`: "42P08",
+		`INSERT INTO bills (id, label) SELECT 1, (SELECT $1) FROM bills WHERE id = $1`:               "42883",
+		`SELECT id FROM bills WHERE $1 IS NULL OR due < $1 AND sent < $1`:                            "42P18",
+		`UPDATE bills SET due = $1, sent = $1`:                                                       "42P08",
+		`SELECT $1::text FROM bills WHERE id = $1`:                                                   "42883",
+		`SELECT id FROM bills WHERE (due, sent) = ($1, $1)`:                                          "42P08",
+		`SELECT round(abs($1) / 100, 2)`:                                                             "42883",
+		`SELECT $2::numeric::int FROM bills WHERE $1 IS NULL OR id = $1`:                             "42P18",
+		`INSERT INTO bills (amount, id) VALUES ($1, $1)`:                                             "42P08",
+	} {
+		k.fails(code, "PREPARE s AS "+text)
 	}
 }

@@ -33,7 +33,6 @@ type Prepared struct {
 	parsed   syntax.Parsed
 	given    []types.Type // of parameters, as the client has said
 	declared []types.Type // of parameters, as PREPARE has named them
-	earlier  *bind.Typing // nil unless PostgreSQL's rules refuse its parameters, see bindTyping
 	created  time.Time
 	runs     int64
 	// feed, if set, inserts a batch of a COPY in place of the statement's one row, and returns the number of rows.
@@ -217,9 +216,6 @@ func (p *Prepared) bind(c *tables.Catalog, params []types.Type, typing *bind.Typ
 			p.columns = p.change.columns
 		}
 	}
-	if b.FellBack {
-		s.warn(sqlstate.Warning, "the statement is valid only with the types of release 0.3.0, so it may compute as that release did; give each NULL in coalesce, CASE or VALUES the type of the other values")
-	}
 	if err := *b.Incomparable; err != nil {
 		return err
 	}
@@ -298,10 +294,9 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	if args, err = s.registeredArgs(p.params, args); err != nil {
 		return "", err
 	}
-	if err := p.checkArgs(args); err != nil {
+	if err := s.refuseLooseCollation(&p.parsed); err != nil {
 		return "", err
 	}
-	s.warnOfLooseCollation(&p.parsed)
 	if tag, done, err := s.control(ctx, p.parsed.Statement, give); done {
 		return tag, err
 	}
@@ -400,7 +395,6 @@ func (p *Prepared) known(args []any) *planner {
 	s := p.session
 	b := s.planner(p.catalog, p.parsed.Text)
 	b.Params, b.args = slices.Clone(p.params), append([]any{}, args...)
-	b.Typing = p.earlier
 	if p.forRows {
 		b.locked = &lockedRows{}
 	}

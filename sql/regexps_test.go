@@ -37,7 +37,7 @@ func randomRegexp(r *rand.Rand, depth int) (pattern string) {
 // TestRegexpsAgainstPostgres also checks that a pattern whose index gets no mark matches as it did in release 0.2.0.
 func TestRegexpsAgainstPostgres(t *testing.T) {
 	tally.FromCI(t)
-	k, o := newKit(t), newOracle(t)
+	k, o := inLocale(t, "C")
 	for seed := range tally.Seeds(tally.Cases(3, 8, 300)) {
 		r := rand.New(rand.NewPCG(uint64(seed), 55))
 		var cases []string
@@ -125,7 +125,7 @@ func (k *kit) withoutMark(mark string) *kit {
 func TestIndexWithEarlierClasses(t *testing.T) {
 	t.Parallel()
 	for _, test := range []string{`s ~ '\s'`, `s !~* '\S'`, `regexp_like(s, '\s')`, `regexp_replace(s, '\s', '') = ''`, `s SIMILAR TO '\s'`, `s SIMILAR TO '#W' ESCAPE '#'`} {
-		k := newKit(t)
+		k := newKitInC(t)
 		k.must(`CREATE TABLE t (n int, s text); CREATE INDEX ON t (n) WHERE s ~ '\\s|a*' AND s SIMILAR TO '[a-z]\_%'; CREATE UNIQUE INDEX ON t (n) WHERE ` + test)
 		const insert = "INSERT INTO t VALUES (1, chr(11)), (1, chr(11));"
 		k.fails(sqlstate.UniqueViolation, insert)

@@ -7,7 +7,6 @@ import (
 
 	"graven/record"
 	"graven/sql/internal/fastpath"
-	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
 
@@ -129,18 +128,6 @@ func TestCommonTypes(t *testing.T) {
 		`min(v) = min(c)`:                                    "f",
 	} {
 		k.wants(want, "SELECT "+expression+" FROM t")
-	}
-	// PostgreSQL refuses these, but released programs may have them.
-	k.wants("7|f", `SELECT coalesce(7, NULL::text), big IN ('1.5', f) FROM t`)
-	k.must(`CREATE TABLE g (a numeric CHECK (round(coalesce(a, NULL::float8), 1) > 0), r numeric GENERATED ALWAYS AS (round(coalesce(a, NULL::float8), 1)) STORED);
-		CREATE VIEW inner_view AS SELECT *, coalesce(a, NULL::float8) AS x FROM g; INSERT INTO g VALUES (1.26);
-		CREATE VIEW outer_view AS SELECT r, generate_series(1, 2), round(x, 1) FROM inner_view`)
-	warnings := 0
-	k.Notify = func(string, *sqlstate.Error) { warnings++ }
-	k.wants("1.3|1|1.3\n1.3|2|1.3", `SELECT * FROM outer_view`)
-	k.wants("t|1.5", `SELECT coalesce(7, NULL::numeric) / 2 = 3.5, round(coalesce(1.5, NULL::float8), 1) FROM t`)
-	if warnings != 1 {
-		t.Errorf("got %d warnings, expected one for the view", warnings)
 	}
 }
 

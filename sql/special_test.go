@@ -37,7 +37,7 @@ func TestSpecialValuesRaiseTheVersion(t *testing.T) {
 		"UPDATE t SET n = 'NaN'; TRUNCATE t; COMMENT ON SCHEMA public IS 'x'":                                   3,
 	} {
 		t.Run(text, func(t *testing.T) {
-			k := newKit(t)
+			k := newKitInC(t)
 			k.must("CREATE TABLE t (n numeric, f float8[], d date); INSERT INTO t VALUES (1); " + text)
 			k.wantsFormat(want)
 		})
@@ -47,7 +47,7 @@ func TestSpecialValuesRaiseTheVersion(t *testing.T) {
 func TestSpecialValueCommitsAfterAnotherCatalogueChange(t *testing.T) {
 	t.Parallel()
 	for _, other := range []string{"INSERT INTO t VALUES ('inf')", "CREATE TABLE u (a int)"} {
-		k := newKit(t)
+		k := newKitInC(t)
 		k.must("CREATE TABLE t (n numeric PRIMARY KEY)")
 		bob := &kit{t: t, Session: k.session("bob")}
 		k.beforeCommits(func(try int) {

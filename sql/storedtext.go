@@ -17,14 +17,21 @@ import (
 // the same in every session. So its date and time literals are pinned when it is defined, and read in UTC and ISO ever after.
 
 // inspect lets check read a new definition with the session's settings, and returns what it found. Of check's errors it
-// returns only those about values: the others are reported, in their context, when the definition is checked.
+// returns those about values, and those that stored text is spared for the sake of earlier releases. The others are
+// reported, in their context, when the definition is checked.
 func (s *Session) inspect(c *tables.Catalog, check func(b *planner) error) (*builtin.Definition, error) {
 	defer s.storedNames()()
 	b := s.planner(c, "")
 	b.Late, b.Env.Definition = true, &builtin.Definition{Pins: map[int]string{}}
 	err := check(b)
-	if !strings.HasPrefix(sqlstate.Of(err), "22") {
-		err = nil
+	if err != nil && !strings.HasPrefix(sqlstate.Of(err), "22") {
+		stored := s.planner(c, "")
+		stored.Late = true
+		stored.ReadStored(false)
+		if check(stored) != nil {
+			err = nil
+		}
+		b.Numbers = append(b.Numbers, stored.Numbers...)
 	}
 	return b.Env.Definition, errors.Join(err, s.conn.Forget(b.Numbers))
 }
@@ -76,9 +83,6 @@ func (p *pinner) expression(text *string, to types.Type, refusal string) {
 		}
 		return err
 	})
-	if refusal == mutableGeneration { // release 0.1.0 accepted more than PostgreSQL, and computed it in UTC and ISO
-		d.Mutable = d.Unfixed
-	}
 	if *text, p.err = syntax.ReplaceLiterals(*text, d.Pins, len("select ")), err; err == nil && refusal != "" && d.Mutable != "" {
 		e := sqlstate.New(sqlstate.InvalidDefinition, "%s", refusal)
 		e.Detail = "The result of " + d.Mutable + " can depend on the session or the time."

@@ -85,11 +85,9 @@ func replaces(old, columns []*bind.Attribute) error {
 		if i >= len(columns) {
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot drop columns from view")
 		}
-		anyLength := c.Typ.Mod <= 0 || columns[i].Typ.Mod <= 0 // release 0.3.0 gave some such expressions a length
 		switch {
 		case columns[i].Name != c.Name:
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change name of view column %q to %q", c.Name, columns[i].Name)
-		case anyLength && columns[i].Typ.Plain() == c.Typ.Plain():
 		case !columns[i].Typ.Same(c.Typ):
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change data type of view column %q from %s to %s", c.Name, c.Typ, columns[i].Typ)
 		}

@@ -341,9 +341,6 @@ func parameters(s *sql.Session, p *sql.Prepared, args []driver.NamedValue) ([]an
 	for i, a := range args {
 		text, err := m.Encode(kinds[i].OID(), pgtype.TextFormatCode, a.Value, nil)
 		if err == nil && text != nil {
-			err = p.CheckText(i, string(text))
-		}
-		if err == nil && text != nil {
 			out[i], err = s.ParseValue(kinds[i], string(text))
 		}
 		if err != nil {

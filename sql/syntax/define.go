@@ -46,6 +46,9 @@ func (p *parser) create() Statement {
 		return v
 	}
 	p.roles("CREATE")
+	if s := p.createDatabase(); s != nil {
+		return s
+	}
 	p.refuseObject("CREATE")
 	return nil
 }

@@ -275,8 +275,7 @@ func (p *parser) refuseObject(verb string) {
 	case "text search":
 		err.Hint = leftout.TextSearchHint
 	case "database":
-		err.Hint = "Each vault is a database. Create one with `graven vault create NAME`. " +
-			"For Unicode's letter case, then run ALTER DATABASE name SET lc_ctype = 'C.UTF-8'."
+		err.Hint = leftout.DatabaseHint
 	}
 	panic(err)
 }

@@ -210,10 +210,7 @@ func (c *conn) bind(m *pgproto3.Bind) error {
 			case bytes.IndexByte(b, 0) >= 0 || !utf8.Valid(b):
 				err = sqlstate.New(sqlstate.BadBytes, "invalid byte sequence for encoding \"UTF8\" in parameter $%d", i+1)
 			default:
-				text := string(b)
-				if v, err = c.session.ParseValue(kinds[i], text); err == nil {
-					err = p.CheckText(i, text)
-				}
+				v, err = c.session.ParseValue(kinds[i], string(b))
 			}
 			if err != nil {
 				return err

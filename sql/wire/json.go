@@ -296,9 +296,6 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 		if values[i], err = a.argument(ctx, kinds[i], raw); err != nil {
 			return err
 		}
-		if err := checkText(p, i, kinds[i], raw); err != nil {
-			return err
-		}
 	}
 	defer func(arguments int) { a.memory.used -= arguments }(a.memory.used - before)
 	out.Columns, out.Rows = []Field{}, [][]json.RawMessage{}
@@ -369,18 +366,6 @@ func fromJSON(s *sql.Session, t types.Type, raw json.RawMessage) (any, error) {
 		text = string(raw) // a number, true or false
 	}
 	return s.ParseValue(t, text)
-}
-
-// checkText is [sql.Prepared.CheckText] for an argument that is a string.
-func checkText(p *sql.Prepared, i int, t types.Type, raw json.RawMessage) error {
-	var text string
-	if raw[0] != '"' || t.Kind == types.JSON || t.Kind == types.JSONB {
-		return nil
-	}
-	if err := json.Unmarshal(raw, &text); err != nil {
-		return err
-	}
-	return p.CheckText(i, text)
 }
 
 // toJSON writes a value: numbers as numbers, and what JSON has no word for as PostgreSQL shows it.

@@ -62,7 +62,7 @@ func Start(t testing.TB, settings ...string) string {
 	}
 	data := filepath.Join(dir, "data")
 	initdb := func() {
-		if out, err := as("initdb", "-D", data, "-A", "trust", "-U", "postgres", "--locale=C", "--encoding=UTF8", "-N").CombinedOutput(); err != nil {
+		if out, err := as("initdb", "-D", data, "-A", "trust", "-U", "postgres", "--locale=C", "--lc-ctype=C.UTF-8", "--encoding=UTF8", "-N").CombinedOutput(); err != nil {
 			t.Fatalf("initdb: %v\n%s", err, out)
 		}
 	}

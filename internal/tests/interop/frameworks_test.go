@@ -134,7 +134,7 @@ func emptyPostgresDatabase(t *testing.T) *url.URL {
 			t.Fatalf("%s: %v\n%s", statement, err, out)
 		}
 	}
-	psql("CREATE DATABASE " + name + " TEMPLATE template0 ENCODING 'UTF8' LOCALE 'C'")
+	psql("CREATE DATABASE " + name + " TEMPLATE template0 ENCODING 'UTF8' LOCALE 'C.UTF-8'")
 	t.Cleanup(func() { psql("DROP DATABASE " + name + " WITH (FORCE)") })
 	db := parseURL(t, *postgresURL)
 	db.Path = "/" + name

@@ -32,7 +32,7 @@ func newSpecimen(t *testing.T, bench *readertest.Bench, f *formatgate.Feature, r
 	if r.released != "" {
 		s.unpack(r.released)
 	} else {
-		s.run(newStore)
+		s.run(newStoreInC)
 	}
 	if r.needsPostgres {
 		s.startSource()

@@ -64,11 +64,11 @@ func (m mixed) test(s shell, f *formatgate.Feature, sc scenario) {
 	}
 	var err error
 	if sc.imported {
-		s.run(newStore + "\n" + sc.prepare + "\n" + sc.store)
+		s.run(newStoreInC + "\n" + sc.prepare + "\n" + sc.store)
 		err = m.importVault(s)
 	} else {
 		s.at(m.entry).run("vault create $VAULT >vkey\nput plain one --vkey @vkey")
-		_, err = m.entry.sql(s.vault, createNotes+"; INSERT INTO notes VALUES ('early')")
+		_, err = m.entry.sql(s.vault, `ALTER DATABASE "`+s.vault+`" SET lc_ctype = 'C'; `+createNotes+"; INSERT INTO notes VALUES ('early')")
 		must(t, err)
 		_, err = s.at(m.entry).try(sc.prepare)
 		if cause == f {

@@ -194,7 +194,7 @@ func TestRollBackOfALaggingNode(t *testing.T) {
 	awaitReleases(t, c)
 	c.makeLeader(t, first)
 	must(t, late.process.Stop())
-	_, err := first.sql("main", "CREATE TABLE t (f float8); INSERT INTO t VALUES ('NaN')")
+	_, err := first.sql("main", "ALTER DATABASE main SET lc_ctype = 'C'; CREATE TABLE t (f float8); INSERT INTO t VALUES ('NaN')")
 	must(t, err)
 	c.shell.run("--store " + late.name + " status prints='records that this node has not applied yet'")
 	c.at(t, c.nodes[1]).run("status --vkey @vkey prints='0.3.0 is the oldest'")

@@ -16,6 +16,11 @@ const (
 		init >vkey
 		put plain one
 		sql "` + createNotes + `; INSERT INTO notes VALUES ('early')"`
+	// This tree starts a catalogue in the locale C.UTF-8, which is a feature of 0.5.0. This script stores no feature.
+	newStoreInC = `
+		init >vkey
+		put plain one
+		sql "BEGIN; ALTER DATABASE \"$VAULT\" SET lc_ctype = 'C'; ` + createNotes + `; COMMIT; INSERT INTO notes VALUES ('early')"`
 	// A release can use a store if it can run reading and writing.
 	reading = `
 		check
@@ -80,7 +85,7 @@ func TestFeaturesInAStore(t *testing.T) {
 			return
 		}
 		s := newShell(t, "main", append([]string{"ARCHIVE=s3://main/" + nameOf(f)}, env...)...)
-		s.run(newStore)
+		s.run(newStoreInC)
 		if sc.superseded {
 			s.as(f.Since).run(sc.store)
 		}
@@ -167,7 +172,7 @@ func requireNamed(t *testing.T, f *formatgate.Feature, reasons []string) {
 func TestServerPassesOnARaise(t *testing.T) {
 	tally.FromCI(t)
 	s := newShell(t, "main")
-	s.run(newStore + "\nsql 'CREATE TABLE offers (ends date)'")
+	s.run(newStoreInC + "\nsql 'CREATE TABLE offers (ends date)'")
 	if oldest := s.runWatched(`served sql "INSERT INTO offers VALUES ('infinity')"`); oldest.Release != formatgate.V030 {
 		t.Errorf("status says %+v", oldest)
 	}

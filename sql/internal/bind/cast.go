@@ -19,9 +19,8 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 	if to.Kind == types.Unresolved {
 		return b.resolver.CastToUserType(n, to, how)
 	}
-	b.noteUse(n, to)
 	if from.Kind != types.Unknown && from.Plain() != to.Plain() && builtin.IsStableCast(from, to) {
-		b.Env.Uses("cast from "+from.Plain().String()+" to "+to.Plain().String(), false, from, to)
+		b.Env.Uses("cast from " + from.Plain().String() + " to " + to.Plain().String())
 	}
 	if m, err := b.resolver.RegisteredCast(n, to, how); m != nil || err != nil {
 		return m, err
@@ -80,21 +79,16 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 // writtenCast checks a cast that the statement has.
 func (b *Binder) writtenCast(x *syntax.Cast, s *Scope) (*Node, error) {
 	n, err := b.castOperand(x, s)
-	if err == nil {
-		n, err = b.Cast(n, x.Type, builtin.Explicitly)
+	if err != nil {
+		return nil, err
 	}
-	if err != nil || n.parameter() == 0 {
-		return n, err
-	}
-	cast := *n
-	cast.isCast = true
-	return &cast, nil
+	return b.Cast(n, x.Type, builtin.Explicitly)
 }
 
 // castOperand checks what a cast converts. In ARRAY[$1]::date[], the cast gives the parameter its type.
 func (b *Binder) castOperand(x *syntax.Cast, s *Scope) (*Node, error) {
 	array, is := x.X.(*syntax.Array)
-	if !is || !x.Type.Array || b.Typing != nil && b.Typing.Earlier || !slices.ContainsFunc(array.List, isParam) {
+	if !is || !x.Type.Array || !slices.ContainsFunc(array.List, isParam) {
 		return b.Expr(x.X, s)
 	}
 	list, err := b.Exprs(array.List, s)

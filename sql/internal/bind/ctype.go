@@ -13,12 +13,14 @@ import (
 // has COLLATE "C". The rule is part of the node's key. So an index serves a query exactly where both have the same rule.
 
 // DependsOnCtype reports whether the value of stored text may depend on the rule.
-func DependsOnCtype(text string) (depends bool) {
+func DependsOnCtype(text string) bool {
 	x, err := syntax.ParseExpr(text)
-	if err != nil {
-		return false // it is empty, or binding it reports the error
-	}
-	syntax.Walk(x, func(x any) bool {
+	return err == nil && HasCtypeOperation(x) // otherwise it is empty, or binding it reports the error
+}
+
+// HasCtypeOperation is [DependsOnCtype] for a statement or an expression.
+func HasCtypeOperation(tree any) (depends bool) {
+	syntax.Walk(tree, func(x any) bool {
 		depends = depends || usesCtype(x)
 		return !depends
 	})

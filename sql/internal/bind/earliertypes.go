@@ -13,7 +13,7 @@ import (
 // rules in two places:
 //
 //   - The stored entries of an index without a mark depend on them. A query that gets other types does not match it.
-//   - A query or a stored expression may be valid only under them, as round(coalesce(1.5, NULL::float8), 1) is.
+//   - A stored view or expression may be valid only under them, as round(coalesce(1.5, NULL::float8), 1) is.
 
 // widened returns the common type of some expressions of type t, and one of a wider type.
 func (b *Binder) widened(t types.Type, wider *Node) types.Type {
@@ -30,12 +30,12 @@ func (b *Binder) widened(t types.Type, wider *Node) types.Type {
 	return wider.Typ
 }
 
-// orEarlierTypes calls bind, and again under the earlier rules if they may accept what it has refused. repeatable says
-// whether the first call has left nothing behind.
+// orEarlierTypes calls bind, and again under the earlier rules if they may accept the stored text that it has refused.
+// repeatable says whether the first call has left nothing behind.
 func (b *Binder) orEarlierTypes(bind func() error, repeatable func() bool) error {
 	retyped := b.retyped
 	err := bind()
-	if err == nil || b.EarlierTypes || b.retyped == retyped || !strings.HasPrefix(sqlstate.Of(err), "42") || !repeatable() {
+	if err == nil || !b.Env.Stored || b.EarlierTypes || b.retyped == retyped || !strings.HasPrefix(sqlstate.Of(err), "42") || !repeatable() {
 		return err
 	}
 	b.EarlierTypes = true

@@ -193,9 +193,9 @@ func (b *Binder) tableRef(f *syntax.TableRef, s *Scope) (string, error) {
 // RowID is the name of the hidden column that has the key of a row.
 const RowID = "graven_key"
 
-// inView reports whether the query of a view is bound. Release 0.1.0 stored views with some constructs that
-// PostgreSQL refuses. Those with a clear meaning stay valid in views.
-func (b *Binder) inView() bool { return b.Depth > 0 }
+// inView reports whether the query of a stored view is bound. Release 0.1.0 stored views with some constructs that
+// PostgreSQL refuses. Those with a clear meaning stay valid there.
+func (b *Binder) inView() bool { return b.Depth > 0 && b.Env.Stored }
 
 // joinText writes a join.
 func (b *Binder) joinText(j *syntax.Join, s *Scope) (string, error) {

@@ -33,9 +33,7 @@ func (a *Attribute) Value() *Node {
 		same := *a.untyped
 		return &same
 	}
-	n := Native(a.Typ, a.Text)
-	n.passed = a.passed
-	return n
+	return Native(a.Typ, a.Text)
 }
 
 // inferQuery returns the columns of a query whose WITH is in s.
@@ -148,7 +146,6 @@ func (b *Binder) closeColumn(c *Attribute) {
 	if c.untyped == nil {
 		return
 	}
-	b.noteUse(c.untyped, types.Of(types.Unknown))
 	c.Typ, c.untyped = b.fix(c.untyped, types.Of(types.Text)).Typ, nil
 }
 

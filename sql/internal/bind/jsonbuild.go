@@ -77,7 +77,7 @@ func (b *Binder) rowDocument(a *Node) (*Node, error) {
 
 // makeJSON is one of jsonMakers.
 func (b *Binder) makeJSON(name string, args []*Node, at int) (*Node, error) {
-	b.Env.Uses(name, false, typesOf(args)...)
+	b.Env.Uses(name)
 	t, finish := builtin.DocumentType(name)
 	object := strings.HasSuffix(name, "_object")
 	if name == "row_to_json" && len(args) == 2 {

@@ -307,6 +307,5 @@ func (b *Binder) scalar(query *syntax.Query, s *Scope, at int) (*Node, error) {
 	}
 	n := q.in(q.Columns[0].Typ, "(SELECT single("+q.Columns[0].Text+") FROM ("+q.Text+"))")
 	n.single, n.At = q.constant, at
-	n.passed = q.Columns[0].passed
 	return n, nil
 }

@@ -32,11 +32,8 @@ type Node struct {
 	Text    string
 	Do      builtin.Function
 	args    []*Node
-	Lenient bool   // do wants to see NULL; otherwise NULL in is NULL out
-	Wild    bool   // each call may give another value
-	isCast  bool   // it is written as a cast, so further conversions are no uses of the parameter in it
-	guessed bool   // it is computed from a parameter that [Binder.noteGuess] has noted
-	passed  uint16 // the number of the parameter that it is, if a subquery has returned that
+	Lenient bool // do wants to see NULL; otherwise NULL in is NULL out
+	Wild    bool // each call may give another value
 	Key     string
 	Cols    []*Attribute // those of the query that it stands in, outside of aggregates
 	far     bool         // there are columns of a query around that one in it
@@ -95,7 +92,6 @@ func Native(t types.Type, text string, over ...*Node) *Node {
 	for _, o := range over {
 		n.differs |= o.differs.in(t)
 		n.Cols, n.far, n.Volatile = append(n.Cols, o.Cols...), n.far || o.far, n.Volatile || o.Volatile
-		n.guessed = n.guessed || o.guessed
 	}
 	return n
 }
@@ -115,7 +111,6 @@ func Apply(name string, t types.Type, do builtin.Function, args ...*Node) *Node 
 		n.Cols = append(n.Cols, a.Cols...)
 		n.differs |= a.differs.in(t)
 		n.Wild, n.far, n.Volatile = n.Wild || a.Wild, n.far || a.far, n.Volatile || a.Volatile
-		n.guessed = n.guessed || a.guessed
 	}
 	n.Key = name + ":" + t.String() + "(" + strings.Join(keys, ",") + ")"
 	return n

@@ -200,9 +200,6 @@ func (b *Binder) operate(op string, l, r *Node, at int) (*Node, error) {
 	n, err := b.applied(op, f, []*Node{l, r})
 	if err == nil {
 		n.At, n.op = at, op
-		if n.guessed && op == "/" && n.Typ.IsInteger() {
-			n.Do = exactDivision(n.Do)
-		}
 	}
 	return n, err
 }
@@ -260,7 +257,6 @@ func (b *Binder) unary(op string, x *Node, at int) (*Node, error) {
 	if f == nil {
 		return nil, b.Wrong(at, sqlstate.UndefinedFunction, "operator does not exist: %s %s", op, x.Typ.Plain())
 	}
-	b.noteGuess(list, f, []*Node{x})
 	return b.applied(op, f, []*Node{x})
 }
 

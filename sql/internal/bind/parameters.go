@@ -18,44 +18,21 @@ const ambiguousParameter = "42P08"
 type Typing struct {
 	// Inferring makes the binder visit clauses in PostgreSQL's order. The text that it writes then is of no use.
 	Inferring bool
-	// Earlier keeps the rules of release 0.4.0, for a statement that PostgreSQL's rules refuse.
-	Earlier bool
-
 	// Inconsistent is set if a use that was read while its parameter had no type does not call for the type that it got.
 	Inconsistent error
-	// Uses has, by the index of each parameter without a declared type, the types that it is converted to. Unknown
-	// stands for an output column, whose further use is not known.
-	Uses map[int][]types.Type
-
-	declared []types.Type
-	guessed  map[int]bool // by the numbers of parameters
-}
-
-// NewTyping returns the state for parameters of which those of kind Unknown have no declared type.
-func NewTyping(declared []types.Type) *Typing {
-	return &Typing{declared: declared, Uses: map[int][]types.Type{}, guessed: map[int]bool{}}
 }
 
 // isUntyped reports whether a node is a parameter that had no type when it was read.
 func (n *Node) isUntyped() bool { return n.Param > 0 && n.Typ.Kind == types.Unknown }
 
-// parameter returns the number of the parameter whose value a node has, or 0.
-func (n *Node) parameter() uint16 {
-	if n.isCast {
-		return 0
-	}
-	return max(uint16(n.Param), n.passed)
-}
-
 // param returns the node of a parameter, with the type that it has so far.
 func (b *Binder) param(number, at int) *Node {
-	guessed := b.Typing != nil && b.Typing.guessed[number]
-	return &Node{Typ: b.Params[number-1], Param: number, Key: "$" + itoa(number), At: at, guessed: guessed}
+	return &Node{Typ: b.Params[number-1], Param: number, Key: "$" + itoa(number), At: at}
 }
 
 // typesAny reports whether PostgreSQL's rules are to choose the type of a parameter among some nodes.
 func (b *Binder) typesAny(nodes ...*Node) bool {
-	return b.Typing != nil && !b.Typing.Earlier && slices.ContainsFunc(nodes, (*Node).isUntyped)
+	return b.Typing != nil && slices.ContainsFunc(nodes, (*Node).isUntyped)
 }
 
 // fix gives an untyped parameter a type, unless another use has done so, and returns it with the type that it has.
@@ -93,17 +70,6 @@ func (b *Binder) current(n *Node) *Node {
 	return b.param(n.Param, n.At)
 }
 
-// noteUse records that a node is used as a value of some type, if it is a parameter without a declared type.
-func (b *Binder) noteUse(n *Node, as types.Type) {
-	t, i := b.Typing, int(n.parameter())-1
-	if t == nil || !t.Inferring && !t.Earlier || i < 0 || i >= len(t.declared) || t.declared[i].Kind != types.Unknown {
-		return
-	}
-	if as = as.Plain(); !slices.Contains(t.Uses[i], as) {
-		t.Uses[i] = append(t.Uses[i], as)
-	}
-}
-
 // operatorType returns the type whose operators PostgreSQL uses for values of type t.
 func operatorType(t types.Type) types.Type {
 	switch t.Plain() {
@@ -113,18 +79,4 @@ func operatorType(t types.Type) types.Type {
 		return types.Of(types.Inet)
 	}
 	return t.Plain()
-}
-
-// ChangedValue is the error for a value that would change because parameter i, of type has, is also used as another.
-func ChangedValue(i int, has, used types.Type) error {
-	err := sqlstate.New(ambiguousParameter, "inconsistent types deduced for parameter $%d", i+1)
-	err.Detail = "Its type is " + has.Plain().String() + ", which would change this value where it is used as " + used.String() + "."
-	err.Hint = "Pass the value in two parameters. A cast of one use would change the value for the other as well."
-	return err
-}
-
-func errGuessedInteger() error {
-	err := sqlstate.New(ambiguousParameter, "a parameter without a type was taken for an integer, so a division would drop its remainder")
-	err.Hint = "Cast the parameter, for example to numeric."
-	return err
 }

@@ -143,28 +143,3 @@ func onlyKnownType(args []*Node) (known types.Type, ok bool) {
 	}
 	return known, ok
 }
-
-// noteGuess notes the parameters of which the rules of release 0.4.0 make integers, where PostgreSQL reads floats.
-func (b *Binder) noteGuess(list []*builtin.Overload, picked *builtin.Overload, args []*Node) {
-	if b.Typing == nil || !b.Typing.Earlier || !picked.Ret.IsInteger() || !slices.ContainsFunc(args, (*Node).isUntyped) {
-		return
-	}
-	if f := preferred(list, args); f == nil || f.Ret.IsInteger() {
-		return
-	}
-	for _, a := range args {
-		if a.isUntyped() {
-			b.Typing.guessed[a.Param] = true
-		}
-	}
-}
-
-// exactDivision makes a division of integers refuse to drop a remainder.
-func exactDivision(divide builtin.Function) builtin.Function {
-	return func(e *builtin.Env, a []any) (any, error) {
-		if divisor := a[1].(int64); divisor != 0 && a[0].(int64)%divisor != 0 {
-			return nil, errGuessedInteger()
-		}
-		return divide(e, a)
-	}
-}

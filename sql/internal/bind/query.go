@@ -1,7 +1,6 @@
 package bind
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -15,15 +14,10 @@ import (
 
 // Query writes a query for the engine. Its columns are called c1, c2 and so on there.
 func (b *Binder) Query(q *syntax.Query, outer *Scope) (text string, columns []*Attribute, err error) {
-	tries := 0
 	err = b.orEarlierTypes(func() error {
-		tries++
 		text, columns, err = b.query(q, outer)
 		return err
 	}, func() bool { return true })
-	if tries > 1 && err == nil {
-		b.FellBack = true
-	}
 	return text, columns, err
 }
 
@@ -367,7 +361,7 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 			}
 		}
 		c := &Attribute{Name: lc[i].Name, Typ: t, Text: "c" + itoa(i+1), Loose: lc[i].Loose && rc[i].Loose, pin: pin}
-		c.passed, c.Differs = cmp.Or(l.parameter(), r.parameter()), differs
+		c.Differs = differs
 		if c.Loose {
 			c.length = length
 		}

@@ -87,7 +87,6 @@ func (b *Binder) converted(f *builtin.Overload, args []*Node) ([]*Node, error) {
 		switch {
 		case asText:
 			if f.Shown && a.Typ.Kind != types.Unknown {
-				b.noteUse(a, types.Of(types.Text))
 				a = shown(a)
 			}
 			a, err = b.Cast(a, types.Type{Kind: types.Text, Array: want.Array}, builtin.Assigned)
@@ -115,7 +114,7 @@ func (b *Binder) applied(name string, f *builtin.Overload, args []*Node) (*Node,
 		return nil, err
 	}
 	if f.Stable || f.Varies || f.Wild || f.Shown {
-		b.Env.Uses(name, f.Varies || f.Wild, append(typesOf(args), f.Ret)...)
+		b.Env.Uses(name)
 	}
 	t := f.Ret
 	switch {
@@ -141,7 +140,6 @@ func (b *Binder) function(name string, args []*Node, at int) (*Node, error) {
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}
-	b.noteGuess(list, f, args)
 	n, err := b.applied(name, f, args)
 	if err == nil {
 		n.At = at

@@ -92,7 +92,6 @@ func (b *Binder) wholeRow(name syntax.Name, s *Scope) (*Node, error) {
 func (a *Attribute) node(at int) *Node {
 	n := Native(a.Typ, a.Text)
 	n.Cols, n.At, n.fields, n.differs = []*Attribute{a}, at, a.fields, a.Differs
-	n.passed = a.passed
 	return n
 }
 

@@ -147,7 +147,7 @@ func (b *Binder) outputColumn(r *result, i int, s *Scope) (err error) {
 	if err != nil {
 		return err
 	}
-	c := &Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1), Loose: loose, passed: n.parameter()}
+	c := &Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1), Loose: loose}
 	if text, _ := n.Value.(string); loose {
 		c.length = utf8.RuneCountInString(text)
 	}

@@ -3,7 +3,6 @@ package builtin
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"graven/sql/internal/ctype"
@@ -39,24 +38,12 @@ type Definition struct {
 	Pins map[int]string
 	// Mutable names the first function or cast that is not immutable. It is empty if there is none.
 	Mutable string
-	// Unfixed names the first of them that cannot be computed with [Env.Fixed] instead: its result varies even so, or
-	// the session's time zone would give another one.
-	Unfixed string
 }
 
-// Uses notes that the expression calls something that is not immutable. varies is as in [Overload], and over are the
-// types of its arguments and its result.
-func (e *Env) Uses(name string, varies bool, over ...types.Type) {
-	d := e.Definition
-	if d == nil {
-		return
-	}
-	d.Mutable = cmp.Or(d.Mutable, name)
-	utc := e.Zone().IsFixed() && e.Zone().Local(0) == 0
-	if varies || slices.ContainsFunc(over, func(t types.Type) bool {
-		return t.Kind == types.TimestampTZ && !utc || t.Kind == types.Enum || t.Elem().IsRegistered()
-	}) {
-		d.Unfixed = cmp.Or(d.Unfixed, name)
+// Uses notes that the expression calls something that is not immutable.
+func (e *Env) Uses(name string) {
+	if d := e.Definition; d != nil {
+		d.Mutable = cmp.Or(d.Mutable, name)
 	}
 }
 

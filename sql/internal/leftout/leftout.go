@@ -10,6 +10,8 @@ const (
 	// StoredCodeHint is for triggers, rules, functions and procedures.
 	StoredCodeHint = "Graven runs no stored code. Every change is recorded without a trigger: see graven.TABLE_history. " +
 		"If an application needs stored code, " + useIngest
+	// DatabaseHint is for CREATE, ALTER and DROP DATABASE.
+	DatabaseHint = "Each vault is a database. Create one with `graven vault create NAME`."
 	// TextSearchHint is for the objects, types, functions and operators of text search.
 	TextSearchHint = "Graven has no text search, but it has ILIKE and regular expressions. If an application needs text search, " + useIngest
 )

@@ -9,6 +9,17 @@ import (
 // and index with ASCII's letter case.
 const CtypeVersion = 4
 
+// firstCounters are those of a vault that has no catalogue yet.
+func firstCounters() Counters { return Counters{Ctype: ctype.Unicode15} }
+
+// Versioned returns the counters with at least the version that storing them requires.
+func (c Counters) Versioned() Counters {
+	if c.V = max(c.V, 1); c.Ctype != ctype.C {
+		c.V = max(c.V, CtypeVersion)
+	}
+	return c
+}
+
 // checkCtypes refuses a document that names a rule which this program does not have.
 func checkCtypes(doc any) error {
 	var rules []ctype.Rule

@@ -18,7 +18,8 @@ import (
 // NewCatalog returns a catalogue without definitions.
 func NewCatalog() *Catalog {
 	return &Catalog{
-		byKey: newOrdered[*filed](), index: newOrdered[*filed](),
+		Counters: firstCounters(),
+		byKey:    newOrdered[*filed](), index: newOrdered[*filed](),
 		Tables: newOrdered[*Table](), Views: newOrdered[*ViewDef](), Sequences: newOrdered[*Sequence](),
 		Schemas: newOrdered[*Schema](), Enums: newOrdered[*Enum](), Domains: newOrdered[*Domain](), Extensions: newOrdered[*Extension](),
 	}
@@ -69,6 +70,7 @@ func (c *Catalog) read(key string, text []byte, seq uint64) (err error) {
 		return sqlstate.New(sqlstate.DataCorrupted, "the definition at %q: %v", key, err)
 	}
 	if key == CatalogKey {
+		c.Counters = Counters{}
 		if err = json.Unmarshal(text, &c.Counters); err == nil && (c.V < 1 || c.V > Format) {
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "the tables have format version %d, but this version of graven supports versions 1 to %d; a newer release wrote them, so upgrade Graven", c.V, Format)
 		}

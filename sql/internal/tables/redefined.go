@@ -56,7 +56,7 @@ func (c *Catalog) forget(key string, stale map[string]bool) {
 	}
 	stale[key] = true
 	if key == CatalogKey {
-		c.Counters = Counters{}
+		c.Counters = firstCounters()
 	}
 	if f := c.byKey.Get(key); f != nil {
 		c.Remove(f.prefix, f.name)

@@ -112,9 +112,10 @@ func (r *Reader) reserve() error {
 		return err
 	}
 	res := &reserving{reader: r, newest: &Reader{View: r.Outlet.Newest().In(record.SpaceSQL)}, documents: map[string][]byte{}}
-	committed := Counters{V: 1}
+	committed := firstCounters().Versioned()
 	text, err := res.committed(CatalogKey)
 	if text != nil {
+		committed = Counters{}
 		err = json.Unmarshal(text, &committed)
 	}
 	if err != nil {
