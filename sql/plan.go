@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
@@ -17,6 +19,7 @@ import (
 // plan is a query as the engine runs it.
 type plan struct {
 	stmt    *engine.Stmt
+	params  []int // for each of the engine's parameters, the index of its value among the arguments and then the offsets
 	types   []types.Type
 	slots   []*bind.Node // older positions that it reads
 	offsets []*bind.Node // see [bind.Binder.Offsets]
@@ -38,15 +41,49 @@ func (b *planner) plan(text string, columns []*bind.Attribute) (*plan, error) {
 	if b.Inferring() {
 		return &plan{}, nil
 	}
+	text, params := renumberParams(text)
 	stmt, err := b.session.conn.PrepareContext(b.session.planning.context(), text)
 	if err != nil {
 		return nil, engineError(err, text)
 	}
-	p := &plan{stmt: stmt, slots: b.slots, offsets: b.Offsets, numbers: b.Numbers}
+	p := &plan{stmt: stmt, params: params, slots: b.slots, offsets: b.Offsets, numbers: b.Numbers}
 	for _, c := range columns {
 		p.types = append(p.types, c.Typ)
 	}
 	return p, nil
+}
+
+// renumberParams numbers the parameters in a text for the engine in the order of their first use, and returns the
+// index that each had. A plan that runs for every row of a statement then costs nothing for the statement's other
+// parameters. A first use gets no explicit number, because the engine searches a list of all explicit ones.
+func renumberParams(text string) (_ string, params []int) {
+	if !strings.Contains(text, "?") {
+		return text, nil
+	}
+	var out strings.Builder
+	out.Grow(len(text))
+	numbers := map[int]int{}
+	for {
+		i := strings.IndexAny(text, "?'")
+		if i < 0 {
+			return out.String() + text, params
+		}
+		if text[i] == '\'' { // a literal, or a part of one up to a doubled quote
+			end := i + 2 + strings.IndexByte(text[i+1:], '\'')
+			out.WriteString(text[:end])
+			text = text[end:]
+			continue
+		}
+		out.WriteString(text[:i+1])
+		rest := strings.TrimLeft(text[i+1:], "0123456789")
+		n, _ := strconv.Atoi(text[i+1 : len(text)-len(rest)]) // the binder has written it
+		if text = rest; numbers[n] > 0 {
+			out.WriteString(itoa(numbers[n]))
+		} else {
+			params = append(params, n-1)
+			numbers[n] = len(params)
+		}
+	}
 }
 
 // moves reports whether the plan reads a position that only its parameters say.
@@ -72,16 +109,13 @@ func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []
 		}
 		s.readers = append(s.readers, now.At(w))
 	}
-	in := make([]any, len(args))
-	for i, a := range args {
-		in[i] = bind.ToEngine(kinds[i], a)
-	}
-	for _, n := range p.offsets {
-		offset, err := n.Eval(s.env(), args)
-		if err != nil {
+	in := make([]any, len(p.params))
+	for i, at := range p.params {
+		if at < len(args) {
+			in[i] = bind.ToEngine(kinds[at], args[at])
+		} else if in[i], err = p.offsets[at-len(args)].Eval(s.env(), args); err != nil {
 			return err
 		}
-		in = append(in, offset)
 	}
 	rows, err := p.stmt.Run(ctx, in)
 	if err != nil {

@@ -36,6 +36,7 @@ var inputs = map[string]string{
 	"exhibit":     "exhibit 1\n",
 	"large":       strings.Repeat("x", 300_000),
 	"rows.csv":    "id\n1\n2\n",
+	"upsert.sql":  "PREPARE p AS INSERT INTO upserted VALUES ($1, $2), ($3, $4) ON CONFLICT (id) DO UPDATE SET n = excluded.n; EXECUTE p(1, 1, 2, 2)",
 	"event.jsonl": `{"user":"u-1"}` + "\n",
 	"ops.jsonl":   `{"op":"put","key":"applied","text":"1"}` + "\n",
 	"tree/1":      "one",

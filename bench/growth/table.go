@@ -136,6 +136,7 @@ var officeJobs = []job{
 	do(both, "events add app event.jsonl"),
 	do(both, "events set small --time-field time{n}"),
 	do(both, `sql "UPDATE orders SET amount = 0 WHERE id = -1"`),
+	do(both, "sql -f upsert.sql").after(`sql "CREATE TABLE IF NOT EXISTS upserted AS SELECT generate_series(1, 2) AS id, 0 AS n; CREATE UNIQUE INDEX IF NOT EXISTS upserted_id ON upserted (id)"`),
 	do(both, `sql "CREATE TABLE t_{n} (id int PRIMARY KEY)"`),
 	do(both, `sql "ALTER TABLE orders ADD COLUMN c_{n} int"`),
 	do(both, "load t_{n} rows.csv").after(`sql "CREATE TABLE t_{n} (id int PRIMARY KEY)"`),

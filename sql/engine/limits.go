@@ -49,10 +49,27 @@ func (e *Engine) open() (raw driver.Conn, err error) {
 	return raw, err
 }
 
-// tooMuch are parts of what SQLite says when a statement is beyond its limits.
-var tooMuch = []string{
-	"too big", "too large", "too many", "too deep", "parser stack overflow", "Recursion limit", "at most", "out of memory", "must be between ?1 and",
+const tooDeep = "its expressions or subqueries are nested too deeply"
+
+// tooMuch has parts of what SQLite says when a statement is beyond its limits, and what the user is told instead.
+var tooMuch = [][2]string{
+	{"too many SQL variables", tooManyParameters},
+	{"must be between ?1 and", tooManyParameters},
+	{"too many arguments", "a function has more than 1000 arguments"},
+	{"too many columns", "a result has more than 2000 columns"},
+	{"too many terms in compound", "it combines more than 500 queries"},
+	{"at most 64 tables", "it joins more than 64 tables"},
+	{"too big", "a value or a row has more than 128 MiB"},
+	{"too large", tooDeep},
+	{"too deep", tooDeep},
+	{"parser stack overflow", tooDeep},
+	{"Recursion limit", tooDeep},
+	{"too many", "it has too many tables, terms or clauses"},
+	{"at most", "it has too many tables, terms or clauses"},
+	{"out of memory", "it needs too much memory"},
 }
+
+const tooManyParameters = "a query uses more than 32766 parameters; pass a long list as one array"
 
 // beyondEngine are parts of what SQLite says when it cannot plan a query that is valid in PostgreSQL.
 var beyondEngine = []string{"no query solution", "references tables to its right", "no such column", "misuse of", "circular reference", "recursive "}
@@ -71,8 +88,8 @@ func limited(err error) error {
 		}
 	}
 	for _, words := range tooMuch {
-		if strings.Contains(err.Error(), words) {
-			return fmt.Errorf("%w: %w", ErrLimit, err)
+		if strings.Contains(err.Error(), words[0]) {
+			return fmt.Errorf("%w: %s", ErrLimit, words[1])
 		}
 	}
 	if strings.Contains(err.Error(), "offset must be a non-negative") {

@@ -23,7 +23,7 @@ type Parsed struct {
 }
 
 // maxDepth bounds how deep expressions and queries may lie in each other.
-const maxDepth = 200
+const maxDepth = 1000
 
 // maxChain bounds how many operators may follow each other: 1 + 2 + 3 lies as deep as ((1 + 2) + 3).
 const maxChain = 900

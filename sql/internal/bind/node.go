@@ -198,7 +198,11 @@ func (b *Binder) Emit(n *Node) string {
 	key := strings.Join(keys, "\x00")
 	number, known := b.calls[key]
 	if !known {
-		number = b.conn.Func(b.engineFunc(n.Typ, run, leaves))
+		do := b.engineFunc(n.Typ, run, leaves)
+		if len(leaves) > maxArguments {
+			do = unbundling(do)
+		}
+		number = b.conn.Func(do)
 		b.calls[key] = number
 		b.Numbers = append(b.Numbers, number)
 	}
@@ -209,6 +213,9 @@ func (b *Binder) Emit(n *Node) string {
 	parts := []string{text}
 	for _, l := range leaves {
 		parts = append(parts, b.Emit(l))
+	}
+	if len(leaves) > maxArguments {
+		parts = append(parts[:1:1], b.bundles(parts[1:])...)
 	}
 	return strings.Join(parts, ",") + ")"
 }
@@ -294,7 +301,7 @@ func (b *Binder) closureIn(n *Node, leaves *[]*Node, inList bool) func(in []any)
 
 // leaf makes a node an argument that the engine evaluates. Equal ones share an argument unless they are volatile.
 func leaf(n *Node, leaves *[]*Node) func(in []any) (any, error) {
-	searched := (*leaves)[:min(len(*leaves), maxWidth)] // the engine refuses a call with more
+	searched := (*leaves)[:min(len(*leaves), maxArguments)] // a search of all would be quadratic
 	i := slices.IndexFunc(searched, func(l *Node) bool { return l.Key == n.Key && !n.Volatile })
 	if i < 0 {
 		i = len(*leaves)
