@@ -2,6 +2,7 @@ package sql
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"graven/sql/types"
@@ -21,6 +22,13 @@ func BenchmarkSQL(b *testing.B) {
 		{"index", "SELECT id, name FROM a WHERE n = $1 % 1000"},
 		{"count", "SELECT count(*) FROM a"},
 		{"sum", "SELECT sum(n), avg(n) FROM a"},
+		{"like", "SELECT count(*) FROM a WHERE name LIKE '%me 77%'"},
+		{"ilike", "SELECT count(*) FROM a WHERE name ILIKE '%ME 77%'"},
+		{"lower", "SELECT count(*) FROM a WHERE lower(name) = 'name 77'"},
+		{"regexp", "SELECT count(*) FROM a WHERE id < 10000 AND name ~* 'ME\\s77'"},
+		{"update", "UPDATE a SET n = n + 1 WHERE id = $1"},
+		{"update many", "UPDATE a SET n = n + 1 WHERE id BETWEEN $1 AND $1 + 999"},
+		{"insert many", "INSERT INTO a SELECT i, 1, 'new' FROM generate_series($1::int * -1000, $1::int * -1000 + 999) AS g(i)"},
 		{"insert", "INSERT INTO a VALUES ($1 + 1000000, 1, 'new')"},
 	} {
 		b.Run(x.name, func(b *testing.B) {
@@ -41,7 +49,7 @@ func BenchmarkSQL(b *testing.B) {
 			for b.Loop() {
 				if n++; len(args) > 0 {
 					args[0] = n * 7919 % rows
-					if x.name == "insert" {
+					if strings.HasPrefix(x.name, "insert") {
 						args[0] = n
 					}
 				}
