@@ -215,7 +215,7 @@ func (s *Session) endStatement() {
 // go on from its snapshot. The locks stay, so every repetition has fewer rows that others can change.
 func (p *Prepared) try(ctx context.Context, args []any, give func(row []any) error) (tag string, err error) {
 	s := p.session
-	if !s.locking() || !floats(s.level()) {
+	if !floats(s.level()) || !s.locking() {
 		return p.attempt(ctx, args, give)
 	}
 	undo := func() error { return nil }

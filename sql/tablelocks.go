@@ -63,6 +63,10 @@ func (s *Session) lockTable(ctx context.Context, l tableLock, noWait bool) (lock
 // takeTableLocks reports whether one of the locks is new.
 func (s *Session) takeTableLocks(ctx context.Context, list []tableLock) (acquired bool, err error) {
 	for _, l := range list {
+		// A query reads a snapshot, so outside a transaction its lock serves only to wait for LOCK TABLE.
+		if l.mode == locks.AccessShare && s.txn == nil && s.leader == nil && !s.db.locks.MayStopReaders() {
+			continue
+		}
 		asked := l.mode & locks.RowShare // by a locking clause
 		l.mode = asked | s.implicit(l.mode&^asked)
 		outcome, err := s.lockTable(ctx, l, false)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,6 +22,7 @@ type Manager struct {
 	Now func() time.Time
 
 	limit, groupLimit int
+	stoppedReaders    atomic.Bool
 
 	// mu guards everything below, and the fields of all owners. It is never held while a request waits.
 	mu       sync.Mutex
@@ -124,6 +126,9 @@ func (m *Manager) Acquire(ctx context.Context, o *Owner, r Request) (Outcome, er
 func (m *Manager) request(o *Owner, r Request) (*waiter, Outcome, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if r.Name.Kind == Table && r.Mode&AccessExclusive != 0 {
+		m.stoppedReaders.Store(true)
+	}
 	l := m.locks[r.Name]
 	h := l.holder(o)
 	switch {
@@ -315,6 +320,9 @@ func (m *Manager) Modes(o *Owner, name Name) Mode {
 	}
 	return 0
 }
+
+// MayStopReaders reports whether any owner has ever asked for a table in a mode that conflicts with [AccessShare].
+func (m *Manager) MayStopReaders() bool { return m.stoppedReaders.Load() }
 
 // Waiting returns the number of requests that wait.
 func (m *Manager) Waiting() int {
