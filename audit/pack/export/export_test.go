@@ -176,7 +176,8 @@ func TestTables(t *testing.T) {
 func exportTables(t *testing.T, truncate, renamed string, earlierRows, latestRows int) {
 	f := newFixture(t)
 	f.put("key", "value")
-	f.sql(`CREATE TABLE orders (id int PRIMARY KEY, item text UNIQUE);
+	f.sql(`ALTER DATABASE main SET lc_ctype = 'C';
+		CREATE TABLE orders (id int PRIMARY KEY, item text UNIQUE);
 		CREATE TABLE notes (body text);
 		INSERT INTO orders VALUES (2, 'pears'), (10, NULL), (3, '');
 		UPDATE orders SET item = E'=1+1,\n"x"' WHERE id = 2;
