@@ -39,7 +39,6 @@ type Binder struct {
 	Late       bool             // constants that cannot be converted are an error when they are needed, not before
 
 	EarlierTypes bool // types are chosen as in release 0.3.0, see earliertypes.go
-	FellBack     bool // a whole query was bound under these rules because it is invalid otherwise
 	retyped      int  // the expressions so far whose value may depend on that
 
 	Ctype     ctype.Rule // for letter case: the vault's, or that of the stored definition which is bound; see ctype.go
@@ -128,8 +127,7 @@ type Attribute struct {
 	computed bool // it is an expression in a subquery that the engine may merge into the query around it
 	Database bool // a system table has the name of a database in it
 
-	passed  uint16 // the number of the parameter that it is; 0: none
-	untyped *Node  // the parameter that it is, while that has no type, see [Binder.Open]
+	untyped *Node // the parameter that it is, while that has no type, see [Binder.Open]
 }
 
 // Scope is where names are looked up.
