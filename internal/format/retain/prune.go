@@ -51,6 +51,11 @@ type pruner struct {
 	read     bool                  // rules is set
 	versions Versions              // nil until it is needed, if the log has none
 	cutoffs  map[cutoffKey]uint64
+	// timed is the record whose time was read last. The keys of one transaction ask for it in turn.
+	timed struct {
+		seq uint64
+		at  time.Time
+	}
 }
 
 type cutoffKey struct {
@@ -188,11 +193,14 @@ func DelayOf(rule retention.PruneRule) (end func(start time.Time) time.Time) {
 
 // startOf returns when the periods of a record start, if that is known yet.
 func (a *Appraiser) startOf(seq uint64) (start time.Time, known bool, err error) {
-	start, err = TimeOf(a.log, seq)
-	known = err == nil
-	if known {
-		start, known, err = a.reliableTime(seq, start)
+	if a.timed.seq != seq || seq == 0 {
+		at, err := TimeOf(a.log, seq)
+		if err != nil {
+			return at, false, err
+		}
+		a.timed.seq, a.timed.at = seq, at
 	}
+	start, known, err = a.reliableTime(seq, a.timed.at)
 	if known && err == nil {
 		start, known, err = a.stampedStart(seq, start)
 	}
