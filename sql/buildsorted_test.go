@@ -140,7 +140,7 @@ func TestSortedBuildOfADroppedIndex(t *testing.T) {
 // An index that is too large for one transaction has the same command tag as any other.
 func TestTagOfALargeIndexBuild(t *testing.T) {
 	tally.FromCI(t)
-	k := newKit(t)
+	k := newKitInC(t)
 	k.must(fmt.Sprintf("CREATE TABLE t AS SELECT i FROM generate_series(1, %d) i", record.MaxOps))
 	if _, tag, err := run(k.Session, "CREATE INDEX ON t (i)"); err != nil || tag != "CREATE INDEX" {
 		t.Errorf("the tag is %q, and the error %v", tag, err)
