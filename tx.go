@@ -169,6 +169,13 @@ func (v *Vault) StageStored(e Entry, key []byte) (c Content, ok bool, err error)
 	return Content(stored), ok, public(err)
 }
 
+// StageAgain returns the value of an earlier version for the next put of its key. It keeps its data subject. The
+// transaction must name class, which is that of the key's binding, or else the version's.
+func (v *Vault) StageAgain(ctx context.Context, e Entry) (c Content, class string, err error) {
+	staged, class, err := v.engine().StageAgain(ctx, e.engine())
+	return Content(staged), class, public(err)
+}
+
 // StageBytes is [Vault.StageFor] for bytes in memory. Do not change them until the transaction is committed.
 func (v *Vault) StageBytes(ctx context.Context, b []byte, class string) (Content, error) {
 	c, err := v.engine().StageBytes(ctx, b, class)

@@ -32,7 +32,8 @@ func entryNote(w *graven.View, e graven.Entry) (note *ledgerpb.VersionNote) {
 		where, err := w.Locate(e)
 		note, state = noteOf(e.Seq, e.Value, where, err), where.State
 	}
-	if _, err := w.In(record.SpaceHidden).Get(retain.HiddenKey(e.Key, e.N)); err != nil {
+	by, err := w.In(record.SpaceHidden).Get(retain.HiddenKey(e.Key, e.N))
+	if standsIn := by.Seq == e.Seq && e.Live && !(retention.Whereabouts{State: state}).Gone(); err != nil || standsIn {
 		return note
 	}
 	if note == nil {

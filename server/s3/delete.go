@@ -77,7 +77,7 @@ func (q *request) deleteAll(targets []*target) (seq uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return q.commit(Write, []byte(admitted[0].Key), func(b *object.Bucket, tx *graven.Tx) error {
+	seq, err = q.commit(Write, []byte(admitted[0].Key), func(b *object.Bucket, tx *graven.Tx) error {
 		tx.DataSubject = subject // of the reason
 		d := b.Deletion(tx)
 		for _, t := range admitted {
@@ -85,6 +85,10 @@ func (q *request) deleteAll(targets []*target) (seq uint64, err error) {
 		}
 		return d.Finish()
 	})
+	if err == nil {
+		q.writeStandIns(admitted)
+	}
+	return seq, err
 }
 
 // version returns the id of the version that was deleted, or of the delete marker that record seq added.

@@ -48,10 +48,12 @@ type dueLocks struct {
 
 // defaultLocks returns the locks that a request's versions need.
 func (c *committer) defaultLocks(g *group, r *Request, chain []rules.Link) (due dueLocks, err error) {
-	own := map[string]bool{}
+	own := map[string]bool{} // the facts that the request writes, and the locks of the stand-ins, which need none
 	for i := range r.Ops {
 		if op := &r.Ops[i]; op.Space == record.SpaceSystem && op.Kind.WritesKey() {
 			own[string(op.Key)] = true
+		} else if op.Space == record.SpaceHidden && op.Kind == record.OpPut {
+			own[retain.LockKey(retention.Scope{Kind: retention.OfVersion, Value: string(op.Key)})] = true
 		} else if putsUserKey(op) && g.defaultLock == nil {
 			d, err := c.readDefault()
 			if err != nil {

@@ -19,6 +19,10 @@ type secret struct {
 	class, subject string // as the caller asked; empty: those of the transaction
 	asked          bool   // the caller has asked for encryption
 
+	// pseudonym and source are those of the version that the value repeats. source is nil if that is in clear text.
+	pseudonym string
+	source    *retain.DataKey
+
 	key       *encryption.KeyID // of a staged value, whose Content describes the ciphertext
 	valueKey  *encryption.ValueKey
 	plainID   record.ID
@@ -142,6 +146,11 @@ func (e *encrypter) run(ctx context.Context) (err error) {
 		}
 		if err != nil {
 			return &base.OpError{Op: i, Err: err}
+		}
+	}
+	for _, c := range e.plain.contents { // the committer refuses a shredded data key, so no copy escapes a shred that overtakes it
+		if c.secret != nil && c.secret.source != nil && !slices.Contains(e.tx.dataKeys, *c.secret.source) {
+			e.edit().dataKeys = append(e.tx.dataKeys, *c.secret.source)
 		}
 	}
 	return nil

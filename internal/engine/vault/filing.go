@@ -35,7 +35,7 @@ func (v *Vault) filings(classes retain.Classes, tx *Tx) (list []filing, err erro
 	before := w.Predecessors(w.Size())
 	for i := range tx.ops {
 		op, asked := &tx.ops[i], cmp.Or(tx.contents[i].secret, &secret{})
-		f := filing{class: cmp.Or(asked.class, v.ledger.ClassName(tx.Class)), subject: cmp.Or(asked.subject, tx.DataSubject)}
+		f := filing{class: cmp.Or(asked.class, v.ledger.ClassName(tx.Class)), subject: cmp.Or(asked.subject, tx.DataSubject), pseudonym: asked.pseudonym}
 		var refusal error
 		switch b := classes.BindingOf(op); {
 		case isKeyValue(op):
@@ -62,7 +62,7 @@ func (v *Vault) filings(classes retain.Classes, tx *Tx) (list []filing, err erro
 // bound applies a binding to what a writer has asked for. key is empty for an appended value.
 func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, asked filing) (filing, error) {
 	inKey := b.SubjectIn(key)
-	f := filing{class: b.Class, subject: cmp.Or(asked.subject, inKey), bound: true}
+	f := filing{class: b.Class, subject: cmp.Or(asked.subject, inKey), pseudonym: asked.pseudonym, bound: true}
 	switch err := classes.Admits(b, asked.class, v.ledger.Genesis.Class); {
 	case err != nil:
 		return f, refusedByRule(err)
@@ -70,6 +70,8 @@ func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, 
 		return f, errreason.Binding.Errorf("%w: %v, but key %s has no such segment", base.ErrDenied, b, base.KeyText(key))
 	case inKey != "" && !subjects.Same(inKey, f.subject):
 		return f, errreason.Binding.Errorf("%w: %v, so key %s cannot have another data subject; name none", base.ErrDenied, b, base.KeyText(key))
+	case cmp.Or(f.pseudonym, retain.NoSubject) != retain.NoSubject:
+		f.subject = "" // a repeated value stays with its subject
 	case b.NeedsSubject() && f.subject == "":
 		return f, errreason.NeedsSubject.Errorf("%w: %v, but the write names none", base.ErrDenied, b)
 	}

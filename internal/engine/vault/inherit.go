@@ -77,7 +77,7 @@ func inherit(classes retain.Classes, before *ledger.Predecessors, key []byte, f 
 	default:
 		f.class, f.bound, f.implied = was.Class, true, true
 	}
-	if f.subject == "" && classes.Encrypts(f.class) && was.Pseudonym != "" && was.Pseudonym != retain.NoSubject {
+	if f.subject == "" && f.pseudonym == "" && classes.Encrypts(f.class) && was.Pseudonym != "" && was.Pseudonym != retain.NoSubject {
 		f.pseudonym, f.bound = was.Pseudonym, true
 	}
 	return f, nil

@@ -72,8 +72,16 @@ func (v *Vault) stagingClass(class string, key []byte, known bool) (_ string, en
 // has no known damage.
 func (v *Vault) StageStored(e ledger.Entry, key []byte) (c Content, ok bool, err error) {
 	class, encrypts, provisional, err := v.stagingClass(v.ledger.Genesis.Class, key, true)
-	if err != nil || e.Chunks == nil || encrypts || provisional || len(v.damage.List()) > 0 {
+	if err != nil || encrypts || provisional {
 		return c, false, err
+	}
+	return v.storedIn(class, e)
+}
+
+// storedIn is [Vault.StageStored] for a class that is not encrypted.
+func (v *Vault) storedIn(class string, e ledger.Entry) (c Content, ok bool, err error) {
+	if e.Chunks == nil || len(v.damage.List()) > 0 {
+		return c, false, nil
 	}
 	value, err := v.View().Value(e)
 	if err != nil || value.Key() != nil {

@@ -107,6 +107,11 @@ func (a *Appraiser) Due(key []byte, seq uint64, class string) (bool, error) {
 		}
 		break
 	}
+	if own.StandsIn() && !a.recorded { // other APIs show it until the key's next version, so a writer counts from that
+		if own.Hidden, err = a.successor(key, seq); own.Hidden == 0 {
+			return false, err
+		}
+	}
 	for _, rule := range rules {
 		if own.Seq == 0 || rule.After.IsZero() {
 			continue
@@ -124,6 +129,20 @@ func (a *Appraiser) Due(key []byte, seq uint64, class string) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// successor returns the record of the version of a key that follows that of record seq, or 0.
+func (a *Appraiser) successor(key []byte, seq uint64) (next uint64, err error) {
+	for v, err := range a.versions.Versions(key, a.log.Next()-1) {
+		if err != nil {
+			return 0, err
+		}
+		if v.Seq <= seq {
+			break
+		}
+		next = v.Seq
+	}
+	return next, nil
 }
 
 // dueByMarker reports whether a version was hidden under a delete marker that is old enough, even if S3 has removed that

@@ -17,6 +17,9 @@ type Version struct {
 	Hidden uint64
 }
 
+// StandsIn reports whether a version repeats an earlier one that S3 has made current again (docs/format.md §37).
+func (v Version) StandsIn() bool { return v.Live && v.N > 1 && v.Hidden == v.Seq }
+
 // Versions is a [Log] that can look up the versions of users' keys, as that of a vault can.
 type Versions interface {
 	// Versions yields those of a key up to a record, from the newest to the oldest.

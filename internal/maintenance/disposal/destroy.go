@@ -122,6 +122,9 @@ func (d *run) planDestruction(ctx context.Context) (*destruction, error) {
 	if p.versions, err = d.admitVersions(s); err != nil {
 		return nil, err
 	}
+	if err := s.refuseStandIns(p.versions); err != nil {
+		return nil, err
+	}
 	if p.description, err = d.findMetadata(s, p.versions); err != nil {
 		return nil, err
 	}
@@ -309,6 +312,10 @@ func (p *destruction) hideVersions(tx *vault.Tx) error {
 		return err
 	}
 	tx.In(record.SpaceHidden)
+	for _, u := range p.versions { // a new stand-in would keep the value
+		from, to := hiddenRange(u.Op.Key)
+		tx.RequireUnchanged(from, to, p.view.Seq())
+	}
 	for _, u := range slices.Concat(p.versions, p.parts) {
 		name := retain.HiddenKey(u.Op.Key, u.Op.N)
 		switch _, err := p.view.In(record.SpaceHidden).Get(name); {

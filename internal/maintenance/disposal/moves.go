@@ -76,7 +76,8 @@ func (s *survey) pays(b *surveyed) bool {
 	if len(live.prefixes) > s.survivorLimit() {
 		return false
 	}
-	if b.forced {
+	// The name that hides a stand-in is an empty value in the stand-in's class, and must not keep what has expired there.
+	if b.forced || live.count > 0 && live.bytes == 0 && b.report.Class != s.view.Ledger().Genesis.Class {
 		return live.count < b.report.Values
 	}
 	dead := b.report.Bytes - live.bytes

@@ -94,15 +94,21 @@ func (s *session) compareQuery(p place, query string) {
 	}
 }
 
-// compareShow requires that "retention show" knows where each version of a key is, and whether it is kept.
-func (s *session) compareShow() {
+func (s *session) client() *client.Client {
 	c, err := client.New(client.Options{URL: s.api.url, HTTP: s.api.client, Vault: "main", VKey: s.vkey, Token: Token, State: client.NoState})
 	s.must(err)
+	return c
+}
+
+// compareShow requires that "retention show" knows where each version of a key is, and whether it is kept.
+func (s *session) compareShow() {
+	c := s.client()
 	defer c.Close()
 	s.outlastShortPeriods()
 	histories := map[string][]retention.Version{}
 	for _, v := range s.model.Where(func(v *model.Version) bool { return v.Kind != model.Row }) {
 		if histories[v.Name] == nil {
+			var err error
 			histories[v.Name], err = c.Retention().Show(s.ctx, []byte(v.Name))
 			s.must(err)
 		}

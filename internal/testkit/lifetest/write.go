@@ -157,6 +157,37 @@ func (s *session) deleteVersion() {
 	s.changed = s.now()
 	v.Hidden = s.changed
 	s.counts["deleted version"]++
+	s.addStandIn(v)
+}
+
+// addStandIn notes the version that follows a deleted one, and checks that HTTP gives what S3 does.
+func (s *session) addStandIn(deleted *model.Version) {
+	next := &model.Version{Kind: model.Marker, Place: deleted.Place, Name: deleted.Name, Class: deleted.Class, Hidden: deleted.Hidden}
+	got := s.http(http.MethodGet, "/values/main/"+deleted.Name, "")
+	if shown := s.model.Current(deleted.Name); shown != nil && shown.State == model.Readable && !s.model.Classes[shown.Class].Closed {
+		next.Kind, next.Class, next.Person, next.Text, next.Repeats = model.Key, shown.Class, shown.Person, shown.Text, shown.ID
+		if s.textOf(next, got.ok()) != shown.Text {
+			s.t.Fatalf("S3 shows %v, but HTTP gives %v", shown, got)
+		}
+	} else if got.status != http.StatusNotFound {
+		s.t.Fatalf("%v is deleted, but HTTP gives %v", deleted, got)
+	}
+	c := s.client()
+	defer c.Close()
+	versions, err := c.Retention().Show(s.ctx, []byte(deleted.Name))
+	s.must(err)
+	for _, v := range versions {
+		next.Seq = max(next.Seq, v.Seq)
+	}
+	if next.Place == profiles.name && versions[0].Class == profiles.class { // the binding can be younger than the version
+		next.Class = profiles.class
+	}
+	if next.Kind == model.Marker { // its record is not listed, and precedes any later version
+		for _, o := range s.model.Newer(&model.Version{Name: deleted.Name}) {
+			next.Seq = max(next.Seq, o.Seq+1)
+		}
+	}
+	s.add(next)
 }
 
 func (s *session) putRow() {

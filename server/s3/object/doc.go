@@ -7,7 +7,8 @@
 // another API wrote has none, and gets an ETag that is derived from its id.
 //
 // A ledger cannot remove a version. Deleting one puts its name into [record.SpaceHidden], and a [Bucket] then skips it.
-// The current version of an object is the newest that is not hidden. Other APIs ignore that space.
+// The current version of an object is the newest that is not hidden. Other APIs ignore that space, and see a
+// [StandIn].
 //
 // Tags that are set later are in [record.SpaceTags], under the same names.
 //

@@ -42,9 +42,9 @@ func noteRevived(a *cli.App, r *target.Revived) {
 	a.Talk("note %s: record %d made the version of record %d current again through S3; to prove it, use --at %[3]d", a.Key(r.Key), r.By, r.Seq)
 }
 
-// noteDeleted names a version that record by has hidden, unless by is 0. For a pruned version, the read says more.
+// noteDeleted names a version that record by has hidden, unless by is 0 or wrote it. For a pruned version, the read says more.
 func noteDeleted(a *cli.App, w target.View, e graven.Entry, by uint64) {
-	if by != 0 && !whereabouts(w.Locate(e)).Gone() {
+	if by != 0 && by != e.Seq && !whereabouts(w.Locate(e)).Gone() {
 		a.Talk("note %s: record %d deleted this version through S3; the ledger keeps it, so export and get still return it", a.Key(e.Key), by)
 	}
 }

@@ -212,3 +212,29 @@ func TestObjectsThatAreCurrentAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestAStandInIsAnOrdinaryValue(t *testing.T) {
+	t.Parallel()
+	f := retentiontest.New(t, graven.Options{})
+	f.Put("k", []byte("first"), "", "")
+	f.Put("k", []byte("withdrawn"), "", "")
+	for _, n := range []uint64{2, 3} {
+		tx := &graven.Tx{}
+		if n == 3 {
+			tx.Put([]byte("k"), graven.Bytes([]byte("first")), graven.PutOptions{})
+		}
+		tx.In(record.SpaceHidden)
+		tx.Put([]byte(retention.VersionScope([]byte("k"), n).Value), graven.Bytes(nil), graven.PutOptions{})
+		_, err := f.Vault.Commit(t.Context(), tx)
+		f.Must(err)
+	}
+	bothWays(t, f, func(s shell) {
+		if out, notes, err := s.try("get", "k"); out != "first" || strings.Contains(notes, "S3") || err != nil {
+			s.Errorf("get gives %q, %q and %v", out, notes, err)
+		}
+		if out, notes, err := s.try("export", s.TempDir()); !strings.Contains(out, "files=1 bytes=5 ") || strings.Contains(notes, "S3") || err != nil {
+			s.Errorf("export gives %q, %q and %v", out, notes, err)
+		}
+		s.says("1 unchanged", "import", s.folder(map[string][]byte{"k": []byte("first")}))
+	})
+}

@@ -1,7 +1,8 @@
 package target
 
 // S3 deletes a version by hiding it (docs/format.md, section 37). If that is a key's newest version or delete marker,
-// an earlier version is the current object again, although the state of the ledger does not change.
+// an earlier version is the current object again, and the key gets a stand-in with its value. This file finds that
+// version for the keys that have no such stand-in.
 
 import (
 	"bytes"
@@ -108,11 +109,11 @@ func IsHidden(w View, e graven.Entry) (bool, error) {
 	if e.Seq >= lanes.Provisional {
 		return false, nil
 	}
-	_, err := homeOf(w).(StoredView).In(record.SpaceHidden).Get(retain.HiddenKey(e.Key, e.N))
+	by, err := homeOf(w).(StoredView).In(record.SpaceHidden).Get(retain.HiddenKey(e.Key, e.N))
 	if errors.Is(err, graven.ErrNotFound) {
 		return false, nil
 	}
-	return err == nil, err
+	return err == nil && by.Seq != e.Seq, err // a stand-in is hidden by its own record
 }
 
 // Revived is an earlier version that is the current object again.
@@ -127,7 +128,7 @@ func (h Hidden) Revived(w View, key []byte) (*Revived, error) {
 	if !h.spares(key) {
 		return nil, nil
 	}
-	var by, marker uint64
+	var by, marker, standIn uint64
 	for e, err := range w.History(key) {
 		switch {
 		case errors.Is(err, graven.ErrNotFound):
@@ -137,9 +138,11 @@ func (h Hidden) Revived(w View, key []byte) (*Revived, error) {
 		case h.By(e) != 0:
 			if by == 0 && !e.Live {
 				marker = e.Seq
+			} else if by == 0 {
+				standIn = e.Seq
 			}
 			by = max(by, h.By(e))
-		case by == 0 || !e.Live:
+		case by == standIn || !e.Live: // nothing is hidden, or nothing since the newest value was written
 			return nil, nil
 		default:
 			e.Key = bytes.Clone(key)

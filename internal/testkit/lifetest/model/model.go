@@ -86,6 +86,7 @@ type Version struct {
 	LockedUntil time.Time
 	Hidden      time.Time // when S3 stopped listing it
 	Pruned      bool      // a disposal hid it
+	Repeats     ID        // the version that S3 made current again, if this one stands in for it
 
 	State    State
 	Shredded bool // its data key is destroyed, so older copies of the ledger lose it too

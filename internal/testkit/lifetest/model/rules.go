@@ -81,6 +81,9 @@ func (m Moment) Prunable(v *Version) bool {
 		return false
 	}
 	deleted := !v.Hidden.IsZero() && m.passed(delay, v.Hidden)
+	if newer := m.Newer(v); v.Repeats.Seq != 0 {
+		deleted = len(newer) > 0 && m.passed(delay, newer[0].Written)
+	}
 	replaced := slices.ContainsFunc(m.Newer(v), func(o *Version) bool { return o.Hidden.IsZero() && m.passed(delay, o.Written) })
 	old := deleted || replaced || v.Pruned
 	return old && !m.Kept(v)
@@ -155,7 +158,10 @@ func (m Moment) ByDisposal(v *Version) Fate {
 func (m Moment) ByDestruction(v *Version, compliance bool) Fate {
 	// Which of them share their bytes depends on the blocks, and an erased one counts while it is kept.
 	repeated := m.Any(func(o *Version) bool { return o.ID != v.ID && o.Text == v.Text && !m.Classes[v.Class].Encrypt })
-	return fate(!m.held(v) && !(compliance && m.inPeriod(v)), repeated || v.Text == "")
+	hasTwin := m.Any(func(o *Version) bool {
+		return o.ID != v.ID && o.State != Erased && cmp.Or(o.Repeats, o.ID) == cmp.Or(v.Repeats, v.ID)
+	})
+	return fate(!hasTwin && !m.held(v) && !(compliance && m.inPeriod(v)), repeated || v.Text == "")
 }
 
 // ByLifecycle says whether a disposal gives a current object a delete marker, which destroys nothing. S3 rounds the time
