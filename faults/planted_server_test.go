@@ -200,9 +200,9 @@ var commandBugs = subsystem{name: "command", fromCI: []row{
 		`if BUG { return in.f, nil }; return steady.NewReader(in.f), nil`,
 	},
 	{
-		"a CSV cell can be a formula", "cmd/graven/internal/cli TestCSVCells", "cmd/graven/internal/cli/listing.go",
-		`return "'" + text`,
-		`if !BUG { return "'" + text }`,
+		"a CSV cell can be a formula", "cmd/graven/internal/cli TestCSVCells", "internal/format/csvcell/csvcell.go",
+		`s = "'" + s`,
+		`if !BUG { s = "'" + s }`,
 	},
 	{
 		"forged rows do not give the exit code of damage", "cmd/graven/internal/cli TestForgedRowsExit", "cmd/graven/internal/cli/exit.go",
