@@ -26,6 +26,8 @@ type catalog struct {
 	used  int
 	lists []*frameList // by frameList.at; nil is free
 	free  []uint32     // free places of lists
+
+	hidden map[record.ID]int // how many entries of an id no slot leads to
 }
 
 // slot leads to an entry of a list. The zero slot is free. The hash of the entry's id
@@ -60,7 +62,7 @@ const framePage = 1024
 // minSlots is the least length of a table.
 const minSlots = 16
 
-func newCatalog() *catalog { return &catalog{key: maphash.MakeSeed()} }
+func newCatalog() *catalog { return &catalog{key: maphash.MakeSeed(), hidden: map[record.ID]int{}} }
 
 // size is the number of ids that can be found.
 func (c *catalog) size() int {
@@ -152,6 +154,25 @@ func (c *catalog) ref(id record.ID) (Ref, bool) {
 	return l.ref(i), true
 }
 
+// refs returns the places of an id in all lists, or none if it cannot be found.
+func (c *catalog) refs(id record.ID) (all []Ref) {
+	ref, ok := c.ref(id)
+	if !ok {
+		return nil
+	}
+	if c.hidden[id] == 0 {
+		return []Ref{ref}
+	}
+	for _, l := range c.lists {
+		for i := 0; l != nil && i < l.n; i++ {
+			if l.entry(i).id == id {
+				all = append(all, l.ref(i))
+			}
+		}
+	}
+	return all
+}
+
 func (c *catalog) has(id record.ID) bool {
 	_, _, ok := c.get(id)
 	return ok
@@ -203,7 +224,9 @@ func (c *catalog) put(l *frameList, id record.ID, off int64, size uint32) {
 func (c *catalog) lead(id *record.ID, l *frameList, i int) {
 	hash := c.hash(id)
 	at, ok := c.find(id, hash)
-	if !ok {
+	if ok {
+		c.hidden[*id]++
+	} else {
 		c.used++
 	}
 	c.slots[at] = slot{list: l.at + 1, entry: uint32(i), hash: hash}
@@ -262,6 +285,9 @@ func (c *catalog) lose(l *frameList, i int) {
 	hash := c.hash(&e.id)
 	hole, ok := c.find(&e.id, hash)
 	if !ok || c.slots[hole] != (slot{list: l.at + 1, entry: uint32(i), hash: hash}) {
+		if c.hidden[e.id]--; c.hidden[e.id] <= 0 {
+			delete(c.hidden, e.id)
+		}
 		return // it is found in another list
 	}
 	mask := len(c.slots) - 1

@@ -3,6 +3,7 @@ package block
 import (
 	"encoding/binary"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"graven/record"
@@ -121,5 +122,42 @@ func TestCatalogAgainstAMap(t *testing.T) {
 	}
 	if checkCatalog(t, c) != 0 || len(c.slots) != minSlots {
 		t.Fatalf("empty, the table has %d slots", len(c.slots))
+	}
+}
+
+func TestRefsAgainstAScan(t *testing.T) {
+	c, r := newCatalog(), rand.New(rand.NewPCG(3, 4))
+	var lists []*frameList
+	for step := range uint32(3000) {
+		switch at := r.IntN(len(lists) + 1); {
+		case at == len(lists) || r.IntN(5) == 0:
+			lists = append(lists, c.newList(step, uint64(step)))
+		case r.IntN(4) == 0:
+			c.drop(lists[at])
+			lists = slices.Delete(lists, at, at+1)
+		case r.IntN(10) == 0:
+			c.cut(lists[at], r.IntN(lists[at].n+1))
+		default:
+			c.put(lists[at], record.ID{byte(r.IntN(200))}, int64(step), 1)
+		}
+		id, entries := record.ID{byte(r.IntN(200))}, 0
+		var want []Ref
+		for _, l := range c.take(func(*frameList) bool { return true }) {
+			for i := range l.n {
+				if entries++; l.entry(i).id == id && c.has(id) {
+					want = append(want, l.ref(i))
+				}
+			}
+		}
+		if got := c.refs(id); !slices.Equal(got, want) {
+			t.Fatalf("step %d: the places are %v, expected %v", step, got, want)
+		}
+		hidden := 0
+		for _, n := range c.hidden {
+			hidden += n
+		}
+		if hidden != entries-c.used { // so no other id makes refs scan the lists
+			t.Fatalf("step %d: %d entries count as hidden, expected %d", step, hidden, entries-c.used)
+		}
 	}
 }

@@ -53,16 +53,7 @@ func (s *Store) indexedCopies(id record.ID) (refs []Ref, err error) {
 		if ref, ok := c.artifacts.ref(id); ok {
 			refs = append(refs, ref)
 		}
-		if !c.chunks.has(id) {
-			continue
-		}
-		for _, l := range c.chunks.lists { // the table leads to only one of them
-			for i := 0; l != nil && i < l.n; i++ {
-				if l.entry(i).id == id {
-					refs = append(refs, l.ref(i))
-				}
-			}
-		}
+		refs = append(refs, c.chunks.refs(id)...)
 	}
 	s.mu.RUnlock()
 	if finder == nil || !finder.May(id) {
