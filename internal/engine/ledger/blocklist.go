@@ -90,6 +90,17 @@ func (b *BlockList) From(seq uint64) iter.Seq2[catalogue.Entry, error] {
 	}
 }
 
+// Seqs yields the seqs of the block records from first to last, in order, by the index. It reads none of them.
+func (b *BlockList) Seqs(first, last uint64) iter.Seq2[uint64, error] {
+	return func(yield func(uint64, error) bool) {
+		for seq, err := range b.log.ledger.blockSeqs(first, min(last+1, b.end)) {
+			if !yield(seq, b.log.ledger.Damaged(err)) {
+				return
+			}
+		}
+	}
+}
+
 // Confirms reports whether the log has a block record, as verified by the view's tree.
 func (b *BlockList) Confirms(e catalogue.Entry) bool {
 	logged, err := b.log.blockAt(e.Seq)

@@ -258,14 +258,14 @@ func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
 func (l *Ledger) PagesAreBehind() bool {
 	newest, _ := l.Pages.Before(l.Tip.Next)
 	records := l.Tip.Next - newest.Position
-	return l.Tip.State.Puts() >= l.Options.ClosePuts || records >= uint64(l.Options.CloseRecords) || records > 0 && l.hasManyNewPolicies()
+	return l.Tip.State.Puts() >= l.Options.ClosePuts || records >= uint64(l.Options.CloseRecords) || records > 0 && l.hasCostlyRecords()
 }
 
-// hasManyNewPolicies reports whether replaying the policies since the start would slow the next startup. Each new stream
-// writes one that lists all earlier streams.
-func (l *Ledger) hasManyNewPolicies() bool {
-	const many = 16
-	return l.Tip.Policy.Number >= l.Startup.policy+many
+// hasCostlyRecords reports whether the policies or the blocks since the start would slow the next startup. Each new stream
+// writes a policy that lists all earlier streams. A replay reads the file of each block, and each moved value has one.
+func (l *Ledger) hasCostlyRecords() bool {
+	const manyPolicies, manyBlocks = 16, 64
+	return l.Tip.Policy.Number >= l.Startup.policy+manyPolicies || len(l.Recent.ofKind(record.KindBlock)) >= manyBlocks
 }
 
 // FindMissing finds what a clean end leaves of derived files and this one, which was

@@ -112,7 +112,7 @@ func (l *Ledger) SaveForStartup() error {
 	if resumed {
 		unsaved -= saved.run.Ops
 	}
-	isDue := unsaved >= uint64(l.Options.SaveOps) || l.Tip.Run.Records > 0 && l.hasManyNewPolicies()
+	isDue := unsaved >= uint64(l.Options.SaveOps) || l.Tip.Run.Records > 0 && l.hasCostlyRecords()
 	if isDue && l.EndedRuns() == 0 && l.owner.Standalone() && l.Tip.Next == l.View().Size() {
 		return errors.Join(err, l.saveRun(partial), l.updateCatalogue(context.Background(), l.Tip.Next))
 	}

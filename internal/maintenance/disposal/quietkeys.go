@@ -70,7 +70,25 @@ func (p *finder) keysAreQuiet(earlier *memory) (bool, error) {
 }
 
 // writesKeys reports whether some records write, describe, hide or tag a user's key.
+// Each moved value has a block record, so those are not read.
 func (p *finder) writesKeys(records span) (bool, error) {
+	if records.first > records.last {
+		return false, nil
+	}
+	for block, err := range p.search.Blocks.Seqs(records.first, records.last) {
+		if err != nil {
+			return false, err
+		}
+		if writes, err := p.readsKeyWrite(span{records.first, block - 1}); writes || err != nil {
+			return writes, err
+		}
+		records.first = block + 1
+	}
+	return p.readsKeyWrite(records)
+}
+
+// readsKeyWrite is [finder.writesKeys] by reading each record.
+func (p *finder) readsKeyWrite(records span) (bool, error) {
 	ofUsers := func(op record.Op) bool {
 		return op.Kind.WritesKey() && op.Space != record.SpaceSystem && op.Space != record.SpaceSQL
 	}

@@ -25,6 +25,7 @@ func (d unsynced) Open(name string, mode graven.OpenMode) (graven.File, error) {
 // Work is what was asked of a [Meter].
 type Work struct {
 	Read   int64 // bytes
+	Calls  int64 // that read from a file
 	Opened int64 // files, and folders that were listed
 }
 
@@ -32,11 +33,13 @@ type Work struct {
 // store. It is safe for concurrent use.
 type Meter struct {
 	graven.Disk
-	read, opened atomic.Int64
+	read, calls, opened atomic.Int64
 }
 
 // Take returns the work since the last call.
-func (m *Meter) Take() Work { return Work{Read: m.read.Swap(0), Opened: m.opened.Swap(0)} }
+func (m *Meter) Take() Work {
+	return Work{Read: m.read.Swap(0), Calls: m.calls.Swap(0), Opened: m.opened.Swap(0)}
+}
 
 // Open implements [graven.Disk].
 func (m *Meter) Open(name string, mode graven.OpenMode) (graven.File, error) {
@@ -66,5 +69,6 @@ type meteredFile struct {
 func (f meteredFile) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(p, offset)
 	f.meter.read.Add(int64(n))
+	f.meter.calls.Add(1)
 	return n, err
 }
