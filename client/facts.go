@@ -27,11 +27,29 @@ type fact struct {
 
 // facts yields all facts with a prefix, as of a record, or now if at is 0.
 func (c *Client) facts(ctx context.Context, prefix string, at uint64) iter.Seq2[fact, error] {
+	return c.listFacts(ctx, prefix, at, c.readFact)
+}
+
+// notes is [Client.facts] for a caller that needs neither the time nor the transaction, which cost one request for each.
+func (c *Client) notes(ctx context.Context, prefix string) iter.Seq2[fact, error] {
+	return c.listFacts(ctx, prefix, 0, func(ctx context.Context, it Item) (fact, error) {
+		if it.Content == nil {
+			return c.readFact(ctx, it)
+		}
+		note, err := retain.ParseNote(it.Content)
+		if err != nil {
+			err = unreadableFact(string(it.Key), err)
+		}
+		return fact{key: string(it.Key), note: note, seq: it.Seq}, err
+	})
+}
+
+func (c *Client) listFacts(ctx context.Context, prefix string, at uint64, read func(context.Context, Item) (fact, error)) iter.Seq2[fact, error] {
 	return func(yield func(fact, error) bool) {
 		for it, err := range c.List(ctx, record.RangeSubject{Space: record.SpaceSystem, Prefix: []byte(prefix), At: at}, ListOptions{Values: true, System: true}) {
 			var f fact
 			if err == nil {
-				f, err = c.readFact(ctx, it)
+				f, err = read(ctx, it)
 			}
 			if !yield(f, err) || err != nil {
 				return

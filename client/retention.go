@@ -56,7 +56,7 @@ func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 		return nil, err
 	}
 	o := retentionwire.FromOverview(a.Msg)
-	for f, err := range r.c.facts(ctx, retain.ClassPrefix, 0) {
+	for f, err := range r.c.notes(ctx, retain.ClassPrefix) {
 		if err == nil && f.note.Class == nil {
 			err = lie(fmt.Errorf("the fact %q has no class", f.key))
 		}

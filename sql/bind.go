@@ -81,8 +81,11 @@ func (f *fitting) bind(ctx context.Context, b retention.Binding) (seq uint64, wa
 // SetClass is [graven.Retention.SetClass] for a vault that may have bound tables. If their class becomes encrypted, it
 // changes them as [Bind] does, with the same warnings and errors.
 func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retention.Change) (seq uint64, warnings []string, err error) {
-	overview, err := v.Retention().Overview(ctx)
-	if err != nil || !c.Encrypt || c.Closed || !slices.ContainsFunc(overview.Bindings, func(b retention.Binding) bool { return b.Class == c.Name }) {
+	overview := &retention.Overview{}
+	if c.Encrypt && !c.Closed { // no other rules change a table
+		overview, err = v.Retention().Overview(ctx)
+	}
+	if err != nil || !slices.ContainsFunc(overview.Bindings, func(b retention.Binding) bool { return b.Class == c.Name }) {
 		seq, err = v.Retention().SetClass(ctx, c, by)
 		return seq, nil, err
 	}

@@ -135,12 +135,6 @@ func refusedByRule(err error) error {
 
 // allowClasses writes the policy in force again, if it lacks a feature or a class that has just got rules.
 func (c *committer) allowClasses(g *group, feature string, next, known *ledger.Retention) error {
-	var classes []string
-	for _, class := range next.All() {
-		if next.Get(class.Name) != known.Get(class.Name) {
-			classes = append(classes, class.Name)
-		}
-	}
 	flag := "--retention"
 	switch feature {
 	case retain.ProtectionFeature, retain.WriteOffFeature:
@@ -152,7 +146,7 @@ func (c *committer) allowClasses(g *group, feature string, next, known *ledger.R
 	case retain.RecordsFeature, retain.MetadataFeature:
 		flag = "--records"
 	}
-	return c.extendPolicy(g, feature, flag, classes...)
+	return c.extendPolicy(g, feature, flag, next.ChangedSince(known.Classes)...)
 }
 
 // markUses writes the markers that a request's data keys and tables need, directly before its record.

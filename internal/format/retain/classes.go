@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"graven/record/retention"
 )
@@ -94,18 +93,28 @@ func (s Classes) countsOwnDates() bool {
 // All returns copies of all classes, sorted by name.
 func (s Classes) All() []retention.Class {
 	list := make([]retention.Class, 0, len(s.byName))
-	for _, c := range s.byName {
-		own := *c.Class
-		own.Officers = slices.Clone(c.Officers)
+	for _, name := range slices.Sorted(maps.Keys(s.byName)) {
+		own := *s.Get(name)
+		own.Officers = slices.Clone(own.Officers)
 		list = append(list, own)
 	}
-	slices.SortFunc(list, func(a, b retention.Class) int { return strings.Compare(a.Name, b.Name) })
 	return list
+}
+
+// ChangedSince returns the sorted names of the classes that have got rules since an earlier value of the set.
+func (s Classes) ChangedSince(earlier Classes) (names []string) {
+	for name, c := range s.byName {
+		if c.Class != earlier.Get(name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // with returns the set with one class added or replaced.
 func (s Classes) with(c *retention.Class, seq uint64) Classes {
-	next := Classes{map[string]classFact{}, s.bound, s.tables, s.holds}
+	next := Classes{make(map[string]classFact, len(s.byName)+1), s.bound, s.tables, s.holds}
 	maps.Copy(next.byName, s.byName)
 	next.byName[c.Name] = classFact{c, seq}
 	return next

@@ -72,6 +72,15 @@ func (s Classes) Forecast(log VaultLog, p *Proposal, numbers []int64, clock time
 // Harmless reports whether the rules alone show that every value is [Unaffected].
 func (f *Forecast) Harmless() bool { return !f.hastens && len(f.tables) == 0 }
 
+// NewClass returns the class to which the proposal gives its first rules, or "". No binding and no data key names such a
+// class, so only the values in its own blocks can be affected.
+func (f *Forecast) NewClass() string {
+	if p := f.proposal; p.under(ClassPrefix) && f.before.now.classes.Get(p.note.Class.Name) == nil {
+		return p.note.Class.Name
+	}
+	return ""
+}
+
 // prospect is the standing of a value in an [outlook].
 type prospect struct {
 	class   retention.Class

@@ -3,6 +3,7 @@ package retentionadmin
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
@@ -64,7 +65,7 @@ type effectCount struct {
 }
 
 func (c *effectCount) addAll(ctx context.Context) error {
-	if c.forecast.Harmless() {
+	if c.forecast.Harmless() || c.isUnused(c.forecast.NewClass()) {
 		return nil
 	}
 	reach, err := c.forecast.Reach()
@@ -82,6 +83,11 @@ func (c *effectCount) addAll(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isUnused reports whether a name is that of a class in which nothing was ever stored, and nothing can be yet.
+func (c *effectCount) isUnused(class string) bool {
+	return class != "" && !slices.Contains(c.view.Policy().Classes, class) && !slices.Contains(c.view.Ledger().Blocks.Classes(), class)
 }
 
 func (c *effectCount) add(u retain.Use) error {

@@ -43,7 +43,7 @@ func (a *Admin) Warnings() (warnings []string) {
 	switch keys, err := v.Ledger().DataKeys.Describe(); {
 	case err != nil:
 		warn("the keyring cannot be read: %v", err)
-	case keys.Files == 0 && v.Mirror() == "" && facts != nil && slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.Encrypt }):
+	case keys.Files == 0 && v.Mirror() == "" && facts != nil && facts.HasEncrypted():
 		warn(`the vault has encrypted classes but no keyring, so their values cannot be read; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"`)
 	case slices.ContainsFunc(keys.Backups, func(b retention.KeyringBackup) bool { return b.Files > keys.Files }):
 		warn(`the keyring has fewer files than its backup, so some encrypted values may be unreadable; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"`)
