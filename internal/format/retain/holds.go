@@ -26,6 +26,7 @@ type holdSet struct {
 type hold struct {
 	retention.Rule
 	dates retention.Dates
+	key   string // of its fact
 }
 
 // holdCache keeps the holds for the [Classes] of all positions between two changes of a hold. It is filled on first
@@ -33,6 +34,10 @@ type hold struct {
 type holdCache struct {
 	set     atomic.Pointer[holdSet]
 	folders folderCache // whose dates those holds need
+
+	// earlier, if not nil, is the set before the facts with the keys in changed were written.
+	earlier *holdSet
+	changed []string
 }
 
 // holdsAt returns the holds at the end of a log. A nil cache remembers nothing.
@@ -43,7 +48,10 @@ func (c *holdCache) holdsAt(log Log) (*holdSet, error) {
 	if set := c.set.Load(); set != nil {
 		return set, nil
 	}
-	set, err := readHolds(log)
+	set, err := c.extended(log)
+	if set == nil && err == nil {
+		set, err = readHolds(log)
+	}
 	if err == nil {
 		c.set.Store(set)
 	}
@@ -52,10 +60,25 @@ func (c *holdCache) holdsAt(log Log) (*holdSet, error) {
 
 // after returns the cache for the position after a transaction.
 func (c *holdCache) after(ops []record.Op) *holdCache {
-	if c == nil || slices.ContainsFunc(ops, changesHoldSet) {
+	if c == nil {
 		return &holdCache{}
 	}
-	return c
+	if !slices.ContainsFunc(ops, changesHoldSet) {
+		return c
+	}
+	next := &holdCache{earlier: c.set.Load()}
+	if next.earlier == nil {
+		next.earlier, next.changed = c.earlier, slices.Clone(c.changed)
+	}
+	for _, op := range ops {
+		if changesHoldSet(op) {
+			next.changed = append(next.changed, string(op.Key))
+		}
+	}
+	if next.earlier == nil || len(next.changed) > maxAddedHolds {
+		return &holdCache{}
+	}
+	return next
 }
 
 func changesHoldSet(op record.Op) bool {
@@ -127,7 +150,7 @@ func (set *holdSet) add(f Fact) error {
 	}
 	set.dated = set.dated || !dates.IsZero()
 	set.perKey = set.perKey || byKey(s.Kind) || set.dated
-	set.byScope[s] = append(set.byScope[s], hold{rule, dates})
+	set.byScope[s] = append(set.byScope[s], hold{rule, dates, f.Key})
 	return nil
 }
 
