@@ -40,6 +40,8 @@ type job struct {
 	says     string            // a regular expression that the output must match
 	reasons  map[string]string // why it must grow, by dimension
 	reads    string            // why it must read more bytes, although its CPU time may not grow
+	refused  bool              // the command must fail, and says is about its message
+	socket   bool              // the command has no --server, and reaches the server through the store's socket
 	manifest string            // the file of a backup, which the job may read twice, and spend its CPU time on
 }
 
@@ -60,6 +62,16 @@ func (j job) after(steps ...string) job {
 
 func (j job) saying(pattern string) job {
 	j.says = pattern
+	return j
+}
+
+func (j job) refusedWith(pattern string) job {
+	j.refused, j.says = true, pattern
+	return j
+}
+
+func (j job) throughSocket() job {
+	j.socket = true
 	return j
 }
 

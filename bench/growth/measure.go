@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"time"
@@ -36,7 +37,11 @@ func (s *site) runOnce(ctx context.Context, j job) (c cost, err error) {
 	case startup:
 		c, said, err = s.startAndAsk(ctx, j.line)
 	case remote:
-		c, said, err = s.withServerCost(func() (cost, string, error) { return s.command(ctx, remote, j.line) })
+		w := remote
+		if j.socket {
+			w = local
+		}
+		c, said, err = s.withServerCost(func() (cost, string, error) { return s.command(ctx, w, j.line) })
 	case guarded:
 		c, said, err = s.withServerCost(func() (cost, string, error) { return s.minuteWith(ctx, j.line) })
 	default:
@@ -44,6 +49,11 @@ func (s *site) runOnce(ctx context.Context, j job) (c cost, err error) {
 			said, err := s.request(ctx, j.way, j.line)
 			return cost{}, said, err
 		})
+	}
+	if j.refused && err == nil {
+		return c, fmt.Errorf("expected a refusal: %s", lastPart(said))
+	} else if _, exited := errors.AsType[*exec.ExitError](err); j.refused && exited {
+		err = nil
 	}
 	if err == nil && !regexp.MustCompile(j.says).MatchString(said) {
 		err = fmt.Errorf("expected %q in the output: %s", j.says, lastPart(said))

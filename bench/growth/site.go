@@ -39,8 +39,21 @@ var inputs = map[string]string{
 	"upsert.sql":  "PREPARE p AS INSERT INTO upserted VALUES ($1, $2), ($3, $4) ON CONFLICT (id) DO UPDATE SET n = excluded.n; EXECUTE p(1, 1, 2, 2)",
 	"event.jsonl": `{"user":"u-1"}` + "\n",
 	"ops.jsonl":   `{"op":"put","key":"applied","text":"1"}` + "\n",
+	"slip":        "stored by mistake",
 	"tree/1":      "one",
 	"tree/2":      "two",
+	"large.jsonl": numbered(20, `{"op":"put","key":"scans/%d","file":"large"}`),
+	"notes.jsonl": numbered(70, `{"op":"put","key":"notes/%[1]d","text":"note %[1]d"}`),
+	"wide.jsonl":  numbered(15_000, `{"id":%[1]d,"f%[1]d":1}`),
+}
+
+// numbered returns so many lines of a format, each with its number.
+func numbered(count int, format string) string {
+	var text strings.Builder
+	for i := range count {
+		fmt.Fprintf(&text, format+"\n", i)
+	}
+	return text.String()
 }
 
 func (b *bench) newSite(ctx context.Context, flags string) (_ *site, err error) {
@@ -136,7 +149,7 @@ func (s *site) command(ctx context.Context, w way, line string) (c cost, said st
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if c, err = runMeasured(cmd); err != nil {
-		return c, "", fmt.Errorf("graven %s: %w: %s", s.fill(line), errors.Join(err, ctx.Err()), lastPart(out.String()))
+		return c, out.String(), fmt.Errorf("graven %s: %w: %s", s.fill(line), errors.Join(err, ctx.Err()), lastPart(out.String()))
 	}
 	return c, out.String(), nil
 }

@@ -22,6 +22,20 @@ const datedSearch = "events search app --since {begin} --until {end}"
 
 const columnsOfOrders = `POST /sql/main {"sql":"SELECT column_name FROM information_schema.columns WHERE table_name = 'orders'"}`
 
+// movesNotes destroys a value that shares its block with the keys under notes/, so that those are moved.
+var movesNotes = []string{
+	"retention set moved-{n} --keep none",
+	"apply notes.jsonl --class moved-{n}",
+	"put moved/{n} slip --class moved-{n}",
+	"dispose --version moved/{n}@1 --reason test",
+}
+
+// holdsDates imports a folder with the dates of its files, and places a hold that must look at them.
+var holdsDates = []string{
+	"import tree --prefix dated-{n}/ --metadata",
+	"hold place dated-{n} --prefix dated-{n}/ --until 2001-12-31 --future --reason test",
+}
+
 // officeJobs is the table of the growth check. aging.Store.Office describes the data.
 var officeJobs = []job{
 	// Keys and the log.
@@ -130,16 +144,19 @@ var officeJobs = []job{
 	do(both, "put docs/new-{n}/1 exhibit"),
 	do(both, "append exhibit"),
 	do(both, "apply ops.jsonl"),
+	do(remote, "apply large.jsonl").named("apply of large files beside a server").throughSocket(),
 	do(both, "delete new/{n}").after("put new/{n} exhibit"),
 	do(both, "capture runs/{n} -- true"),
 	do(both, "import tree --prefix tree-{n}/").named("import of an unchanged folder").after("import tree --prefix tree-{n}/"),
 	do(both, "events add app event.jsonl"),
+	do(both, "events add new-{n} event.jsonl").grows("the policy that makes a new stream write-once lists all others", streams),
 	do(both, "events set small --time-field time{n}"),
 	do(both, `sql "UPDATE orders SET amount = 0 WHERE id = -1"`),
 	do(both, "sql -f upsert.sql").after(`sql "CREATE TABLE IF NOT EXISTS upserted AS SELECT generate_series(1, 2) AS id, 0 AS n; CREATE UNIQUE INDEX IF NOT EXISTS upserted_id ON upserted (id)"`),
 	do(both, `sql "CREATE TABLE t_{n} (id int PRIMARY KEY)"`),
 	do(both, `sql "ALTER TABLE orders ADD COLUMN c_{n} int"`),
 	do(both, "load t_{n} rows.csv").after(`sql "CREATE TABLE t_{n} (id int PRIMARY KEY)"`),
+	do(both, "load wide_{n} wide.jsonl --create").refusedWith("columns"),
 	do(both, "grant user-{n} --role read"),
 	do(both, "grant revoke user-{n}").after("grant user-{n} --role read"),
 	do(both, "policy set --once once-{n}/"),
@@ -169,6 +186,9 @@ var officeJobs = []job{
 		grows(equalBytes, records),
 	do(both, "dispose --version slip/{n}@1 --reason test").
 		after("retention set slips-{n} --keep none", "put slip/{n} large --class slips-{n}").grows(equalBytes, records),
+	do(both, "dispose").named("dispose after moves").after(slices.Concat([]string{"dispose"}, movesNotes)...),
+	do(both, "export out-{n} --prefix notes/").named("export of moved values").after(movesNotes...),
+	do(both, "import tree --prefix dated-{n}/ --metadata").named("import of an unchanged folder under a hold with dates").after(holdsDates...),
 	do(both, "dispose --version slip/dry-{n}@1 --dry-run").after("retention set dry-{n} --keep none", "put slip/dry-{n} large --class dry-{n}"),
 	do(both, "retention event --prefix account/{n}/ --reason again").
 		after("retention set accounts-{n} --keep 1y --from-event", "put account/{n}/0 large --class accounts-{n}", "retention event --prefix account/{n}/ --reason test", "put account/{n}/1 large --class accounts-{n}"),
@@ -236,6 +256,7 @@ var officeJobs = []job{
 	do(s3, "GET /main/state/latest"),
 	do(s3, "GET /main/docs/dee/1"),
 	do(s3, "GET /main/docs/dee/1?retention"),
+	do(s3, "GET /main/dated-{n}/1").named("GET under a hold with dates").after(holdsDates...),
 	do(s3, "PUT /main/state/latest 1"),
 	do(s3, "DELETE /main/objects/000001/1"),
 	do(api, "GET /retention/main/expiry?days=30"),
