@@ -72,6 +72,7 @@ func (l *life) restore(name string) *site {
 	s := l.newSite(name, l.backup.model.Clone())
 	restored := s.try(l.readingKeys("restore", l.backup.dir, "--key-backup", l.live.keyBackup)...)
 	s.run("adopt", "--new-origin", "--reason", name)
+	l.newOrigin = true
 	s.readVKey()
 	s.run("retention", "confirm-clock", "--reason", name)
 	var shredded []*model.Version

@@ -175,9 +175,9 @@ func (s *session) observeListing(before model.Moment) {
 		}
 		prunable := before.Prunable(before.Twin(v))
 		switch {
-		case listed[versionOf(v)] && prunable && v.State == model.Erased && !v.Shredded:
+		case listed[versionOf(v)] != "" && prunable && v.State == model.Erased && !v.Shredded:
 			s.t.Fatalf("%v is pruned, but S3 lists it", v)
-		case listed[versionOf(v)]:
+		case listed[versionOf(v)] != "":
 		case v.State == model.Readable && v.Kind != model.Marker && !prunable:
 			s.t.Fatalf("%v must stay, but S3 no longer lists it", v)
 		default:

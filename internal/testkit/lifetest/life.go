@@ -44,6 +44,8 @@ type Counts map[string]int
 const day = 24 * time.Hour
 
 type life struct {
+	newOrigin bool // some site has taken one
+
 	Options
 	t      *testing.T
 	ctx    context.Context

@@ -55,7 +55,7 @@ func (s *session) observeExpirations(before model.Moment, thorough bool) {
 		}
 		head := s.s3(http.MethodHead, v.Name, "")
 		if head.header.Get("X-Amz-Delete-Marker") != "" {
-			s.addMarker(v, s.number(head.header.Get("X-Amz-Version-Id")))
+			s.addMarker(v, s.recordOf(head.header.Get("X-Amz-Version-Id")))
 			s.counts["expired object"]++
 		} else if fate == model.Goes && thorough {
 			s.t.Fatalf("%v has expired, but is current: %v", v, head)

@@ -1,6 +1,7 @@
 package lifetest
 
 import (
+	"cmp"
 	"compress/gzip"
 	"crypto/md5"
 	"encoding/base64"
@@ -145,19 +146,34 @@ func (s *session) s3(method, target, body string, headers ...string) response {
 
 func versionOf(v *model.Version) string { return fmt.Sprintf("%s?versionId=%d", v.Name, v.Seq) }
 
-// listedVersions returns the versions and delete markers that S3 shows, as [versionOf] names them.
-func (s *session) listedVersions() map[string]bool {
+// listedVersions returns the versions and delete markers that S3 shows, as [versionOf] names them. Each has
+// the target of a request for it.
+func (s *session) listedVersions() map[string]string {
 	type entry struct {
 		Key string
-		ID  uint64 `xml:"VersionId"`
+		ID  string `xml:"VersionId"`
 	}
 	var list struct{ Version, DeleteMarker []entry }
 	s.must(xml.Unmarshal([]byte(s.s3(http.MethodGet, "?versions", "").ok().body), &list))
-	listed := map[string]bool{}
+	listed := map[string]string{}
 	for _, e := range slices.Concat(list.Version, list.DeleteMarker) {
-		listed[versionOf(&model.Version{Name: e.Key, ID: model.ID{Seq: e.ID}})] = true
+		listed[versionOf(&model.Version{Name: e.Key, ID: model.ID{Seq: s.recordOf(e.ID)}})] = e.Key + "?versionId=" + e.ID
 	}
 	return listed
+}
+
+// targetOf returns that of a request for a version. After a new origin, its id is more than its record.
+func (s *session) targetOf(v *model.Version) string {
+	if !s.newOrigin {
+		return versionOf(v)
+	}
+	return cmp.Or(s.listedVersions()[versionOf(v)], versionOf(v))
+}
+
+// recordOf returns the record of a version id.
+func (l *life) recordOf(id string) uint64 {
+	seq, _, _ := strings.Cut(id, "-")
+	return l.number(seq)
 }
 
 // keysOf returns the key of each op of a record.

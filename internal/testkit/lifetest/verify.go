@@ -47,7 +47,7 @@ func (s *session) compareObjects() {
 		if v.Kind != model.Object || !v.Hidden.IsZero() {
 			continue
 		}
-		target := versionOf(v)
+		target := s.targetOf(v)
 		if s.isCurrent(v) {
 			target = v.Name
 		}
@@ -59,7 +59,7 @@ func (s *session) compareObjects() {
 		if v.Tag == "" {
 			continue
 		}
-		if got := s.s3(http.MethodGet, versionOf(v)+"&tagging", ""); !strings.Contains(got.body, ">"+v.Tag+"<") {
+		if got := s.s3(http.MethodGet, s.targetOf(v)+"&tagging", ""); !strings.Contains(got.body, ">"+v.Tag+"<") {
 			s.t.Fatalf("%v has lost its tag: %v", v, got)
 		}
 	}

@@ -113,7 +113,7 @@ func (s *session) upload(v *model.Version) {
 		s.logf("lock the next object for 7 days")
 		s.counts["lock"]++
 	}
-	v.Kind, v.Seq = model.Object, s.number(s.s3(http.MethodPut, v.Name, v.Text, headers...).ok().header.Get("X-Amz-Version-Id"))
+	v.Kind, v.Seq = model.Object, s.recordOf(s.s3(http.MethodPut, v.Name, v.Text, headers...).ok().header.Get("X-Amz-Version-Id"))
 	s.add(v)
 }
 
@@ -124,7 +124,7 @@ func (s *session) tag() {
 	}
 	v.Tag = s.unique("tag")
 	s.logf("%s: tag %v", s.store, v)
-	s.s3(http.MethodPut, versionOf(v)+"&tagging", "<Tagging><TagSet><Tag><Key>review</Key><Value>"+v.Tag+"</Value></Tag></TagSet></Tagging>").ok()
+	s.s3(http.MethodPut, s.targetOf(v)+"&tagging", "<Tagging><TagSet><Tag><Key>review</Key><Value>"+v.Tag+"</Value></Tag></TagSet></Tagging>").ok()
 	s.changed = s.now()
 	v.Touched = s.changed
 	s.counts["later tag"]++
@@ -137,7 +137,7 @@ func (s *session) deleteKey() {
 }
 
 func (s *session) delete(v *model.Version) {
-	s.addMarker(v, s.number(s.s3(http.MethodDelete, v.Name, "").ok().header.Get("X-Amz-Version-Id")))
+	s.addMarker(v, s.recordOf(s.s3(http.MethodDelete, v.Name, "").ok().header.Get("X-Amz-Version-Id")))
 }
 
 func (s *site) addMarker(v *model.Version, seq uint64) {
@@ -153,7 +153,7 @@ func (s *session) deleteVersion() {
 		return
 	}
 	s.logf("%s: delete the version %v", s.store, v)
-	s.s3(http.MethodDelete, versionOf(v), "").ok()
+	s.s3(http.MethodDelete, s.targetOf(v), "").ok()
 	s.changed = s.now()
 	v.Hidden = s.changed
 	s.counts["deleted version"]++

@@ -348,7 +348,7 @@ func withLocalKind(err error) error {
 		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
 	case (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) && (errors.As(err, &said) || errors.As(err, &broken)):
 		return cli.WithHint(&AnsweredError{"the connection ended before the server had answered: " + err.Error(), graven.ErrBusy},
-			"Check that the server is running. A change that was in flight may be in force, so look at graven log before you repeat it.")
+			"Check that the server is running. A change that was in flight may be in force. Before you repeat it, run: graven log -n 5")
 	case errors.As(err, &said):
 	case errors.As(err, &broken):
 		return &AnsweredError{err.Error(), graven.ErrBusy}

@@ -121,7 +121,10 @@ func (m Moment) keepsKey(v *Version) bool {
 
 // ByErasure is the fate of a version when a person is erased.
 func (m Moment) ByErasure(v *Version, person string, partial bool) Fate {
-	refused := !partial && m.Any(func(o *Version) bool { return m.Subject(o) == person && o.State == Readable && m.Kept(o) })
+	refused := !partial && m.Any(func(o *Version) bool {
+		beforeBinding := m.Subject(o) == "" // no shred reaches it
+		return o.Person == person && o.State == Readable && (m.Kept(o) || beforeBinding)
+	})
 	shares := m.Any(func(o *Version) bool {
 		concerned := !partial || o.Class == v.Class
 		return concerned && m.Subject(o) == person && m.keepsKey(o)
