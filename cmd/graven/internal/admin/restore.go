@@ -192,7 +192,7 @@ func (r *restoreRun) restoredSoFar() string {
 // run restores the ledgers and then their keys. It calls finish while the store is still open.
 func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish func(context.Context) error) (err error) {
 	a, source := r.a, r.Source
-	if r.store, err = local.OpenForRestore(ctx, a.Conf.Store, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait})); err != nil {
+	if r.store, err = local.OpenForRestore(ctx, a.Conf.Store, target.WithMemory(ctx, a, graven.Options{LockWait: a.LockWait()})); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.store.Close()) }()

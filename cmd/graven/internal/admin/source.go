@@ -43,7 +43,7 @@ func openSource(ctx context.Context, a *cli.App) (source, coverage, error) {
 	if err != nil {
 		return nil, c, err
 	}
-	options, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait, SnapshotCommits: -1, SnapshotEvery: -1})
+	options, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
 	return &storeSource{a: a, options: options, open: opener(ctx, a, options)}, c, err
 }
 

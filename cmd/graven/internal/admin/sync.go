@@ -183,7 +183,7 @@ func namesAt(ctx context.Context, a *cli.App, from *syncEnd, o syncOptions) (lis
 		list.Names, err = transport.Names(from.folder)
 		return list, err
 	}
-	source, err := local.OpenWithArchive(ctx, from.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, graven.Options{ReadOnly: true, LockWait: a.Conf.LockWait}))
+	source, err := local.OpenWithArchive(ctx, from.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, graven.Options{ReadOnly: true, LockWait: a.LockWait()}))
 	if err != nil {
 		return list, adviseStore(err)
 	}
@@ -220,7 +220,7 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 		if owner.Keep(to.dir); from.dir != "" {
 			a.PrepareCopy(from.dir, to.dir)
 		}
-		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait, Raised: raised})); errors.Is(err, graven.ErrLocked) {
+		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.LockWait(), Raised: raised})); errors.Is(err, graven.ErrLocked) {
 			return adviseSync(err)
 		} else if err != nil {
 			return err

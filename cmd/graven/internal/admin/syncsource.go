@@ -26,7 +26,7 @@ func (s *syncSource) open(ctx context.Context) (err error) {
 	if err := target.Publish(ctx, s.dir); err != nil {
 		return err
 	}
-	if s.store, err = local.OpenWithArchive(ctx, s.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, s.a, graven.Options{ReadOnly: true, LockWait: s.a.Conf.LockWait})); err != nil {
+	if s.store, err = local.OpenWithArchive(ctx, s.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, s.a, graven.Options{ReadOnly: true, LockWait: s.a.LockWait()})); err != nil {
 		return adviseStore(err)
 	}
 	if s.vault, err = s.store.Vault(ctx, s.name); err == nil {

@@ -30,6 +30,7 @@ type App struct {
 	bar      *ProgressBar         // what shows on the terminal now, if anything
 	Signer   *proof.MessageSigner // that was read for --sign; nil: none yet
 	Socket   *storesocket.Client  // of the store's own server, if the run has chosen to go through it
+	Waited   time.Duration        // of --lock-wait, while the run looked for that server
 	warnings warnings
 	short    shortfalls
 	raises   raises

@@ -1,11 +1,14 @@
 package cli
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 // With returns a copy of a whose settings change has adjusted. The copy belongs to the same run: it has the same streams,
 // and shares the progress bar and the notes that are printed only once.
 func (a *App) With(change func(*Config)) *App {
-	derived := &App{In: a.In, Out: a.Out, Err: a.Err, Conf: a.Conf, Now: a.Now, Signer: a.Signer, Socket: a.Socket, parent: a}
+	derived := &App{In: a.In, Out: a.Out, Err: a.Err, Conf: a.Conf, Now: a.Now, Signer: a.Signer, Socket: a.Socket, Waited: a.Waited, parent: a}
 	change(&derived.Conf)
 	return derived
 }
@@ -54,3 +57,6 @@ func (a *App) owner(err error) *App {
 	}
 	return a
 }
+
+// LockWait returns how long the run may still wait for the store's lock.
+func (a *App) LockWait() time.Duration { return a.Conf.LockWait - a.Waited }

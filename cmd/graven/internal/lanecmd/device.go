@@ -102,7 +102,7 @@ func initLane(ctx context.Context, a *cli.App, where, name string) (err error) {
 	if err := cmp.Or(graven.CheckName(name), graven.CheckName(lanes.HomeName(vault)), cli.Apart("--store", dir, from.store), target.OfNoCluster(dir)); err != nil {
 		return err
 	}
-	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait, SnapshotCommits: -1, SnapshotEvery: -1})
+	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
 	if err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func closing(s *graven.Store, fn func() error) (err error) {
 }
 
 func openSource(ctx context.Context, a *cli.App, dir string) (*graven.Store, error) {
-	return local.OpenWithArchive(ctx, dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, graven.Options{ReadOnly: true, LockWait: a.Conf.LockWait}))
+	return local.OpenWithArchive(ctx, dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, graven.Options{ReadOnly: true, LockWait: a.LockWait()}))
 }
 
 // pullHome brings a device's copy of home up to date. lane is nil if the lane does not exist yet.

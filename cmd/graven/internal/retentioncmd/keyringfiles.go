@@ -32,7 +32,7 @@ type keyrings struct {
 // newKeyrings reads the passphrase and the master key once for all vaults. The store is opened for reading, so the
 // commands also work on mirrors, restored vaults and cluster nodes.
 func newKeyrings(ctx context.Context, a *cli.App) (*keyrings, error) {
-	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait})
+	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.LockWait()})
 	return &keyrings{a: a, options: target.ForReading(a, o)}, err
 }
 

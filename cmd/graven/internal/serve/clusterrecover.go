@@ -41,7 +41,7 @@ func clusterRecover(ctx context.Context, a *cli.App) error {
 	if err := target.CompareAll(ctx, a); err != nil {
 		return err
 	}
-	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait})
+	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.LockWait()})
 	if err != nil {
 		return err
 	}

@@ -49,9 +49,8 @@ func Choose(ctx context.Context, a *cli.App) (end func(), _ error) {
 	}
 	socket, left := awaitSocket(ctx, a)
 	if a.Socket = socket; socket == nil {
-		all := a.Conf.LockWait
-		a.Conf.LockWait = min(all, max(left, leastWait))
-		return func() { a.Conf.LockWait = all }, nil
+		a.Waited = max(0, a.Conf.LockWait-max(left, leastWait))
+		return func() { a.Waited = 0 }, nil
 	}
 	limit := max(a.Conf.LockWait, publishWithin)
 	within, cancel := context.WithTimeout(ctx, limit)

@@ -17,7 +17,7 @@ import (
 // commandOptions open the store for one command, for reading or for writing.
 func commandOptions(ctx context.Context, a *cli.App, readOnly bool) (graven.Options, error) {
 	return WithKeys(ctx, a, graven.Options{
-		ReadOnly: readOnly, LockWait: a.Conf.LockWait,
+		ReadOnly: readOnly, LockWait: a.LockWait(),
 		// A command that ends soon records what it was asked for, and no more.
 		SnapshotCommits: -1, SnapshotEvery: -1,
 	})
