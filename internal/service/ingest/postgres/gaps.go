@@ -30,9 +30,9 @@ const (
 
 // remedies say how to end the gaps that a repair alone cannot close.
 var remedies = map[string]string{
-	gapLeft:     "Publish the table again. To stop following it, run the command once with --retire TABLE.",
-	gapKey:      "Change or delete those rows in the source, or give the table another replica identity.",
-	gapErased:   "Delete all erased rows in the source, or exclude them with a row filter. Then run the command once with --copy-missing TABLE.",
+	gapLeft:   "Publish the table again. To stop following it, run the command once with --retire TABLE.",
+	gapKey:    "Change or delete those rows in the source, or give the table another replica identity.",
+	gapErased: "Delete all erased rows in the source, or exclude them with a row filter. Then run the command once with --copy-missing TABLE.",
 }
 
 // gap identifies an open gap: a time in which the ledger may lack changes.

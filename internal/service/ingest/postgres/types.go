@@ -53,8 +53,8 @@ func nativeType(oid uint32, modifier int32) (_ storedType, ok bool) {
 
 // OIDs of PostgreSQL's types.
 const (
-	oidType          = 26
-	moneyType        = 790
+	oidType   = 26
+	moneyType = 790
 )
 
 // mapping is how the ledger stores a type of the source.

@@ -56,7 +56,7 @@ func (r *rows) next() error {
 	case r.ended && !r.filled:
 		return &Error{r.copyLine, errors.New(`no rows follow COPY FROM STDIN; put them on the next lines and end them with \., or name a file with \copy`)}
 	case r.ended:
-		return &Error{s.line, errors.New(`the script ends in the rows of a COPY, so it may be incomplete; if no row is missing, end them with a line \.`)}
+		return &Error{s.line, errors.New(`the script ends in the rows of a COPY, so it may be incomplete; if no row is missing, put the line \. after them`)}
 	case r.midLine:
 		return nil
 	}
