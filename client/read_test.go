@@ -167,8 +167,8 @@ func TestLargeValues(t *testing.T) {
 	}
 	mustCommit(t, c, wide)
 	f, err := c.Get(t.Context(), []byte("large"), record.Moment{})
-	if err != nil || f.Content != nil {
-		t.Fatal(err)
+	if err != nil || !bytes.Equal(f.Content, value) {
+		t.Fatalf("Get does not give the value: %v", err)
 	}
 	got, err := io.ReadAll(c.Value(t.Context(), []byte("large"), f.Version))
 	if err != nil || !bytes.Equal(got, value) {

@@ -21,7 +21,7 @@ func badLimits() []badText {
 		{"NULLIF that doubles 40 times", twice(40, "nullif(", ", 7)"), sqlstate.TooComplex},
 		{"100,000 columns", "SELECT 1" + strings.Repeat(",1", deep), sqlstate.TooManyColumns},
 		{"100,000 arguments", "SELECT coalesce(id" + strings.Repeat(",id", deep) + ") FROM a", sqlstate.TooComplex},
-		{"parameter 65,535 in its place", "SELECT $65535::int", sqlstate.TooComplex},
+		{"parameter 65,535 in its place", "SELECT $65535::int", sqlstate.UndefinedParameter},
 		{"a row of 3 GB", "SELECT " + strings.Repeat("repeat('x', 30000000),", 100) + "1", sqlstate.TooComplex},
 		{"gigabytes of string_agg", "SELECT length(string_agg(repeat('x', 3000000), '')) FROM a", sqlstate.LimitExceeded},
 		{"a transaction of gigabytes", "WITH w AS (INSERT INTO a SELECT n, repeat('x', 10000000), 1 FROM generate_series(100, 1000000) AS g(n)) SELECT 1", sqlstate.LimitExceeded},
