@@ -65,7 +65,7 @@ func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	s.expect(1, "delete again/vaults/.new-copy-main", "restore", "--ledger-only", "s3://records/third")
 	s.expect(1, `"lostValues":[{"seq":3,"kind":"key","key":"large"`, "restore", "--ledger-only", "s3://records/third", "--salvage", "-o", "json")
 
-	s.run(0, "backup", "--ledger-only", evictPlace, "--store", "tenants/left")
+	s.run(0, "backup", "--ledger-only", evictPlace, "--store", "tenants/left", "--take-over")
 	drill := []string{"restore", evictPlace, "--drill", "--key", adopt[3]}
 	indexes := sure(filepath.Glob(filepath.Join(s.bucket.dir, "buckets/records/ledger/index/*.txt")))
 	newest := indexes[len(indexes)-1]
