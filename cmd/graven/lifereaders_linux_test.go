@@ -89,7 +89,11 @@ func TestReadersOfLives(t *testing.T) {
 	eachStateOfLives(t, tally.RareCases(2, 3, 12, 100), func(t *testing.T, random *rand.Rand, state lifetest.State) {
 		honest := readertest.Sample{Store: state.Store, Vault: "main", VKey: state.VKey, Keys: state.Keys}
 		honest.Folder = honest.VaultFolder()
-		honest.Record = random.Uint64N(uint64(len(honest.Records(t))))
+		records := honest.Records(t)
+		honest.Record = random.Uint64N(uint64(len(records)))
+		for !strings.Contains(records[honest.Record], "sha256:") { // a delete has no hash to edit
+			honest.Record = (honest.Record + 1) % uint64(len(records))
+		}
 		proof := readertest.File{Path: filepath.Join(t.TempDir(), "record.proof")}
 		state.Run("prove", "--record", fmt.Sprint(honest.Record), "--out", proof.Path)
 		honest.Files = []readertest.File{proof, exportFrom(t, state)}
