@@ -243,6 +243,9 @@ func ParseBackupRequest(text []byte) (*BackupRequest, error) {
 // String describes the backup that is asked for.
 func (r *BackupRequest) String() string { return (*backup.Held)(r).String() }
 
+// ReadsAll reports whether the backup is a first one, or verifies the whole vault again.
+func (r *BackupRequest) ReadsAll() bool { return (*backup.Held)(r).ReadsAll() }
+
 // SendBackup answers a request with everything that was committed before the call, except signing keys and the keyring.
 // It verifies what it reads and fails as [Store.Backup] does. After an error, the output is incomplete.
 func (v *Vault) SendBackup(ctx context.Context, w io.Writer, r *BackupRequest) error {

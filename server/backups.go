@@ -26,7 +26,7 @@ func (s *Server) postBackup(w http.ResponseWriter, r *http.Request) {
 		size := request.vault.View().Size()
 		err := body.finish(request.vault.SendBackup(ctx, e, request.held))
 		if err == nil {
-			s.assessor.secureKeys(ctx, request.vault)
+			s.assessor.secureKeys(ctx, request.vault, request.held.ReadsAll())
 			_ = recovery.NoteBackup(request.vault, recovery.Sent, size) // on a full disk, the status shows an earlier backup
 		}
 		return maintenance.Event{}, err

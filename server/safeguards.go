@@ -34,7 +34,7 @@ type assessor struct {
 	machine  healthChecker                                         // shares one result between the vaults
 	backups  atomic.Pointer[func(*graven.Vault) recovery.Progress] // peers may ask before it is set
 	saveKeys atomic.Pointer[func(context.Context, *graven.Vault, uint64)]
-	findKeys atomic.Pointer[func(context.Context, *graven.Vault) (signing, data bool)]
+	findKeys atomic.Pointer[func(context.Context, *graven.Vault, bool) (signing, data bool)]
 	vanished sync.Map // a [safeguards.VanishedKeys] for each vault's name
 	observe  atomic.Pointer[func(*graven.Vault, *safeguards.Situation)]
 	grants   expiringGrants
@@ -59,17 +59,17 @@ func (s *Server) SetKeySaver(save func(ctx context.Context, v *graven.Vault, siz
 
 // SetKeyFinder tells the server how to learn which kinds of a vault's saved keys have vanished from their backups. It asks
 // for each backup that it sends.
-func (s *Server) SetKeyFinder(vanished func(ctx context.Context, v *graven.Vault) (signing, data bool)) {
+func (s *Server) SetKeyFinder(vanished func(ctx context.Context, v *graven.Vault, readAll bool) (signing, data bool)) {
 	s.assessor.findKeys.Store(&vanished)
 }
 
 // secureKeys ends a backup. The client then reads in the status whether the keys are safe.
-func (a *assessor) secureKeys(ctx context.Context, v *graven.Vault) {
+func (a *assessor) secureKeys(ctx context.Context, v *graven.Vault, readAll bool) {
 	if save := a.saveKeys.Load(); save != nil {
 		(*save)(ctx, v, v.View().Size())
 	}
 	if find := a.findKeys.Load(); find != nil {
-		signing, data := (*find)(ctx, v)
+		signing, data := (*find)(ctx, v, readAll)
 		a.vanished.Store(v.Name(), safeguards.VanishedKeys{Signing: signing, Data: data, Time: a.s.now()})
 	}
 }

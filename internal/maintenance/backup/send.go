@@ -82,7 +82,7 @@ type sender struct {
 func (t *sender) before() *Held { return t.held }
 
 func (t *sender) trusted() *earlierBackup {
-	if t.held.earlier == nil || t.held.states == nil {
+	if t.held.ReadsAll() {
 		return nil
 	}
 	return &earlierBackup{t.held.earlier, t.held.states}

@@ -72,6 +72,9 @@ func (h *Held) String() string {
 	return fmt.Sprintf("a backup after that of size %d", h.earlier.head.Size)
 }
 
+// ReadsAll reports whether nothing of an earlier backup counts as verified.
+func (h *Held) ReadsAll() bool { return h.earlier == nil || h.states == nil }
+
 // has returns how many bytes at the start of a file the target has. Both sides skip them.
 func (h *Held) has(name string, size int64, hash record.ID) int64 {
 	had, listed := h.earlier.File(name)

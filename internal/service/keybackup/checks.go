@@ -20,8 +20,8 @@ import (
 // This file has the questions that a command asks before it reports success, or before it writes anything.
 
 // Unsaved names the keys of a vault that no key backup has and no signer holds, or returns "". signingCopied says
-// that the ledger's backup has the files of the signing keys. A mirror needs no keys.
-func Unsaved(ctx context.Context, v *graven.Vault, signingCopied bool) (string, error) {
+// that the ledger's backup has the files of the signing keys. readAll is as for [Vanished]. A mirror needs no keys.
+func Unsaved(ctx context.Context, v *graven.Vault, signingCopied, readAll bool) (string, error) {
 	e := (*vault.Vault)(v)
 	if e.Mirror() != "" {
 		return "", nil
@@ -34,13 +34,13 @@ func Unsaved(ctx context.Context, v *graven.Vault, signingCopied bool) (string, 
 	_, noKeyring := keys.PseudonymKey()
 	lost := noKeyring == nil && ring.Files == 0
 	_, signing := recovery.SigningKeys(v)
-	signingGone, dataGone := Vanished(ctx, v, nil, OpenRecorded)
+	signingGone, dataGone := Vanished(ctx, v, nil, OpenRecorded, readAll)
 	if signing = signing && !signingGone || signingCopied; !signing {
 		if signing, err = held(e, v.VKeys()[0]); err != nil {
 			return "", err
 		}
 	}
-	return NameKeys(!signing, ring.Unbacked > 0 || lost || dataGone), nil
+	return NameKeys(!signing, ring.Unbacked > 0 || lost || dataGone), ctx.Err()
 }
 
 // CanSign reports whether a vault has a file for the log's signing key, or a signer that holds the key.

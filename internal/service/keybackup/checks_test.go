@@ -1,12 +1,15 @@
 package keybackup
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"graven"
@@ -38,7 +41,7 @@ func TestUnsavedKeys(t *testing.T) {
 	save := func() { must(Save(f.ctx, f.Vault, place, f.to)) }
 	expect := func(signingCopied bool, want string) {
 		t.Helper()
-		if got := must(Unsaved(f.ctx, f.Vault, signingCopied)); got != want {
+		if got := must(Unsaved(f.ctx, f.Vault, signingCopied, false)); got != want {
 			t.Errorf("the unsaved keys are %q, expected %q", got, want)
 		}
 	}
@@ -52,7 +55,7 @@ func TestUnsavedKeys(t *testing.T) {
 			f.Must(os.RemoveAll(filepath.Join(place.String(), f.Vault.ID().String(), "signing")))
 		}
 		expect(false, want)
-		if signing, data := Vanished(f.ctx, f.Vault, nil, func(string) Place { return nil }); signing || data {
+		if signing, data := Vanished(f.ctx, f.Vault, nil, func(string) Place { return nil }, true); signing || data {
 			t.Errorf("without %s, a place that cannot be reached has lost signing keys %v, data keys %v", pattern, signing, data)
 		}
 		save()
@@ -74,8 +77,59 @@ func TestUnsavedKeys(t *testing.T) {
 	expect(false, "data keys")
 
 	// A vault without its keyring has nothing unsaved to count, but its values are lost.
-	if got := must(Unsaved(f.ctx, f.ledgerCopy(graven.Options{}).Vault, true)); got != "data keys" {
+	if got := must(Unsaved(f.ctx, f.ledgerCopy(graven.Options{}).Vault, true, false)); got != "data keys" {
 		t.Errorf("without a keyring, the unsaved keys are %q", got)
+	}
+}
+
+// unreadableFile is a place that cannot read one file.
+type unreadableFile struct {
+	Place
+	name string
+}
+
+func (p unreadableFile) Read(ctx context.Context, name string) ([]byte, string, error) {
+	if name == p.name {
+		return nil, "", syscall.EIO
+	}
+	return p.Place.Read(ctx, name)
+}
+
+func TestOneBadKeyFileAmongMany(t *testing.T) {
+	f := newFixture(t)
+	for i := range 2 * surveyed {
+		f.Reopen()
+		f.add(fmt.Sprint("person", i))
+	}
+	f.save()
+	id := f.Vault.ID().String()
+	vanished := func(p Place, readAll bool) [2]bool {
+		signing, data := Vanished(f.ctx, f.Vault, p, nil, readAll)
+		return [2]bool{signing, data}
+	}
+	for _, readAll := range []bool{false, true} {
+		if got := vanished(f.place, readAll); got != [2]bool{} {
+			t.Fatalf("of an intact backup, the signing and data keys have vanished: %v", got)
+		}
+	}
+	names := must(f.place.List(f.ctx, id+"/data"))
+	if len(names) <= 2*surveyed {
+		t.Fatalf("the backup has only %d files of data keys", len(names))
+	}
+	for _, name := range names[:16] { // a sample would miss half of them
+		damaged := f.place.clone()
+		damaged.files[name] += "x"
+		for kind, place := range map[string]Place{"damaged": damaged, "unreadable": unreadableFile{f.place, name}} {
+			if got := vanished(place, true); got != [2]bool{false, true} {
+				t.Errorf("%s is %s, and the signing and data keys have vanished: %v", name, kind, got)
+			}
+		}
+	}
+	if got := vanished(unreadableFile{f.place, id + "/" + signingFile(f.Vault.VKeys()[0])}, false); got != [2]bool{true, false} {
+		t.Errorf("the signing key is unreadable, and the signing and data keys have vanished: %v", got)
+	}
+	if got := vanished(unreadableFile{f.place, id + "/" + datakeys.KeyBackupState}, true); got != [2]bool{} {
+		t.Errorf("the place does not answer, and the signing and data keys have vanished: %v", got)
 	}
 }
 

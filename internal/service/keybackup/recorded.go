@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
@@ -58,8 +60,9 @@ func recordedPlaces(v *graven.Vault, own Place, open Opener) map[string]Place {
 }
 
 // Vanished says which kinds of keys a vault has recorded as saved, although none of those places still has them. The
-// record of a place that cannot be reached is trusted. own is the caller's key backup, or nil.
-func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener) (signing, data bool) {
+// record of a place that cannot be reached is trusted. own is the caller's key backup, or nil. Without readAll, it
+// reads a sample of the data keys.
+func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener, readAll bool) (signing, data bool) {
 	keys, id := (*vault.Vault)(v).Ledger().DataKeys, v.ID().String()
 	places, recorded, found := recordedPlaces(v, own, open), 0, 0
 	signing = len(places) > 0 && recovery.HadKeyBackup(v)
@@ -68,7 +71,7 @@ func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener) (sig
 		recorded = max(recorded, files)
 		batches, hasSigning := files, true
 		if place != nil {
-			if n, has, err := (vaultFiles{place, id}).survey(ctx, v.VKeys()); err == nil || errors.Is(err, graven.ErrNotFound) {
+			if n, has, err := (vaultFiles{place, id}).survey(ctx, v.VKeys(), readAll); err == nil || errors.Is(err, graven.ErrNotFound) {
 				batches, hasSigning = n, has
 			}
 		}
@@ -79,40 +82,58 @@ func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener) (sig
 	return signing, found < recorded
 }
 
-// surveyed is how many files of data keys a survey reads.
+// surveyed is how many files of data keys a survey reads, unless it is to read all.
 const surveyed = 64
 
-// survey counts the files of data keys, less the damaged ones of a random sample, and looks for the signing keys. It also
-// counts a copy of a keyring.
-func (d vaultFiles) survey(ctx context.Context, vkeys []string) (batches int, signing bool, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, lookWithin)
+// survey counts the files of data keys, and looks for the signing keys. It also counts a copy of a keyring. A place with a
+// damaged or unreadable file counts as having none. The error says that the place did not answer.
+func (d vaultFiles) survey(ctx context.Context, vkeys []string, readAll bool) (batches int, signing bool, _ error) {
+	look, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
-	names, err := d.place.List(ctx, d.vault)
+	st, err := d.read(look, datakeys.KeyBackupState)
 	if err != nil {
 		return 0, false, err
 	}
-	st, err := d.read(ctx, datakeys.KeyBackupState)
+	if readAll {
+		look = ctx
+	}
+	names, err := d.place.List(look, d.vault)
 	if err != nil || !st.intact && !slices.Contains(names, d.vault+"/master") {
 		return 0, false, err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return path.Ext(name) != ".keys" })
-	if !st.intact {
-		return len(names), false, nil
+	if batches = len(names); !st.intact {
+		return batches, false, nil
 	}
 	signing = true
 	for i, vkey := range vkeys {
-		key, err := d.read(ctx, signingFile(vkey))
-		if err != nil {
+		key, err := d.read(look, signingFile(vkey))
+		if look.Err() != nil {
 			return 0, false, err
 		}
-		signing = signing && (key.intact || i > 0 && key.tag == "") // a signer may hold the others
+		signing = signing && err == nil && (key.intact || i > 0 && key.tag == "") // a signer may hold the others
 	}
-	rand.Shuffle(len(names), reflect.Swapper(names))
-	batches = len(names)
-	for _, name := range names[:min(len(names), surveyed)] {
-		if f, err := d.read(ctx, strings.TrimPrefix(name, d.vault+"/")); err == nil && !f.intact { // a slow place shortens the sample
-			batches--
-		}
+	if !readAll {
+		rand.Shuffle(len(names), reflect.Swapper(names))
+		names = names[:min(len(names), surveyed)]
+	}
+	if !d.intact(look, names) {
+		batches = 0
 	}
 	return batches, signing, nil
+}
+
+// intact reads files until one is damaged or unreadable, or the context ends.
+func (d vaultFiles) intact(ctx context.Context, names []string) bool {
+	g, each := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	for i := 0; i < len(names) && each.Err() == nil; i++ {
+		g.Go(func() error {
+			if f, err := d.read(each, strings.TrimPrefix(names[i], d.vault+"/")); (err != nil || !f.intact) && ctx.Err() == nil {
+				return graven.ErrDamaged
+			}
+			return nil
+		})
+	}
+	return g.Wait() == nil
 }

@@ -53,8 +53,8 @@ func backupCommand(a *cli.App) *cobra.Command {
 			"Every log line, root hash, block and value is verified as it is copied. A damaged vault is reported\n" +
 			"and its earlier backup stays valid. The other vaults are still backed up.\n\n" +
 			"Each run also verifies a share of what TARGET already has, and copies again what is damaged there.\n" +
-			"--verify reads every file in TARGET and the vault's whole log. The files of the keys are compared in\n" +
-			"every backup.\n\n" +
+			"--verify reads every file in TARGET and in a separate key backup, and the vault's whole log. The keys\n" +
+			"in TARGET are compared in every backup.\n\n" +
 			"With --server, the backup is fetched from a running server or any cluster node, and TARGET is on\n" +
 			"this machine. That requires the role audit. A server never sends its keys.\n\n" +
 			"In a bucket, Object Lock keeps the backup for as long as the ledger's retention periods and holds\n" +
@@ -286,7 +286,7 @@ func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*g
 	if b.keys != nil {
 		text, keysErr = b.reportKeys(name, text, item)
 	} else if !b.keyFlags.ledgerOnly && !b.info[name].Mirror {
-		text, keysErr = b.requireKeys(ctx, name, r.Keys, text, item)
+		text, keysErr = b.requireKeys(ctx, name, r, text, item)
 	}
 	b.add(item, text)
 	if keysErr != nil {

@@ -216,8 +216,8 @@ func (b *backupRun) keyAdvice(err error) error {
 }
 
 // requireKeys is reportKeys for a backup that saves no keys. [backupRun.missingKeys] has the error for all vaults.
-func (b *backupRun) requireKeys(ctx context.Context, name string, signingCopied bool, text string, item map[string]any) (string, error) {
-	kinds, err := b.source.unsavedKeys(ctx, name, signingCopied)
+func (b *backupRun) requireKeys(ctx context.Context, name string, r *graven.BackupReport, text string, item map[string]any) (string, error) {
+	kinds, err := b.source.unsavedKeys(ctx, name, r.Keys, b.verify || r.Before == 0)
 	if err != nil {
 		err = fmt.Errorf("the ledger is saved, but it is unknown whether its keys are: %w", err)
 		item["error"] = err.Error()

@@ -149,8 +149,8 @@ func (s *serverSource) send(ctx context.Context, name string, use func(graven.Ba
 	return use(from)
 }
 
-// unsavedKeys trusts the server, which brings its key backup up to date before it ends a backup.
-func (s *serverSource) unsavedKeys(ctx context.Context, name string, signingCopied bool) (string, error) {
+// unsavedKeys trusts the server, which brings its key backup up to date and reads it before it ends a backup.
+func (s *serverSource) unsavedKeys(ctx context.Context, name string, signingCopied, _ bool) (string, error) {
 	o, err := target.Options(s.a)
 	if err != nil {
 		return "", err

@@ -29,7 +29,7 @@ type source interface {
 	// send calls use with a vault that sends its backup.
 	send(ctx context.Context, name string, use func(graven.BackupSource) (*graven.BackupReport, error)) (*graven.BackupReport, error)
 	// unsavedKeys is [keybackup.Unsaved].
-	unsavedKeys(ctx context.Context, name string, signingCopied bool) (string, error)
+	unsavedKeys(ctx context.Context, name string, signingCopied, readAll bool) (string, error)
 	// ids returns the id of each vault, which is empty if it cannot be read.
 	ids(names []string) (map[string]string, error)
 }
@@ -128,9 +128,9 @@ func (l *storeSource) send(ctx context.Context, name string, use func(graven.Bac
 	})
 }
 
-func (l *storeSource) unsavedKeys(ctx context.Context, name string, signingCopied bool) (kinds string, err error) {
+func (l *storeSource) unsavedKeys(ctx context.Context, name string, signingCopied, readAll bool) (kinds string, err error) {
 	err = withReader(ctx, l.a, target.ForReading(l.a, l.options), name, func(v *graven.Vault) error {
-		kinds, err = keybackup.Unsaved(ctx, v, signingCopied)
+		kinds, err = keybackup.Unsaved(ctx, v, signingCopied, readAll)
 		return err
 	})
 	return kinds, err

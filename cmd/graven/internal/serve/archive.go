@@ -103,8 +103,8 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	if o.keys.site != nil { // a tenant's sandbox hides all other places
 		open = func(string) keybackup.Place { return nil }
 	}
-	s.handler.SetKeyFinder(func(ctx context.Context, v *graven.Vault) (signing, data bool) {
-		return keybackup.Vanished(ctx, v, o.keys.place, open)
+	s.handler.SetKeyFinder(func(ctx context.Context, v *graven.Vault, readAll bool) (signing, data bool) {
+		return keybackup.Vanished(ctx, v, o.keys.place, open, readAll)
 	})
 	if o.keys.place == nil {
 		return
