@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/merkle"
@@ -210,7 +211,7 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, held *H
 			p.report(base.WrapDamage(err))
 		}
 		err = errors.Join(err, p.close())
-		if tries--; tries == 0 || ctx.Err() != nil || !errors.Is(err, fs.ErrNotExist) {
+		if tries--; tries == 0 || ctx.Err() != nil || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errreason.BlockDisposed) {
 			return nil, base.WrapDamage(err)
 		}
 	}

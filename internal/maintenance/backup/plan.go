@@ -61,6 +61,8 @@ type backupPlan struct {
 
 	stubs map[record.ID]bool // the blocks that had the stub of a disposal when the plan began
 
+	pinned map[record.ID]fsx.File // see [backupPlan.pin]
+
 	held   *Held
 	waited time.Duration // for evicted blocks that were unavailable
 
@@ -80,7 +82,7 @@ func (p *backupPlan) close() error {
 // nil, it reads only what is newer, where it can.
 func planBackup(ctx context.Context, v Vault, o Options, held *Held, earlier *earlierBackup, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
 	w := v.View()
-	p := &backupPlan{v: v, head: w.Head(), note: w.Note(), states: hashStates{}, held: held}
+	p := &backupPlan{v: v, head: w.Head(), note: w.Note(), states: hashStates{}, held: held, pinned: map[record.ID]fsx.File{}}
 	if w.CosignedNote() != nil {
 		p.note = w.CosignedNote()
 	}
@@ -115,6 +117,9 @@ func planBackup(ctx context.Context, v Vault, o Options, held *Held, earlier *ea
 			return p, err
 		}
 		p.add(f)
+	}
+	if err := p.pin(); err != nil {
+		return p, err
 	}
 	unnamed, err := p.sealedMeanwhile(blocks)
 	if err != nil {
@@ -211,7 +216,7 @@ func (p *backupPlan) sealed(rec record.Block) planned {
 	f := planned{backedUp: backedUp{Name: SealedBlock(rec.ID), Hash: rec.ID, Size: int64(rec.Size)}, block: &rec}
 	f.write = func(w io.Writer) error {
 		to := &base.WatchedWriter{W: w}
-		mended, err := p.v.Ledger().Blocks.CopySealed(rec, to)
+		mended, err := p.copySealed(rec, to)
 		if mended > 0 {
 			p.mended(f.Name, mended)
 		}

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"graven/internal/fsx"
 	"graven/record"
 )
 
@@ -30,15 +31,29 @@ func (s *Store) planHealed(b *openBlock, h *handle, count int, found error) (sea
 // the place of those that rotted, and mended says of how many. Whether that makes the
 // block what its record says, the caller learns from the hash of what came.
 func (s *Store) CopySealed(rec record.Block, to io.Writer) (mended int, err error) {
-	name := sealedName(rec.ID)
-	f, err := s.files.openFile(name)
+	f, err := s.OpenSealed(rec.ID)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	if err := disposed(f, 0); err != nil {
-		return 0, err
+	return s.CopyOpened(rec, f, to)
+}
+
+// OpenSealed opens a sealed block for [Store.CopyOpened], which can then read it even if it is disposed of meanwhile.
+func (s *Store) OpenSealed(id record.ID) (fsx.File, error) {
+	f, err := s.files.openFile(sealedName(id))
+	if err != nil {
+		return nil, err
 	}
+	if err := disposed(f, 0); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// CopyOpened is [Store.CopySealed] from a file of [Store.OpenSealed].
+func (s *Store) CopyOpened(rec record.Block, f fsx.File, to io.Writer) (mended int, err error) {
+	name := sealedName(rec.ID)
 	from, copyAll := io.ReaderAt(f), func(to io.Writer, from io.ReaderAt, size int64) (int64, error) {
 		return io.Copy(to, io.NewSectionReader(from, 0, size))
 	}

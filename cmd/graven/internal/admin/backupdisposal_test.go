@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
 	"errors"
@@ -29,8 +30,9 @@ func (w *afterFirstWrite) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-func TestABackupContinuesAfterADisposal(t *testing.T) {
-	f, folder := retentiontest.New(t, graven.Options{}), fsx.NewMem()
+// disposals returns a vault with a block for each of four people, and a function that disposes of the next of two.
+func disposals(t *testing.T) (*retentiontest.Fixture, func()) {
+	f := retentiontest.New(t, graven.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	for _, name := range []string{"ann", "bob", "cy", "dan"} {
 		value, err := f.Vault.StageFor(t.Context(), bytes.NewReader(bytes.Repeat([]byte(name), 600<<10)), "people") // in a block of its own
@@ -41,9 +43,8 @@ func TestABackupContinuesAfterADisposal(t *testing.T) {
 		f.Must(err)
 	}
 	f.Must(f.Vault.Publish())
-	source := s3archive.Source(f.Vault)
-	due := []string{"bob", "dan"} // a copy from a server gets over one disposal by itself
-	ask, dispose := source.Ask, func() {
+	due := []string{"bob", "dan"}
+	return f, func() {
 		if len(due) == 0 {
 			return
 		}
@@ -55,24 +56,64 @@ func TestABackupContinuesAfterADisposal(t *testing.T) {
 			t.Error("nothing was disposed of")
 		}
 	}
+}
+
+// interrupted returns a vault that calls during once each backup has begun to arrive.
+func interrupted(v *graven.Vault, during func()) graven.BackupSource {
+	source := s3archive.Source(v)
+	ask := source.Ask
 	source.Ask = func(ctx context.Context, request []byte) (io.ReadCloser, error) {
 		body, err := ask(ctx, request)
-		seen := &afterFirstWrite{io.Discard, dispose}
 		return struct {
 			io.Reader
 			io.Closer
-		}{io.TeeReader(body, seen), body}, err
+		}{io.TeeReader(body, &afterFirstWrite{io.Discard, during}), body}, err
 	}
-	var results []error
-	_, err := despiteDisposals(func(_ string, o graven.BackupOptions) (*graven.BackupReport, error) {
-		r, err := source.Backup(t.Context(), folder, o)
-		results = append(results, err)
-		return r, err
-	})("main", graven.BackupOptions{LedgerOnly: true})
-	if err != nil || len(results) != 2 || !errors.Is(results[0], errreason.BlockDisposed) {
-		t.Fatalf("the attempts give %v", results)
+	return source
+}
+
+func TestAStreamOutlastsADisposal(t *testing.T) {
+	for _, remote := range []bool{false, true} {
+		f, dispose := disposals(t)
+		var out bytes.Buffer
+		stream, o := &tarStream{ctx: t.Context()}, graven.BackupOptions{LedgerOnly: true}
+		var err error
+		if remote {
+			stream.w = tar.NewWriter(&out)
+			_, err = interrupted(f.Vault, dispose).BackupStream(t.Context(), stream, o)
+		} else {
+			stream.w = tar.NewWriter(&afterFirstWrite{&out, dispose})
+			_, err = f.Store.BackupStream(t.Context(), "main", stream, o)
+		}
+		if err != nil || out.Len() < (3+3+2+3)*600<<10 {
+			t.Errorf("remote %v: the stream has %d bytes: %v", remote, out.Len(), err)
+		}
+		if _, err := retentiontest.Get(f.Vault.View(), "bob"); !errors.Is(err, retention.ErrErased) {
+			t.Errorf("remote %v: the vault was not disposed of meanwhile: %v", remote, err)
+		}
 	}
-	if _, err := f.Restored(folder).Vault.View().Get([]byte("cy")); err != nil {
-		t.Error(err)
+}
+
+func TestAFolderOutlastsDisposals(t *testing.T) {
+	f, dispose := disposals(t)
+	folder := fsx.NewMem()
+	for range 3 {
+		_, err := interrupted(f.Vault, dispose).Backup(t.Context(), folder, graven.BackupOptions{LedgerOnly: true, Verify: true})
+		f.Must(err)
+		if _, err := f.Restored(folder).Vault.View().Get([]byte("cy")); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestACopyIsRepeatedOnlyAfterADisposal(t *testing.T) {
+	disposed := errreason.BlockDisposed.Errorf("%w", graven.ErrBusy)
+	results := []error{disposed, disposed, graven.ErrBusy, nil}
+	_, err := despiteDisposals(func(string, graven.BackupOptions) (_ *graven.BackupReport, err error) {
+		err, results = results[0], results[1:]
+		return nil, err
+	})("main", graven.BackupOptions{})
+	if !errors.Is(err, graven.ErrBusy) || len(results) != 1 {
+		t.Errorf("got %v, with %d attempts left", err, len(results))
 	}
 }
