@@ -50,7 +50,7 @@ func (c *Client) keyBinding(ctx context.Context, key []byte, seq uint64) (*reten
 		last := record.RangeSubject{Space: record.SpaceSystem, Prefix: all, To: to, Reverse: true, Limit: 1}
 		var it Item
 		var err error
-		for it, err = range c.List(ctx, last, ListOptions{Values: true, Deleted: true, System: true}) {
+		for it, err = range c.List(ctx, last, ListOptions{Prefetch: true, Deleted: true, System: true}) {
 			break
 		}
 		if err != nil || it.Key == nil {

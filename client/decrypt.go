@@ -1,12 +1,14 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/cipher"
 	"errors"
 	"fmt"
 	"hash"
 	"io"
+	"slices"
 
 	"graven/proof"
 	"graven/record"
@@ -128,14 +130,44 @@ func (c *Client) findErased(ctx context.Context, key []byte, at record.Moment) (
 func (c *Client) withContent(ctx context.Context, key []byte, f *Found) (_ *Found, err error) {
 	value := c.valueStream(ctx, key, f.Version)
 	defer value.Close()
-	if f.Size <= maxWhole {
-		f.Content, err = io.ReadAll(value)
-	} else if _, err = value.Read(make([]byte, 1)); err == nil { // an erasure is the better answer
-		err = fmt.Errorf("its value has %d bytes, and Get reads at most %d into memory; use Lookup and Value", f.Size, maxWhole)
+	if f.Content, err = value.readWhole(key); err != nil {
+		return nil, err
+	}
+	f.Key = value.key
+	return f, nil
+}
+
+// contentOf is withContent for a version in any key space.
+func (c *Client) contentOf(ctx context.Context, space byte, key []byte, v proof.Version) ([]byte, error) {
+	value := c.valueStream(ctx, key, v)
+	if space != record.SpaceUser { // its values have no URL by key
+		tx, _, err := c.transaction(ctx, v.Seq)
+		if err != nil {
+			return nil, err
+		}
+		ops, err := c.Ops(ctx, v.Seq, tx)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(ops, func(op record.Op) bool { return op.HasValue() && op.Space == space && bytes.Equal(op.Key, key) })
+		if i < 0 {
+			return nil, lie(fmt.Errorf("record %d does not write the key %q", v.Seq, key))
+		}
+		value = c.opStream(ctx, v.Seq, i, &ops[i])
+	}
+	defer value.Close()
+	return value.readWhole(key)
+}
+
+// readWhole reads the value of a key into memory.
+func (s *stream) readWhole(key []byte) (content []byte, err error) {
+	if s.size <= maxWhole {
+		content, err = io.ReadAll(s)
+	} else if _, err = s.Read(make([]byte, 1)); err == nil { // an erasure is the better answer
+		err = fmt.Errorf("its value has %d bytes, and at most %d are read into memory; use Lookup and Value", s.size, maxWhole)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("key %q: %w", key, err)
 	}
-	f.Key = value.key
-	return f, nil
+	return content, nil
 }

@@ -58,7 +58,7 @@ func (c *Client) proveDisposal(ctx context.Context, by, first uint64, s *stream)
 	}
 	var named, covered bool
 	var earlier []retain.Disposal
-	for it, err := range c.List(ctx, record.RangeSubject{Prefix: []byte(retain.DisposePrefix)}, ListOptions{Values: true, System: true}) {
+	for it, err := range c.List(ctx, record.RangeSubject{Prefix: []byte(retain.DisposePrefix)}, ListOptions{Prefetch: true, System: true}) {
 		if err != nil {
 			return err
 		}

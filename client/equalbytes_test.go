@@ -58,7 +58,7 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 	s.Put("p/a", value, "inbox", "")
 	prune("p/a")
 	last := prune("p/moved")
-	for it, err := range s.c.List(ctx, record.RangeSubject{At: before}, client.ListOptions{Values: true}) {
+	for it, err := range s.c.List(ctx, record.RangeSubject{At: before}, client.ListOptions{Prefetch: true}) {
 		s.Must(err)
 		if string(it.Key) == "p/a" && it.Content != nil {
 			t.Error("a list gives an erased version the bytes of another")

@@ -1,10 +1,8 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"iter"
 	"slices"
 	"strings"
@@ -46,7 +44,7 @@ func (c *Client) notes(ctx context.Context, prefix string) iter.Seq2[fact, error
 
 func (c *Client) listFacts(ctx context.Context, prefix string, at uint64, read func(context.Context, Item) (fact, error)) iter.Seq2[fact, error] {
 	return func(yield func(fact, error) bool) {
-		for it, err := range c.List(ctx, record.RangeSubject{Space: record.SpaceSystem, Prefix: []byte(prefix), At: at}, ListOptions{Values: true, System: true}) {
+		for it, err := range c.List(ctx, record.RangeSubject{Space: record.SpaceSystem, Prefix: []byte(prefix), At: at}, ListOptions{Prefetch: true, System: true}) {
 			var f fact
 			if err == nil {
 				f, err = read(ctx, it)
@@ -64,17 +62,10 @@ func (c *Client) readFact(ctx context.Context, it Item) (f fact, err error) {
 		return f, err
 	}
 	if it.Content == nil { // it did not fit into the answer
-		ops, err := c.Ops(ctx, it.Seq, f.tx)
-		if err != nil {
-			return f, err
+		if it.Size > retain.MaxFact {
+			return f, lie(fmt.Errorf("the fact %q has %d bytes", it.Key, it.Size))
 		}
-		i := slices.IndexFunc(ops, func(op record.Op) bool { return retain.IsFact(&op) && bytes.Equal(op.Key, it.Key) })
-		if i < 0 || ops[i].Size > retain.MaxFact {
-			return f, lie(fmt.Errorf("record %d does not write the fact %q", it.Seq, it.Key))
-		}
-		value := c.ValueOf(ctx, it.Seq, i, &ops[i])
-		defer value.Close()
-		if it.Content, err = io.ReadAll(value); err != nil {
+		if it.Content, err = c.contentOf(ctx, record.SpaceSystem, it.Key, VersionOf(it.Present)); err != nil {
 			return f, err
 		}
 	}

@@ -13,7 +13,12 @@ import (
 
 // ListOptions say what a list is to have.
 type ListOptions struct {
-	Values  bool // those of its keys
+	// Values asks for the values of its keys. One that is erased or above 256 MiB comes as an error beside its item,
+	// after which the list can go on.
+	Values bool
+	// Prefetch asks only for the values that fit into the answers. The Content of the others is nil.
+	Prefetch bool
+
 	Deleted bool // keys that had a value and have none
 	// System lists the system space, whose number 0 otherwise means the space of users.
 	System bool
@@ -23,7 +28,7 @@ type ListOptions struct {
 type Item struct {
 	proof.Present // of a deleted key Space and Key alone
 	Deleted       bool
-	// Content are the bytes of the value, if they were asked for and an answer held them.
+	// Content are the bytes of the value, if they were asked for.
 	Content []byte
 }
 
@@ -34,10 +39,24 @@ type Item struct {
 // first of them wrote is looked up key by key. A small list of the distant past is instead
 // derived from the present one, with the past of each key that was written since.
 func (c *Client) List(ctx context.Context, s record.RangeSubject, o ListOptions) iter.Seq2[Item, error] {
+	if s.Space == 0 && !o.System {
+		s.Space = record.SpaceUser
+	}
+	o.Prefetch = o.Prefetch || o.Values
 	return func(yield func(Item, error) bool) {
-		if s.Space == 0 && !o.System {
-			s.Space = record.SpaceUser
+		for it, err := range c.list(ctx, s, o) {
+			if err == nil && o.Values && !it.Deleted && it.Content == nil {
+				it.Content, err = c.contentOf(ctx, s.Space, it.Key, VersionOf(it.Present))
+			}
+			if !yield(it, err) {
+				return
+			}
 		}
+	}
+}
+
+func (c *Client) list(ctx context.Context, s record.RangeSubject, o ListOptions) iter.Seq2[Item, error] {
+	return func(yield func(Item, error) bool) {
 		if items, ok, err := c.listFromPresent(ctx, s, o); err != nil {
 			yield(Item{}, err)
 			return
@@ -62,7 +81,7 @@ func (c *Client) List(ctx context.Context, s record.RangeSubject, o ListOptions)
 			if s.Limit = maxPage; wanted > 0 {
 				s.Limit = min(wanted-n, maxPage)
 			}
-			p, err := c.Prove(ctx, "list:"+s.Format(), ProveOptions{Values: o.Values})
+			p, err := c.Prove(ctx, "list:"+s.Format(), ProveOptions{Values: o.Prefetch})
 			if err == nil && first {
 				late, err = c.sinceCommit(ctx, s, p, o)
 			}

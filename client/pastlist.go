@@ -48,7 +48,7 @@ func (c *Client) undoLaterWrites(ctx context.Context, s record.RangeSubject, o L
 	if s.Limit > 0 && s.Limit < maxPresentKeys/4 {
 		now.Limit = 4 * s.Limit // some are younger than the position
 	}
-	p, err := c.Prove(ctx, "list:"+now.Format(), ProveOptions{Values: o.Values})
+	p, err := c.Prove(ctx, "list:"+now.Format(), ProveOptions{Values: o.Prefetch})
 	if err != nil {
 		return nil, false, err
 	}
@@ -99,7 +99,7 @@ func writtenSince(leaves []state.Leaf, at uint64) (count int) {
 
 // pastItem returns a key as it was after a record.
 func (c *Client) pastItem(ctx context.Context, space byte, key []byte, at uint64, o ListOptions) (Item, error) {
-	p, err := c.Prove(ctx, "past:"+record.FormatSubjectAt(space, key, record.Moment{At: at}), ProveOptions{Values: o.Values})
+	p, err := c.Prove(ctx, "past:"+record.FormatSubjectAt(space, key, record.Moment{At: at}), ProveOptions{Values: o.Prefetch})
 	if err != nil {
 		return Item{}, err
 	}

@@ -175,7 +175,7 @@ func TestEncryptedValues(t *testing.T) {
 	if _, err := s.as("k/", "read", "prove").Get(ctx, []byte("k/1"), record.Moment{}); !errors.Is(err, retention.ErrErased) || errors.Is(err, client.ErrUnproven) {
 		t.Errorf("with a prefix: %v", err)
 	}
-	for it, err := range s.c.List(ctx, record.RangeSubject{Prefix: []byte("w/"), Limit: 2}, client.ListOptions{Values: true}) {
+	for it, err := range s.c.List(ctx, record.RangeSubject{Prefix: []byte("w/"), Limit: 2}, client.ListOptions{Prefetch: true}) {
 		if err != nil || (it.Content == nil) != (string(it.Key) == "w/0") {
 			t.Errorf("List has %q with %q, %v", it.Key, it.Content, err)
 		}
@@ -408,7 +408,7 @@ func TestLiesAboutEncryption(t *testing.T) {
 	}
 
 	s.tamper("/Prove$", nil, inAnswer(func(m *ledgerpb.ProveResponse) { m.Values, m.Decrypted = [][]byte{ciphertext}, nil }))
-	for it, err := range s.c.List(ctx, record.RangeSubject{Prefix: []byte("k")}, client.ListOptions{Values: true}) {
+	for it, err := range s.c.List(ctx, record.RangeSubject{Prefix: []byte("k")}, client.ListOptions{Prefetch: true}) {
 		if err != nil || it.Content != nil {
 			t.Errorf("a list passes ciphertext on: %v", err)
 		}

@@ -15,8 +15,8 @@ import (
 type VersionsOptions struct {
 	At    record.Moment // zero: now
 	Limit uint64        // the most versions to fetch; 0: all
-	// Values asks for the values too, which requires the role read.
-	Values bool
+	// Values and Prefetch ask for the values too, as in [ListOptions]. That requires the role read.
+	Values, Prefetch bool
 	// Space is the key space. 0 is that of users, unless System is set.
 	Space  byte
 	System bool
@@ -28,7 +28,7 @@ type KeyVersion struct {
 	// Record is the verified line of the transaction that wrote it. It is nil if the server sent the history as one
 	// proof, as one before release 0.5.0 does.
 	Record []byte
-	// Content is the value, if it was asked for and the answer held it; otherwise nil. An encrypted value is its plaintext.
+	// Content is the value, if it was asked for. An encrypted value is its plaintext.
 	Content []byte
 }
 
@@ -53,7 +53,7 @@ func (c *Client) versions(ctx context.Context, key []byte, o VersionsOptions, fi
 			if o.Limit > 0 {
 				length = min(o.Limit-count, paging.MaxVersions)
 			}
-			page, err := c.historyPage(ctx, "history:"+record.FormatSubjectAt(o.Space, key, at), length, o.Values)
+			page, err := c.historyPage(ctx, "history:"+record.FormatSubjectAt(o.Space, key, at), length, o.Values || o.Prefetch)
 			switch {
 			case err != nil:
 			case count > 0:
@@ -66,7 +66,11 @@ func (c *Client) versions(ctx context.Context, key []byte, o VersionsOptions, fi
 				return
 			}
 			for _, last = range page {
-				if count++; !yield(last, nil) || count == o.Limit || last.N == 1 {
+				var unread error
+				if o.Values && last.Live && last.Content == nil {
+					last.Content, unread = c.contentOf(ctx, o.Space, key, last.Version)
+				}
+				if count++; !yield(last, unread) || count == o.Limit || last.N == 1 {
 					return
 				}
 			}

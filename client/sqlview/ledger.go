@@ -239,7 +239,7 @@ func (w view) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 			return
 		}
 		s := record.RangeSubject{Space: w.space, Prefix: q.Prefix, From: q.From, To: q.To, Limit: uint64(q.Limit), Reverse: q.Reverse, At: w.pos}
-		for it, err := range w.Client.List(w.Context, s, client.ListOptions{Values: true, Deleted: q.Deleted, System: w.space == record.SpaceSystem}) {
+		for it, err := range w.Client.List(w.Context, s, client.ListOptions{Prefetch: true, Deleted: q.Deleted, System: w.space == record.SpaceSystem}) {
 			if err != nil {
 				yield(graven.Entry{}, said(err))
 				return

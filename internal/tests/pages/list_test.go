@@ -37,7 +37,7 @@ type listed struct {
 }
 
 func listThroughServer(t *testing.T, c *client.Client, s record.RangeSubject, deleted bool) (list []listed) {
-	for it, err := range c.List(t.Context(), s, client.ListOptions{Values: true, Deleted: deleted}) {
+	for it, err := range c.List(t.Context(), s, client.ListOptions{Prefetch: true, Deleted: deleted}) {
 		if must(it, err).Deleted {
 			list = append(list, listed{key: string(it.Key)})
 		} else {

@@ -173,7 +173,7 @@ func (w *remoteView) history(key []byte, limit uint64) iter.Seq2[graven.Entry, e
 			yield(graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound))
 			return
 		}
-		o := client.VersionsOptions{At: w.at(), Limit: limit, Values: w.window.Values}
+		o := client.VersionsOptions{At: w.at(), Limit: limit, Prefetch: w.window.Values}
 		for v, err := range w.Client.Versions(w.notes.Collecting(w.ctx), key, o) {
 			if err != nil {
 				yield(graven.Entry{}, Answered(err))
