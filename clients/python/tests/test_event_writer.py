@@ -8,7 +8,7 @@ import os
 import queue
 import threading
 import time
-import unittest
+import unittest.mock
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -28,7 +28,7 @@ import logging, multiprocessing, os, graven
 env = os.environ
 ledger = graven.Client(env["GRAVEN_URL"], token=env["GRAVEN_TOKEN"], log_key=env["GRAVEN_LOG_KEY"])
 writer = ledger.event_writer(env["STREAM"], when_full="block", max_delay=3600)
-logging.getLogger().addHandler(graven.EventHandler(writer))
+logging.getLogger().addHandler(graven.EventHandler(writer, wait=False))
 """
 
 
@@ -44,9 +44,9 @@ class WriterTest(EventTest):
         self.addCleanup(writer._close_quietly)
         return writer
 
-    def logger(self, writer):
+    def logger(self, writer, **options):
         logger = logging.Logger("shop")
-        logger.addHandler(EventHandler(writer))
+        logger.addHandler(EventHandler(writer, **options))
         return logger
 
     def refuse_2020(self):
@@ -139,10 +139,50 @@ class WriterTest(EventTest):
     def test_standard_error_is_the_default(self):
         writer = self.writer(self.store.client(token="a-wrong-token-0123456789"), on_undelivered=None)
         with contextlib.redirect_stderr(io.StringIO()) as printed:
-            self.logger(writer).warning("secret")
+            self.logger(writer, wait=False).warning("secret")
             writer._close_quietly()
         self.assertRegex(printed.getvalue(), r"^graven: stream .*: events that were not stored: 1: unauthenticated")
         self.assertNotIn("secret", printed.getvalue())
+
+    def test_a_logging_call_returns_once_its_event_is_stored(self):
+        self.logger(self.writer()).warning("a")
+        self.assertEqual([json.loads(line)["msg"] for line in self.stored()], ["a"])
+
+    def test_a_logging_call_fails_for_its_own_event_only(self):
+        denials = iter([(403, b'{"code":"unauthenticated"}')])
+        ledger = self.through(before=lambda r: next(denials, None) if r.path.endswith("/Commit") else None)
+        writer = self.writer(ledger)
+        logger = self.logger(writer)
+        with self.assertRaisesRegex(UndeliveredError, "were not stored: 1: unauthenticated"):
+            logger.warning("refused")
+        logger.warning("stored")
+        writer._close_quietly()
+        with self.assertRaisesRegex(UndeliveredError, "the writer is closed"):
+            logger.warning("late")
+        self.assertEqual([json.loads(line)["msg"] for line in self.stored()], ["stored"])
+
+    def test_a_logging_call_fails_while_the_server_is_silent(self):
+        release = threading.Event()
+        writer = self.writer(self.through(before=lambda request: release.wait(LIMIT) and None))
+        with unittest.mock.patch("graven.events.writer.DEFAULT_TIMEOUT", 0.001):
+            with self.assertRaisesRegex(UndeliveredError, "has not confirmed") as raised:
+                self.logger(writer).warning("slow")
+        self.assertTrue(raised.exception.unknown)
+        release.set()
+        writer.close(LIMIT)
+        self.assertEqual([json.loads(line)["msg"] for line in self.stored()], ["slow"])
+
+    def test_a_value_that_logs_itself(self):
+        class Talkative:
+            def __str__(self):
+                logger.warning("%s", self)
+                return "value"
+
+        writer = self.writer()
+        logger = self.logger(writer)
+        logger.warning("%s", Talkative())
+        with self.assertRaisesRegex(UndeliveredError, "writes further events"):
+            writer.close(LIMIT)
 
     def test_records(self):
         class Broken:
@@ -200,7 +240,7 @@ warnings.simplefilter("ignore")
 logging.warning("before")
 held, release = threading.Event(), threading.Event()
 def hold():
-    with ledger._session.state._lock, writer._changed:
+    with ledger._session.state._lock(), writer._sender()._lock():
         held.set()
         release.wait()
 threading.Thread(target=hold, daemon=True).start()

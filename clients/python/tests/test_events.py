@@ -37,13 +37,18 @@ class EventTest(ServerTest):
     def grant(self, roles):
         return self.store.run("grant", self.stream, "--role", roles, "--prefix", f"events/{self.stream}/").strip()
 
-    def run_program(self, program):
-        environment = {
+    def environment(self):
+        return {
             **os.environ,
             **{"PYTHONPATH": str(PROJECT / "src"), "XDG_STATE_HOME": str(self.temporary()), "STREAM": self.stream},
             **{"GRAVEN_URL": self.store.url, "GRAVEN_TOKEN": TOKEN, "GRAVEN_LOG_KEY": self.store.key},
         }
-        done = subprocess.run([sys.executable, "-c", program], env=environment, capture_output=True, timeout=300)
+
+    def run_program(self, program, *arguments):
+        file = self.temporary() / "program.py"  # multiprocessing must be able to import it
+        file.write_text(program)
+        command = [sys.executable, file, *arguments]
+        done = subprocess.run(command, env=self.environment(), capture_output=True, timeout=300)
         self.assertEqual(done.returncode, 0, done.stderr.decode())
         return done.stdout.decode(), done.stderr.decode()
 

@@ -297,7 +297,7 @@ class Client:
         """Start a writer that batches events. `graven.EventHandler` connects it to `logging`.
 
         when_full: whether an event waits for space in the buffer, or is reported as undelivered.
-        max_delay: for how many seconds an event waits for others.
+        max_delay: for how many seconds a buffered event waits for others. A worker process buffers nothing.
         batch_bytes: the size at which waiting events are sent at once, up to 4 MiB.
         buffer_bytes: the bound on events that are not yet stored. Each counts 64 bytes more than its line.
         on_undelivered: gets every event that the writer gives up. By default, standard error gets their number.

@@ -91,12 +91,6 @@ class Session:
         self.trust = Trust(transport, state, witnesses)
         self._values: dict[int, StoredValues] = {}
 
-    def after_fork(self) -> None:
-        """Replace the locks, which another thread of the parent process may have held."""
-        self.transport.after_fork()
-        self.state.after_fork()
-        self.trust.after_fork()
-
     def ask(
         self, method: str, fields: dict[str, object], subject: str, kind: type[R], page_length: int = 0
     ) -> tuple[R, Message]:

@@ -14,13 +14,13 @@ from __future__ import annotations
 import os
 import re
 import tempfile
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 
 from . import files
 from .errors import ForkError, GravenError, ProofError, StateError
+from .locks import ProcessLock
 from .verify import Checkpoint, HandoverResult, Verifier, read_checkpoint, read_proof
 from .verify.prooffile import MAX_FILE
 from .verify.reader import decode64, sha256
@@ -80,7 +80,7 @@ class State:
         self.file = file
         self.verifier = verifier
         self.newest: Checkpoint | None = None
-        self._lock = threading.RLock()
+        self._lock = ProcessLock()
         self._saved: bytes | None = None
         self._fetch_handover = fetch_handover
         self._every_key: Verifier | None = None  # only for the saved checkpoint
@@ -90,9 +90,6 @@ class State:
             if not (file and getattr(error.__cause__, "code", "") == "origin" and self._cross_origin(file)):
                 raise
             self._load()
-
-    def after_fork(self) -> None:
-        self._lock = threading.RLock()
 
     def _load(self) -> None:
         self._follow_saved_handover()
@@ -132,7 +129,7 @@ class State:
     @contextmanager
     def _saving(self) -> Iterator[None]:
         try:
-            with self._lock, files.locked(self._sibling(".lock")) if self.file else nullcontext():
+            with self._lock(), files.locked(self._sibling(".lock")) if self.file else nullcontext():
                 yield
         except OSError as error:
             raise StateError(f"cannot save the newest checkpoint in {self.file}: {error}") from error
@@ -176,7 +173,7 @@ class State:
                 file.write(b"\n")
 
     def _reload(self) -> int:
-        with self._lock:
+        with self._lock():
             try:
                 note = files.read(self.file, MAX_SMALL_FILE) if self.file else None
                 if note is not None and note != self._saved:

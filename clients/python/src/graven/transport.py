@@ -9,13 +9,13 @@ import os
 import re
 import socket
 import ssl
-import threading
 import weakref
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from urllib.parse import quote, urlsplit
 
 from .errors import ServerError, TransportError, UnavailableError, UnverifiedError, VerificationError
+from .locks import ProcessLock
 from .messages import Message, parse_refusal, refusal
 from .retry import Attempts, note_repeat
 from .verify.prooffile import MAX_FILE
@@ -136,20 +136,17 @@ class Endpoint:
         self._address = parts.hostname, parts.port or (443 if self._tls else 80)
         self._prefix = quote(parts.path.rstrip("/"), safe="/%")
         self._timeout = timeout
-        self._lock = threading.Lock()
+        self._lock = ProcessLock()
         self._idle: list[http.client.HTTPConnection] = []
         self._process = os.getpid()
         weakref.finalize(self, _close_all, self._idle)
 
     def close(self) -> None:
-        with self._lock:
+        with self._lock():
             _close_all(self._idle)
 
-    def after_fork(self) -> None:
-        self._lock = threading.Lock()
-
     def _take_connection(self) -> http.client.HTTPConnection:
-        with self._lock:
+        with self._lock():
             if self._process != os.getpid():  # the parent process still uses them
                 self._process = os.getpid()
                 _close_all(self._idle)
@@ -193,7 +190,7 @@ class Endpoint:
         finally:
             if raw:
                 raw.close()
-            with self._lock:
+            with self._lock():
                 if response and response.complete and len(self._idle) < _MAX_IDLE_CONNECTIONS:
                     self._idle.append(connection)
                 else:
@@ -241,10 +238,6 @@ class Transport:
     def close(self) -> None:
         for endpoint in self._endpoints:
             endpoint.close()
-
-    def after_fork(self) -> None:
-        for endpoint in self._endpoints:
-            endpoint.after_fork()
 
     def attempts(self) -> Attempts:
         return Attempts(self._patience, len(self._endpoints) - 1, callable(self._token))

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from .errors import ForkError, GravenError, NewOriginError, ProofError, ServerError, VerificationError
+from .locks import ProcessLock
 from .messages import Message
 from .state import State
 from .transport import Transport
@@ -38,11 +38,8 @@ class Trust:
         self._transport, self._state, self._witnesses = transport, state, witnesses
         self._witnessed_size = 0
         self._updated = False
-        self._comparing = threading.Lock()
-        self._changing_key = threading.Lock()
-
-    def after_fork(self) -> None:
-        self._comparing, self._changing_key = threading.Lock(), threading.Lock()
+        self._comparing = ProcessLock()
+        self._changing_key = ProcessLock()
 
     def proven(self, known_size: int, file: bytes | str, consistency: str = "") -> Result:
         """Verify the answer to a request that was sent when the log was known to have `known_size` records."""
@@ -85,7 +82,7 @@ class Trust:
         """Compare a signed checkpoint with the known history. `consistency` may prove that it extends the newest."""
         if shown == self._state.newest:
             return
-        with self._comparing:
+        with self._comparing():
             while True:
                 old = self._state.newest
                 if old and old.size == shown.size:
@@ -158,7 +155,7 @@ class Trust:
             return
 
     def _change_key(self, verifier: Verifier, refusal: ProofError) -> None:
-        with self._changing_key:
+        with self._changing_key():
             try:
                 if self._state.verifier is verifier and (handover := self._fetch_handover(verifier)):
                     self._state.hand_over(handover)

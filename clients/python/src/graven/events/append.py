@@ -7,7 +7,6 @@ the same request, which the vault answers with the first receipt.
 from __future__ import annotations
 
 import secrets
-import threading
 import time
 from dataclasses import dataclass, replace
 from itertools import islice
@@ -15,6 +14,7 @@ from itertools import islice
 from ..commit import commit
 from ..download import Download
 from ..errors import AccessError, ConflictError, GravenError, ProofError, ServerError, UsedIdError, VerificationError
+from ..locks import ProcessLock
 from ..messages import Message
 from ..retry import repeats
 from ..session import Session
@@ -95,17 +95,12 @@ class Appender:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._lock = threading.Lock()
+        self._lock = ProcessLock()
         self._moments: dict[str, int] = {}
         self._streams: dict[str, tuple[Stream, float]] = {}
 
-    def after_fork(self) -> None:
-        """Replace the locks, which another thread of the parent process may have held."""
-        self._lock = threading.Lock()
-        self._session.after_fork()
-
     def first_moment(self, id: str, now: int) -> int:
-        with self._lock:
+        with self._lock():
             first = self._moments.setdefault(id, now)
             if len(self._moments) > _REMEMBERED_CALLS:
                 del self._moments[next(iter(self._moments))]

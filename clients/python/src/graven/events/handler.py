@@ -11,6 +11,7 @@ from datetime import date
 from ..errors import UndeliveredError
 from .encoding import Event, spell_time, to_json
 from .reports import inside, say
+from .workers import is_worker
 from .writer import EventWriter
 
 _STANDARD = {*vars(logging.makeLogRecord({})), "message", "asctime"}
@@ -52,13 +53,16 @@ class EventHandler(logging.Handler):
     """Writes each record as an object with `time`, `level`, `logger`, `msg`, and the fields of `extra`.
 
     A traceback is in `exception` or `stack`. An extra field with one of these six names gets the prefix "extra.".
-    Logging never raises; the writer reports what it cannot deliver. Records that the writer itself causes, as through
-    a callback or a token function, go to standard error. Closing the handler flushes the writer, and leaves it open.
+    A logging call returns once its event is stored, and raises UndeliveredError otherwise. With `wait=False` it
+    buffers the event like `EventWriter.write`, and a buffered event's loss is only reported by the writer.
+
+    Records that the writer itself causes, as through a callback or a token function, go to standard error. Closing the
+    handler flushes the writer, and leaves it open.
     """
 
-    def __init__(self, writer: EventWriter, level: int | str = logging.NOTSET) -> None:
+    def __init__(self, writer: EventWriter, level: int | str = logging.NOTSET, *, wait: bool = True) -> None:
         super().__init__(level)
-        self._writer = writer
+        self._writer, self._wait = writer, wait
 
     def handle(self, record: logging.LogRecord) -> bool:
         # It takes no lock, which a thread would hold while it waits for the writer's thread, which may log.
@@ -73,16 +77,12 @@ class EventHandler(logging.Handler):
             text = self._message(record) if plain and isinstance(record.msg, str) else record.pathname
             say(f"not stored, because the writer caused it: {record.levelname} {record.name}: {text}")
             return
-        inside.writer = True
+        at, wait = round(record.created * 1e6) * 1000, self._wait or is_worker()
         try:
-            at = round(record.created * 1e6) * 1000
-            self._writer._put(Event(to_json(self._fields(record, at)), "record", at), None)
-        except UndeliveredError:  # it was reported
-            pass
-        except Exception as error:
-            self._writer._reject(Event(b""), error)
-        finally:
-            inside.writer = False
+            self._writer._put(lambda: Event(to_json(self._fields(record, at)), "record", at), wait, None)
+        except UndeliveredError:
+            if wait:
+                raise
 
     @staticmethod
     def _message(record: logging.LogRecord) -> str:

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import TypeVar
 
 from ..errors import UndeliveredError
+from ..locks import ProcessLock
 from ..messages import printable
 
 T = TypeVar("T")
@@ -19,9 +20,8 @@ _MAX_WARNINGS = 64  # kinds that a writer remembers; a server can send any
 
 
 class _Inside(threading.local):
-    """Whether this thread is working for a writer, so that a new event could recurse or wait for itself."""
-
-    writer = False
+    writer = False  # this thread is working for a writer, so a new event could recurse or wait for itself
+    calls = 0  # the writes in progress; a signal handler or the __str__ of a logged value can begin another
 
 
 inside = _Inside()
@@ -41,7 +41,7 @@ class Reporter:
         on_warning: Callable[[str], object] | None,
     ) -> None:
         self._stream, self._on_undelivered, self._on_warning = stream, on_undelivered, on_warning
-        self._lock = threading.RLock()
+        self._lock = ProcessLock()
         self._warned: set[str] = set()
         self._next_retry = self._next_drop = 0.0
         self._dropped = 0  # events that standard error has not been told of
@@ -61,7 +61,7 @@ class Reporter:
         return True
 
     def undelivered(self, report: UndeliveredError, dropped: bool = False) -> None:
-        with self._lock:
+        with self._lock():
             if self._call(self._on_undelivered, report):
                 return
             if not dropped:
@@ -72,7 +72,7 @@ class Reporter:
                 self.flush()
 
     def flush(self) -> None:
-        with self._lock:
+        with self._lock():
             if self._dropped:
                 say(f"stream {self._stream!r}: events that were not stored: {self._dropped}: the buffer is full")
                 self._dropped, self._next_drop = 0, time.monotonic() + 1
@@ -83,7 +83,7 @@ class Reporter:
             say("warning: " + text)
 
     def retrying(self, cause: Exception) -> None:
-        with self._lock:
+        with self._lock():
             self.flush()
             if time.monotonic() >= self._next_retry:
                 self._next_retry = time.monotonic() + 60
@@ -91,7 +91,7 @@ class Reporter:
 
     def filed(self, warnings: tuple[str, ...]) -> None:
         """Pass on the warnings that differ from earlier ones in more than their numbers."""
-        with self._lock:
+        with self._lock():
             for text in warnings:
                 kind = re.sub("[0-9]", "", text)
                 if kind not in self._warned and len(self._warned) < _MAX_WARNINGS:

@@ -1,9 +1,4 @@
-"""A buffering writer of events.
-
-One thread takes batches from a queue. If the vault refuses one, its halves are tried, down to single events. The id is
-kept until a transaction has committed with it. So of an attempt whose outcome is unknown and a later one with a part of
-its events, the vault takes at most one, and the success of a part shows that no other attempt has happened.
-"""
+"""A writer of events, which batches them."""
 
 from __future__ import annotations
 
@@ -13,56 +8,34 @@ import os
 import sys
 import threading
 import time
-import weakref
-from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from contextlib import suppress
 from typing import Literal
 
-from ..errors import ConflictError, GravenError, ServerError, UndeliveredError, UsedIdError
-from ..retry import is_temporary
-from .append import Appender, Call, new_id
-from .batches import Batch, check_stream
+from ..errors import UndeliveredError
+from ..locks import holds_a_lock
+from .append import Appender
+from .batches import check_stream
 from .encoding import Event, encode
 from .reports import Reporter, inside
-from .times import Rules
+from .sender import Limits, Sender
+from .workers import is_worker
 
-_EVENT_OVERHEAD, _BATCH_EVENTS, _MAX_BATCH_BYTES = 64, 10_000, 4 << 20
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.25, 16
+_MAX_BATCH_BYTES = 4 << 20
+# Of writes that interrupt each other, only the outer ones wait. Otherwise a timer whose handler logs, and which is
+# faster than a commit, would never let the program continue. Still deeper ones are a recursion, and fail.
+_MAX_WAITING_CALLS, _MAX_CALLS = 3, 8
 DEFAULT_TIMEOUT = 10.0
 
 
-def _weight(event: Event) -> int:
-    return len(event.text) + _EVENT_OVERHEAD
-
-
-def _may_end(error: Exception) -> bool:
-    if isinstance(error, ServerError) and not isinstance(error, UsedIdError):
-        waits = error.kind == "read-only" or error.reason in ("clock", "no_key")
-        if waits or isinstance(error, ConflictError) or error.code in ("resource_exhausted", "internal", "canceled"):
-            return True
-    return is_temporary(error) if isinstance(error, GravenError) else isinstance(error, OSError)  # of a token function
-
-
-@dataclass
-class _Delivery:
-    """The events of a batch that are neither stored nor reported. The first part is the one that is being sent."""
-
-    parts: deque[list[Event]]
-    count: int  # of the whole batch
-    weight: int
-    # These are given up. Their report waits until it is known whether an attempt with the present id has happened.
-    held: list[tuple[list[Event], Exception]] = field(default_factory=list)
-    doubt: bool = False
-    sending: bool = False
-
-
 class EventWriter:
-    """Buffers the events of one stream, and appends them in batches. It is safe for threads.
+    """Buffers the events of one stream, and appends them in batches. It is safe for threads and signal handlers.
 
     Create it with `Client.event_writer`. It retries temporary failures under the same id until it is closed, so it
-    stores no event twice. Each event is either stored or reported. It is closed when the program exits. After a fork,
-    the child's writer is empty, and the parent's delivers what was buffered.
+    stores no event twice. Each event is either stored or reported. It is closed when the program exits.
+
+    A worker can be ended without notice, so there a write returns only when its event is stored. Workers are forked
+    processes, and those of multiprocessing, uWSGI and gunicorn. After a fork, the parent delivers what was buffered.
     """
 
     def __init__(
@@ -81,35 +54,22 @@ class EventWriter:
         if not (0 <= max_delay <= threading.TIMEOUT_MAX and 0 < batch_bytes <= _MAX_BATCH_BYTES and buffer_bytes > 0):
             raise ValueError(f"expected max_delay >= 0, buffer_bytes > 0, and batch_bytes of 1 to {_MAX_BATCH_BYTES}")
         self._appender, self._stream, self._blocks = appender, check_stream(stream), when_full == "block"
-        self._max_delay, self._buffer_bytes = max_delay, buffer_bytes
-        self._batch_bytes = min(batch_bytes, (buffer_bytes + 1) // 2)  # the next can gather while one is in flight
+        # The next batch can gather while one is in flight.
+        self._limits = Limits(max_delay, min(batch_bytes, (buffer_bytes + 1) // 2), buffer_bytes)
         self._callbacks = on_undelivered, on_warning
         self._closed = False
-        self._reset()
-        self._start()
+        self._senders: dict[int, Sender] = {}  # by process id, because uWSGI forks without running Python's hooks
+        if not is_worker():  # Python starts no thread once the program is exiting
+            self._sender().start()
         _writers.add(self)
 
-    def _reset(self) -> None:
-        self._reports = Reporter(self._stream, *self._callbacks)
-        self._changed = threading.Condition()  # it guards all that follows
-        self._thread: threading.Thread | None = None
-        self._queue: deque[tuple[Event, float]] = deque()  # each with the time at which it is due
-        self._delivery: _Delivery | None = None
-        self._queued = self._buffered = 0  # the weight of the queue; of that and the batch in flight
-        self._blocked = 0  # calls that wait for space
-        self._accepted = self._urgent = self._settled = 0  # events; those up to urgent do not wait for the delay
-        self._lost = self._rejected = 0  # events that were given up after they were accepted, and before
-        self._last: UndeliveredError | None = None
-        self._unknown = self._abandoned = self._reporting = False
-
-    def _start(self) -> None:
-        thread = threading.Thread(target=self._run, name=f"graven-events-{self._stream}", daemon=True)
-        thread.start()
-        self._thread = thread
-        if util := sys.modules.get("multiprocessing.util"):  # its processes end without atexit
-            process = sys.modules["multiprocessing.process"]
-            if process.parent_process():
-                util.Finalize(None, self._close_quietly, exitpriority=0)
+    def _sender(self) -> Sender:
+        if sender := self._senders.get(os.getpid()):
+            return sender
+        sender = Sender(self._appender, self._stream, self._limits, Reporter(self._stream, *self._callbacks))
+        if is_worker() and (util := sys.modules.get("multiprocessing.util")):  # its processes end without atexit
+            util.Finalize(None, sender.drain, (DEFAULT_TIMEOUT,), exitpriority=0)
+        return self._senders.setdefault(os.getpid(), sender)
 
     def __enter__(self) -> EventWriter:
         return self
@@ -121,80 +81,51 @@ class EventWriter:
         """Buffer a line or a dict; see `Client.append_events`. A dict without a time gets that of this call.
 
         An event that is invalid, or finds no space, is reported and raises UndeliveredError. With "block", `timeout`
-        bounds the wait for space, in seconds.
+        bounds the wait for space, in seconds. In a worker, it also bounds the wait for the event to be stored, which
+        otherwise ends after 10 seconds. The error then has `unknown` set, and the writer keeps trying.
         """
         if inside.writer:
             raise RuntimeError("the callbacks of a writer and of its client must not write events")
+        self._put(lambda: encode(event)._replace(at=time.time_ns()), is_worker(), timeout)
+
+    def _put(self, make: Callable[[], Event], wait: bool, timeout: float | None) -> None:
+        sender, event, calls = self._sender(), Event(b""), inside.calls
+        if wait and timeout is None:
+            timeout = DEFAULT_TIMEOUT
+        # The thread needs the client's locks, so a signal handler that has interrupted their holder cannot wait for it.
+        may_wait = calls < _MAX_WAITING_CALLS and not holds_a_lock()
         try:
-            encoded = encode(event)._replace(at=time.time_ns())
-        except (TypeError, ValueError) as error:
-            raise self._reject(Event(b""), error) from error
-        self._put(encoded, timeout)
+            inside.calls = calls + 1
+            try:
+                if calls == _MAX_CALLS:
+                    raise RecursionError("writing an event writes further events")
+                event = make()
+                self._admit(sender, event.check(), may_wait, timeout)
+            except (BufferError, RuntimeError, TypeError, ValueError) as error:
+                raise sender.reject(event, error) from error
+            entry = sender.put(event, urgent=wait)
+            if not (wait or self._closed) or not may_wait:  # a concurrent close may have missed the event
+                return
+            sender.wait_until(lambda: entry.settled or sender.abandoned, timeout)
+        finally:
+            inside.calls = calls
+        if entry.loss:
+            raise sender.describe([event.text], entry.loss.__cause__ or entry.loss, entry.loss.unknown)
+        if not entry.settled:
+            late = "the writer was closed" if sender.abandoned else f"the vault has not confirmed it in {timeout} s"
+            raise sender.describe([event.text], TimeoutError(late), True)
 
-    def _put(self, event: Event, timeout: float | None) -> None:
-        try:
-            self._enqueue(event.check(), timeout)
-        except (BufferError, RuntimeError, ValueError) as error:
-            raise self._reject(event, error) from error
+    def _admit(self, sender: Sender, event: Event, may_wait: bool, timeout: float | None) -> None:
+        def ready() -> bool:
+            return self._closed or sender.has_space(event)
 
-    def _enqueue(self, event: Event, timeout: float | None) -> None:
-        weight = _weight(event)
-
-        def has_space() -> bool:
-            return self._closed or not self._buffered or self._buffered + weight <= self._buffer_bytes
-
-        with self._changed:
-            if self._blocks and not has_space():
-                self._blocked += 1
-                self._changed.notify_all()
-                try:
-                    self._changed.wait_for(has_space, timeout)
-                finally:
-                    self._blocked -= 1
-            if self._closed:
-                raise ValueError("the writer is closed")
-            if not has_space():
-                raise BufferError("the buffer is full")
-            if not self._thread:
-                self._start()
-            self._queue.append((event, time.monotonic() + self._max_delay))
-            self._queued += weight
-            self._buffered += weight
-            self._accepted += 1
-            if len(self._queue) == 1 or self._has_full_batch():
-                self._changed.notify_all()
-
-    def _has_full_batch(self) -> bool:
-        return self._queued >= self._batch_bytes or len(self._queue) >= _BATCH_EVENTS
-
-    def _describe(self, lines: list[bytes], cause: Exception, unknown: bool) -> UndeliveredError:
-        fate = "may or may not be stored" if unknown else "were not stored"
-        report = UndeliveredError(f"stream {self._stream!r}: events that {fate}: {len(lines)}: {cause}")
-        report.lines, report.unknown, report.__cause__ = tuple(lines), unknown, cause
-        return report
-
-    def _reject(self, event: Event, cause: Exception) -> UndeliveredError:
-        report = self._describe([event.text], cause, False)
-        with self._changed:
-            self._rejected += 1
-            self._last = report
-        self._reports.undelivered(report, dropped=isinstance(cause, BufferError))
-        return report
-
-    def _give_up(self, events: list[Event], cause: Exception, unknown: bool) -> None:
-        """Report accepted events. Their lines have the time at which they were written, so they can be sent again."""
-        batch = Batch(Rules(3), time.time_ns())
-        report = self._describe([event.line(batch).text for event in events], cause, unknown)
-        with self._changed:
-            self._lost += len(events)
-            self._last, self._unknown = report, self._unknown or unknown
-        self._reports.undelivered(report)
-
-    def _raise_losses(self, count: int) -> None:
-        if count and self._last:
-            error = UndeliveredError(f"events that were not delivered: {count}; the last report: {self._last}")
-            error.unknown = self._unknown
-            raise error from self._last.__cause__
+        # A write that cannot wait for space exceeds the bound.
+        fits = ready() or self._blocks and (not may_wait or sender.wait_until(ready, timeout))
+        if self._closed:
+            raise ValueError("the writer is closed")
+        if not fits:
+            raise BufferError("the buffer is full")
+        sender.start()
 
     def flush(self, timeout: float | None = DEFAULT_TIMEOUT) -> None:
         """Send the buffered events, and return only if every event that the writer has accepted before is stored.
@@ -202,135 +133,28 @@ class EventWriter:
         So after one was given up, it always raises UndeliveredError. After `timeout` seconds it raises TimeoutError,
         and the writer keeps trying.
         """
-        with self._changed:
-            target = self._urgent = self._accepted
-            self._changed.notify_all()
-            if not self._changed.wait_for(lambda: self._settled >= target, 0 if inside.writer else timeout):
-                raise TimeoutError(f"stream {self._stream!r}: events that are not stored yet: {target - self._settled}")
-            self._raise_losses(self._lost)
+        sender = self._sender()
+        if not sender.drain(0 if inside.writer else timeout):
+            raise TimeoutError(f"stream {self._stream!r}: some events are not stored yet")
+        sender.raise_losses(also_rejected=False)
 
     def close(self, timeout: float | None = DEFAULT_TIMEOUT) -> None:
         """Send the buffered events, and stop. Those that are not stored after `timeout` seconds are reported.
 
         It raises UndeliveredError if any event was not delivered, also a dropped or invalid one.
         """
-        with self._changed:
-            self._closed = True
-            self._changed.notify_all()
-            self._changed.wait_for(lambda: self._settled == self._accepted, timeout)
-            # A request cannot be interrupted. The thread ends after it, and finds its events taken away.
-            self._abandoned = True
-            delivery, self._delivery = self._delivery, None
-            unknown = bool(delivery and (delivery.doubt or delivery.sending))
-            queued = [event for event, _ in self._queue]
-            self._queue.clear()
-            self._changed.notify_all()
-        late = TimeoutError("the writer was closed before they were stored")
-        if delivery:
-            for events, cause in [*delivery.held, *((part, late) for part in delivery.parts)]:
-                self._give_up(events, cause, unknown)
-        if queued:
-            self._give_up(queued, late, False)
-        self._reports.flush()
-        with self._changed:
-            self._changed.wait_for(lambda: not self._reporting or inside.writer)
-            if delivery or queued:
-                self._settled = self._accepted
-                self._changed.notify_all()
-            self._raise_losses(self._lost + self._rejected)
+        sender, self._closed = self._sender(), True
+        sender.drain(timeout)
+        sender.abandon()
+        _writers.discard(self)
+        sender.raise_losses(also_rejected=True)
 
     def _close_quietly(self) -> None:
-        try:
+        with suppress(UndeliveredError):  # each loss was reported
             self.close()
-        except UndeliveredError:  # each loss was reported
-            pass
-
-    def _run(self) -> None:
-        inside.writer = True
-        while delivery := self._next():
-            self._deliver(delivery)
-            self._reports.flush()
-            with self._changed:
-                if self._delivery is delivery:
-                    self._delivery = None
-                    self._buffered -= delivery.weight
-                    self._settled += delivery.count
-                    self._changed.notify_all()
-
-    def _next(self) -> _Delivery | None:
-        """Wait until a batch is due. Return None once the writer is closed and empty."""
-        with self._changed:
-            while self._queue or not self._closed:
-                left = self._queue[0][1] - time.monotonic() if self._queue else None
-                awaited = self._closed or self._blocked or self._settled < self._urgent
-                if left is not None and (left <= 0 or awaited or self._has_full_batch()):
-                    return self._cut()
-                self._changed.wait(left)
-        return None
-
-    def _cut(self) -> _Delivery:
-        events = [self._queue.popleft()[0]]
-        weight = _weight(events[0])
-        while self._queue and len(events) < _BATCH_EVENTS and weight + _weight(self._queue[0][0]) <= self._batch_bytes:
-            events.append(self._queue.popleft()[0])
-            weight += _weight(events[-1])
-        self._queued -= weight
-        self._delivery = _Delivery(deque([events]), len(events), weight)
-        return self._delivery
-
-    def _deliver(self, delivery: _Delivery) -> None:
-        call = Call(self._stream, [], new_id(), time.time_ns())
-        while delivery.parts:
-            call.events = delivery.parts[0]
-            failure = self._retry(delivery, call)
-            with self._changed:
-                if self._abandoned:
-                    return
-                part = delivery.parts.popleft()
-                delivery.sending = False
-                if not failure:
-                    delivery.doubt = False
-                elif call.refused and len(part) > 1:
-                    delivery.parts.extendleft([part[len(part) // 2 :], part[: len(part) // 2]])
-                else:
-                    delivery.held.append((part, failure))
-                    while delivery.parts and not call.refused:  # the failure would meet them too
-                        delivery.held.append((delivery.parts.popleft(), failure))
-                if failure and delivery.parts:
-                    continue
-                held, delivery.held, self._reporting = delivery.held, [], True
-            for events, cause in held:
-                self._give_up(events, cause, delivery.doubt)
-            with self._changed:
-                self._reporting = False
-                self._changed.notify_all()
-            call = Call(self._stream, [], new_id(), time.time_ns())
-
-    def _retry(self, delivery: _Delivery, call: Call) -> Exception | None:
-        """Repeat the same request until it succeeds, fails for good, or the writer is abandoned."""
-        pause = _FIRST_PAUSE
-        while True:
-            with self._changed:
-                if self._abandoned:
-                    return None
-                delivery.sending = True
-            try:
-                self._reports.filed(self._appender.append(call).warnings)
-                return None
-            except Exception as error:  # also that of a token function, which must not end the thread
-                with self._changed:
-                    # Nobody else has this id, so an earlier attempt has used it.
-                    delivery.doubt = delivery.doubt or call.unknown or isinstance(error, UsedIdError)
-                    delivery.sending = False
-                if not _may_end(error):
-                    return error
-                self._reports.retrying(error)
-            with self._changed:
-                self._changed.wait_for(lambda: self._abandoned, pause)
-            pause = min(2 * pause, _LONGEST_PAUSE)
 
 
-_writers: weakref.WeakSet[EventWriter] = weakref.WeakSet()
+_writers: set[EventWriter] = set()  # those that are open
 
 
 @atexit.register
@@ -339,11 +163,11 @@ def _close_all() -> None:
         writer._close_quietly()
 
 
-def _after_fork() -> None:
-    for writer in list(_writers):
-        writer._appender.after_fork()
-        writer._reset()  # its thread starts with its first event
+def _forget_senders() -> None:
+    """A child may get the process id of an ancestor that has ended."""
+    for writer in _writers:
+        writer._senders.clear()
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+    os.register_at_fork(after_in_child=_forget_senders)
