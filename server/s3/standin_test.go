@@ -231,6 +231,42 @@ func TestAVersionIsDestroyedOnlyWithItsStandIns(t *testing.T) {
 	}
 }
 
+func TestADestructionBringsNoEarlierObjectBack(t *testing.T) {
+	c := newClient(t)
+	destroy := func(key string, numbers ...uint64) {
+		request := retention.DisposeRequest{Change: retention.Change{Actor: "root", Reason: "a leak"}}
+		for _, n := range numbers {
+			request.Versions = append(request.Versions, retention.KeyVersion{Key: []byte(key), N: n})
+		}
+		_, err := c.Vault.Retention().Dispose(t.Context(), request)
+		c.Must(err)
+	}
+	for _, key := range []string{"newest", "newest-two", "all", "older"} {
+		for _, body := range []string{"first", "second", "third"} {
+			c.put(key, key+body)
+		}
+	}
+	c.put("marked", "first")
+	c.mark("marked")
+	c.put("marked", "third")
+	destroy("newest", 3)
+	destroy("newest-two", 2, 3)
+	destroy("all", 1, 2, 3)
+	destroy("marked", 3)
+	destroy("older", 2)
+	for key, status := range map[string]string{"newest": "410 ObjectErased", "newest-two": "410 ObjectErased", "all": "404 NoSuchKey", "marked": "404 NoSuchKey"} {
+		c.want(status, "GET /main/"+key, "")
+		c.ledgerFails(key, graven.ErrErased)
+	}
+	c.agrees("older", "olderthird")
+	c.want("200", "GET /main?versions", "")
+	c.withdraw("newest", c.mark("newest"))
+	c.agrees("newest", "newestsecond") // the deletion of a version uncovers no erased one
+	c.put("newest", "right")
+	c.agrees("newest", "right")
+	c.check()
+}
+
 func TestAStandInGetsNoDefaultLock(t *testing.T) {
 	c := newClient(t)
 	c.put("k", "first")

@@ -305,18 +305,24 @@ func (d *run) commitDestruction(ctx context.Context, p *destruction) error {
 	})
 }
 
-// hideVersions takes the versions out of S3's listings, so that an object's previous version is current again.
+// hideVersions takes the versions out of S3's listings, unless that would make an earlier object current again.
 func (p *destruction) hideVersions(tx *vault.Tx) error {
 	bucket, err := p.isBucket()
 	if err != nil || !bucket || p.view.Policy().Closed() {
 		return err
 	}
 	tx.In(record.SpaceHidden)
-	for _, u := range p.versions { // a new stand-in would keep the value
+	var hidden []retain.Use
+	for _, u := range p.versions {
 		from, to := hiddenRange(u.Op.Key)
-		tx.RequireUnchanged(from, to, p.view.Seq())
+		tx.RequireUnchanged(from, to, p.view.Seq()) // a new stand-in would keep the value
+		if covers, err := p.coversObject(u); err != nil {
+			return err
+		} else if !covers { // otherwise S3 calls it erased, as the other interfaces do
+			hidden = append(hidden, u)
+		}
 	}
-	for _, u := range slices.Concat(p.versions, p.parts) {
+	for _, u := range append(hidden, p.parts...) {
 		name := retain.HiddenKey(u.Op.Key, u.Op.N)
 		switch _, err := p.view.In(record.SpaceHidden).Get(name); {
 		case errors.Is(err, base.ErrNotFound):

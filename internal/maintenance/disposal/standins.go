@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
+	"graven/record/retention"
 )
 
 // refuseStandIns requires that a version and its stand-ins (docs/format.md §37) are destroyed together. They have the
@@ -66,4 +67,23 @@ func (s *survey) twinsOf(u retain.Use) (twins []retain.Version, err error) {
 		}
 	}
 	return nil, nil
+}
+
+// coversObject reports whether u is S3's current version, and a value that stays would be current without it.
+func (p *destruction) coversObject(u retain.Use) (bool, error) {
+	isCurrent := false
+	for v, err := range p.view.Facts().(retain.Versions).Versions(u.Op.Key, p.view.Seq()) {
+		switch {
+		case err != nil:
+			return false, err
+		case v.Hidden != 0:
+		case !isCurrent && v.Seq != u.Seq:
+			return false, nil
+		case !isCurrent:
+			isCurrent = true
+		case !slices.ContainsFunc(p.versions, func(o retain.Use) bool { return scopeOf(o) == retention.VersionScope(u.Op.Key, v.N) }):
+			return v.Live, nil
+		}
+	}
+	return false, nil
 }

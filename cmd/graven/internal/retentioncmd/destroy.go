@@ -12,7 +12,6 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
 	"graven/record/retention"
 )
@@ -44,11 +43,10 @@ func parseVersions(texts []string, r retention.DisposeRequest, override bool) (v
 	return versions, nil
 }
 
-func destroy(ctx context.Context, a *cli.App, w target.View, disposer retention.Disposer, r retention.DisposeRequest) error {
+func destroy(ctx context.Context, a *cli.App, disposer retention.Disposer, r retention.DisposeRequest) error {
 	report, err := disposer.Dispose(context.WithoutCancel(ctx), r)
 	switch {
 	case report != nil:
-		warnOfNewest(a, w, r.Versions)
 		return errors.Join(err, a.PrintReport(report, func(w io.Writer) { printDestruction(w, r.Versions, report) }), report.Unfinished())
 	case errors.Is(err, errreason.NeedsApproval):
 		return askApprover(a, err)
@@ -56,19 +54,6 @@ func destroy(ctx context.Context, a *cli.App, w target.View, disposer retention.
 		return cli.WithHint(err, "Nothing was destroyed.")
 	}
 	return notFound(ifOldServer(a, err), "Nothing was destroyed. List the versions with: graven history KEY")
-}
-
-// warnOfNewest names the keys whose present value is among the versions, because S3 then falls back on an older one.
-func warnOfNewest(a *cli.App, w target.View, versions []retention.KeyVersion) {
-	for _, v := range versions {
-		for e, err := range w.History(v.Key) { // the caller may lack the right to read
-			if err == nil && e.N == v.N && v.N > 1 {
-				a.Talk("warning: version %d is the newest of %s. In a vault that S3 writes to, the version before it becomes current, "+
-					"as after an S3 deletion of a version; store the right value, or delete the key.", v.N, cli.FormatKey(v.Key))
-			}
-			break
-		}
-	}
 }
 
 func printDestruction(w io.Writer, versions []retention.KeyVersion, r *retention.DisposeReport) {

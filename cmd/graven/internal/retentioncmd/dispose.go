@@ -62,7 +62,7 @@ func disposeCommand(a *cli.App) *cobra.Command {
 					stampFirst(cmd.Context(), a, v)
 				}
 				if len(r.Versions) > 0 {
-					return destroy(cmd.Context(), a, v.View(), disposer, r)
+					return destroy(cmd.Context(), a, disposer, r)
 				}
 				report, err := disposer.Dispose(cmd.Context(), r)
 				if err = notFound(err, "Run graven retention list to see the classes."); report == nil {
