@@ -189,6 +189,16 @@ type retentionAt struct {
 	facts *Retention
 }
 
+// LoadRetention sets the facts of the tip, unless it has them. A view at the same position may have read them already.
+func (l *Ledger) LoadRetention() (err error) {
+	tip := &l.Tip
+	if last := l.lastRetention.Load(); tip.Retention == nil && last != nil && last.pos+1 == tip.Next {
+		tip.Retention = last.facts
+	}
+	tip.Retention, err = ReadRetention(l.FactsBefore(tip.Next), tip.Retention)
+	return err
+}
+
 // Judge applies the rule to a transaction, and returns the facts after it.
 func (r *Retention) Judge(log retain.Log, tx *retain.Tx) (*Retention, error) {
 	classes, err := r.Classes.Judge(log, tx)

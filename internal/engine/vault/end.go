@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
@@ -29,7 +28,7 @@ func (v *Vault) checkSuccessor(next *rules.Policy) error {
 func (c *committer) markClosed(g *group) (err error) {
 	tip := &c.ledger.Tip
 	if tip.Policy.Retains() {
-		if tip.Retention, err = ledger.ReadRetention(c.ledger.FactsBefore(tip.Next), tip.Retention); err != nil {
+		if err := c.ledger.LoadRetention(); err != nil {
 			return err
 		}
 	}

@@ -44,7 +44,7 @@ func (c *committer) beforeRetention(g *group, r *Request) (err error) {
 	case readsBack && !c.beginsGroup():
 		return errNotFirst
 	case tip.Policy.Retains():
-		if tip.Retention, err = ledger.ReadRetention(c.ledger.FactsBefore(tip.Next), tip.Retention); err != nil {
+		if err := c.ledger.LoadRetention(); err != nil {
 			return err
 		}
 	}
