@@ -44,3 +44,11 @@ func TestPackageVerdictOnTerminalCountsDocuments(t *testing.T) {
 	vkey, _, _ := strings.Cut(s.ok("", "key"), "\n")
 	s.shows(`\(1 document, with its versions and notes in 3 files\)`, "verify", folder, "--vkey", vkey)
 }
+
+func TestGrantOnTerminalCountsTheActorsOtherGrants(t *testing.T) {
+	s := newScratchStore(t)
+	for _, actor := range []string{"bob", "bob", "ann"} {
+		s.ok("", "grant", actor, "--role", "read")
+	}
+	s.shows(`bob still has 2 other grants`, "grant", "bob", "--role", "append")
+}

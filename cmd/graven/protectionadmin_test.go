@@ -103,7 +103,7 @@ func TestAdminBindingsAndCoverage(t *testing.T) {
 		}
 		v.as("alice", cli.ExitOK, "retention unbind --prefix charts/ --override --reason r")
 		v.as("alice", cli.ExitNotFound, "retention unbind --prefix charts/")
-		v.as("alice", cli.ExitOK, "retention set main --encrypt", "does not cover SQL tables")
+		v.as("alice", cli.ExitOK, "retention set main --encrypt")
 		v.as("alice", cli.ExitOK, "retention bind plain --prefix open/", "weaker than the default class")
 	})
 }

@@ -68,8 +68,7 @@ func TestSlipsInGrants(t *testing.T) {
 		v.as("admin", cli.ExitNotFound, "grant revoke ann")
 		v.as("admin", cli.ExitOK, "grant list", "bob")
 		v.as("admin", cli.ExitUsage, "grant bob --role read --table w=select,insert", "already allow select on every table")
-		v.as("admin", cli.ExitOK, "grant bob --role read --table w=insert", "roles: read in the entire vault; tables: w=insert; expires: never",
-			"bob still has 3 other grants")
+		v.as("admin", cli.ExitOK, "grant bob --role read --table w=insert", "roles: read in the entire vault; tables: w=insert; expires: never")
 		v.as("admin", cli.ExitOK, "grant cy --role read --s3 --expires 6m", "actor: cy; roles: read", "expires: 2", "--expires 6mo")
 		said := v.as("admin", cli.ExitOK, "grant dan --role read --prefix a/ --expires 2100-01-01", `under the prefix "a/"; expires: 2100-01-0`)
 		if strings.Contains(said, "note:") {

@@ -222,10 +222,6 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 	if c.Encrypt && !before.Encrypt {
 		a.Talk("Encrypted values can be read only with the data keys in the vault's keyring, so back those up after you write.\n%s", target.SaveKeysAdvice(ctx, a))
 	}
-	bindsAll := slices.ContainsFunc(o.Bindings, func(b retention.Binding) bool { return b.Scope.Value == "" })
-	if c.Encrypt && !before.Encrypt && !bindsAll && name == defaultClass(v) {
-		a.Talk("note: this does not cover SQL tables, whose rows stay in clear text without a binding: graven retention bind %s --table TABLE", name)
-	}
 	return seq, nil
 }
 

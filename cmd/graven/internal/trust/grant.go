@@ -99,7 +99,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
-				earlier, _ := target.UnverifiedGrants(v) // the grant itself reports a lack of rights
+				replaced := target.ReplacedGrant(v, g.Credential)
 				if s3 {
 					g, token, err = target.GrantAccessKey(cmd.Context(), v, g)
 				} else {
@@ -111,11 +111,11 @@ func grantCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				a.Warn(replacedBy(earlier, g.Credential)...)
+				a.Warn(replaced...)
 				a.Warn(target.PrefixWarnings(v, g.Prefix)...)
 				warnOfMissingTables(a, v, g.Tables)
 				explainCredential(a, g.Credential)
-				describeGrant(a, g, earlier, expires)
+				describeGrant(a, v, g, expires)
 				warnIfUnprovable(a, g, token != "")
 				return printGrant(a, g, token)
 			})

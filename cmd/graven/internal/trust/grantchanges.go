@@ -19,16 +19,6 @@ import (
 	"graven/server"
 )
 
-// replacedBy warns if a credential had one of the grants.
-func replacedBy(grants []server.Grant, credential string) []string {
-	for _, old := range grants {
-		if old.Credential == credential {
-			return []string{ruleadvice.Replaced(old.Seq, old.Actor, old.Roles, old.Prefix)}
-		}
-	}
-	return nil
-}
-
 func warnOfMissingTables(a *cli.App, v target.Ledger, tables []server.TableGrant) {
 	catalog := ruleadvice.Catalog(func(prefix []byte) iter.Seq2[graven.Entry, error] {
 		w := v.View()

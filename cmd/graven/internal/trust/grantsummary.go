@@ -7,18 +7,23 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/server"
 )
 
-// describeGrant says what a new grant allows. earlier are the vault's grants before it, and expires is the flag's text.
-func describeGrant(a *cli.App, g server.Grant, earlier []server.Grant, expires string) {
+// describeGrant says what a new grant allows. expires is the flag's text.
+func describeGrant(a *cli.App, v target.Ledger, g server.Grant, expires string) {
 	a.Talk("Record %d grants access to %s.", g.Seq, cli.OneLine(g.Credential))
 	a.Talk("  %s", cli.OneLine(grantSummary(g)))
 	if strings.TrimLeft(expires, "0123456789") == "m" {
 		a.Talk("note: m stands for minutes; for months, write --expires %so", expires)
 	}
+	if !a.ForPerson() { // a script that makes thousands of grants must not list them each time
+		return
+	}
+	all, _ := target.UnverifiedGrants(v)
 	others := 0
-	for _, old := range earlier {
+	for _, old := range all {
 		valid := old.Expires.IsZero() || old.Expires.After(time.Now())
 		if valid && old.Actor == g.Actor && old.Credential != g.Credential {
 			others++
