@@ -140,6 +140,9 @@ func (c *conn) open(guest *Guest, database, user string, trusted bool, start *pg
 	c.out.Send(&pgproto3.AuthenticationOk{})
 	c.reportSettings()
 	c.out.Send(&pgproto3.ParameterStatus{Name: "session_authorization", Value: user})
+	if c.tunnel != nil { // its client runs the verified queries of a transaction itself
+		c.out.Send(&pgproto3.ParameterStatus{Name: "default_transaction_isolation", Value: c.session.Setting("default_transaction_isolation")})
+	}
 	c.out.Send(c.server.cancelKey(c, c.attach(terminate)))
 	return nil
 }

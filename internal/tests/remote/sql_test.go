@@ -30,6 +30,20 @@ func TestSQL(t *testing.T) {
 	}
 }
 
+func TestSQLFollowsTheDefaultLevelOfTheServer(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	for level, flags := range map[string][]string{"serializable": nil, "read committed": {"--sql-read-committed"}} {
+		u := newStore(t, proctest.Program(t)).serve(flags...)
+		const script = "BEGIN; SELECT current_setting('transaction_isolation'); COMMIT"
+		for _, script := range []string{script, script + "; CREATE TABLE t (a int)"} {
+			if got := u.want(0, level, script, "sql"); strings.Contains(got.stderr, unverified) {
+				t.Errorf("%s: the level is not that of the verifying session", script)
+			}
+		}
+	}
+}
+
 func sameAsLocally(remote user) {
 	local := newStore(remote.T, remote.program)
 	var wide strings.Builder // more than one request

@@ -36,6 +36,7 @@ type serverSession struct {
 	close  context.CancelCauseFunc
 	alive  context.Context
 	actor  string // the name that the server gives the caller
+	level  string // its default_transaction_isolation at the start; empty if the server does not report it
 	status byte   // as of [sql.Session.Status]
 
 	line   int // where the last COPY failed
@@ -127,8 +128,11 @@ func (s *serverSession) exchange(ctx context.Context, r request, messages ...pgp
 			s.status = m.TxStatus
 			return tag, failed
 		case *pgproto3.ParameterStatus:
-			if m.Name == "session_authorization" {
+			switch m.Name {
+			case "session_authorization":
 				s.actor = m.Value
+			case "default_transaction_isolation":
+				s.level = m.Value
 			}
 		case *pgproto3.CommandComplete:
 			tag = cli.OneLine(string(m.CommandTag))

@@ -36,7 +36,8 @@ type sqlSession struct {
 type intent int
 
 const (
-	onlyReads intent = iota
+	onlyReads           intent = iota
+	readsAtDefaultLevel        // in a transaction, whose level a server chooses
 	mayWrite
 	writes
 	loads // writes, and examines the tables here
@@ -44,17 +45,19 @@ const (
 
 // withSQL opens a session. parameters are for the session on a server, and a reason among them also for that here.
 func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string]string, do func(ctx context.Context, s *sqlSession) error) (err error) {
-	if want != onlyReads {
+	if want >= mayWrite {
 		end, err := target.Choose(ctx, a)
 		if err != nil {
 			return err
 		}
 		defer end()
 	}
-	s := &sqlSession{}
+	s, level := &sqlSession{}, ""
 	var users func(context.Context) ([]sql.User, error)
 	on := func(l sql.Ledger) (err error) {
-		db, err := sql.Open(l, sql.Options{Rand: rand.Reader, Now: time.Now, Name: a.Conf.Vault, Users: users, ReadOnly: s.remote != nil && want != loads})
+		o := sql.Options{Rand: rand.Reader, Now: time.Now, Name: a.Conf.Vault, Users: users, ReadOnly: s.remote != nil && want != loads}
+		o.ReadCommitted = o.ReadOnly && level == "read committed"
+		db, err := sql.Open(l, o)
 		if err != nil {
 			return err
 		}
@@ -75,7 +78,7 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		return do(ctx, s)
 	}
 	if !target.Served(a) {
-		return target.WithVault(ctx, a, want == onlyReads, func(v *graven.Vault) error {
+		return target.WithVault(ctx, a, want < mayWrite, func(v *graven.Vault) error {
 			if _, isReadLedger := reads.Of(v.Name()); !isReadLedger { // its grants are in another vault
 				users = func(context.Context) ([]sql.User, error) { return target.SQLUsers(server.SQLUsers(v, v, time.Now())) }
 			}
@@ -89,8 +92,14 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 	if err != nil && !s.unverified {
 		return err
 	}
-	if want != onlyReads {
+	if want == readsAtDefaultLevel {
+		if asked, err := dialSession(ctx, a, parameters); err == nil { // otherwise it is serializable
+			level = asked.level
+			asked.end()
+		}
+	} else if want != onlyReads {
 		if s.server, s.noServer = dialSession(ctx, a, parameters); s.noServer == nil {
+			level = s.server.level
 			defer s.server.end()
 		} else if want != mayWrite || s.unverified { // otherwise queries still work, as with an older server
 			return s.noServer

@@ -49,6 +49,8 @@ func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSourc
 			want = writes
 		} else if a.Conf.Server != "" && (namesUser(st) || aboutServer(st.Statement)) {
 			want = max(want, mayWrite) // only a session on the server tells the user's name
+		} else if b, is := st.Statement.(*syntax.Begin); is && b.Isolation == "" {
+			want = max(want, readsAtDefaultLevel)
 		}
 	}
 	script, err := sqlscript.Open(in, o)
@@ -70,7 +72,7 @@ func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSourc
 				return source.failed(ctx, line, err)
 			}
 		}
-		if want != onlyReads && s.inTransaction() {
+		if want >= mayWrite && s.inTransaction() {
 			return cli.Usage("the statements end inside a transaction, so its changes were rolled back; end it with COMMIT or ROLLBACK")
 		}
 		return nil
