@@ -25,7 +25,7 @@ func (d *alteration) finish(t *tables.Table) (err error) {
 		err = d.keepRows(t)
 	}
 	if err != nil {
-		return violatedByStoredRows(err)
+		return violatedByStoredRows(d.catalog, err)
 	}
 	for _, l := range d.foreignKeys(t) {
 		if !l.key.NotValid && !d.stillRefers(t, l) {
@@ -130,7 +130,7 @@ func (d *alteration) allNull(t *tables.Table, columns []int) bool {
 }
 
 // violatedByStoredRows rewords an error about one new row as PostgreSQL does when existing rows break a constraint.
-func violatedByStoredRows(err error) error {
+func violatedByStoredRows(c *tables.Catalog, err error) error {
 	var e *sqlstate.Error
 	if !errors.As(err, &e) {
 		return err
@@ -138,9 +138,9 @@ func violatedByStoredRows(err error) error {
 	var told *sqlstate.Error
 	switch {
 	case e.Code == sqlstate.NotNullViolation && e.Column != "":
-		told = sqlstate.New(e.Code, "column %q of relation %q contains null values", e.Column, e.Table)
+		told = sqlstate.New(e.Code, "column %q of relation %q contains null values", e.Column, c.Local(e.Table))
 	case e.Code == sqlstate.CheckViolation && e.Table != "":
-		told = sqlstate.New(e.Code, "check constraint %q of relation %q is violated by some row", e.Constraint, e.Table)
+		told = sqlstate.New(e.Code, "check constraint %q of relation %q is violated by some row", e.Constraint, c.Local(e.Table))
 	case e.Code == sqlstate.UniqueViolation:
 		told = sqlstate.New(e.Code, "could not create unique index %q", e.Constraint)
 	default:

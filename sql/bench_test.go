@@ -59,5 +59,18 @@ func BenchmarkSQL(b *testing.B) {
 			}
 		})
 	}
+	b.Run("transaction", func(b *testing.B) {
+		var list []*Prepared
+		for text := range strings.SplitSeq("BEGIN; UPDATE a SET n = n - 1 WHERE id = $1; UPDATE a SET n = n + 1 WHERE id = $1 + 1; INSERT INTO a VALUES ($1 + 9000000, 1, 'new'); COMMIT", ";") {
+			list = append(list, k.prepared(text))
+		}
+		for n := int64(0); b.Loop(); n++ {
+			for _, p := range list {
+				if _, err := p.Run(b.Context(), []any{n}[:len(p.Params())], func([]any) error { return nil }); err != nil {
+					b.Fatal(err)
+				}
+			}
+		}
+	})
 	_ = types.Of
 }

@@ -60,7 +60,8 @@ type lockManager interface {
 func (s *Session) useLeaderLocks() {
 	s.leader = s.db.lockClient.Remote(s.owner)
 	s.locks = s.leader
-	// Without BEGIN and LOCK TABLE, the conditions of the commit cover all that the locks have protected.
+	// The conditions of the commit cover all that the locks have protected, unless a transaction has asked for a lock
+	// or for a level below SERIALIZABLE.
 	s.leader.Restorable = func() bool { return !s.strict }
 	s.leader.Lost = func() {
 		if abort := s.backend.Abort; abort != nil {
@@ -69,12 +70,15 @@ func (s *Session) useLeaderLocks() {
 	}
 }
 
+// explicit reports whether the client has begun a transaction.
+func (s *Session) explicit() bool { return s.txn != nil && !s.txn.implicit }
+
 // checkLocks fails a statement of a session that has lost locks. A commit is checked by the leader.
 func (s *Session) checkLocks(ctx context.Context, st syntax.Statement) error {
 	if s.leader == nil {
 		return nil
 	}
-	s.strict = s.strict || s.txn != nil && !s.txn.implicit
+	s.strict = s.strict || s.explicit() && s.txn.level != serializable
 	switch st.(type) {
 	case *syntax.Commit, *syntax.Rollback:
 		return nil

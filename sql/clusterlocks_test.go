@@ -119,24 +119,23 @@ func TestClusterLocksLost(t *testing.T) {
 	b.wants("5", "RESET lock_timeout; SELECT n FROM t FOR UPDATE")
 }
 
-// TestClusterSoftLocks covers serializable transactions without explicit locks.
+// TestClusterSoftLocks covers serializable writers, which take lost locks again unless they have asked for them.
 func TestClusterSoftLocks(t *testing.T) {
 	a, b := twoLockNodes(t)
 	const write = "BEGIN; UPDATE t SET n = n + 1"
-	a.must("SET default_transaction_isolation = serializable; " + write + "; COMMIT")
+	a.must("SET default_transaction_isolation = serializable; UPDATE t SET n = n + 1")
 	before := a.sent.Load()
-	if a.must(write + "; INSERT INTO t VALUES (2, 0); COMMIT; DELETE FROM t WHERE id = 2"); a.sent.Load() != before {
-		t.Error("a writer has asked the leader")
+	if a.must("UPDATE t SET n = n + 1; INSERT INTO t VALUES (2, 0); DELETE FROM t WHERE id = 2"); a.sent.Load() != before {
+		t.Error("a single statement has asked the leader")
 	}
 
 	a.must(write)
-	resume, err := a.cluster.leader.db.PauseLocks(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
 	a.cut()
-	resume()
 	a.wants("3", "COMMIT; SELECT n FROM t")
+
+	a.must("BEGIN; SELECT * FROM t FOR UPDATE")
+	a.cut()
+	a.fails(sqlstate.SerializationFailure, "COMMIT")
 
 	a.must(write)
 	a.cut()

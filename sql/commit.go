@@ -131,7 +131,7 @@ func (s *Session) overtaken(r *tables.Reader, err error) error {
 		return told
 	}
 	if !s.db.opts.ReadCommitted {
-		e.Hint += " To make writers wait for each other at READ COMMITTED instead, start the server with --sql-read-committed."
+		e.Hint += " To run transactions at READ COMMITTED instead, start the server with --sql-read-committed."
 	}
 	quoted, _ := strconv.QuotedPrefix(c.Key) // of a range its beginning
 	key, _ := strconv.Unquote(quoted)

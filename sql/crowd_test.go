@@ -44,7 +44,7 @@ func TestDefinitionsMeanwhile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			k := newKit(t)
 			k.must(c.setup)
-			if err := k.both(k.session("bob"), strings.Split(c.lines, "|")...); sqlstate.Of(err) == sqlstate.SerializationFailure {
+			if err := k.both(k.outsider().Session, strings.Split(c.lines, "|")...); sqlstate.Of(err) == sqlstate.SerializationFailure {
 				return
 			}
 			k.wants(c.want, c.look)

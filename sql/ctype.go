@@ -157,6 +157,9 @@ func (s *Session) refuseLooseCollation(st *syntax.Parsed) error {
 		if !bind.HasCtypeOperation(st.Statement) { // the collation ends with the statement, and only orders
 			return nil
 		}
+	case *syntax.CreateView: // its text keeps the clause, see refuseLooseViews
+	default: // in the locale C too, because the definition would follow a later change of the locale
+		return looseCollation("the statement")
 	}
 	rule, err := s.ctype()
 	if err != nil || rule == ctype.C {
@@ -166,7 +169,7 @@ func (s *Session) refuseLooseCollation(st *syntax.Parsed) error {
 }
 
 func looseCollation(where string) error {
-	e := sqlstate.New(sqlstate.FeatureNotSupported, `COLLATE "C" in %s is not supported in the locale C.UTF-8, because later uses of the value would lose it`, where)
+	e := sqlstate.New(sqlstate.FeatureNotSupported, `COLLATE "C" in %s is not supported, because later uses of the value would lose it in the locale C.UTF-8`, where)
 	e.Hint = `Remove it, since all text sorts as in C. For the letter case of ASCII, write it in each operation, as in lower(name COLLATE "C").`
 	return e
 }

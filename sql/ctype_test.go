@@ -224,7 +224,9 @@ func TestUnknownCtypeIsRefused(t *testing.T) {
 func TestLooseCollationIsRefused(t *testing.T) {
 	t.Parallel()
 	k := newKitInC(t)
-	k.must(`CREATE TABLE t (s text COLLATE "C"); CREATE VIEW v AS SELECT s COLLATE "C" FROM t`)
+	k.fails(sqlstate.FeatureNotSupported, `CREATE TABLE t (s text COLLATE "C")`)
+	k.fails(sqlstate.FeatureNotSupported, `CREATE DOMAIN d AS text COLLATE "C"`)
+	k.must(`CREATE TABLE t (s text); CREATE VIEW v AS SELECT s COLLATE "C" FROM t`)
 	k.fails(sqlstate.FeatureNotSupported, k.chooseLocale("C.UTF-8"))
 	k.must("DROP VIEW v;" + k.chooseLocale("C.UTF-8"))
 	for text, refused := range map[string]bool{

@@ -126,7 +126,7 @@ func (w *writer) look(o owed, all bool) (waits bool, err error) {
 	for i, v := range o.values {
 		a.now[child.Place(f.Columns[i])], g.before[parent.Place(f.Refs[i])] = v, v
 	}
-	wrong := a.half(f)
+	wrong := a.half(w.catalog, f)
 	if wrong == nil && child.AnyNull(f.Columns, a.now) {
 		return false, nil
 	}
@@ -143,8 +143,8 @@ func (w *writer) look(o owed, all bool) (waits bool, err error) {
 		if there, err := w.holds(parent, key); err != nil || there {
 			return false, err
 		}
-		if wrong = cmp.Or(w.removedSince(w.session.snapshot, key), a.lost(f)); o.gone {
-			wrong = g.referred(child, f)
+		if wrong = cmp.Or(w.removedSince(w.session.snapshot, key), a.lost(w.catalog, f)); o.gone {
+			wrong = g.referred(w.catalog, child, f)
 		}
 	}
 	f.OnDelete = "" // this check changes no row, whatever the action of a delete is

@@ -84,6 +84,7 @@ func TestTotalsAgainstEngine(t *testing.T) {
 				k.must(fmt.Sprint("DELETE FROM t WHERE id BETWEEN ", id, " AND ", id+g.IntN(20)))
 			case 4:
 				_, _, _ = run(other, "ROLLBACK; BEGIN; SELECT count(*) FROM t"+[]string{"", "; UPDATE t SET i = 5 WHERE id < 12"}[g.IntN(2)])
+				other.unlock(0) // it never commits, and the writer would wait for it
 			}
 			q := randomTotals(g)
 			if p := k.prepared(q); p.direct != nil && p.direct.totals != nil {

@@ -76,7 +76,7 @@ func TestTruncateInPlaceLosesNoConcurrentRow(t *testing.T) {
 	t.Parallel()
 	k := newKitInC(t)
 	k.must("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); BEGIN; TRUNCATE t")
-	if _, _, err := run(k.session("bob"), "INSERT INTO t VALUES (2)"); err != nil {
+	if _, _, err := run(k.outsider().Session, "INSERT INTO t VALUES (2)"); err != nil {
 		t.Fatal(err)
 	}
 	k.fails(sqlstate.SerializationFailure, "COMMIT")

@@ -42,6 +42,8 @@ type isolated struct {
 	moves      uint64                                                      // DB.moves before the snapshot was taken
 	moved      bool                                                        // the transaction has changed a primary key
 	arguments  arguments                                                   // of the plan that runs
+	mayRestart bool                                                        // the statement is the first of its transaction, see attemptFixed
+	retries    bool                                                        // a call of Retry repeats the transaction
 	largeTries int                                                         // tries of the present Retry that have written early
 }
 
@@ -53,7 +55,7 @@ type arguments struct {
 // errStale is the cause of an error after which a statement at READ COMMITTED starts again, with a new snapshot.
 var errStale = errors.New("the snapshot is out of date")
 
-func stale() error {
+func stale() *sqlstate.Error {
 	e := sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
 	e.Hint, e.Cause = "The transaction might succeed if retried.", errStale
 	return e
@@ -80,8 +82,8 @@ func (s *Session) readsPresent() bool { return !s.lockless && s.settings["graven
 func (s *Session) locking() bool { return !s.db.opts.ReadOnly && s.readsPresent() }
 
 // optimistic reports whether the locks that a statement takes without being told to are soft. Serializable
-// transactions need not wait for each other, because their commits find every conflict.
-func (s *Session) optimistic() bool { return s.level() == serializable }
+// statements that the server repeats need not wait for each other, because their commits find every conflict.
+func (s *Session) optimistic() bool { return s.level() == serializable && (s.txn == nil || s.txn.soft) }
 
 // implicit returns the mode of such a lock.
 func (s *Session) implicit(mode locks.Mode) locks.Mode {
@@ -216,7 +218,7 @@ func (s *Session) endStatement() {
 func (p *Prepared) try(ctx context.Context, args []any, give func(row []any) error) (tag string, err error) {
 	s := p.session
 	if !floats(s.level()) || !s.locking() {
-		return p.attempt(ctx, args, give)
+		return p.attemptFixed(ctx, args, give)
 	}
 	undo := func() error { return nil }
 	if _, reads := p.parsed.Statement.(*syntax.Query); !reads && s.txn != nil {

@@ -37,6 +37,13 @@ func (k *kit) reopened(l Ledger, readCommitted bool) *kit {
 	return other
 }
 
+// outsider returns a kit whose session waits for none of k's locks, so that only the conditions of a commit find a conflict.
+func (k *kit) outsider() *kit {
+	other := k.reopened(k.db.ledger, k.db.opts.ReadCommitted)
+	other.Session = other.session("bob")
+	return other
+}
+
 func newLockingKit(t testing.TB) *kit {
 	k := newKit(t)
 	return k.reopened(Vault{k.vault}, true)
@@ -254,11 +261,14 @@ func TestWhoWaits(t *testing.T) {
 			first, second string
 			waits         bool
 		}{
-			{begin + update, begin + update, false},
-			{begin + upsert, begin + upsert, false},
-			{begin + insert, begin + insert, false},
-			{begin + update, begin + alter, false},
-			{begin + alter, begin + alter, false},
+			{begin + update, begin + update, true},
+			{begin + update, update, true},
+			{begin + upsert, begin + upsert, true},
+			{begin + insert, begin + insert, true},
+			{begin + update, begin + alter, true},
+			{begin + alter, begin + alter, true},
+			{begin + update, begin + insert, false},
+			{begin + update, begin + "TABLE t", false},
 			{begin + lockRow, begin + "UPDATE t SET n = 1 WHERE id = 2", false},
 			{begin + "LOCK TABLE t IN EXCLUSIVE MODE", begin + "TABLE t", false},
 			{begin + lockRow, begin + lockRow, true},
@@ -275,7 +285,7 @@ func TestWhoWaits(t *testing.T) {
 			{begin + insert, committed + insert, true},
 			{committed + update, begin + update, true},
 		} {
-			a.must(begin + update + "; ROLLBACK") // from now on the node grants soft locks itself
+			a.must(update) // from now on the node grants soft locks itself
 			a.must(c.first)
 			_, _, err := run(b.Session, c.second)
 			if err != nil && codeOf(err) != lockNotAvailable || (err != nil) != c.waits {

@@ -306,7 +306,7 @@ func TestRenumberingConflicts(t *testing.T) {
 			for _, order := range [][2]string{{renumber, write}, {write, renumber}} {
 				k := newKit(t)
 				k.must("CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a VALUES (1, 1); BEGIN; " + order[0])
-				if _, _, err := run(k.session("bob"), order[1]); err != nil {
+				if _, _, err := run(k.outsider().Session, order[1]); err != nil {
 					t.Fatal(err)
 				}
 				k.fails(sqlstate.SerializationFailure, "COMMIT")

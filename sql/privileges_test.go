@@ -269,7 +269,7 @@ func TestErrorsHideRows(t *testing.T) {
 	}
 	r.grant("secret=update")
 	r.gets(t, "", "BEGIN; UPDATE secret SET id = 7")
-	k.must("UPDATE secret SET id = 8")
+	k.outsider().must("UPDATE secret SET id = 8")
 	if _, err := r.run("COMMIT"); sqlstate.Of(err) != sqlstate.SerializationFailure || strings.Contains(fmt.Sprint(err), "(id)") {
 		t.Errorf("a conflict: %v", err)
 	}

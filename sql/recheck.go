@@ -151,7 +151,7 @@ func (c *change) lockAll(w *writer, p *Prepared, args []any, list []changing) (l
 	if err := w.reserveChanges(c, list); err != nil {
 		return nil, err
 	}
-	if s.optimistic() { // the writer locks each row, and the commit compares it
+	if s.level() == serializable { // the writer locks and compares each row
 		return list, nil
 	}
 	defer w.catchUp()

@@ -41,7 +41,7 @@ func (w *writer) seesDefault(c touched, parent *tables.Table, f tables.ForeignKe
 	if _, there, err := (&tables.Reader{View: w.session.snapshot}).Peek(key); err != nil || there {
 		return err
 	}
-	return c.lost(f)
+	return c.lost(w.catalog, f)
 }
 
 // changesRows reports whether a foreign key's action writes to the referring rows.

@@ -26,11 +26,11 @@ func (s *Session) Retry(try func() error) error {
 	if s.txn != nil {
 		return try()
 	}
-	defer func() {
-		s.insists = false
+	defer func(before bool) {
+		s.insists, s.retries = false, before
 		s.unclaim()
-	}()
-	s.largeTries = 0
+	}(s.retries)
+	s.largeTries, s.retries = 0, true
 	for n := 1; ; n++ {
 		s.insists = plainTries <= n && n < plainTries+claimedTries
 		err := try()

@@ -161,6 +161,7 @@ func TestClaimsOfMany(t *testing.T) {
 func (k *kit) claimFor(text string) {
 	k.t.Helper()
 	s := k.session("mallory")
+	s.retries = true // so its locks are soft, as those of a statement that is repeated
 	_, _, err := run(s, "BEGIN;"+text)
 	if err == nil {
 		err = s.claim(k.t.Context(), s.txn.reader)

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -58,8 +59,21 @@ func (w *writer) catchUp() {
 }
 
 // lock locks a row or the key of a unique index entry. If the lock is new, it moves the reader past the commit of
-// the previous holder.
+// the previous holder. A serializable writer fails instead if that has changed the key.
 func (w *writer) lock(t *tables.Table, key []byte, mode locks.Mode) (acquired bool, err error) {
+	if acquired, err = w.acquire(t, key, mode); err != nil || !acquired {
+		return false, err
+	}
+	switch changed, there, err := w.overtaken(key); {
+	case err != nil || !changed || there && mode == locks.ForKeyShare:
+		return true, err
+	case !there && mode == locks.Write: // ON CONFLICT looks for a row that is gone
+		return true, restart()
+	}
+	return true, stale()
+}
+
+func (w *writer) acquire(t *tables.Table, key []byte, mode locks.Mode) (acquired bool, err error) {
 	tableMode := locks.RowShare
 	if mode&locks.Write != 0 {
 		tableMode = locks.RowExclusive
@@ -73,16 +87,19 @@ func (w *writer) lock(t *tables.Table, key []byte, mode locks.Mode) (acquired bo
 	if outcome == locks.Acquired {
 		w.catchUp()
 	}
-	if err == nil && s.waited && mode != locks.ForKeyShare && s.optimistic() && !w.reader.Owns(key) {
-		err = s.unchanged(key, s.db.view()) // the commit would fail
-	}
 	return outcome == locks.Acquired, err
 }
 
 // taken reports whether a unique key has a row, after waiting for an uncommitted writer of that key.
 func (w *writer) taken(t *tables.Table, key []byte) (bool, error) {
-	if _, err := w.lock(t, key, locks.Write); err != nil {
+	acquired, err := w.acquire(t, key, locks.Write)
+	if err != nil {
 		return false, err
+	}
+	if acquired {
+		if changed, there, err := w.overtaken(key); err != nil || changed {
+			return there, cmp.Or(err, w.meetsNewer(key, there))
+		}
 	}
 	_, there, err := w.reader.Note(key)
 	return there, err

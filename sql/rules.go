@@ -194,7 +194,7 @@ func (r *rules) check(w *writer, rows [][]any) error {
 	for _, row := range rows {
 		for i, c := range r.table.Columns {
 			if row[i] == nil && (c.NotNull || slices.Contains(r.table.Primary, c.Number)) {
-				err := sqlstate.New(sqlstate.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", c.Name, r.table.Name)
+				err := sqlstate.New(sqlstate.NotNullViolation, "null value in column %q of relation %q violates not-null constraint", c.Name, w.catalog.Local(r.table.Name))
 				err.Table, err.Column, err.Detail = r.table.Name, c.Name, "Failing row contains "+r.table.Show(row)+"."
 				return cmp.Or(r.domainError(w, row), error(err))
 			}
@@ -214,7 +214,7 @@ func (r *rules) check(w *writer, rows [][]any) error {
 				return domainViolated(k.Domain, k.Name)
 			}
 			if t == false {
-				err := sqlstate.New(sqlstate.CheckViolation, "new row for relation %q violates check constraint %q", r.table.Name, r.table.Checks[i].Name).Of(r.table.Name, r.table.Checks[i].Name)
+				err := sqlstate.New(sqlstate.CheckViolation, "new row for relation %q violates check constraint %q", w.catalog.Local(r.table.Name), r.table.Checks[i].Name).Of(r.table.Name, r.table.Checks[i].Name)
 				err.Detail = "Failing row contains " + r.table.Show(rows[n]) + "."
 				return err
 			}

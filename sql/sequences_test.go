@@ -49,7 +49,7 @@ func TestSetvalReachesOthers(t *testing.T) {
 // nothing to the other's.
 func TestUndoneSequence(t *testing.T) {
 	k := newKit(t)
-	if err := k.both(k.session("bob"), "BEGIN", "CREATE TABLE x (id serial)", ">CREATE TABLE y (id serial, n int)", ">INSERT INTO y (n) VALUES (1), (2)",
+	if err := k.both(k.outsider().Session, "BEGIN", "CREATE TABLE x (id serial)", ">CREATE TABLE y (id serial, n int)", ">INSERT INTO y (n) VALUES (1), (2)",
 		"SELECT setval('x_id_seq', 1, false)", "ROLLBACK", ">INSERT INTO y (n) VALUES (3)"); err != nil {
 		t.Fatal(err)
 	}

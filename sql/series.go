@@ -37,7 +37,11 @@ func (s *Session) BeginSeries() (*Series, error) {
 	if s.txn != nil {
 		return nil, sqlstate.New(sqlstate.ActiveTransaction, "a series cannot begin inside a transaction block")
 	}
-	return &Series{session: s}, s.Begin()
+	if err := s.Begin(); err != nil {
+		return nil, err
+	}
+	s.txn.soft = true // its own commits are newer than its snapshot, and it has no other writer to wait for
+	return &Series{session: s}, nil
 }
 
 // Cut starts to commit the statements since the last cut, and begins the next transaction.

@@ -76,6 +76,7 @@ type transaction struct {
 	failed     bool // a statement has, and nothing goes any more but its end
 	readOnly   bool
 	implicit   bool // nobody has said BEGIN: it ends with the message
+	soft       bool // its serializable writes take soft locks, see Session.optimistic
 	savepoints []savepoint
 	catalog    *tables.Catalog // nil: as the ledger has it
 	base       *tables.Catalog // the committed one that catalog was derived from
@@ -184,9 +185,13 @@ func (s *Session) reader(watched bool) (*tables.Reader, error) {
 		}
 		watched = false
 	}
+	return s.newReader(w, watched), nil
+}
+
+func (s *Session) newReader(w tables.View, watched bool) *tables.Reader {
 	r := tables.NewReader(w, watched)
 	r.Outlet, r.Admit = outlet{s}, s.admitRows
-	return r, nil
+	return r
 }
 
 // catalogOf is the catalogue that a reader sees.
@@ -381,7 +386,7 @@ func (s *Session) begin() error {
 	r, err := s.reader(true)
 	if err == nil {
 		s.txn = &transaction{reader: r, began: s.db.opts.Now(), readOnly: s.readsOnly(), before: s.configured, level: s.level(), past: !r.Watched}
-		s.txn.pinned = !s.readsPresent()
+		s.txn.pinned, s.txn.soft = !s.readsPresent(), s.retries
 		s.snapshot = r.View
 	}
 	return err

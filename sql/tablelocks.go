@@ -68,6 +68,7 @@ func (s *Session) takeTableLocks(ctx context.Context, list []tableLock) (acquire
 			continue
 		}
 		asked := l.mode & locks.RowShare // by a locking clause
+		s.strict = s.strict || asked != 0 && s.explicit()
 		l.mode = asked | s.implicit(l.mode&^asked)
 		outcome, err := s.lockTable(ctx, l, false)
 		if err != nil {
@@ -192,8 +193,11 @@ func (s *Session) lockDefinition(ctx context.Context, r *tables.Reader, c *table
 		}
 	}
 	outcome, err := s.lockTable(ctx, tableLock{tables.CatalogKey, s.implicit(locks.Exclusive)}, false)
+	if err == nil && s.mayRestart && (acquired || outcome == locks.Acquired) && !r.WritesEarly() && s.db.ledger.View().Seq() != s.snapshot.Seq() {
+		return restart()
+	}
 	// An older snapshot differs by the transaction's own reservation, so there the commit's condition has to decide.
-	if err == nil && outcome == locks.Acquired && (s.waited || !s.optimistic()) && (floats(s.level()) || !r.WritesEarly()) {
+	if err == nil && outcome == locks.Acquired && (s.waited || s.level() != serializable) && (floats(s.level()) || !r.WritesEarly()) {
 		err = s.unchanged([]byte(tables.CatalogKey), s.db.view())
 	}
 	if err == nil && acquired && r.Exact {

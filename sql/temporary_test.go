@@ -43,7 +43,7 @@ func TestTemporaryTablesStayOutOfTheLedger(t *testing.T) {
 	}
 
 	k.must("BEGIN; INSERT INTO child VALUES (3); INSERT INTO kept VALUES (8)")
-	other.must("INSERT INTO kept VALUES (8)")
+	k.outsider().must("INSERT INTO kept VALUES (8)")
 	k.fails(sqlstate.SerializationFailure, "COMMIT")
 	k.wants("1\n2", "SELECT id FROM child ORDER BY id")
 

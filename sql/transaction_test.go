@@ -18,7 +18,7 @@ import (
 func TestWriteConflict(t *testing.T) {
 	k := newKit(t)
 	k.must(`CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a VALUES (1, 0), (2, 0)`)
-	other := k.session("bob")
+	other := k.outsider().Session
 	for _, text := range []string{"BEGIN", "UPDATE a SET n = n + 1 WHERE id = 1"} {
 		k.must(text)
 		if _, _, err := run(other, text); err != nil {
@@ -329,7 +329,7 @@ func TestRightsReachInside(t *testing.T) {
 // TestOvertaken holds what a transaction is told that others were in the way of.
 func TestOvertaken(t *testing.T) {
 	k := newKit(t)
-	other := k.session("bob")
+	other := k.outsider().Session
 	k.must("CREATE TABLE a (id int PRIMARY KEY, n int UNIQUE); INSERT INTO a VALUES (1, 1), (2, 2); CREATE TABLE b (x int); INSERT INTO b VALUES (1)")
 	for _, c := range []struct{ theirs, ours, want string }{
 		{"UPDATE a SET n = 5 WHERE id = 1", "UPDATE a SET n = n + 5 WHERE id = 1", `the row (id)=(1) of table "a".`},

@@ -226,7 +226,7 @@ func (w *writer) references() (err error) {
 			err := error(nil)
 			if !w.session.defers(f) {
 				err = w.refers(a, f)
-			} else if a.before == nil || a.asks(f) || a.half(f) != nil {
+			} else if a.before == nil || a.asks(f) || a.half(w.catalog, f) != nil {
 				err = w.postpone(a, f)
 			}
 			if err != nil {
@@ -245,7 +245,7 @@ func (a touched) asks(f tables.ForeignKey) bool {
 
 // refers makes sure that the row which a foreign key names is there, and stays there until the commit.
 func (w *writer) refers(a touched, f tables.ForeignKey) error {
-	if err := a.half(f); err != nil || !a.asks(f) {
+	if err := a.half(w.catalog, f); err != nil || !a.asks(f) {
 		return err
 	}
 	parent := w.catalog.Tables.Get(f.Table)
@@ -268,7 +268,7 @@ func (w *writer) refers(a touched, f tables.ForeignKey) error {
 			return err // a foreign key has changed the row since, and it is looked at as it is now
 		}
 	}
-	return cmp.Or(w.removedSince(w.session.snapshot, key), a.lost(f))
+	return cmp.Or(w.removedSince(w.session.snapshot, key), a.lost(w.catalog, f))
 }
 
 // parentKey is the unique key of the row that a row refers to.
@@ -281,27 +281,27 @@ func (a touched) parentKey(parent *tables.Table, f tables.ForeignKey) ([]byte, e
 }
 
 // half is the error for a row that refers to another one with some of its columns, where it must be all or none.
-func (a touched) half(f tables.ForeignKey) error {
+func (a touched) half(c *tables.Catalog, f tables.ForeignKey) error {
 	some := slices.ContainsFunc(f.Columns, func(n int) bool { return a.now[a.table.Place(n)] != nil })
 	if f.Match != "full" || !some || !a.table.AnyNull(f.Columns, a.now) {
 		return nil
 	}
-	e := sqlstate.New(sqlstate.ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", a.table.Name, f.Name).Of(a.table.Name, f.Name)
+	e := sqlstate.New(sqlstate.ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", c.Local(a.table.Name), f.Name).Of(a.table.Name, f.Name)
 	e.Detail = "MATCH FULL does not allow mixing of null and nonnull key values."
 	return e
 }
 
 // lost is the error for a row that refers to one that is not there.
-func (a touched) lost(f tables.ForeignKey) error {
-	e := sqlstate.New(sqlstate.ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", a.table.Name, f.Name).Of(a.table.Name, f.Name)
-	e.Detail = "Key " + a.table.KeyText(f.Columns, a.now) + " is not present in table \"" + f.Table + "\"."
+func (a touched) lost(c *tables.Catalog, f tables.ForeignKey) error {
+	e := sqlstate.New(sqlstate.ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", c.Local(a.table.Name), f.Name).Of(a.table.Name, f.Name)
+	e.Detail = "Key " + a.table.KeyText(f.Columns, a.now) + " is not present in table \"" + c.Local(f.Table) + "\"."
 	return e
 }
 
 // referred is the error for a row that is to go while others refer to it.
-func (g touched) referred(by *tables.Table, f tables.ForeignKey) error {
-	e := sqlstate.New(sqlstate.ForeignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", g.table.Name, f.Name, by.Name).Of(by.Name, f.Name)
-	e.Detail = "Key " + g.table.KeyText(f.Refs, g.before) + " is still referenced from table \"" + by.Name + "\"."
+func (g touched) referred(c *tables.Catalog, by *tables.Table, f tables.ForeignKey) error {
+	e := sqlstate.New(sqlstate.ForeignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", c.Local(g.table.Name), f.Name, c.Local(by.Name)).Of(by.Name, f.Name)
+	e.Detail = "Key " + g.table.KeyText(f.Refs, g.before) + " is still referenced from table \"" + c.Local(by.Name) + "\"."
 	return e
 }
 
@@ -363,7 +363,7 @@ func (w *writer) follow(gone []touched) error {
 					}
 					row, err := w.row(l.table, key)
 					if isLost(err) {
-						return w.ifLost(l.table, key, g.referred(l.table, l.key))
+						return w.ifLost(l.table, key, g.referred(w.catalog, l.table, l.key))
 					}
 					if err != nil || row == nil {
 						return errors.Join(err, onlyIf(row == nil, func() error { return fmt.Errorf("an index of table %q names a row that is not there", l.table.Name) }))
@@ -468,6 +468,13 @@ func (w *writer) referring(g touched, t *tables.Table, f tables.ForeignKey, fina
 	if final && w.reader.Exact {
 		w.reader.Read(from, tables.After(from))
 	}
+	if newer, err := w.newerRow(from); err != nil {
+		return nil, err
+	} else if newer && final && mode == locks.ForKeyShare {
+		return nil, g.referred(w.catalog, t, f)
+	} else if newer && final {
+		return nil, stale()
+	}
 	return w.readable(t, keys) // an erased row refers to nothing
 }
 
@@ -508,7 +515,7 @@ func (w *writer) settle(c *touched, g touched, f tables.ForeignKey) error {
 		return w.seesDefault(*c, g.table, f)
 	}
 	if action != "cascade" && action != "set null" {
-		return g.referred(c.table, f)
+		return g.referred(w.catalog, c.table, f)
 	}
 	for i, n := range f.Columns {
 		at := c.table.Place(n)

@@ -95,7 +95,7 @@ func TestSQLKilled(t *testing.T) {
 						return
 					case said.Code == sqlstate.UniqueViolation: // the last move before the kill was committed after all
 						done[who]++
-					case said.Code != sqlstate.SerializationFailure && said.Code != sqlstate.CheckViolation:
+					case said.Code != sqlstate.SerializationFailure && said.Code != sqlstate.Deadlock && said.Code != sqlstate.CheckViolation:
 						t.Errorf("round %d: %v", round, err)
 						return
 					}

@@ -351,7 +351,8 @@ func TestBadJSON(t *testing.T) {
 	}
 }
 
-// TestSlowClients has clients who say nothing, and others who ask for much and do not read it: nobody waits for them.
+// TestSlowClients has clients who say nothing, and others who ask for much and do not read it: nobody waits for them,
+// except for rows that they have locked.
 func TestSlowClients(t *testing.T) { workBesideSlowClients(t) }
 
 func BenchmarkSlowClients(b *testing.B) { speed.Run(b, workBesideSlowClients) }
@@ -371,7 +372,7 @@ func workBesideSlowClients(t testing.TB) {
 		slow = append(slow, c)
 		_, _ = c.Write(message('Q', []string{
 			"SELECT repeat('x', 100000), a.* FROM a, generate_series(1, 1000000)",
-			"BEGIN; DELETE FROM a; SELECT repeat('x', 1000000) FROM generate_series(1, 1000000)",
+			"BEGIN; DELETE FROM a WHERE id > 20; SELECT repeat('x', 1000000) FROM generate_series(1, 1000000)",
 			"COPY (SELECT repeat('x', 100000) FROM generate_series(1, 1000000)) TO STDOUT",
 			"COPY a FROM STDIN",
 			"SELECT pg_advisory_lock(1)",

@@ -128,7 +128,7 @@ func (a *answerer) answer(ctx context.Context, db *sql.DB, actor string, may fun
 		answers, err = a.all(ctx, steps, len(requests))
 		return err
 	}
-	if err = try(); a.again && sqlstate.Of(err) == sqlstate.SerializationFailure {
+	if err = try(); a.again && (sqlstate.Of(err) == sqlstate.SerializationFailure || sqlstate.Of(err) == sqlstate.Deadlock) {
 		err = s.Retry(try)
 	}
 	if err != nil {

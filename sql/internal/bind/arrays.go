@@ -35,8 +35,16 @@ func (b *Binder) appendElement(l, r *Node, at int) (*Node, error) {
 	return n, nil
 }
 
+// mixesArrays reports whether a new statement compares arrays of two types of numbers. PostgreSQL has no such operator.
+func (b *Binder) mixesArrays(l, r *Node) bool {
+	return l.Typ.Array && r.Typ.Array && l.Typ.Kind != r.Typ.Kind && l.Typ.Elem().IsNumber() && r.Typ.Elem().IsNumber() && !b.Env.Stored
+}
+
 // arrays checks an operator between two arrays.
 func (b *Binder) arrays(op string, l, r *Node, at int) (*Node, error) {
+	if op != "||" && b.mixesArrays(l, r) {
+		return nil, b.noOperator(op, l, r, at)
+	}
 	t, err := b.commonUnpadded("array", []*Node{l, r})
 	if err != nil {
 		return nil, err

@@ -57,6 +57,7 @@ type Binder struct {
 	volatiles int // calls of volatile functions so far
 	unstable  int // uses so far of queries that lock rows, or whose rows may differ each time that they are computed
 	lazy      int // uses so far of a [Common] that is lazy
+	casts     int // casts around the array that is checked
 	registers int // in use around the expression that is checked, see once
 }
 

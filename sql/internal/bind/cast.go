@@ -88,6 +88,10 @@ func (b *Binder) writtenCast(x *syntax.Cast, s *Scope) (*Node, error) {
 // castOperand checks what a cast converts. In ARRAY[$1]::date[], the cast gives the parameter its type.
 func (b *Binder) castOperand(x *syntax.Cast, s *Scope) (*Node, error) {
 	array, is := x.X.(*syntax.Array)
+	if is {
+		b.casts++
+		defer func() { b.casts-- }()
+	}
 	if !is || !x.Type.Array || !slices.ContainsFunc(array.List, isParam) {
 		return b.Expr(x.X, s)
 	}

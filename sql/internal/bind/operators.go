@@ -44,6 +44,9 @@ var engineOps = map[string]string{"=": "=", "<>": "<>", "<": "<", "<=": "<=", ">
 
 // compare checks a comparison. Values that the engine can order it compares itself: so it can use an index.
 func (b *Binder) compare(op string, l, r *Node, at int) (*Node, error) {
+	if b.mixesArrays(l, r) {
+		return nil, b.noOperator(op, l, r, at)
+	}
 	left, right := l, r
 	l, r, err := b.Match(op, l, r, at)
 	if err != nil {

@@ -11,6 +11,11 @@ import (
 
 // array is ARRAY[…]. Elements that are arrays give it another dimension.
 func (b *Binder) array(x *syntax.Array, s *Scope) (*Node, error) {
+	if len(x.List) == 0 && b.casts == 0 && !b.Env.Stored {
+		err := b.Wrong(x.At, "42P18", "cannot determine type of empty array")
+		err.Hint = "Explicitly cast to the desired type, for example ARRAY[]::integer[]."
+		return nil, err
+	}
 	list, err := b.Exprs(x.List, s)
 	if err != nil {
 		return nil, err

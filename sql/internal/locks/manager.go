@@ -149,8 +149,9 @@ func (m *Manager) request(o *Owner, r Request) (*waiter, Outcome, error) {
 		}
 		m.locks[r.Name] = l
 	}
-	// A holder passes the queue, because the requests in it may be waiting for that holder.
-	asked := waiter{Request: r, owner: o, passes: h != nil || r.Name.Kind == Row}
+	// A holder passes the queue, because the requests in it may be waiting for that holder. Soft locks on a busy row
+	// overlap, so they would keep a firm request waiting for ever if they passed it.
+	asked := waiter{Request: r, owner: o, passes: h != nil || r.Name.Kind == Row && !r.Mode.IsSoft()}
 	if !l.blocks(&asked, l.queue) {
 		m.grant(l, &asked)
 		return nil, Acquired, nil

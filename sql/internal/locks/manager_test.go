@@ -63,6 +63,20 @@ func TestReleaseToMark(t *testing.T) {
 	take(t, m, b, table("t", Exclusive), Busy)
 }
 
+func TestSoftRequestsQueueForARow(t *testing.T) {
+	m, a, b, c := New(1, 1), &Owner{}, &Owner{}, &Owner{}
+	soft := Request{Name: Name{Row, "r"}, Mode: Write.Soft()}
+	take(t, m, a, soft, Acquired)
+	take(t, m, c, soft, Acquired)
+	m.Release(c, 0)
+	firm := queue(t.Context(), m, b, Request{Name: soft.Name, Mode: Write})
+	take(t, m, c, soft, Busy)
+	m.Release(a, 0)
+	if err := <-firm; err != nil {
+		t.Error(err)
+	}
+}
+
 func TestQueueIsFairAndCancellable(t *testing.T) {
 	m, a, b, c := New(1, 1), &Owner{}, &Owner{}, &Owner{}
 	take(t, m, a, table("t", AccessShare), Acquired)

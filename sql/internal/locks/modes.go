@@ -74,7 +74,7 @@ func (m Mode) excludes(other Mode) bool {
 type Kind uint8
 
 // The kinds of locks. Requests for tables and advisory locks queue behind earlier requests that they conflict with.
-// A request for a row waits only for its holders, as in PostgreSQL.
+// A firm request for a row waits only for its holders, as in PostgreSQL.
 const (
 	Table Kind = iota
 	Row
