@@ -32,7 +32,7 @@ func newStore(t *testing.T, program string) user {
 func (u user) serve(flags ...string) user {
 	u.write("token", "0123456789abcdef0123456789")
 	var at struct{ URL string }
-	proctest.Start(u.T, u.command(append(flags, "serve", "--listen=127.0.0.1:0", "--token-file=token", "-o", "json")...)).Decode(u.T, &at)
+	proctest.Start(u.T, u.command(append([]string{"serve", "--listen=127.0.0.1:0", "--token-file=token", "-o", "json"}, flags...)...)).Decode(u.T, &at)
 	u.url = at.URL
 	return u.with("--server="+at.URL, "--token-file=token", "--log-key=@log.vkey")
 }

@@ -193,8 +193,8 @@ func randomHistory(t *testing.T, seed uint64, off bool, maxOps int) string {
 		case n == 0:
 			k.indexes.reset()
 			must(t, k.load(t.Context()))
-		case n == 1: // another writer gives all rows new keys
-			_, err := k.db.Commit(t.Context(), ingest.DropErased("t"))
+		case n == 1: // another writer, which passes for an ingest, gives all rows new keys
+			_, err := k.db.Commit(t.Context(), append(ingest.Transaction{{SQL: "UPDATE graven_ingest SET step = step"}}, ingest.DropErased("t")...))
 			must(t, err)
 		case n < 4 && encrypted:
 			who := fmt.Sprint(m.era, "-0")
