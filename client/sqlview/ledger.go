@@ -258,7 +258,7 @@ func (w view) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 
 func (w view) History(key []byte) iter.Seq2[graven.Entry, error] {
 	return func(yield func(graven.Entry, error) bool) {
-		o := client.VersionsOptions{At: record.Moment{At: w.pos}, Values: true, Space: w.space, System: w.space == record.SpaceSystem}
+		o := client.VersionsOptions{At: record.Moment{At: w.pos}, Prefetch: true, Space: w.space, System: w.space == record.SpaceSystem}
 		for v, err := range w.Client.Versions(w.Context, key, o) {
 			if errors.Is(err, client.ErrNotFound) {
 				err = fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
