@@ -2,10 +2,10 @@ package graven
 
 import (
 	"fmt"
-	"time"
 
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // Relations finds what a legal hold keeps in other records than those that its scope selects. It remembers what it has
@@ -33,11 +33,12 @@ func (r *Relations) Describing(seq uint64, op *record.Op, found func(seq uint64,
 }
 
 // OwnDates returns the dates that the writer of a file claims for it: that in its media type, and the modification times
-// in its metadata. If that metadata cannot be read, the error is [ErrUnavailable].
-func (r *Relations) OwnDates(seq uint64, op *record.Op) ([]time.Time, error) {
+// in its metadata. For a batch of events, they are the times that its events may have, and its arrival. If the metadata
+// or the batch cannot be read, the error is [ErrUnavailable].
+func (r *Relations) OwnDates(seq uint64, op *record.Op) ([]retention.Dates, error) {
 	dates, unknown, err := r.reader.OwnDates(retain.Use{Seq: seq, Op: op})
 	if err == nil && unknown {
-		return nil, fmt.Errorf(`%w: the own date of key %q is unknown, because the metadata of its folder cannot be read here; run "graven check", `+
+		return nil, fmt.Errorf(`%w: the own date of key %q is unknown, because its value or the metadata of its folder cannot be read here; run "graven check", `+
 			`or "graven recall" if it is evicted`, ErrUnavailable, op.Key)
 	}
 	return dates, public(err)

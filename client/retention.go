@@ -198,25 +198,10 @@ func (r *Retention) Reopen(ctx context.Context, s retention.Scope, by retention.
 // PlaceHold keeps the values of a scope until the matter is released. For a data subject, the server does the same in its
 // other vaults that have the subject, unless [retention.Change.OneVault] is set. Only this vault's record is proven.
 func (r *Retention) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
-	seq, _, err := r.PlaceHoldWithWarnings(ctx, matter, s, by)
-	return seq, err
-}
-
-// PlaceHoldWithWarnings is [Retention.PlaceHold], and also returns the server's unverified warnings about events that a hold on
-// dates may fail to keep.
-func (r *Retention) PlaceHoldWithWarnings(ctx context.Context, matter string, s retention.Scope, by retention.Change) (seq uint64, warnings []string, err error) {
-	send := func(ctx context.Context, q *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-		a, err := r.changes.PlaceHold(ctx, q)
-		if err == nil {
-			warnings = a.Msg.Warnings
-		}
-		return a, err
-	}
 	q := &ledgerpb.PlaceHoldRequest{Vault: r.c.vault, Matter: matter, Scope: retentionwire.Scope(s), Reason: by.Reason, Future: by.Future}
 	q.OneVault, q.DryRun = by.OneVault, retain.IsRehearsal(ctx)
 	fact := putsNote(scoped(retain.HoldPrefix+matter+"/", s), retain.Note{Reason: by.Reason})
-	seq, err = change(expectScoped(ctx, s, fact), r, send, q, fact)
-	return seq, warnings, err
+	return change(expectScoped(ctx, s, fact), r, r.changes.PlaceHold, q, fact)
 }
 
 // ReleaseHold ends a matter's hold on one scope, or on all its scopes if s is nil.

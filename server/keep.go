@@ -39,11 +39,11 @@ func (r redirected) GetVault() string { return r.vault }
 
 const forOneVault = `nothing was written; for this vault alone, set one_vault (in the console, "Only in this vault")`
 
-// keep lets apply make the change of a request in each vault that it concerns, and returns the vault that it names.
-func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(context.Context, retention.Manager, retention.Scope, retention.Change) (uint64, error)) (own *graven.Vault, _ *ledgerpb.RetentionReceipt, err error) {
+// keep lets apply make the change of a request in each vault that it concerns.
+func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(context.Context, retention.Manager, retention.Scope, retention.Change) (uint64, error)) (*ledgerpb.RetentionReceipt, error) {
 	own, by, err := l.author(ctx, m)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	scope := retentionwire.FromScope(m.GetScope())
 	change := func(ctx context.Context, vault string, future bool) (uint64, error) {
@@ -61,20 +61,20 @@ func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(c
 	}
 	receipt := &ledgerpb.RetentionReceipt{}
 	if receipt.OtherVaults, err = l.s.alsoConcerned(ctx, own, m, by); err != nil {
-		return nil, nil, &changeError{error: err}
+		return nil, &changeError{error: err}
 	}
 	pending, err := rehearseEach(retain.Rehearsing(ctx), m, receipt.OtherVaults, change)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	ctx = rehearsedIf(ctx, m.GetDryRun())
 	for _, vault := range pending { // the request's own vault is the last, so that a repetition completes what a failure leaves
 		if _, err := change(ctx, vault, true); err != nil {
-			return nil, nil, fmt.Errorf("vault %q: %w; other vaults may have the change already, so repeat the request", vault, err)
+			return nil, fmt.Errorf("vault %q: %w; other vaults may have the change already, so repeat the request", vault, err)
 		}
 	}
 	receipt.Seq, err = change(ctx, own.Name(), m.GetFuture() || len(receipt.OtherVaults) > 0)
-	return own, receipt, err
+	return receipt, err
 }
 
 // alsoConcerned returns the other vaults that have the data subject of a request. A vault that the caller does not administer

@@ -185,7 +185,7 @@ func rehearsedIf(ctx context.Context, dryRun bool) context.Context {
 }
 
 func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	_, receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
+	receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
 		if r.Msg.Until.CheckValid() != nil {
 			return 0, invalid("until: expected a time such as 2036-11-21T12:00:00Z")
 		}
@@ -219,15 +219,11 @@ func reopen(ctx context.Context, manager retention.Manager, s retention.Scope, b
 }
 
 func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	held, receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
+	receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
 		return manager.PlaceHold(ctx, r.Msg.Matter, s, by)
 	})
 	if err != nil {
 		return nil, err
-	}
-	if !r.Msg.DryRun {
-		receipt.Warnings = l.s.census.HoldWarnings(ctx, held, retentionwire.FromScope(r.Msg.Scope))
-		warnCaller(ctx, receipt.Warnings...)
 	}
 	return connect.NewResponse(receipt), nil
 }

@@ -168,28 +168,24 @@ func TestOnlyDoubtfulStreamsGetWarnings(t *testing.T) {
 	s := newEventStore(t)
 	s.said(nil, "events", "add", "tidy", s.write("input", `{"time":"2021-03-01T10:00:00Z","user":"ann"}`+"\n"+`{"time":"2021-04-01T10:00:00Z"}`+"\n"))
 	s.said(nil, "events", "add", "mixed", s.write("input", `{"user":"ann"}`+"\n"))
-	check := func(place []string, matter string) {
+	check := func(place []string) {
 		for _, command := range []string{
 			"events|search|STREAM|--until|2021-03-31|--where|user=ann",
 			"sql|SELECT event FROM graven.events WHERE stream = 'STREAM' AND time < '2021-04-01'",
-			"hold|place|" + matter + "|--reason|r|--prefix|events/STREAM/2021-03",
-			"hold|place|" + matter + "|--reason|r|--prefix|events/STREAM/|--since|2021-03-01",
 		} {
 			_, said := s.said(place, strings.Split(strings.ReplaceAll(command, "STREAM", "mixed"), "|")...)
 			wantParts(t, said, "without a time of their own")
 			_, said = s.said(place, strings.Split(strings.ReplaceAll(command, "STREAM", "tidy"), "|")...)
-			if regexp.MustCompile(`NOT (SEEN|COUNTED|held)|without a time|not examined`).MatchString(said) {
+			if regexp.MustCompile(`NOT (SEEN|COUNTED)|without a time|not examined`).MatchString(said) {
 				t.Errorf("%s says of a tidy stream: %s", command, said)
 			}
 		}
-		_, said := s.said(place, "hold", "place", matter, "--reason", "r", "--since", "2021-03-01", "--until", "2021-03-31", "--future")
-		wantParts(t, said, `stream "tidy" has batches with events of these dates that arrived at another time, and so are NOT held: 1;`)
-		_, said = s.said(place, "events", "search", "tidy", "--fields", "user,usr")
+		_, said := s.said(place, "events", "search", "tidy", "--fields", "user,usr")
 		wantParts(t, said, `no match has the field "usr"`)
 		listed, said := s.said(place, "events")
 		wantParts(t, listed, "tidy time=(automatic) subject=(none) class=(default)\n")
 		wantParts(t, said, "tidy: last arrival 2")
 	}
-	check(nil, "local")
-	check(s.serve(), "remote")
+	check(nil)
+	check(s.serve())
 }

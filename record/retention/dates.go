@@ -20,6 +20,34 @@ func (d Dates) Contains(t time.Time) bool {
 	return !t.Before(d.From) && (d.Before.IsZero() || t.Before(d.Before))
 }
 
+// Instant returns the range that has only one time.
+func Instant(t time.Time) Dates { return Dates{From: t, Before: t.Add(1)} }
+
+// Overlaps reports whether two ranges have a time in common.
+func (d Dates) Overlaps(o Dates) bool { return d.Contains(o.From) || o.Contains(d.From) }
+
+// Union returns the smallest range that has both.
+func (d Dates) Union(o Dates) Dates {
+	if o.From.Before(d.From) {
+		d.From = o.From
+	}
+	if !d.Before.IsZero() && (o.Before.IsZero() || o.Before.After(d.Before)) {
+		d.Before = o.Before
+	}
+	return d
+}
+
+// Widened returns the range with a margin at each bound that is not open.
+func (d Dates) Widened(margin time.Duration) Dates {
+	if !d.From.IsZero() {
+		d.From = d.From.Add(-margin)
+	}
+	if !d.Before.IsZero() {
+		d.Before = d.Before.Add(margin)
+	}
+	return d
+}
+
 // Check returns an error if the range is empty.
 func (d Dates) Check() error {
 	if !d.Contains(d.From) {

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"graven"
 	"graven/audit/pack/internal/layout"
 	"graven/internal/format/retain"
 	"graven/internal/format/spelling"
 	"graven/record"
+	"graven/record/events"
 	"graven/record/retention"
 )
 
@@ -24,6 +24,7 @@ type attacher struct {
 	found     map[layout.Digest]uint64 // with their records
 	selected  []layout.Digest          // the file metadata that is an entry anyway
 	respelled map[string]bool          // the keys that look like those of a hold
+	streams   map[string]bool          // of which a hold names some hours
 }
 
 // attach returns those ops, and adds their records to the package.
@@ -35,7 +36,7 @@ func (w *writer) attach() (named layout.Named, err error) {
 	if !w.attaches() {
 		return named, nil
 	}
-	a := &attacher{writer: w, found: map[layout.Digest]uint64{}, respelled: map[string]bool{}}
+	a := &attacher{writer: w, found: map[layout.Digest]uint64{}, respelled: map[string]bool{}, streams: map[string]bool{}}
 	if a.scopes, err = layout.NewPlan(2, w.report.Selection, w.basis); err != nil {
 		return nil, err
 	}
@@ -43,7 +44,7 @@ func (w *writer) attach() (named layout.Named, err error) {
 		return nil, err
 	}
 	a.records = w.wanted.clone()
-	if err := a.findRespelled(); err != nil {
+	if err := cmp.Or(a.findRespelled(), a.findStreams()); err != nil {
 		return nil, err
 	}
 	a.subjects = w.report.Selection.Hold != "" && slices.ContainsFunc(a.scopes.Filters, func(s retention.Scope) bool { return s.Kind == retention.OfPseudonym })
@@ -112,14 +113,14 @@ func (a *attacher) decide(r *layout.Record, op *record.Op, facts layout.Facts) (
 	return held, err
 }
 
-// decideFile attaches a version of a key that the selection leaves out only for the date of its record or for its spelling.
+// decideFile attaches a version of a key that the selection leaves out only for the date of its record, its spelling or its hour.
 func (a *attacher) decideFile(r *layout.Record, op *record.Op, s layout.Selected, facts layout.Facts) (fits bool, err error) {
-	isUntimely, isRespelled := s.Omitted == layout.OtherDate, a.respelled[string(op.Key)]
-	if !isUntimely && !isRespelled {
+	isUntimely, isRespelled, isStray := s.Omitted == layout.OtherDate, a.respelled[string(op.Key)], a.streams[events.StreamOf(op.Key)]
+	if !isUntimely && !isRespelled && !isStray {
 		return false, nil
 	}
-	var own []time.Time
-	if a.scopes.Dated() {
+	var own []retention.Dates
+	if a.scopes.Dated() || isStray {
 		if own, err = a.relations.OwnDates(r.Seq, op); err != nil {
 			return false, err
 		}
@@ -131,7 +132,7 @@ func (a *attacher) decideFile(r *layout.Record, op *record.Op, s layout.Selected
 		fits = a.scopes.HoldsRespelled(r, op, own)
 		a.hasRespelled = a.hasRespelled || fits
 	}
-	if fits {
+	if fits = fits || isStray && a.scopes.HoldsStrayEvents(r, op, own); fits {
 		a.add(r.Seq, op)
 	}
 	return fits, err
@@ -166,6 +167,24 @@ func (a *attacher) addRespelled(prefix string) error {
 			return err
 		}
 		a.respelled[string(e.Key)] = true
+	}
+	return nil
+}
+
+// findStreams finds the streams of which a hold names some hours, and adds their records to those that are decided.
+func (a *attacher) findStreams() error {
+	for _, name := range a.heldNames() {
+		stream, _, ok := events.HoursOf(name)
+		if !ok || a.streams[stream] {
+			continue
+		}
+		a.streams[stream] = true
+		for e, err := range a.then.List(graven.Query{Prefix: []byte(events.KeyPrefix(stream))}) {
+			if err = cmp.Or(err, a.ctx.Err()); err != nil {
+				return err
+			}
+			a.records.add(e.Seq)
+		}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
 	"graven/audit/pack/verify"
+	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 	"graven/record/events"
 	"graven/record/retention"
@@ -126,5 +127,33 @@ func TestAStreamThatBreaksTheRulesHasNoProof(t *testing.T) {
 		} else {
 			refused(t, words, err, words)
 		}
+	}
+}
+
+func TestAMatterHasTheEventsThatItsHoldKeeps(t *testing.T) {
+	day := retention.Dates{From: march.AddDate(0, 0, 1), Before: march.AddDate(0, 0, 2)}
+	for _, scope := range []retention.Scope{
+		{Kind: retention.OfPrefix, Value: "events/app/2027-03-02"},
+		retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}.During(day),
+	} {
+		f := newFixture(t)
+		f.Class("main", "1y", retention.Governance, false)
+		f.putBatch(0, "untimed", "", "no time\n")
+		f.putBatch(23, "before", "", eventAt(23, "ann"))
+		f.putBatch(23, "zoneless", "", "2027-03-01T23:00:00 x\n")
+		f.putBatch(24, "within", "", eventAt(24, "ann"))
+		f.putBatch(48, "after", "", eventAt(48, "ann"))
+		_, err := f.Vault.Retention().PlaceHold(t.Context(), "m", scope, retentiontest.By)
+		f.Must(err)
+		m, _ := f.export(pack.Selection{Hold: "m"}, 0)
+		_, err = f.verify(m, verify.Options{})
+		f.Must(err)
+		var suffixes []string
+		for _, entry := range m.trail() {
+			if _, suffix, isBatch := strings.Cut(entry["key"], "Z-"); isBatch {
+				suffixes = append(suffixes, suffix)
+			}
+		}
+		expect(t, scope.String(), strings.Join(suffixes, " "), "untimed zoneless within")
 	}
 }

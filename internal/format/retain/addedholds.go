@@ -20,7 +20,7 @@ func (c *holdCache) extended(log Log) (*holdSet, error) {
 	}
 	set := *c.earlier
 	set.byScope, set.subjects = maps.Clone(set.byScope), slices.Clone(set.subjects)
-	set.prefixes, set.named = slices.Clone(set.prefixes), slices.Clone(set.named)
+	set.prefixes, set.named, set.hours = slices.Clone(set.prefixes), slices.Clone(set.named), slices.Clone(set.hours)
 	for _, key := range c.changed {
 		f, err := log.Fact(key)
 		if err != nil || !f.Live {
@@ -52,6 +52,9 @@ func (set *holdSet) insert(f Fact) (bool, error) {
 	firstKey := func(s retention.Scope) string { return set.byScope[s][0].key }
 	for _, s := range one.named {
 		set.named = placeByKey(set.named, s, firstKey)
+	}
+	for _, s := range one.hours {
+		set.hours = placeByKey(set.hours, s, func(s hoursScope) string { return firstKey(s.Scope) })
 	}
 	for _, prefix := range one.prefixes {
 		set.prefixes = placeByKey(set.prefixes, prefix, func(p string) string { return firstKey(retention.Scope{Kind: retention.OfPrefix, Value: p}) })

@@ -19,6 +19,7 @@ type holdSet struct {
 	prefixes, subjects []string
 	// named are the held keys and prefixes that may have other spellings.
 	named []retention.Scope
+	hours []hoursScope
 	// perKey is set if some hold depends on the key or the date of a value, and dated if one depends on the date.
 	perKey, dated bool
 }
@@ -147,6 +148,9 @@ func (set *holdSet) add(f Fact) error {
 	}
 	if isNamed(s) && set.byScope[s] == nil {
 		set.named = append(set.named, s)
+	}
+	if stream, hours, ok := HeldHours(s); ok && set.byScope[s] == nil {
+		set.hours = append(set.hours, hoursScope{s, stream, hours})
 	}
 	set.dated = set.dated || !dates.IsZero()
 	set.perKey = set.perKey || byKey(s.Kind) || set.dated

@@ -2,30 +2,32 @@ package retain
 
 // An imported file may be years older than its record. A writer keeps it under a hold with dates if its record, the date in
 // its media type or a modification time in its metadata is within them. Later imports can change the metadata, so it never
-// starts a period.
+// starts a period. The own dates of a batch of events are in eventdates.go.
 
 import (
 	"slices"
-	"time"
 
 	"graven/record"
 	"graven/record/retention"
 )
 
-// ownDates are the modification times that an import has recorded for a version.
+// ownDates are the modification times that an import has recorded for a version, or the times that its events may have.
 type ownDates struct {
-	times []time.Time
+	times []retention.Dates
 	// unknown is set if metadata that may describe the version cannot be read here.
 	unknown bool
 }
 
-// ownDatesOf finds none for a verifier, and for a value that is not a file.
+// ownDatesOf finds none for a verifier, and for a value that is neither a file nor a batch.
 func (r *Reader) ownDatesOf(u *Use) (d ownDates, err error) {
 	if r.recorded || r.finder == nil || u.Op.Kind != record.OpPut || KindOf(u.Op) != KeyVersion || IsFileMeta(u.Op) {
 		return d, nil
 	}
+	if b, is := r.batchOf(u); is {
+		return r.eventDates(u, &b), nil
+	}
 	if date, claims := ClaimedDate(u.Op); claims {
-		d.times = append(d.times, date)
+		d.times = append(d.times, retention.Instant(date))
 	}
 	if w, ahead := r.log.(*watchedLog); ahead {
 		w.fileMeta, w.users = true, true
@@ -35,7 +37,7 @@ func (r *Reader) ownDatesOf(u *Use) (d ownDates, err error) {
 			return d, err
 		}
 		if d.unknown = d.unknown || m.unreadable; !m.modified.IsZero() {
-			d.times = append(d.times, m.modified)
+			d.times = append(d.times, retention.Instant(m.modified))
 		}
 	}
 	return d, nil
@@ -43,7 +45,7 @@ func (r *Reader) ownDatesOf(u *Use) (d ownDates, err error) {
 
 // OwnDates returns the dates that a writer has claimed for a version. unknown is set if metadata that may have more of them
 // cannot be read.
-func (r *Reader) OwnDates(u Use) (dates []time.Time, unknown bool, err error) {
+func (r *Reader) OwnDates(u Use) (dates []retention.Dates, unknown bool, err error) {
 	d, err := r.ownDatesOf(&u)
 	return d.times, d.unknown, err
 }
@@ -56,6 +58,10 @@ func (r *Reader) appendHolds(rules []retention.Rule, s retention.Scope, u *Use) 
 			rules = append(rules, h.Rule)
 			continue
 		}
+		if b, is := r.batchOf(u); is {
+			rules = r.appendIfTouched(rules, h, u, &b, h.dates)
+			continue
+		}
 		if own == nil {
 			dates, err := r.ownDatesOf(u)
 			if err != nil {
@@ -64,7 +70,7 @@ func (r *Reader) appendHolds(rules []retention.Rule, s retention.Scope, u *Use) 
 			own = &dates
 		}
 		switch {
-		case slices.ContainsFunc(own.times, h.dates.Contains):
+		case slices.ContainsFunc(own.times, h.dates.Overlaps):
 			h.Text += "; that includes files whose recorded modification time is within the dates"
 		case own.unknown:
 			h.Text += "; the file's recorded modification time may be within the dates, but its metadata is unreadable"

@@ -45,6 +45,9 @@ func withDependents(s Selection) Selection {
 
 func (r *Reader) reachOf(s retention.Scope) (Selection, error) {
 	key, spelled := s.VersionKey()
+	if stream, _, ok := HeldHours(s); ok {
+		s.Value = events.KeyPrefix(stream)
+	}
 	switch {
 	case s.Kind == retention.OfClass:
 		return r.OfClass(s.Value)

@@ -160,7 +160,7 @@ func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 		return nil, err
 	}
 	owners, err := r.ownerRules(u)
-	return append(append(rules, respelled...), owners...), err
+	return append(append(append(rules, respelled...), owners...), r.strayEventRules(&u)...), err
 }
 
 func (r *Reader) appendExtension(rules []retention.Rule, f Fact, s retention.Scope) ([]retention.Rule, error) {

@@ -50,7 +50,7 @@ func (s Classes) WouldHold(ctx context.Context, log, search Log, defaultClass st
 	if err != nil {
 		return false, err
 	}
-	for _, records := range [][2]uint64{{older + 1, log.Next() - 1}, {1, older}} { // an older record counts only by a file's own date
+	for _, records := range [][2]uint64{{older + 1, log.Next() - 1}, {1, older}} { // an older record counts only by its own dates
 		for u, err := range Selected(search, defaultClass, reach, records[0], records[1]) {
 			var p Protection
 			if err = cmp.Or(err, ctx.Err()); err == nil && (IsUsers(u.Op) || KindOf(u.Op) == Row) {

@@ -38,8 +38,11 @@ func (a *Admin) PlaceHold(ctx context.Context, matter string, s retention.Scope,
 	if f.Len() == 0 {
 		return 0, errreason.AlreadyHeld.Errorf("%w: the legal hold %q already covers %v, since record %d", base.ErrConflict, matter, s, earlier.Seq)
 	}
-	if err := a.checkKept(ctx, s, by); err != nil {
-		return 0, err
+	inner, _ := s.Dates()
+	if _, _, namesHours := retain.HeldHours(inner); !namesHours { // such a prefix also keeps batches of other hours
+		if err := a.checkKept(ctx, s, by); err != nil {
+			return 0, err
+		}
 	}
 	if err := a.checkDates(ctx, s, all, by); err != nil {
 		return 0, err

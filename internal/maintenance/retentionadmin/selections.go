@@ -73,7 +73,7 @@ func (a *Admin) namesNothing(ctx context.Context, s retention.Scope) (bool, erro
 // checkDates refuses a hold whose dates leave nothing of its selection, unless it is meant for later values.
 func (a *Admin) checkDates(ctx context.Context, s retention.Scope, stored []retention.Scope, by retention.Change) error {
 	inner, dates := s.Dates()
-	if dates.IsZero() || by.Future {
+	if _, _, namesHours := retain.HeldHours(inner); dates.IsZero() && !namesHours || by.Future {
 		return nil
 	}
 	w := a.vault.View()
@@ -90,7 +90,7 @@ func (a *Admin) checkDates(ctx context.Context, s retention.Scope, stored []rete
 	if holds, err := facts.WouldHold(ctx, w.Facts(), search, search.DefaultClass(), stored, numbers); holds || err != nil {
 		return err
 	}
-	return errreason.EmptyDates.Errorf("a value of %v: %w; dates select by the time of a write and by a file's own date, so widen them or leave them out, "+
+	return errreason.EmptyDates.Errorf("a value of %v: %w; dates select by the time of a write, by a file's own date and by the time of an event, so widen them or leave them out, "+
 		"or add --future (in the API, future) if this is only for later values", s, base.ErrNotFound)
 }
 

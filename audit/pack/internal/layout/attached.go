@@ -6,10 +6,10 @@ package layout
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/events"
 	"graven/record/retention"
 )
 
@@ -51,7 +51,7 @@ func (p *Plan) Within(r *Record, op *record.Op) bool {
 
 // HoldsFor reports whether the matter would hold an op that had a pseudonym.
 func (p *Plan) HoldsFor(r *Record, op *record.Op, pseudonym string) bool {
-	_, during := p.holdsOn(op, retain.DataKey{Pseudonym: pseudonym}, r.Parsed.Time)
+	_, during := p.holdsOn(op, retain.DataKey{Pseudonym: pseudonym}, r.instant())
 	return during
 }
 
@@ -60,34 +60,53 @@ func (p *Plan) Dated() bool { return p.dated }
 
 // FitsByOwnDate reports whether a version that is omitted for the date of its record is selected by one of its own dates.
 // Those count for the dates of a hold, and with [pack.Selection.OwnDates] for those of the selection.
-func (p *Plan) FitsByOwnDate(r *Record, op *record.Op, own []time.Time, facts Facts) (bool, error) {
+func (p *Plan) FitsByOwnDate(r *Record, op *record.Op, own []retention.Dates, facts Facts) (bool, error) {
 	filed, err := p.filing(r, op, KindKey, facts)
-	either := append(slices.Clip(own), r.Parsed.Time)
-	held := slices.ContainsFunc(either, func(t time.Time) bool {
+	either := append(slices.Clip(own), r.instant())
+	held := slices.ContainsFunc(either, func(t retention.Dates) bool {
 		_, during := p.holdsOn(op, filed, t)
 		return during
 	})
 	return held && p.selects(r, own), err
 }
 
-func (p *Plan) selects(r *Record, own []time.Time) bool {
+func (p *Plan) selects(r *Record, own []retention.Dates) bool {
 	dates := p.selection.Dates
-	return dates.Contains(r.Parsed.Time) || p.selection.OwnDates && slices.ContainsFunc(own, dates.Contains)
+	return dates.Contains(r.Parsed.Time) || p.selection.OwnDates && slices.ContainsFunc(own, dates.Overlaps)
 }
 
 // HoldsRespelled reports whether a scope of the matter names a version of a key only in another Unicode spelling.
-func (p *Plan) HoldsRespelled(r *Record, op *record.Op, own []time.Time) bool {
+func (p *Plan) HoldsRespelled(r *Record, op *record.Op, own []retention.Dates) bool {
 	if kind, _ := p.kindOf(op, false); kind != KindKey || !p.selects(r, own) {
 		return false
 	}
 	for scope, ranges := range p.holds {
-		fits := func(d retention.Dates) bool { return d.Contains(r.Parsed.Time) || slices.ContainsFunc(own, d.Contains) }
+		fits := func(d retention.Dates) bool { return d.Contains(r.Parsed.Time) || slices.ContainsFunc(own, d.Overlaps) }
 		if retain.SelectsRespelled(scope, string(op.Key)) && slices.ContainsFunc(ranges, fits) {
 			return true
 		}
 	}
 	return false
 }
+
+// HoldsStrayEvents reports whether a scope of the matter names hours that a batch touches, although it is filed under another.
+func (p *Plan) HoldsStrayEvents(r *Record, op *record.Op, own []retention.Dates) bool {
+	b, err := events.ParseBatch(op.Key, op.Type)
+	if kind, _ := p.kindOf(op, false); err != nil || kind != KindKey || !p.selects(r, own) {
+		return false
+	}
+	own = append(slices.Clip(own), r.instant())
+	for scope, ranges := range p.holds {
+		stream, hours, _ := retain.HeldHours(scope)
+		fits := func(d retention.Dates) bool { return retain.TouchesAll(own, retain.InZoneOf(hours, &b), d) }
+		if stream == b.Stream && slices.ContainsFunc(ranges, fits) {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *Record) instant() retention.Dates { return retention.Instant(r.Parsed.Time) }
 
 // goesByOwnDates reports whether the selection, or a hold of its matter, takes files by their own dates.
 func (p *Plan) goesByOwnDates() bool {

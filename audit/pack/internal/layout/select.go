@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"time"
 	"unicode/utf8"
 
 	"graven/internal/format/retain"
@@ -142,7 +141,7 @@ func (p *Plan) selectValue(r *Record, op *record.Op, s Selected, facts Facts) (S
 	if s.Class = filed.Class; err != nil || s.Kind == KindHold || s.Kind == KindTable || listed && !p.dated {
 		return s, err
 	}
-	held, during := p.holdsOn(op, filed, r.Parsed.Time)
+	held, during := p.holdsOn(op, filed, r.instant())
 	if !listed && (s.Kind == KindKey || s.Kind == KindRow) {
 		key := DigestOf(op.StoredKey())
 		switch ours, known := p.filtered[key]; {
@@ -165,11 +164,11 @@ func (p *Plan) selectValue(r *Record, op *record.Op, s Selected, facts Facts) (S
 }
 
 // holdsOn reports whether a scope names an op, and whether the dates of such a scope contain a time.
-func (p *Plan) holdsOn(op *record.Op, filed retain.DataKey, at time.Time) (held, during bool) {
+func (p *Plan) holdsOn(op *record.Op, filed retain.DataKey, at retention.Dates) (held, during bool) {
 	for _, scope := range p.classes.Scopes(&retain.Use{Op: op, Class: filed.Class, Pseudonym: filed.Pseudonym}, true) {
 		dates := p.holds[scope]
 		held = held || len(dates) > 0
-		during = during || slices.ContainsFunc(dates, func(d retention.Dates) bool { return d.Contains(at) })
+		during = during || slices.ContainsFunc(dates, at.Overlaps)
 	}
 	return held, during
 }
@@ -251,7 +250,7 @@ func (p *Plan) selectChange(r *Record, kind, name string) Selected {
 	key, spelled := retention.Scope{Kind: retention.OfVersion, Value: name}.VersionKey()
 	during := true
 	if version := (&record.Op{Kind: record.OpPut, Space: record.SpaceUser, Key: []byte(key)}); spelled && p.Tracks(version) {
-		_, during = p.holdsOn(version, retain.DataKey{}, r.Parsed.Time)
+		_, during = p.holdsOn(version, retain.DataKey{}, r.instant())
 	} else if !known && (!p.all || p.selection.Narrowed()) {
 		return Selected{}
 	}

@@ -94,15 +94,12 @@ func placeCommand(a *cli.App) *cobra.Command {
 func placeHold(ctx context.Context, at step, matter, reason string) error {
 	a, s := at.in, &at.scope
 	return changeScope(ctx, a, reason, s, keepsRespelled, func(ctx context.Context, v target.Ledger, by retention.Change) (uint64, error) {
-		seq, warnings, err := target.PlaceHold(ctx, v, matter, *s, at.author(by))
+		seq, err := v.Retention().PlaceHold(ctx, matter, *s, at.author(by))
 		if seq == 0 || err != nil {
 			return seq, err
 		}
 		a.Talk("The legal hold %q covers %s until it is released.", matter, a.Line(s.String()))
 		sayEarlierVersions(a, *s)
-		for _, text := range warnings {
-			a.Talk("warning: %s", cli.OneLine(text))
-		}
 		return seq, nil
 	})
 }
