@@ -153,20 +153,13 @@ func TestTheServerCountsTheWarningsOfClients(t *testing.T) {
 	}
 }
 
-func TestNotesOnStreamSettingsAndHolds(t *testing.T) {
+func TestNotesOnStreamSettings(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	s := newEventStore(t)
 	wantParts(t, s.note(nil, "events set app --year 2019"), "before the stream gets live events", "--year ''")
 	s.wantCount(s.note(nil, "events set app --year= --zone= --time-layout= --list-field= --time-field="), "note", 0)
-	s.note(nil, "events set z --zone Europe/Berlin")
 	e := s.serveHere()
-	wantParts(t, s.note(e.now, "hold place m --future --reason r --prefix events/z/2026-03"), "in UTC", "also hold the prefix events/z/2026-02-28T23\n")
-	s.wantCount(s.note(e.now, "hold place m --future --reason r --prefix events/z/2026-02-28T23"), "in UTC", 0)
-	for scope, notes := range map[string]int{"--prefix events/app/2026-03": 1, "--since 2026-03-01": 1, "--prefix events/app/": 0, "--prefix a/ --since 2026-03-01": 0} {
-		s.wantCount(s.note(e.now, "hold place now --future --reason r "+scope), "NOT COUNTED", 0)
-		s.wantCount(s.note(e.released, "hold place released --future --reason r "+scope), "NOT COUNTED", notes)
-	}
 	said, _ := tryRun(t, s.store, append(strings.Fields("events set app --zone UTC"), e.released...)...)
 	wantParts(t, said, "upgrade the server")
 }

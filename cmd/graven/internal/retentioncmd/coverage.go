@@ -175,8 +175,8 @@ func (c coverage) sayDeleted(a *cli.App) {
 
 // say tells the user what a scope selects.
 func (c coverage) say(a *cli.App, s retention.Scope) {
-	switch {
-	case !c.known:
+	switch _, _, namesHours := retain.HeldHours(s); {
+	case !c.known, c.empty && namesHours: // a hold may keep events that are filed elsewhere
 	case c.empty:
 		a.Talk("At present %s selects no current value.", cli.OneLine(s.String()))
 	default:
