@@ -96,9 +96,15 @@ func (s *Session) recordInPlace(ctx context.Context, r *tables.Reader) error {
 
 // recordWith adds the writes of a reader to tx, and commits it.
 func (s *Session) recordWith(ctx context.Context, r *tables.Reader, tx *graven.Tx) error {
-	err := r.AddTo(ctx, tx, outlet{s}.Stage)
 	if r.WritesEarly() {
-		s.largeTries++
+		if s.largeTries++; ctx.Err() != nil {
+			return canceled(ctx)
+		}
+		ctx = context.WithoutCancel(ctx) // stopping halfway would leave rows in the log that nothing names
+	}
+	err := r.AddTo(ctx, tx, outlet{s}.Stage)
+	if errors.Is(err, graven.ErrConflict) {
+		return s.overtaken(r, err)
 	}
 	if err != nil || tx.Len() == 0 {
 		return err

@@ -37,7 +37,7 @@ func (s *Session) Retry(try func() error) error {
 		if errors.Is(err, fence.ErrLost) && s.txn == nil {
 			s.unlock(0)
 		}
-		if !lost(err) || n == maxTries || s.largeTries >= plainTries { // each large try leaves its early writes in the ledger
+		if !lost(err) || n == maxTries || s.largeTries >= plainTries { // a large try is slow, and may leave rows in the ledger
 			return err
 		}
 	}
