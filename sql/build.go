@@ -109,6 +109,7 @@ func (s *Session) step(ctx context.Context, commit func(context.Context, *tables
 		if err != nil {
 			return err
 		}
+		s.applyDryRun(r)
 		d, end, err := s.definer(ctx, r)
 		if err == nil {
 			err = do(d)

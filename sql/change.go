@@ -232,6 +232,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 	if err != nil {
 		return "", err
 	}
+	s.applyDryRun(r)
 	written, changes := s.written, r.Changes
 	var out [][]any
 	if p.change == nil {
@@ -249,6 +250,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 		err = s.confirm(ctx, written, s.commit(ctx, r))
 	}
 	if x, is := p.parsed.Statement.(*syntax.CreateIndex); is && s.txn == nil && (errors.Is(err, tables.ErrMany) || lost(err)) {
+		r.Close()
 		s.statement, s.snapshot = nil, nil // it has many positions
 		if err := s.confirm(ctx, written, s.buildIndex(ctx, x)); err != nil {
 			return "", err

@@ -86,17 +86,23 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 	if s.txn != nil {
 		own.txn.catalog, c.savepoint = s.txn.catalog, len(s.txn.savepoints)
 	}
+	closeOwn := func() error {
+		if own.txn.reader == now { // the transaction may still return to a savepoint
+			own.txn = nil
+		}
+		return own.Close()
+	}
 	if c.query, err = own.PrepareContext(s.planning.context(), query, kinds); err != nil {
-		return errors.Join(err, own.Close())
+		return errors.Join(err, closeOwn())
 	}
 	if f := c.query.beside; f != "" {
-		return errors.Join(sqlstate.New(sqlstate.FeatureNotSupported, "%s in a cursor is not supported", f), c.query.Close(), own.Close())
+		return errors.Join(sqlstate.New(sqlstate.FeatureNotSupported, "%s in a cursor is not supported", f), c.query.Close(), closeOwn())
 	}
 	if len(args) < len(c.query.Params()) {
-		return errors.Join(sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $%d", len(args)+1), c.query.Close(), own.Close())
+		return errors.Join(sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $%d", len(args)+1), c.query.Close(), closeOwn())
 	}
 	if err := s.fix(c, query, kinds); err != nil {
-		return errors.Join(err, c.query.Close(), own.Close())
+		return errors.Join(err, c.query.Close(), closeOwn())
 	}
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:gosec // close calls it
 	c.cancel = cancel

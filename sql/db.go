@@ -15,6 +15,7 @@ import (
 	"graven/sql/internal/fastpath"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/pgfmt"
+	"graven/sql/internal/scratch"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -76,10 +77,11 @@ type DB struct {
 	memo      tables.Memo
 	census    eventlog.Census
 	locks     *locks.Manager
-	moves     atomic.Uint64      // commits that have changed a primary key, see Session.latest
-	limits    tables.Limits      // of one record, except in tests
-	joinBytes int64              // of memory for each hash table of a join
-	fast      *fastpath.Switches // nil, except in tests
+	moves     atomic.Uint64                // commits that have changed a primary key, see Session.latest
+	tempFile  func() (scratch.File, error) // the engine's, except in tests
+	limits    tables.Limits                // of one record, except in tests
+	joinBytes int64                        // of memory for each hash table of a join
+	fast      *fastpath.Switches           // nil, except in tests
 	claims    claims
 	mu        sync.Mutex
 	catalogs  map[uint64]*tables.Catalog // guarded by mu: by the record that changed them last
@@ -107,7 +109,7 @@ func Open(l Ledger, o Options) (*DB, error) {
 		claims: claims{life: claimLife}, backends: backends{byPID: map[int64]*backend{}}, functions: functions, setFunctions: setFunctions,
 		locks: locks.New(maxLocks, maxLocks/shareOfLocks), limits: tables.DefaultLimits(), joinBytes: 64 << 20,
 	}
-	db.locks.Now = o.Now
+	db.locks.Now, db.tempFile = o.Now, func() (scratch.File, error) { return e.TempFile() }
 	if v, is := l.(interface{ Memory() int64 }); is && v.Memory() > 0 {
 		db.fit(v.Memory())
 	}

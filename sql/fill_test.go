@@ -95,7 +95,7 @@ func afterKilledIndex(t *testing.T, killAt int64, plant func(*kit, []byte)) (che
 	definition, _ := space.Bytes(e)
 	k, l := plain.cramped(false)
 	l.killAt = killAt
-	_, _, err := run(k.Session, "BEGIN; COMMENT ON TABLE t IS 'x'; SAVEPOINT s; CREATE INDEX ON t (b) WHERE a < 60; ROLLBACK TO s; COMMIT")
+	_, _, err := run(k.Session, "BEGIN; COMMENT ON TABLE t IS 'x'; CREATE INDEX ON t (b) WHERE a < 60; SAVEPOINT s; CREATE INDEX ON t (b) WHERE a > 9; ROLLBACK TO s; COMMIT")
 	if err != nil && !errors.Is(err, graven.ErrClosed) {
 		t.Fatal(err)
 	}
@@ -106,13 +106,15 @@ func afterKilledIndex(t *testing.T, killAt int64, plant func(*kit, []byte)) (che
 }
 
 func TestAbandonedEntriesReachNoLaterIndex(t *testing.T) {
-	for killAt, finished := int64(1), false; !finished; killAt++ {
+	killAt := int64(0)
+	for finished := false; !finished; {
 		var check error
+		killAt++
 		if check, finished = afterKilledIndex(t, killAt, func(*kit, []byte) {}); check != nil || killAt == 100 {
 			t.Fatalf("after a kill at record %d: %v", killAt, check)
 		}
 	}
-	check, _ := afterKilledIndex(t, 4, func(k *kit, definition []byte) { // the planted bug: the reservation is lost
+	check, _ := afterKilledIndex(t, killAt-1, func(k *kit, definition []byte) { // the planted bug: the reservation is lost
 		tx := &graven.Tx{}
 		tx.In(record.SpaceSQL)
 		tx.Put(tables.DocKey(tables.TablePrefix, "t"), graven.Bytes(definition), graven.PutOptions{})

@@ -5,13 +5,24 @@ import (
 	"context"
 
 	"graven"
+	"graven/sql/internal/scratch"
 	"graven/sql/internal/tables"
 )
 
 // singleRecord is the setting of a client that proves its writes from the transaction's record, and so cannot use early writes.
 const singleRecord = "graven.single_record"
 
-// outlet lets a transaction of a session write to the ledger before it commits.
+// DryRunSetting, while it is on, makes transactions that run every check of their statements, at any size, and cannot commit.
+const DryRunSetting = "graven.dry_run"
+
+// applyDryRun makes the transaction of a reader that is about to write a dry run, if the setting says so.
+func (s *Session) applyDryRun(r *tables.Reader) {
+	if r != nil && s.settings[DryRunSetting] == "on" {
+		r.DryRun()
+	}
+}
+
+// outlet gives a transaction of a session what it needs to be larger than one record.
 type outlet struct{ session *Session }
 
 func (o outlet) Context() context.Context { return o.session.ctx }
@@ -31,6 +42,8 @@ func (o outlet) Commit(ctx context.Context, tx *graven.Tx) (uint64, error) {
 	o.session.warnings.add(receipt)
 	return receipt.Seq, nil
 }
+
+func (o outlet) TempFile() (scratch.File, error) { return o.session.db.tempFile() }
 
 // skipReserved keeps a transaction from using a number again that it has reserved before ROLLBACK TO.
 func (s *Session) skipReserved() error {

@@ -3,8 +3,6 @@ package sql
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -131,7 +129,8 @@ func inherited(t *testing.T, killAt int64, plant func(*kit)) (rows string, finis
 
 func TestKillDuringLargeTransaction(t *testing.T) {
 	tally.FromCI(t)
-	for killAt := int64(1); ; killAt++ {
+	killAt := int64(1)
+	for ; ; killAt++ {
 		rows, finished := inherited(t, killAt, func(*kit) {})
 		if rows != "0" || killAt == 100 {
 			t.Fatalf("after a kill at record %d, new tables have %s rows", killAt, rows)
@@ -140,7 +139,7 @@ func TestKillDuringLargeTransaction(t *testing.T) {
 			break
 		}
 	}
-	rows, _ := inherited(t, 4, func(k *kit) { // the planted bug: the reservation is lost
+	rows, _ := inherited(t, killAt-1, func(k *kit) { // the planted bug: the reservation is lost
 		tx := &graven.Tx{}
 		tx.In(record.SpaceSQL)
 		tx.Put([]byte(tables.CatalogKey), graven.Bytes([]byte(`{"v":1,"last":1}`)), graven.PutOptions{})
@@ -150,71 +149,5 @@ func TestKillDuringLargeTransaction(t *testing.T) {
 	})
 	if rows == "0" {
 		t.Error("the test does not notice a lost reservation")
-	}
-}
-
-// TestRandomLargeTransactions compares transactions that write early with the same ones in memory.
-func TestRandomLargeTransactions(t *testing.T) {
-	tally.FromCI(t)
-	for seed := range tally.Seeds(tally.RareCases(4, 4, 40, 1000)) {
-		random := rand.New(rand.NewPCG(uint64(seed), 41))
-		plain, base := newKit(t), newKit(t)
-		k, _ := base.cramped(seed%2 == 0)
-		k.db.limits.HoldBytes = []int{0, 16 << 10, 48 << 10, 1 << 20}[random.IntN(4)]
-		both := func(text string) error {
-			want, wantTag, wantErr := run(plain.Session, text)
-			got, tag, err := run(k.Session, text)
-			if outcome(got, tag, err) != outcome(want, wantTag, wantErr) {
-				t.Fatalf("seed %d: %s\ngives %s (%v), want %s", seed, text, outcome(got, tag, err), err, outcome(want, wantTag, wantErr))
-			}
-			return err
-		}
-		const look = "SELECT count(*), sum(a * b), (SELECT sum(a) FROM t WHERE b > 3), (SELECT count(*) FROM c) FROM t"
-		_ = both("CREATE TABLE t (a int PRIMARY KEY, b int); CREATE INDEX ON t (b); CREATE TABLE c (a int REFERENCES t ON DELETE CASCADE); INSERT INTO t VALUES (1, 1)")
-		_ = both("BEGIN; SAVEPOINT s0")
-		for range 40 {
-			from, n := random.IntN(100), random.IntN(60)
-			err := both(fmt.Sprintf([]string{
-				"INSERT INTO t SELECT n, %[3]d FROM generate_series(%[1]d, %[1]d + %[2]d) n ON CONFLICT (a) DO UPDATE SET b = t.b + 1",
-				"INSERT INTO t SELECT a + %[1]d, b FROM t ORDER BY a LIMIT %[2]d ON CONFLICT DO NOTHING",
-				"INSERT INTO c SELECT a FROM t WHERE a > %[1]d ORDER BY a LIMIT %[2]d",
-				"UPDATE t SET b = b + %[3]d WHERE a BETWEEN %[1]d AND %[1]d + %[2]d",
-				"DELETE FROM t WHERE a BETWEEN %[1]d AND %[1]d + %[2]d / 2",
-				"SAVEPOINT s%[3]d", "SAVEPOINT s%[3]d", "ROLLBACK TO s%[3]d", "ROLLBACK TO s%[3]d",
-				"SAVEPOINT r; TRUNCATE c; RELEASE r -- %[1]d",
-			}[random.IntN(10)], from, n, random.IntN(3)))
-			if err != nil {
-				_ = both("ROLLBACK TO s0")
-			}
-			_ = both(look)
-		}
-		_ = both("COMMIT; SELECT graven_check('t'), graven_check('c')")
-		_ = both("CREATE TABLE fresh (a int); TABLE fresh")
-		_ = both(look)
-	}
-}
-
-// TestAFailedLargeTransactionLeavesNoRows has its edge at Limits.HoldBytes.
-func TestAFailedLargeTransactionLeavesNoRows(t *testing.T) {
-	t.Parallel()
-	const fill = "INSERT INTO t SELECT generate_series(1, 200)"
-	for _, text := range []string{
-		"BEGIN; " + fill + "; ROLLBACK",
-		"BEGIN; CREATE TABLE u AS SELECT generate_series(1, 100) AS n; CREATE INDEX ON u (n); ROLLBACK",
-		"BEGIN; SAVEPOINT s; " + fill + "; ROLLBACK TO s; COMMIT",
-		"BEGIN; " + fill + "; INSERT INTO t VALUES (1); COMMIT",
-	} {
-		for hold, kept := range map[int]bool{48 << 10: false, 16 << 10: true} {
-			plain := newKit(t)
-			plain.must("CREATE TABLE t (n int PRIMARY KEY)")
-			k, l := plain.cramped(false)
-			k.db.limits.HoldBytes = hold
-			if _, _, err := run(k.Session, text); err != nil && sqlstate.Of(err) != sqlstate.UniqueViolation {
-				t.Fatal(err)
-			}
-			if largest := l.largest.Load(); largest == 0 || (largest > 2) != kept { // a reservation has only definitions
-				t.Errorf("%s\nwith space for %d bytes, the largest record has %d ops", text, hold, largest)
-			}
-		}
 	}
 }

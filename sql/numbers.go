@@ -150,13 +150,13 @@ func (s *Session) setNumber(ctx context.Context, q *tables.Sequence, to int64, c
 	return s.count(ctx, q, set)
 }
 
-// countsIn is the reader of a transaction that has written the sequence's document; nil: it has not.
+// countsIn is the reader of a transaction that has written the sequence's document, or is a dry run; otherwise nil.
 func (s *Session) countsIn(q *tables.Sequence) *tables.Reader {
 	r := s.statement
 	if s.txn != nil {
 		r = s.txn.reader
 	}
-	if r == nil || r.Written(q.Key()) == nil {
+	if s.applyDryRun(r); r == nil || r.Written(q.Key()) == nil && !r.IsDryRun() {
 		return nil
 	}
 	return r

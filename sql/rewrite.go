@@ -88,9 +88,12 @@ func (d *definer) streamRows(was, t *tables.Table, convert func(rows [][]any) ([
 	})
 }
 
-// tellRewrite says that the statement records a large table again. The rows that the transaction still holds in memory
-// do not count, because they are recorded only once.
+// tellRewrite says that the statement records a large table again. The transaction's own rows do not count,
+// because they are recorded only once.
 func (d *definer) tellRewrite(t *tables.Table) error {
+	if d.reader.Owns(t.RowPrefix(0)) {
+		return nil
+	}
 	large, rows := d.session.db.limits.Keys/10, 0
 	for _, err := range d.reader.View.List(graven.Query{Prefix: t.RowPrefix(0), Limit: large}) {
 		if err != nil {

@@ -20,7 +20,7 @@ import (
 // off, a size, or a number.
 var defaults = map[string]string{
 	"application_name": "", "bytea_output": "hex", "client_encoding": "UTF8", "client_min_messages": "notice", "datestyle": defaultDateStyle,
-	"default_transaction_isolation": "serializable", "default_transaction_read_only": "off", "extra_float_digits": "1", "graven.as_of": "", "graven.copy_in_parts": "off", listHistory: "on",
+	"default_transaction_isolation": "serializable", "default_transaction_read_only": "off", "extra_float_digits": "1", "graven.as_of": "", "graven.copy_in_parts": "off", DryRunSetting: "off", listHistory: "on",
 	"integer_datetimes": "on", "intervalstyle": "postgres", "is_superuser": "off", "lc_collate": "C", "lc_ctype": "C", "max_identifier_length": "63", "max_index_keys": "32",
 	"row_security": "on", "search_path": `"$user", public`, "server_encoding": "UTF8", "server_version": version, "server_version_num": "150000",
 	"standard_conforming_strings": "on", "statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0", "idle_session_timeout": "0",

@@ -120,25 +120,6 @@ func (r *Reader) PutRow(t *Table, key []byte, row []any) (err error) {
 	return r.put(key, &w)
 }
 
-// secretAgain returns how to encrypt an earlier value of a key that the transaction has written.
-func (r *Reader) secretAgain(key, text []byte) (*secret, error) {
-	t := r.Filled[numberOf(key)]
-	if t == nil || !t.Encrypted() || IndexOf(string(key)) != string(t.RowPrefix(0)) {
-		return nil, nil
-	}
-	members, err := t.decodeRow(text)
-	if err != nil {
-		return nil, err
-	}
-	s := &secret{class: t.Class}
-	if t.Subject != 0 {
-		if s.subject = members[t.Place(t.Subject)].Text; t.ByNumber(t.Subject).Typ.Kind == types.Numeric {
-			s.subject = subjects.WithoutScale(s.subject)
-		}
-	}
-	return s, nil
-}
-
 // Erasure returns what has erased a value, if that is why it could not be read.
 func Erasure(err error) *retention.ErasedError {
 	e, _ := errors.AsType[*retention.ErasedError](err)

@@ -185,7 +185,7 @@ func (r *Reader) Transfer(t *Table, number int64) error {
 }
 
 // requireExactly is require for a reader that has moved.
-func (n *notes) requireExactly(tx *graven.Tx, since uint64, writes map[string]*Write) {
+func (n *notes) requireExactly(tx conditions, since uint64, writes map[string]*Write) {
 	n.date(since)
 	tx.In(record.SpaceSQL)
 	for _, s := range n.dated {

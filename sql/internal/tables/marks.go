@@ -1,6 +1,11 @@
 package tables
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"graven/sql/internal/scratch"
+)
 
 // undone is what a key had before it was written.
 type undone struct {
@@ -10,8 +15,8 @@ type undone struct {
 
 // mark is a state of a transaction to which it can return.
 type mark struct {
-	undo, noted, dated int  // the lengths of these lists
-	ahead              View // the position of the early writes; nil: there were none
+	undo, noted, dated int // the lengths of these lists
+	runs               scratch.Snapshot
 	special            bool
 	reason             string
 }
@@ -22,23 +27,23 @@ func (r *Reader) Mark() int {
 		r.date(r.View.Seq())
 	}
 	r.logs = true
-	r.marks = append(r.marks, mark{len(r.undo), len(r.noted), len(r.dated), r.ahead(), r.special, r.Reason})
+	r.marks = append(r.marks, mark{len(r.undo), len(r.noted), len(r.dated), r.runs(), r.special, r.Reason})
 	return len(r.marks) - 1
 }
 
 // Release forgets a mark and all later ones.
 func (r *Reader) Release(depth int) {
+	spilled := depth < len(r.marks) && !slices.Equal(r.marks[depth].runs, r.runs())
 	if r.marks = r.marks[:depth]; depth == 0 {
 		r.undo, r.undoes, r.noted, r.logs = nil, 0, nil, false
+	} else if spilled {
+		r.compactUndo()
 	}
 }
 
 // Rewind undoes all writes since a mark, which stays. With Exact, it also undoes the conditions since then, because
-// the locks that protect them are released. After an error the transaction cannot commit.
+// the locks that protect them are released.
 func (r *Reader) Rewind(depth int) error {
-	if err := r.land(0); err != nil {
-		return err
-	}
 	m := &r.marks[depth]
 	r.marks, r.special, r.Reason = r.marks[:depth+1], m.special, m.reason
 	for i := len(r.undo) - 1; i >= m.undo; i-- {
@@ -48,7 +53,11 @@ func (r *Reader) Rewind(depth int) error {
 	clear(r.undo[m.undo:])
 	r.undo = r.undo[:m.undo]
 	r.unnote(m.noted, m.dated)
-	return r.takeBack(m)
+	if r.early != nil {
+		r.early.runs = m.runs
+		r.View = r.over(r.View)
+	}
+	return nil
 }
 
 // remember lets Rewind restore a key.
@@ -59,7 +68,7 @@ func (r *Reader) remember(key string, old *Write) {
 	}
 }
 
-// compactUndo shortens the undo list after early writes have left memory. For such a key, Rewind needs only the
+// compactUndo shortens the undo list after writes have left memory. For such a key, Rewind needs only the
 // write that was in memory at the newest mark, if there was one.
 func (r *Reader) compactUndo() {
 	if len(r.marks) == 0 {
@@ -82,13 +91,18 @@ func (r *Reader) compactUndo() {
 }
 
 // Frozen returns a reader that sees a position of the ledger and the transaction's writes so far, whatever is
-// written later. Its reads count as those of the transaction. Calling done saves the next writes some copying.
+// written later. Its reads count as those of the transaction. Call done or Close afterwards. done also saves the
+// next writes some copying.
 func (r *Reader) Frozen(at View) (frozen *Reader, done func()) {
 	frozen = &Reader{View: r.over(at), order: r.ordered(), Size: r.Size, Changes: r.Changes, Watched: r.Watched, notes: r.notes}
+	if r.runs() != nil {
+		frozen.scratch = r.early.store
+		frozen.scratch.Retain()
+	}
 	r.sharers++
 	copies := r.copies
 	return frozen, func() {
-		if copies == r.copies {
+		if frozen.Close(); copies == r.copies {
 			r.sharers--
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sort"
 
-	"graven"
 	"graven/record"
 )
 
@@ -96,7 +95,7 @@ func (r ReadSet) Meets(writes iter.Seq[string]) bool {
 }
 
 // require makes conditions of what was read at a position and not written.
-func (n *notes) require(tx *graven.Tx, since uint64, writes map[string]*Write) {
+func (n *notes) require(tx conditions, since uint64, writes map[string]*Write) {
 	tx.In(record.SpaceSQL)
 	ranges, keys := n.Condensed(writes)
 	for _, s := range ranges {
@@ -112,7 +111,7 @@ func (n *notes) require(tx *graven.Tx, since uint64, writes map[string]*Write) {
 	}
 }
 
-func (n *notes) requirePresent(tx *graven.Tx, writes map[string]*Write) {
+func (n *notes) requirePresent(tx conditions, writes map[string]*Write) {
 	for key := range n.present {
 		if _, read := n.Points[key]; !read && writes[key] == nil {
 			tx.Require([]byte(key), record.Cond{Kind: record.Present})

@@ -1,11 +1,15 @@
 package tables
 
 import (
+	"cmp"
+	"encoding/binary"
 	"iter"
 	"strings"
 
 	"graven"
+	"graven/internal/cache"
 	"graven/record"
+	"graven/sql/internal/scratch"
 	"graven/sql/types"
 )
 
@@ -32,17 +36,12 @@ func IndexOf(key string) string {
 	return key[:table+strings.IndexByte(key[table:], ' ')+1]
 }
 
-// written describes the early writes that are in the ledger. Its parts are replaced, never changed, so a copy stays valid.
-type written struct {
-	reserved reservations
-	ahead    View              // a position that has them all; nil: there are none
-	greatest map[string]string // the greatest key of each index, which saves ascending keys their lookups
-}
-
-// overlay reads a transaction's reserved tables and indexes after its early writes, and all other keys at the transaction's position.
+// overlay is a position of the ledger with the writes of a transaction's scratch file on top.
 type overlay struct {
 	View
-	written
+	spilled
+	owned    reservations // the scratch file has no other keys
+	reserved reservations // the ledger has no such keys
 }
 
 // over returns a position in the space of SQL as the transaction sees it.
@@ -50,42 +49,93 @@ func (r *Reader) over(v View) View {
 	if o, is := v.(*overlay); is {
 		v = o.View
 	}
-	if v = v.In(record.SpaceSQL); r.ahead() == nil {
+	if v = v.In(record.SpaceSQL); r.runs() == nil {
 		return v
 	}
-	return &overlay{v, r.early.written}
+	return &overlay{v, r.early.spilled, r.early.owned(), r.early.reserved}
 }
 
-func (r *Reader) ahead() View {
+func (r *Reader) runs() scratch.Snapshot {
 	if r.early == nil {
 		return nil
 	}
-	return r.early.ahead
+	return r.early.runs
 }
 
-func (o *overlay) of(key []byte) View {
-	if holds(o.reserved, key) {
-		return o.ahead
+// entry has neither a record nor a version number. In place of the hash it has the value's offset, and the number of
+// the file, which identify the value just as well for the cache of rows.
+func (o *overlay) entry(it scratch.Item) graven.Entry {
+	e := graven.Entry{Key: []byte(it.Key), Live: true, Size: uint64(it.Value.Size) - uint64(it.Note)}
+	binary.BigEndian.PutUint64(e.Value[:], cache.Spread(uint64(it.Value.At)))
+	binary.BigEndian.PutUint64(e.Value[8:], uint64(it.Value.At))
+	binary.BigEndian.PutUint64(e.Value[16:], o.store.ID())
+	return e
+}
+
+func (o *overlay) Bytes(e graven.Entry) ([]byte, error) {
+	if e.N != 0 {
+		return o.View.Bytes(e)
 	}
-	return o.View
+	b, err := o.store.Read(scratch.Extent{At: int64(binary.BigEndian.Uint64(e.Value[8:])), Size: int64(e.Size)})
+	return b, scratchError(err)
 }
 
 func (o *overlay) Get(key []byte) (graven.Entry, error) {
-	if !holds(o.reserved, key) {
+	if !holds(o.owned, key) {
 		return o.View.Get(key)
 	}
-	if k := string(key); k > o.greatest[IndexOf(k)] {
+	it, found, err := o.store.Get(o.runs, string(key))
+	switch {
+	case err != nil:
+		return graven.Entry{}, scratchError(err)
+	case found && !it.Deleted:
+		return o.entry(it), nil
+	case found || holds(o.reserved, key):
 		return graven.Entry{}, graven.ErrNotFound
 	}
-	return o.ahead.Get(key)
+	return o.View.Get(key)
 }
 
-// List relies on every range being within one index or within the catalogue.
+// List relies on every range being within one index or within the catalogue. It has no deleted keys of the scratch file.
 func (o *overlay) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	if len(q.Prefix) > 0 {
-		return o.of(q.Prefix).List(q)
+	if len(q.Prefix) > 0 && holds(o.owned, q.Prefix) {
+		q.Prefix, q.From, q.To = nil, q.Prefix, After(q.Prefix)
 	}
-	return o.of(q.From).List(q)
+	if !holds(o.owned, q.From) {
+		return o.View.List(q)
+	}
+	limit := q.Limit
+	q.Limit = 0
+	return func(yield func(graven.Entry, error) bool) {
+		n := 0
+		give := func(e graven.Entry, err error) bool { n++; return yield(e, err) && err == nil && n != limit }
+		scan := o.store.Scan(o.runs, string(q.From), string(q.To), q.Reverse)
+		own, more := scan.Next()
+		giveOwn := func() bool {
+			it := own
+			own, more = scan.Next()
+			return it.Deleted || give(o.entry(it), nil)
+		}
+		if !holds(o.reserved, q.From) {
+			for e, err := range o.View.List(q) {
+				for err == nil && more && scan.Before(own.Key, string(e.Key)) {
+					if !giveOwn() {
+						return
+					}
+				}
+				err = cmp.Or(err, scratchError(scan.Err()))
+				if replaced := err == nil && more && own.Key == string(e.Key); !replaced && !give(e, err) {
+					return
+				}
+			}
+		}
+		for more {
+			if !giveOwn() {
+				return
+			}
+		}
+		if err := scan.Err(); err != nil {
+			give(graven.Entry{}, scratchError(err))
+		}
+	}
 }
-
-func (o *overlay) Bytes(e graven.Entry) ([]byte, error) { return o.of(e.Key).Bytes(e) }

@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/sql/internal/scratch"
 	"graven/sql/sqlstate"
 )
 
@@ -25,7 +26,7 @@ type Reader struct {
 	undoes int               // size of undo, in bytes
 	marks  []mark
 
-	orderUsed bool // order was needed since the last early record
+	orderUsed bool // order was needed since the last spill
 
 	temporary int // how many of Writes belong to temporary objects
 	Changes   int // how often writes has changed
@@ -44,6 +45,8 @@ type Reader struct {
 	Large  int64  // the number of the last table that was too large to be renumbered
 	early  *early // nil: no number is reserved
 	retry  int    // the Size at which Put tries to relieve the transaction again
+
+	scratch *scratch.Store // what Close releases; may be nil
 
 	Reason string             // for the record that commits it
 	Filled map[int64]*Table   // by number: the permanent tables that it has defined or put rows into
@@ -123,6 +126,9 @@ func (r *Reader) set(key string, w *Write) {
 		r.temporary += len(r.Writes) - before
 	} else if e := r.early; e.owns(key) {
 		e.keys, e.size = e.keys+len(r.Writes)-before, e.size+sizeOf(key, w)-sizeOf(key, old)
+		if e.overwritten = e.overwritten || old != nil; w != nil {
+			e.pending, e.bytes = append(e.pending, keyed{key, w}), e.bytes+sizeOf(key, w)
+		}
 	}
 }
 
@@ -268,7 +274,7 @@ func (r *Reader) put(key []byte, w *Write) error {
 	}
 	name := string(key)
 	if r.Owns(key) {
-		return r.putEarly(name, w)
+		return r.putOwned(name, w)
 	}
 	old := r.Writes[name]
 	w.fresh = old != nil && old.fresh
@@ -289,24 +295,30 @@ func (r *Reader) put(key []byte, w *Write) error {
 	return nil
 }
 
-// AddTo adds to tx what the ledger is to commit: all writes, on condition that nothing changed which was read.
+// AddTo adds to tx what the ledger is to commit: all writes, on condition that nothing changed which was read. The writes
+// under reserved numbers are committed here, unless it is already certain that tx will fail.
 func (r *Reader) AddTo(ctx context.Context, tx *graven.Tx, stage Stager) error {
 	if err := r.finishEarly(); err != nil {
 		return err
 	}
-	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Writes)), func(key string) bool {
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(r.Writes)), func(key string) bool {
 		w := r.Writes[key]
-		return w.Deleted && w.fresh || IsTemporary(key) // it came and went, or it is not for the ledger
+		return w.Deleted && w.fresh || IsTemporary(key) || r.early.owns(key) // it came and went, or it is not for this record
 	})
 	if len(keys) == 0 {
 		return nil
 	}
-	tx.Grow(len(keys) + 8)
-	if r.Exact {
-		r.requireExactly(tx, r.View.Seq(), r.Writes)
-	} else {
-		r.require(tx, r.View.Seq(), r.Writes)
+	slices.Sort(keys)
+	if r.early != nil && !r.early.committed {
+		if err := r.checkConditions(keys); err != nil {
+			return err
+		}
+		if err := r.writeEarly(); err != nil {
+			return err
+		}
 	}
+	tx.Grow(len(keys) + 8)
+	r.addConditions(tx)
 	tx.In(record.SpaceSQL)
 	for _, key := range keys {
 		w := r.Writes[key]
@@ -325,6 +337,15 @@ func (r *Reader) AddTo(ctx context.Context, tx *graven.Tx, stage Stager) error {
 		tx.Put([]byte(key), c, graven.PutOptions{If: cond})
 	}
 	return nil
+}
+
+// addConditions names what the transaction has read and not written.
+func (r *Reader) addConditions(to conditions) {
+	if r.Exact {
+		r.requireExactly(to, r.View.Seq(), r.Writes)
+	} else {
+		r.require(to, r.View.Seq(), r.Writes)
+	}
 }
 
 func condition(seq uint64) *record.Cond {

@@ -95,7 +95,7 @@ type Layered interface {
 	Layers() (ledger View, temporary []string)
 }
 
-// Layers is [Layered.Layers] for any view. It also leaves out early writes, which hold no definitions.
+// Layers is [Layered.Layers] for any view. It also leaves out the scratch file, which holds no definitions.
 func Layers(w View) (ledger View, temporary []string) {
 	if o, is := w.(*overlay); is {
 		w = o.View

@@ -208,7 +208,7 @@ func (res *reserving) commit() error {
 		return LedgerError(err)
 	}
 	if r.early == nil {
-		r.early = &early{successors: map[version]uint64{}, changed: map[string]uint64{}}
+		r.early = &early{successors: map[version]uint64{}}
 	}
 	for key := range res.documents {
 		r.early.successors[version{key, r.required(key)}] = seq
@@ -216,6 +216,7 @@ func (res *reserving) commit() error {
 	r.early.reserved = slices.Concat(r.early.reserved, res.numbers)
 	r.forgetOwned()
 	r.requeue()
+	r.View = r.over(r.View)
 	return nil
 }
 
@@ -232,27 +233,6 @@ func (r *Reader) definedTables() (map[string]*Table, error) {
 		}
 	}
 	return defined, nil
-}
-
-// stillNamed returns a test of whether the transaction's definitions may name the reserved keys with an index's prefix.
-func (r *Reader) stillNamed() (func(prefix string) bool, error) {
-	own, err := r.counters()
-	if err != nil {
-		return nil, err
-	}
-	defined, err := r.definedTables()
-	indexes := map[string]bool{}
-	for _, t := range defined {
-		for _, x := range t.Indexes {
-			indexes[string(t.RowPrefix(x.Number))] = true
-		}
-	}
-	return func(prefix string) bool {
-		if table := numberOf(prefix); holds(r.early.reserved, tablePrefix(table)) {
-			return table <= own.Last
-		}
-		return indexes[prefix]
-	}, err
 }
 
 // keepReservations makes the last record follow the reservations. It requires their versions of the definitions, and
