@@ -144,3 +144,51 @@ func TestLoadGeneratedTables(t *testing.T) {
 		}
 	}
 }
+
+// lateFaults are values that only the table refuses, each in the column with its index.
+var lateFaults = []struct {
+	column      int
+	value, code string
+}{{0, "1", "23505"}, {0, "0", "23505"}, {1, "c1", "23505"}, {1, "too long a code", "22001"}, {2, "", "23502"}, {2, "-1", "23514"}, {3, "2", "23503"}, {4, "-1", "23503"}}
+
+// TestLoadGeneratedLateFaults plants a fault beyond the first batch. The log must not grow, and the corrected file must load.
+func TestLoadGeneratedLateFaults(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	for _, through := range []string{"store", "server"} {
+		t.Run(through, func(t *testing.T) {
+			t.Parallel()
+			s, r := newScratchStore(t), rand.New(rand.NewPCG(tally.Seed(1), 113))
+			if through == "server" { // the commands write through its socket
+				startServer(t, s.dir, "serve", "--listen", "127.0.0.1:0")
+			}
+			s.ok("", "sql", "CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1)")
+			for n, fault := range append(lateFaults[:1:1], lateFaults...) {
+				table, size, flags := fmt.Sprint("t", n), 10+r.IntN(20), []string{"--batch", "4"}
+				if n == 0 {
+					size, flags = 5010, []string{"--create", "--key", "id"}
+				} else {
+					s.ok("", "sql", fmt.Sprintf(`CREATE TABLE %s (id int PRIMARY KEY, code varchar(6) UNIQUE, amount int NOT NULL CHECK (amount > 0), parent int REFERENCES parent,
+						earlier int REFERENCES %[1]s DEFERRABLE INITIALLY DEFERRED, n serial) WITH (append_only = %v); INSERT INTO %[1]s VALUES (0, '', 1, 1, 0, 0)`, table, r.IntN(2) == 0))
+				}
+				file := func(faulty int) string {
+					text := []string{"id,code,amount,parent,earlier"}
+					for id := 1; id <= size; id++ {
+						cells := []string{fmt.Sprint(id), fmt.Sprint("c", id), "7", "1", fmt.Sprint(id / 2)}
+						if id == faulty {
+							cells[fault.column] = fault.value
+						}
+						text = append(text, strings.Join(cells, ","))
+					}
+					return strings.Join(text, "\n")
+				}
+				words, faulty, before := append([]string{"load", table, "-"}, flags...), size-r.IntN(5), s.ok("", "log", "-n", "1")
+				s.wantRun(file(faulty), words, cli.ExitOther, fault.code, fmt.Sprint("line ", faulty+1))
+				if s.ok("", "log", "-n", "1") != before {
+					t.Errorf("the load with %+v has written a record", fault)
+				}
+				s.wantRun(file(0), words, cli.ExitOK, fmt.Sprintf("loaded %d rows", size))
+			}
+		})
+	}
+}

@@ -32,8 +32,9 @@ func loadCommand(a *cli.App) *cobra.Command {
 			"read as UTF-8, unless its byte order mark or --encoding says otherwise. The delimiter, the header and\n" +
 			"the spelling of numbers and dates are detected. If the file has two readings, as 03/04/2021 has,\n" +
 			"nothing is written, and the error names the flag to set.\n\n" +
-			"Rows are committed in batches. After an error or an interruption, the same command resumes. Rows\n" +
-			"that are already loaded are not loaded again. \"graven manual load\" has the details.",
+			"All rows are checked against the table's constraints, and then committed in batches. After an\n" +
+			"interruption, the same command resumes. Rows that are already loaded are not loaded again.\n" +
+			"\"graven manual load\" has the details.",
 		Example: "  graven load orders orders.csv --create --key id\n" +
 			"  graven load orders export.csv --date-order dmy --decimal comma\n" +
 			"  gunzip -c events.jsonl.gz | graven load events -",
@@ -104,6 +105,10 @@ func loadFile(ctx context.Context, a *cli.App, name string, o tableload.Options,
 		}
 		if load.Create != "" {
 			a.Talk("%s", cli.OneLine(load.Create))
+		}
+		if err := load.Check(ctx); err != nil {
+			a.Talk("Nothing was written.")
+			return loadError(name, interruption(ctx, err))
 		}
 		added := load.Rows - load.Loaded
 		if !dryRun {

@@ -4,6 +4,8 @@
 // table's, or designs a new table, and finds how each column spells its numbers and dates. A value
 // with two readings is an error that names the flag of graven load that settles it.
 //
+// [Load.Check] inserts all rows in a transaction that cannot commit, so the table's own constraints judge them.
+//
 // [Load.Run] then commits the rows in batches. Each transaction also updates a row of the table
 // graven_loads with the number of rows loaded so far and a SHA-256 hash of their values. So the
 // position and the rows never disagree, whenever the process ends. A later load into the same table
@@ -11,10 +13,12 @@
 // after the last loaded row, or saved again in another form.
 //
 //	load, err := tableload.Prepare(ctx, session, data, tableload.Options{Table: "orders", Source: "/data/orders.csv"})
+//	err = load.Check(ctx)
 //	result, err := load.Run(ctx)
 package tableload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,16 +68,17 @@ type Load struct {
 	Rows   int64  // in the file
 	Loaded int64  // of those: what earlier loads have committed
 
-	session  *sql.Session
-	opts     Options
-	table    syntax.Name
-	file     *tabular.File
-	size     int64
-	checksum uint32
-	limit    int       // rows that one transaction can take
-	columns  []*column // that are loaded
-	position position
-	zone     *time.Location // of TimeZone; nil: it has none, or a fixed offset
+	session   *sql.Session
+	opts      Options
+	table     syntax.Name
+	file      *tabular.File
+	size      int64
+	checksum  uint32
+	limit     int       // rows that one transaction can take
+	columns   []*column // that are loaded
+	position  position
+	unchecked bool           // the server has no dry runs
+	zone      *time.Location // of TimeZone; nil: it has none, or a fixed offset
 }
 
 // Prepare examines a file and the table. An error about the file or the options is a [*tabular.Error].
@@ -169,30 +174,103 @@ func (l *Load) each(ctx context.Context, what string, do func(row tabular.Row) e
 // errChanged reports that two readings of the file differ.
 var errChanged = errors.New("the file changed while it was loaded; run the same command again when it is complete")
 
+// errOldServer refuses a load that could fail halfway.
+var errOldServer = errors.New("the server's release cannot check a load of several batches before it commits the first; upgrade the server, or load with COPY")
+
 // newTableBatch is [sql.CopyIn.BatchRows] for a table without indexes.
 const newTableBatch = 5000
 
 // batchBytes ends a batch of wide rows early.
 const batchBytes = 4 << 20
 
+// Check returns the error with which the table would refuse a row of [Load.Run], and writes nothing.
+func (l *Load) Check(ctx context.Context) error {
+	if l.done() {
+		return nil
+	}
+	if err := l.begin(ctx); err != nil {
+		return err
+	}
+	err := l.exec(ctx, "SET LOCAL "+sql.DryRunSetting+" = on")
+	if l.unchecked = sqlstate.Of(err) == sqlstate.UndefinedObject; l.unchecked {
+		return l.exec(ctx, "ROLLBACK")
+	}
+	if err == nil { // each batch of Run is a transaction, so no constraint is deferred beyond its batch
+		err = l.exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE")
+	}
+	if err == nil {
+		err = l.eachBatch(ctx, "checking", func(*rowHash, int, bool) error { return nil })
+	}
+	if err != nil {
+		return err
+	}
+	return l.exec(ctx, "ROLLBACK")
+}
+
 // Run loads the rows that are not loaded yet, and returns how many it has committed, also with an error.
 func (l *Load) Run(ctx context.Context) (committed int64, err error) {
-	if l.position.complete && l.Loaded == l.Rows {
+	if l.done() {
 		return 0, nil
 	}
-	w := &batchWriter{load: l, hash: newRowHash(l.columns)}
-	defer func() { committed = w.committed }()
-	if err := w.begin(ctx); err != nil {
+	if err := l.begin(ctx); err != nil {
 		return 0, err
 	}
-	size := 0
-	rows, err := l.each(ctx, "loading", func(row tabular.Row) error {
-		if len(w.batch) == w.limit || size >= batchBytes {
-			if err := w.commit(ctx, false); err != nil {
+	err = l.eachBatch(ctx, "loading", func(hash *rowHash, rows int, last bool) error {
+		if l.unchecked && !last {
+			return errOldServer
+		}
+		if committed == 0 {
+			if err := l.preparePositions(ctx); err != nil {
 				return err
 			}
-			size = 0
-			if err := l.exec(ctx, "BEGIN"); err != nil {
+		}
+		if err := l.savePosition(ctx, hash, last); err != nil {
+			return err
+		}
+		// A crash before this line leaves neither the rows nor the position, and one after it leaves both.
+		// An interruption must not end the wait for it, or the number of committed rows would be unknown.
+		if err := l.exec(context.WithoutCancel(ctx), "COMMIT"); err != nil {
+			return err
+		}
+		if committed += int64(rows); last {
+			return nil
+		}
+		return l.exec(ctx, "BEGIN")
+	})
+	return committed, err
+}
+
+func (l *Load) done() bool { return l.position.complete && l.Loaded == l.Rows }
+
+// begin opens the first transaction.
+func (l *Load) begin(ctx context.Context) error {
+	if err := l.exec(ctx, "SELECT set_config('timezone', $1, false)", l.session.Setting("timezone")); err != nil {
+		return err
+	}
+	return l.exec(ctx, "BEGIN")
+}
+
+// eachBatch creates the table if it is missing, and inserts the rows that are not loaded yet. After each batch it calls
+// inserted with the hash of the file's rows so far, and the size of the batch.
+func (l *Load) eachBatch(ctx context.Context, what string, inserted func(hash *rowHash, rows int, last bool) error) error {
+	if l.Create != "" {
+		if err := l.exec(ctx, l.Create); err != nil {
+			return err
+		}
+	}
+	var batch []sql.CopyRow
+	hash, size, limit := newRowHash(l.columns), 0, min(l.limit, cmp.Or(l.opts.BatchRows, l.limit))
+	flush := func(last bool) error {
+		if err := l.insert(ctx, batch); err != nil {
+			return err
+		}
+		rows := len(batch)
+		batch, size = batch[:0], 0
+		return inserted(hash, rows, last)
+	}
+	rows, err := l.each(ctx, what, func(row tabular.Row) error {
+		if len(batch) == limit || size >= batchBytes {
+			if err := flush(false); err != nil {
 				return err
 			}
 		}
@@ -200,86 +278,38 @@ func (l *Load) Run(ctx context.Context) (committed int64, err error) {
 		if err != nil {
 			return err
 		}
-		n := w.hash.add(converted)
-		if w.hash.rows == l.Loaded && !w.hash.matches(l.position.digest) {
+		n := hash.add(converted)
+		if hash.rows == l.Loaded && !hash.matches(l.position.digest) {
 			return errChanged
 		}
-		if w.hash.rows > l.Loaded {
-			w.batch, size = append(w.batch, converted), size+n
+		if hash.rows > l.Loaded {
+			batch, size = append(batch, converted), size+n
 		}
 		return nil
 	})
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if rows.Checksum() != l.checksum {
-		return 0, errChanged
+		return errChanged
 	}
-	return 0, w.commit(ctx, true)
+	return flush(true)
 }
 
-// batchWriter commits rows together with the position after them.
-type batchWriter struct {
-	load      *Load
-	copy      string // the statement
-	limit     int
-	batch     []sql.CopyRow
-	hash      *rowHash
-	committed int64
-}
-
-// begin opens the first transaction. It creates the table there, so that an early error leaves none.
-func (w *batchWriter) begin(ctx context.Context) (err error) {
-	l := w.load
-	if err := l.exec(ctx, "SELECT set_config('timezone', $1, false)", l.session.Setting("timezone")); err != nil {
-		return err
-	}
-	if err := l.exec(ctx, "BEGIN"); err != nil {
-		return err
-	}
-	if l.Create != "" {
-		if err := l.exec(ctx, l.Create); err != nil {
-			return err
-		}
-	}
-	if err := l.preparePositions(ctx); err != nil {
-		return err
-	}
+// insert runs one COPY.
+func (l *Load) insert(ctx context.Context, batch []sql.CopyRow) error {
 	var names []string
 	for _, c := range l.columns {
 		names = append(names, quote(c.name))
 	}
-	w.copy = "COPY " + l.Table() + " (" + strings.Join(names, ", ") + ") FROM STDIN"
-	if w.limit = l.limit; l.opts.BatchRows > 0 {
-		w.limit = min(w.limit, l.opts.BatchRows)
-	}
-	return nil
-}
-
-func (w *batchWriter) commit(ctx context.Context, complete bool) error {
-	l := w.load
-	if line, column, err := l.opts.Writer.Copy(ctx, w.copy, w.batch); err != nil {
-		bad, ok := errors.AsType[*sqlstate.Error](err)
-		if !ok || line == 0 {
-			return err
-		}
-		plain := *bad
-		if plain.Where = ""; column == "" {
-			column = bad.Column
-		}
-		return &RowError{tabular.Error{Line: line, Column: column, Err: &plain}}
-	}
-	if err := l.savePosition(ctx, w.hash, complete); err != nil {
+	line, column, err := l.opts.Writer.Copy(ctx, "COPY "+l.Table()+" ("+strings.Join(names, ", ")+") FROM STDIN", batch)
+	bad, ok := errors.AsType[*sqlstate.Error](err)
+	if !ok || line == 0 {
 		return err
 	}
-	// A crash before this line leaves neither the rows nor the position, and one after it leaves both.
-	// An interruption must not end the wait for it, or the number of committed rows would be unknown.
-	if err := l.exec(context.WithoutCancel(ctx), "COMMIT"); err != nil {
-		return err
-	}
-	w.committed += int64(len(w.batch))
-	w.batch = w.batch[:0]
-	return nil
+	plain := *bad
+	plain.Where = ""
+	return &RowError{tabular.Error{Line: line, Column: cmp.Or(column, bad.Column), Err: &plain}}
 }
 
 // RowError reports a row that the table has refused.
