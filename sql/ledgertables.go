@@ -111,10 +111,17 @@ type ledgerSource struct {
 	uses    *bind.KeyValueUses // only of graven.keys
 }
 
-// notSearchable is the error for a value that a search would skip in silence.
-func notSearchable(key []byte) error {
-	err := sqlstate.New(sqlstate.BadBytes, "the value of key %.200q is not UTF-8 text, so it cannot be searched or computed with", key)
-	err.Hint = "To leave such values out, add AND value IS NOT NULL. WHERE value IS NULL lists their keys."
+// textColumns are the first columns of graven.keys. They are NULL for bytes that are not text.
+var textColumns = []bind.Differences{bind.BytesKey, bind.BytesValue}
+
+// notSearchable is the error for a key or a value that a search would skip in silence.
+func notSearchable(column string, key []byte) error {
+	what := "the value of key"
+	if column == "key" {
+		what = "the key"
+	}
+	err := sqlstate.New(sqlstate.BadBytes, "%s %.200q is not UTF-8 text, so it cannot be searched or computed with", what, key)
+	err.Hint = "To leave such rows out, add AND " + column + " IS NOT NULL. The column " + column + "_bytes has their bytes."
 	return err
 }
 
@@ -247,10 +254,13 @@ func (c *ledgerCursor) Column(i int) (driver.Value, error) {
 		c.source.session.noteErased(keysTable, key, by)
 		return nil, err
 	}
-	if c.source.table == ledgerTables["keys"] && c.source.table.columns[i].Name == "value" && v == nil && err == nil {
-		if uses := c.source.uses; uses.Searched && !uses.NullTested {
+	if uses := c.source.uses; uses != nil && i < len(textColumns) && v == nil && err == nil {
+		if uses.Searched&^uses.NullTested&textColumns[i] != 0 {
 			id, _ := c.row[c.source.table.id]() // it is in memory
-			return nil, notSearchable(id.([]byte))
+			return nil, notSearchable(c.source.table.columns[i].Name, id.([]byte))
+		}
+		if textColumns[i] == bind.BytesKey {
+			return nil, nil
 		}
 		id, err := c.ID()
 		c.source.session.leftOutOf(keysTable).notText.add(id)
@@ -280,9 +290,10 @@ func (b *planner) shownTable(source *ledgerSource) (text string, columns []*bind
 	for i, c := range t.columns {
 		names, kinds = append(names, "c"+itoa(i+1)), append(kinds, c.Type)
 		columns = append(columns, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: names[i], NotNull: i == 0 && c.Type.Kind != types.Text})
-		if t == ledgerTables["keys"] && c.Name == "value" {
+		if t == ledgerTables["keys"] && i < len(textColumns) {
 			b.KeyValues = cmp.Or(b.KeyValues, &bind.KeyValueUses{})
-			columns[i].Differs, source.uses = bind.MayBeBytes, b.KeyValues
+			columns[i].Differs, source.uses = textColumns[i], b.KeyValues
+			columns[i].Indexed = i == 0 // a search for a prefix must not meet other keys
 		}
 	}
 	if t == eventTable {

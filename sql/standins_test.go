@@ -74,3 +74,22 @@ func TestASearchOfKeysRefusesValuesThatAreNotText(t *testing.T) {
 	k.wants("a/utf-8|invoice for Müller\nb/1252|\\N", "SELECT key, value FROM graven.keys")
 	k.wants("b/1252", "SELECT key FROM graven.keys WHERE value IS NULL")
 }
+
+func TestASearchOfKeysRefusesKeysThatAreNotText(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	tx := &graven.Tx{}
+	tx.Put([]byte("a/Müller.pdf"), graven.Bytes([]byte("one")), graven.PutOptions{})
+	tx.Put([]byte("b/M\xfcller.pdf"), graven.Bytes([]byte("two")), graven.PutOptions{})
+	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
+		t.Fatal(err)
+	}
+	for _, search := range []string{"key LIKE '%.pdf'", "key ~ 'ller'", "key >= 'a'", "value IS NOT NULL AND lower(key) LIKE '%pdf'"} {
+		k.fails(sqlstate.BadBytes, "SELECT value FROM graven.keys WHERE "+search)
+		k.wants("one", "SELECT value FROM graven.keys WHERE key IS NOT NULL AND "+search)
+	}
+	k.fails(sqlstate.BadBytes, "SELECT count(*) FROM graven.keys WHERE key LIKE 'b/%'")
+	k.wants("one", "SELECT value FROM graven.keys WHERE key LIKE 'a/%'")
+	k.wants("one", "SELECT value FROM graven.keys WHERE key IN ('a/Müller.pdf', 'c')")
+	k.wants(`\N|two`, "SELECT key, value FROM graven.keys WHERE value = 'two'")
+}

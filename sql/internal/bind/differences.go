@@ -21,16 +21,18 @@ const (
 	differsInCase
 	Retyped    // only text holds the values of all types that a column has had
 	Relabelled // likewise, but the present type is an enum, whose labels have one spelling
-	MayBeBytes // it is NULL where a key's value is no text; see [KeyValueUses]
+	BytesValue // it is NULL where a key's value is no text; see [KeyValueUses]
+	BytesKey   // likewise for the key itself
 
-	differsInValue = onlyText | Retyped | MayBeBytes
+	mayBeBytes     = BytesValue | BytesKey
+	differsInValue = onlyText | Retyped | mayBeBytes
 	differsInOrder = otherCollation | Relabelled
 )
 
-// KeyValueUses says what a statement does with the values of keys. Whether one is no text shows only when it is read.
+// KeyValueUses says what a statement does with keys and their values. Whether one is no text shows only when it is read.
 type KeyValueUses struct {
-	Searched   bool // its answer depends on their text
-	NullTested bool // it asks which are NULL
+	Searched   Differences // its answer depends on their text
+	NullTested Differences // it asks which are NULL
 }
 
 // DifferencesOf reads the comment of a column (docs/format.md, section 42).
@@ -60,10 +62,10 @@ func (d Differences) in(t types.Type) Differences {
 
 // dependsOn notes that the statement's answer depends on some differences.
 func (b *Binder) dependsOn(d Differences, at int) {
-	if d&MayBeBytes != 0 && b.KeyValues != nil {
-		b.KeyValues.Searched = true
+	if b.KeyValues != nil {
+		b.KeyValues.Searched |= d & mayBeBytes
 	}
-	if d &^= MayBeBytes; d == 0 || b.Incomparable == nil || *b.Incomparable != nil {
+	if d &^= mayBeBytes; d == 0 || b.Incomparable == nil || *b.Incomparable != nil {
 		return
 	}
 	if d&(Retyped|Relabelled) != 0 {
@@ -125,11 +127,11 @@ func (b *Binder) inherit(x syntax.Expr, n *Node) Differences {
 	case checked:
 		return n.differs
 	case *syntax.Cast:
-		b.dependsOn(d&MayBeBytes, n.At)
+		b.dependsOn(d&mayBeBytes, n.At)
 		return d &^ differsInValue
 	case *syntax.Is:
-		if d&MayBeBytes != 0 && b.KeyValues != nil {
-			b.KeyValues.NullTested = true
+		if b.KeyValues != nil {
+			b.KeyValues.NullTested |= d & mayBeBytes
 		}
 		return d
 	case *syntax.Exists, *syntax.Scalar, *syntax.ArrayQuery, *syntax.Array, *syntax.Row, *syntax.Case, *syntax.Subscript, *syntax.Field:
