@@ -79,7 +79,7 @@ func (w *writer) acquire(t *tables.Table, key []byte, mode locks.Mode) (acquired
 		tableMode = locks.RowExclusive
 	}
 	u, err := w.enter(t, tableMode)
-	if err != nil || u.alone {
+	if err != nil || u.alone || w.reader.IsDryRun() {
 		return false, err
 	}
 	s := w.session
