@@ -2,6 +2,7 @@ package sql
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"graven/sql/internal/tables"
@@ -105,7 +106,33 @@ func (d *definer) alterEnum(st *syntax.AlterEnum) error {
 	default:
 		e.Labels = slices.Insert(e.Labels, at, st.Label)
 	}
+	if txn := d.session.txn; txn != nil && st.From == nil && !txn.ingests { // an ingest commits a label with its first row
+		txn.newLabels = append(txn.newLabels, enumLabel{t.Def.OID, st.Label})
+	}
 	return d.saveEnum(e)
+}
+
+// enumLabel is a label of the enum with an OID.
+type enumLabel struct {
+	oid   uint32
+	label string
+}
+
+// refuseNewLabel refuses a value with a label that the transaction has added, as PostgreSQL does.
+func (s *Session) refuseNewLabel(t types.Type, v any) error {
+	if t.Kind != types.Enum || s.txn == nil || s.txn.newLabels == nil {
+		return nil
+	}
+	values, isArray := v.([]any)
+	if !isArray {
+		values = []any{v}
+	}
+	for _, v := range types.Elements(values) {
+		if label, is := v.(string); is && slices.Contains(s.txn.newLabels, enumLabel{t.Def.OID, label}) {
+			return hinted("55P04", fmt.Sprintf("unsafe use of new value %q of enum type %s", label, t.Elem()), "New enum values must be committed before they can be used.")
+		}
+	}
+	return nil
 }
 
 // unusedEnum refuses to rename a label of an enum that is in use: rows and expressions hold labels as text.

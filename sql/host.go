@@ -84,6 +84,8 @@ func (h host) JoinSpace() *hashjoin.Space     { return &h.session.joinSpace }
 func (h host) Switches() *fastpath.Switches   { return h.session.db.fast }
 func (h host) Tick() error                    { return h.session.tick() }
 
+func (h host) MayUse(t types.Type, v any) error { return h.session.refuseNewLabel(t, v) }
+
 func (h host) Arguments() (in []any) {
 	for i, v := range h.session.arguments.values {
 		in = append(in, bind.ToEngine(h.session.arguments.kinds[i], v))

@@ -44,6 +44,20 @@ func TestStoredDefinitionsKeepTheirArrays(t *testing.T) {
 	k.fails(sqlstate.CheckViolation, "INSERT INTO t (a) VALUES ('{2}')")
 }
 
+func TestNewLabelWaitsForItsCommit(t *testing.T) {
+	k := newKit(t)
+	k.must("CREATE TYPE mood AS ENUM ('sad'); CREATE TYPE other AS ENUM ('ok'); CREATE TABLE t (m mood, list mood[])")
+	const add = "BEGIN; ALTER TYPE mood ADD VALUE 'ok'; "
+	for _, use := range []string{
+		"SELECT 'ok'::mood", "SELECT * FROM t WHERE m = 'ok'", "INSERT INTO t VALUES ('ok')", "INSERT INTO t (list) VALUES ('{sad,ok}')",
+		"INSERT INTO t SELECT lower('OK')::mood", "ALTER TABLE t ALTER m SET DEFAULT 'ok'",
+	} {
+		k.fails("55P04", add+use)
+		k.must("ROLLBACK")
+	}
+	k.must(add + "INSERT INTO t VALUES ('sad'); SELECT 'ok'::other; COMMIT; INSERT INTO t VALUES ('ok')")
+}
+
 func TestViolationsNameTheRelationAlone(t *testing.T) {
 	k := newKit(t)
 	k.must(`CREATE SCHEMA shop; CREATE TABLE shop.p (id int PRIMARY KEY CHECK (id > 0), n int); CREATE TABLE shop.c (p int REFERENCES shop.p);

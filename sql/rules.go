@@ -198,6 +198,9 @@ func (r *rules) check(w *writer, rows [][]any) error {
 				err.Table, err.Column, err.Detail = r.table.Name, c.Name, "Failing row contains "+r.table.Show(row)+"."
 				return cmp.Or(r.domainError(w, row), error(err))
 			}
+			if err := w.session.refuseNewLabel(c.Typ, row[i]); err != nil {
+				return err
+			}
 			if !readable(c.Typ, row[i]) {
 				return sqlstate.New(sqlstate.DatetimeOverflow, "%s out of range in column %q", c.Typ.Plain(), c.Name)
 			}

@@ -81,6 +81,7 @@ type transaction struct {
 	catalog    *tables.Catalog // nil: as the ledger has it
 	base       *tables.Catalog // the committed one that catalog was derived from
 	indexed    []int64         // the numbers of the tables for which it has filled an index, see outgrown.go
+	newLabels  []enumLabel     // that it has added to enums
 	before     configured
 	level      string // of isolation
 	pinned     bool   // its snapshot and its level are fixed

@@ -47,6 +47,9 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 				v, err = builtin.Convert(v, to.Plain(), to, how)
 			}
 		}
+		if err == nil && to.Kind == types.Enum {
+			err = b.host.MayUse(to, v)
+		}
 		if err != nil {
 			return nil, b.At(err, n.At)
 		}

@@ -24,6 +24,8 @@ type Host interface {
 	UserType(c *tables.Catalog, t types.Type) (types.Type, *tables.Domain, error)
 	// StoredNames resolves names as text in the catalogue means them, until end is called.
 	StoredNames() (end func())
+	// MayUse refuses the value of a literal that the transaction cannot use yet.
+	MayUse(t types.Type, v any) error
 	// Made returns the session's account of memory.
 	Made() *Made
 	// Tick counts a row that is produced. An error ends the statement.
