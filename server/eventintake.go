@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
-	"io"
 	"mime"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -48,18 +48,28 @@ type eventInput struct {
 	separate bool
 }
 
+// mayBeText matches the media types of text, and those that say nothing about the content: none, those that tools send by default,
+// and those of compression.
+var mayBeText = regexp.MustCompile(`^$|^text/|\b(?:(?:nd)?json(?:l|lines)?|ldjson|xml|yaml|csv|text|plain|log|syslog|logfmt|logplex|cef|gelf)\b|` +
+	`/(?:octet-stream|x-www-form-urlencoded|(?:x-)?(?:gzip|zstd|bzip2))$`)
+
 // postEvents takes what an [eventfiling.Splitter] reads.
 func (s *Server) postEvents(w http.ResponseWriter, r *http.Request) {
 	onlyLines, decode := false, eventlog.Decode
-	switch mediaTypeOf(r) {
+	switch mediaType := mediaTypeOf(r); mediaType {
 	case events.MediaType:
-		onlyLines, decode = true, func(r io.Reader) (io.Reader, error) { return r, nil }
+		onlyLines, decode = true, eventlog.RequireText
 	case "multipart/form-data":
 		failEvents(w, r, fmt.Errorf("%w: send the events as the body, not as a form; curl does so with --data-binary @FILE", errEventFormat))
 		return
 	case protobufType:
 		failEvents(w, r, invalid("this route takes JSON and text; for OTLP, add /v1/logs to the path"))
 		return
+	default:
+		if !mayBeText.MatchString(mediaType) {
+			failEvents(w, r, fmt.Errorf("%w: the Content-Type %.80q is not text; set the shipper's format to JSON, and send it as application/json", errEventFormat, mediaType))
+			return
+		}
 	}
 	receipt, err := s.takeEvents(r, func(memory *eventMemory) (eventInput, error) {
 		text, err := readEventBody(r, memory, decode)

@@ -10,6 +10,7 @@ from support import FORMAT
 from graven import MisfiledError, ProofError
 from graven.events import fields
 from graven.events.batches import Batch, Line
+from graven.events.binary import is_binary
 from graven.events.clocks import parse_calendar
 from graven.events.query import Elsewhere, Query, Tally
 from graven.events.times import time_of_version1
@@ -33,6 +34,10 @@ class VectorTest(unittest.TestCase):
         for v in vectors("fields"):
             found = fields.values(fields.parse_object(v["line"].encode()), v["field"].encode())
             self.assertEqual([fields.content(value).decode() for value in found], v["values"] or [], v)
+
+    def test_contents(self):
+        for v in vectors("contents"):
+            self.assertEqual(is_binary(base64.b64decode(v["value"])), v["binary"], v["name"])
 
     def test_times_of_version_1(self):
         for v in vectors("times"):

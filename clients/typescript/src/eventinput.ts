@@ -1,5 +1,6 @@
 // The events that a caller hands over, and the lines that they become.
 import { utf8 } from "./bytes.js";
+import { isBinary } from "./eventbinary.js";
 import { checkBytes, checkText } from "./input.js";
 import { EventLine, type TimeRules, quote, rawOf, readTime, show, spellTime } from "./verifier.js";
 
@@ -50,6 +51,7 @@ export function checkEvent(event: Pending): Pending {
   const most = MAX_EVENT - (event.isObject ? MAX_STAMP : 0);
   if (/^[ \t\r\n]*$/.test(event.line)) throw new TypeError("the line is empty or blank");
   if (event.line.includes("\n")) throw new TypeError("the line has a line feed; pass each line by itself and without its end, or put the text into an object");
+  if (!event.isObject && isBinary(event.line)) throw new TypeError("the line is binary data; pass text or an object");
   if (event.line.length > most) throw new RangeError(`the event has ${event.line.length} bytes, but the limit is ${most}`);
   return event;
 }

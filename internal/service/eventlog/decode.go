@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"graven"
+	"graven/internal/service/eventlog/eventfiling"
 )
 
 // ErrBinary means that an input has a format that is not text. It matches [graven.ErrInvalid].
@@ -20,11 +21,11 @@ var ErrBinary = fmt.Errorf("%w", graven.ErrInvalid)
 // headOf returns enough of an input to tell its kind. It does not wait for more than the first line of a pipe.
 func headOf(r *bufio.Reader) ([]byte, error) {
 	for n := 1; ; n++ {
-		head, err := r.Peek(max(n, min(r.Buffered(), 512)))
+		head, err := r.Peek(max(n, min(r.Buffered(), eventfiling.BinarySample)))
 		if errors.Is(err, io.EOF) {
 			return head, nil
 		}
-		if err != nil || len(head) >= 10 || len(head) > 1 && bytes.IndexByte(head, '\n') >= 0 {
+		if err != nil || len(head) >= 10 || len(head) > 1 && bytes.ContainsAny(head, "\r\n") {
 			return head, err
 		}
 	}
@@ -92,12 +93,30 @@ func Decode(from io.Reader) (io.Reader, error) {
 	if order, is := utf16Order(head); is {
 		return unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(r), nil
 	}
-	return r, nil
+	return r, checkText(head)
+}
+
+// RequireText is [Decode] for an input that must be plain lines.
+func RequireText(from io.Reader) (io.Reader, error) {
+	r := bufio.NewReader(from)
+	head, err := headOf(r)
+	if err != nil {
+		return nil, err
+	}
+	return r, checkText(head)
+}
+
+func checkText(head []byte) error {
+	if eventfiling.IsBinary(head) {
+		return fmt.Errorf("%w: the input is binary, as MessagePack and Protocol Buffers are; write the events as JSON or text, or store a file with graven put KEY FILE", ErrBinary)
+	}
+	return nil
 }
 
 func utf16Order(head []byte) (order unicode.Endianness, is bool) {
+	isLetter := func(c byte) bool { return c >= ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\x1b' }
 	text := func(a, b int) bool {
-		return len(head) >= 4 && head[a] == 0 && head[a+2] == 0 && head[b] != 0 && head[b+2] != 0
+		return len(head) >= 4 && head[a] == 0 && head[a+2] == 0 && isLetter(head[b]) && isLetter(head[b+2])
 	}
 	if bytes.HasPrefix(head, []byte("\xff\xfe")) || text(1, 0) {
 		return unicode.LittleEndian, true

@@ -74,14 +74,17 @@ func TestSavedFormsGiveTheCleanResult(t *testing.T) {
 func TestBadLinesAreKept(t *testing.T) {
 	long := strings.Repeat("x", events.MaxEvent)
 	for input, expected := range map[string]string{
-		"{\"a\":1}\n{\"a\":\n\xff\x00 binary\n  {\"a\": 2} \n": "",
-		"[2027-03-01] text\n[1,2]\n":                           "",
-		"PAR1 is a data centre\n":                              "",
-		"[{broken\n{\"a\":1}\n":                                "",
-		"{\nnot json\n}\n":                                     "",
-		`{"kind":"Pod","note":"EventList","items":[1]}` + "\n": "",
-		`[{"a":1},{bad},{"c":3}]`:                              "{\"a\":1}\n{bad},{\"c\":3}]\n",
-		long + "yz\nnext\n":                                    long + "\nyz\nnext\n",
+		"{\"a\":1}\n{\"a\":\n\xff\x00 binary\n  {\"a\": 2} \n":  "",
+		"[2027-03-01] text\n[1,2]\n":                            "",
+		"PAR1 is a data centre\n":                               "",
+		"[{broken\n{\"a\":1}\n":                                 "",
+		"{\nnot json\n}\n":                                      "",
+		`{"kind":"Pod","note":"EventList","items":[1]}` + "\n":  "",
+		`[{"a":1},{bad},{"c":3}]`:                               "{\"a\":1}\n{bad},{\"c\":3}]\n",
+		"one\rtwo\r\r\nthree\n{}\rfour\r{\"a\":NaN}\r{\"b\":1}": "one\ntwo\nthree\n{}\nfour\n{\"a\":NaN}\n{\"b\":1}\n",
+		"{\"a\":1,\r\"b\":2}\n":                                 "",
+		long[:9<<20] + "\r" + long[:9<<20]:                      long[:9<<20] + "\n" + long[:9<<20] + "\n",
+		long + "yz\nnext\n":                                     long + "\nyz\nnext\n",
 	} {
 		if expected == "" {
 			expected = input
@@ -97,6 +100,7 @@ func TestUnreadableInputsNameTheCause(t *testing.T) {
 	for input, cause := range map[string]string{
 		"\xff\xfe\x00\x00{\x00\x00\x00}\x00\x00\x00": "UTF-32", "PK\x03\x04\x14\x00\x00\x00\x08\x00": "zip", "\xfd7zXZ\x00\x00\x04\xe6\xd6": "xz",
 		packed[:len(packed)-12]: "gzip data is damaged or cut off", packed[:5]: "gzip", gzipped(packed): "compressed twice",
+		"\x81\xa4user\xa3ann": "is binary", gzipped("\x0a\x04u-17\x10\x0a"): "is binary",
 		"ElfFile\x00\x00\x00": "evtx", gzipped("PAR1\x15\x04"): "Parquet", "SQLite format 3\x00": "SQLite", "\xd4\xc3\xb2\xa1\x02\x00": "pcap",
 		"\n\r\r\n\x1c\x00\x00\x00\x4d\x3c\x2b\x1a": "pcapng", "\x07\x00\x00\x00\x39\x05\x00\x00pts/0" + strings.Repeat("\x00", 371): "utmpdump",
 	} {
@@ -107,7 +111,7 @@ func TestUnreadableInputsNameTheCause(t *testing.T) {
 }
 
 func TestALineOfAnOpenPipeComesAtOnce(t *testing.T) {
-	for _, first := range []string{"x\n", "{}\n", "{\n\"a\":1\n}\n", "[{\"user\":1},"} {
+	for _, first := range []string{"x\n", "x\r", "{}\r", "{}\n", "{\n\"a\":1\n}\n", "[{\"user\":1},"} {
 		_, err := func() (io.Reader, error) {
 			plain, err := Decode(io.MultiReader(strings.NewReader(first), iotest.ErrReader(errors.New("it waited for more"))))
 			if err != nil {

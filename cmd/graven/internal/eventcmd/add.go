@@ -18,6 +18,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/util/platform"
 )
 
 const (
@@ -88,7 +89,7 @@ func addCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// checkFiles refuses a missing file before anything is written, and reports whether an input cannot be read a second time.
+// checkFiles refuses a missing or binary file before anything is written, and reports whether an input cannot be read a second time.
 func checkFiles(a *cli.App, names []string) (pipes bool, err error) {
 	for i, name := range names {
 		var info os.FileInfo
@@ -106,9 +107,32 @@ func checkFiles(a *cli.App, names []string) (pipes bool, err error) {
 		if info != nil && info.IsDir() {
 			return false, cli.Usage("%s is a directory; give the files in it", name)
 		}
-		pipes = pipes || info == nil || !info.Mode().IsRegular()
+		regular := info != nil && info.Mode().IsRegular()
+		if regular && name != "-" {
+			if err := readFile(name, func(io.Reader) error { return nil }); err != nil {
+				return false, err
+			}
+		}
+		pipes = pipes || !regular
 	}
 	return pipes, nil
+}
+
+// readFile calls read with the decoded content of a regular file.
+func readFile(name string, read func(plain io.Reader) error) error {
+	f, err := platform.OpenShared(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	plain, err := eventlog.Decode(f)
+	if err == nil {
+		err = read(plain)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
 }
 
 // addFile commits the events of one input. Those before a read error or an interruption are committed too.

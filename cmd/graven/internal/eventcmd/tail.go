@@ -90,7 +90,7 @@ func (f *follower) read(ctx context.Context, l *logFile) error {
 		if len(text) > before {
 			changed = time.Now()
 		}
-		whole := bytes.LastIndexByte(text, '\n') + 1
+		whole := bytes.LastIndexAny(text, "\r\n") + 1
 		whole = len(text) - len(bytes.TrimLeft(text[whole:], "\x00")) // a hole is no part of the next line
 		if ended && last || len(text)-whole > events.MaxEvent {
 			whole = len(text)
@@ -135,7 +135,9 @@ func readLines(in *bufio.Reader, text []byte) (_ []byte, ended bool, err error) 
 			lines++
 		case errors.Is(err, io.EOF):
 			return text, true, nil
-		case !errors.Is(err, bufio.ErrBufferFull):
+		case errors.Is(err, bufio.ErrBufferFull):
+			lines += bytes.Count(piece, []byte("\r"))
+		default:
 			return text, false, err
 		}
 	}
@@ -199,13 +201,13 @@ func (f *follower) rotatedMeanwhile() bool {
 // checkPlain refuses a file that is not lines of bytes, by its start.
 func checkPlain(name string, head []byte) error {
 	head = bytes.TrimLeft(head, "\x00")
-	head = head[:min(len(head), 512)]
+	head = head[:min(len(head), eventfiling.BinarySample)]
 	plain, err := eventlog.Decode(bytes.NewReader(head))
 	if errors.Is(err, eventlog.ErrBinary) {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	if err == nil {
-		if decoded, _ := io.ReadAll(io.LimitReader(plain, 513)); bytes.Equal(decoded, head) { // an error makes them differ
+		if decoded, _ := io.ReadAll(io.LimitReader(plain, eventfiling.BinarySample+1)); bytes.Equal(decoded, head) { // an error makes them differ
 			return nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record"
 	"graven/record/events"
 )
@@ -66,6 +67,8 @@ func (e *Event) Check() error {
 		return fmt.Errorf("%w: the line has a line feed; pass each line by itself and without its end, or put the text into a value", events.ErrInvalid)
 	case len(e.Text) > most:
 		return fmt.Errorf("%w: the event has %d bytes, but the limit is %d", events.ErrInvalid, len(e.Text), most)
+	case e.Kind == Line && eventfiling.IsBinary(e.Text):
+		return fmt.Errorf("%w: the line is binary data; pass text, or a value that becomes JSON", events.ErrInvalid)
 	case e.Kind != Line && e.Text[0] != '{':
 		return fmt.Errorf("%w: expected a string, a []byte, or a value that becomes a JSON object", events.ErrInvalid)
 	}

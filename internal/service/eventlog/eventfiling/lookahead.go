@@ -18,8 +18,6 @@ type lookahead struct {
 	from   io.Reader // nil once it has ended, and for an input in memory
 	err    error     // why it ended, unless that was its end
 	buffer []byte
-
-	lineEnds string // empty until the first line has ended
 }
 
 // more reads once, and reports whether the input had not ended before.
@@ -83,15 +81,14 @@ func (in *lookahead) dropMark() {
 }
 
 // line returns the length of the next line with its end, or 0 if there is none. Of a line that is too long for an event it
-// returns a piece. Lines end with LF. In an input whose first objects are separated by CR alone, that ends lines too.
+// returns a piece. If no LF has come yet, it returns all lines that end with CR, unless that may be white space in an object.
 func (in *lookahead) line() (n int, isPiece bool) {
 	for searched := 0; ; {
 		window := in.unread[:min(len(in.unread), events.MaxBatch+1)]
-		if in.lineEnds == "" {
-			searched = max(searched-2, 0) // a read may have ended between two objects
-			in.chooseLineEnds(window[searched:])
+		if end := bytes.IndexByte(window[searched:], '\n'); end >= 0 {
+			return searched + end + 1, false
 		}
-		if end := bytes.IndexAny(window[searched:], in.lineEnds); end >= 0 {
+		if end := bytes.LastIndexByte(window[searched:], '\r'); end >= 0 && !isOpenObject(window[:searched+end]) {
 			return searched + end + 1, false
 		}
 		searched = len(window)
@@ -107,13 +104,9 @@ func (in *lookahead) line() (n int, isPiece bool) {
 	}
 }
 
-func (in *lookahead) chooseLineEnds(text []byte) {
-	first, _, ended := bytes.Cut(text, []byte("\n"))
-	if bytes.Contains(first, []byte("}\r{")) {
-		in.lineEnds = "\r\n"
-	} else if ended {
-		in.lineEnds = "\n"
-	}
+func isOpenObject(text []byte) bool {
+	first, at := skip(text, 0, whiteSpace)
+	return first == '{' && endOfValue(text, at) == unfinished
 }
 
 // What [lookahead.endOfValue] returns in place of an offset.

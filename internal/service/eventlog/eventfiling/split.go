@@ -75,9 +75,31 @@ func (s *splitting) all() error {
 	}
 }
 
-// addLine adds the events of one line, which may have its line ending. A blank line has none.
-func (s *splitting) addLine(line []byte) error {
-	line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
+// addLine adds the events of a text that has no LF but at its end. A CR ends a line too, unless it is within a valid object.
+func (s *splitting) addLine(text []byte) error {
+	text = bytes.TrimSuffix(bytes.TrimSuffix(text, []byte("\n")), []byte("\r"))
+	for mayBeObject := true; ; {
+		end := bytes.IndexByte(text, '\r')
+		if end < 0 {
+			return s.addSingleLine(text)
+		}
+		if first, at := skip(text, 0, " \t"); first == '{' && mayBeObject {
+			var object []byte
+			object, _, mayBeObject = cutObject(text[at:]) // after a failure, further attempts could take quadratic time
+			after := at + len(object)
+			if end = after + bytes.IndexByte(text[after:], '\r'); end < after {
+				return s.addSingleLine(text)
+			}
+		}
+		if err := s.addSingleLine(text[:end]); err != nil {
+			return err
+		}
+		text = text[end+1:]
+	}
+}
+
+// addSingleLine adds the events of a line without its end. A blank line has none.
+func (s *splitting) addSingleLine(line []byte) error {
 	line = bytes.TrimLeft(line, "\x00")                  // the hole in a file that was truncated under a writer without O_APPEND
 	line = bytes.TrimPrefix(line, []byte(byteOrderMark)) // of files that were joined
 	switch content := bytes.TrimLeft(line, whiteSpace); {

@@ -8,6 +8,7 @@ from datetime import date
 from typing import Literal, NamedTuple
 
 from .batches import MAX_BATCH, Batch, Line
+from .binary import is_binary
 from .clocks import to_datetime
 from .fields import has
 
@@ -28,6 +29,8 @@ class Event(NamedTuple):
             raise ValueError("the line is empty or blank")
         if b"\n" in self.text:
             raise ValueError("the line has a line feed; pass each line without its end, or put the text into a dict")
+        if self.kind == "line" and is_binary(self.text):
+            raise ValueError("the line is binary data; pass text or a dict")
         if len(self.text) > most:
             raise ValueError(f"the event has {len(self.text)} bytes, but the limit is {most}")
         return self
