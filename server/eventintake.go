@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,6 +185,14 @@ type intake struct {
 func (in *intake) store(ctx context.Context) error {
 	if small := in.asSharer(); small != nil {
 		return in.share(ctx, small)
+	}
+	if field := in.stream.SubjectField; field != "" { // the vault would refuse such an event only after earlier transactions
+		err := in.input.each(eventfiling.SplitterFor(in.stream), func(line []byte) error {
+			return cmp.Or(ctx.Err(), eventlog.CheckSubject(line, field))
+		})
+		if err != nil {
+			return err
+		}
 	}
 	in.filer = eventfiling.NewFiler(in.stream, in.s.now())
 	in.filer.Expected = in.input.size

@@ -12,6 +12,7 @@ import (
 	"graven/internal/service/eventlog/eventsearch"
 	"graven/internal/testkit/tally"
 	format "graven/record/events"
+	"graven/record/retention"
 	"graven/server"
 )
 
@@ -56,7 +57,7 @@ func TestEventRequests(t *testing.T) {
 		{"app", one + "\r\n", []string{"Idempotency-Key", "k"}, 200, `"replayed":true`},
 		{"app", one + "\n" + one, []string{"Idempotency-Key", "k"}, 412, "other events"},
 		{"app", "", nil, 200, `"stream":{"name":"app","version":2,"takes":3}`},
-		{"text", "not json\n\xff", nil, 200, "2 of 2 events are not JSON"},
+		{"text", "not json\n\xff", nil, 200, `"text":2`},
 		{"aws", "{\"Records\": [\n" + one + "," + one + "]}", nil, 200, `"events":2`},
 		{"aws", "SQLite format 3\x00", nil, 400, "sqlite3 -json"},
 		{"other", one, []string{"Authorization", writer}, 403, "events/app/"},
@@ -93,6 +94,26 @@ func TestEventRequests(t *testing.T) {
 	}
 	if a, said := r.do(t, http.MethodPut, "/events/main/app", strings.NewReader(`{"time":"at"}`), "Authorization", writer); a.StatusCode != http.StatusForbidden {
 		t.Errorf("a writer changes the settings: %d %s", a.StatusCode, said)
+	}
+}
+
+func TestAnEventWithSeveralSubjectsIsRefused(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	by := retention.Change{Actor: "admin"}
+	_, noClass := r.vault.Retention().SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, by)
+	_, unbound := r.vault.Retention().Bind(t.Context(), retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, by)
+	if a, said := r.do(t, http.MethodPut, "/events/main/app", strings.NewReader(`{"subject":"user"}`)); noClass != nil || unbound != nil || a.StatusCode != http.StatusOK {
+		t.Fatal(noClass, unbound, said)
+	}
+	const one, several = `{"user":"ann"}` + "\n", `{"user":["ann","bob"]}`
+	for _, body := range []string{several, strings.Repeat(one, 50_001) + several} { // the vault refuses the first, and the server the second
+		if a, said := r.do(t, http.MethodPost, "/events/main/app", strings.NewReader(body)); a.StatusCode != http.StatusBadRequest || !strings.Contains(said, "several data subjects") {
+			t.Errorf("%d %s", a.StatusCode, said)
+		}
+	}
+	if stored := r.eventsOf(t, "app"); stored != "" {
+		t.Errorf("the stream has %.100q", stored)
 	}
 }
 

@@ -76,9 +76,9 @@ func TestFollowerNamesWhatMayBeMissingBehindALink(t *testing.T) {
 	f.write("w2-2025-03-02.log", logRows("another worker", 10, 1))
 	f.write("w1-2025-03-09.log", logRows("not yet linked", 10, 1))
 	f.day("w1-2025-03-03.log")
+	f.startAndStop("cannot tell whether", "w2-2025-03-02.log")
 	f.start()
-	awaitText(t, f.Process, f.Logged, "no file has the date 20250302")
-	awaitText(t, f.Process, f.Logged, "w2-2025-03-02.log, whose name differs")
+	wantParts(t, f.gaps(), "no file has the date 20250302", "w2-2025-03-02.log, whose name differs")
 }
 
 // pino-roll and winston also begin a new file when one is full.
@@ -106,7 +106,10 @@ func TestFollowerCatchesUpWithNumberedFilesBehindALink(t *testing.T) {
 				}
 				f.must(os.Chtimes(f.path(name), time.Time{}, time.Now().Add(time.Duration(i)*time.Second))) // their order
 			}
-			f.write("shop.3.log", logRows("another worker", 10, 1))
+			f.must(os.Chtimes(f.write("shop.3.log", logRows("another worker", 10, 1)), time.Time{}, time.Now().Add(time.Second)))
+			if names[:6] == "shop.8" {
+				f.startAndStop("cannot tell whether", "shop.3.log")
+			}
 			f.start()
 			f.day(files[4]) // while it runs
 			f.await(f.Process, f.all)
@@ -135,9 +138,10 @@ func TestFollowerNamesTheFilesOfUnknownSeries(t *testing.T) {
 			f.log(logRows("unread", 10, 1))
 			f.must(os.Chtimes(f.write(files[1], logRows("missed", 10, 1)), time.Time{}, time.Now().Add(time.Second))) // after the first run, whatever the clock's tick
 			f.day(files[2])
+			f.startAndStop("cannot tell whether", files[1])
 			f.start()
-			awaitText(t, f.Process, f.Logged, files[1]+", whose name differs")
-			if said := f.Logged(); strings.Count(said, "warning: skipped") != 1 || regexp.MustCompile("edited|twice").MatchString(said) {
+			wantParts(t, f.gaps(), files[1]+", whose name differs")
+			if said := f.gaps() + f.Logged(); strings.Count(said, "skipped") != 1 || regexp.MustCompile("edited|twice").MatchString(said) {
 				t.Error(said)
 			}
 		})

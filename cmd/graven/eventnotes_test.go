@@ -68,7 +68,7 @@ func (s *eventStore) wantCount(text, part string, count int) {
 	}
 }
 
-func TestAFeedWarnsOfALostPosition(t *testing.T) {
+func TestAFeedRefusesALostPosition(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	for _, adopt := range []string{"adopt --nothing-newer", "adopt --new-origin --reason fire"} {
@@ -87,16 +87,25 @@ func TestAFeedWarnsOfALostPosition(t *testing.T) {
 		s.store = s.path("restored")
 		s.note(nil, "restore --recovery-key "+recoveryKey, s.path("backup"))
 		s.note(nil, adopt)
-		early, _ := tryRun(t, s.store, "events", "search", "app", "--after", lost)
-		wantParts(t, early, "the safe position is --after "+safe+"\n")
-		add("new")
+		refusal := func(place []string, position string) string {
+			said, code := tryRun(t, s.store, append([]string{"events", "search", "app", "--after", position}, place...)...)
+			if code == 0 || !strings.Contains(said, "the vault was restored") || strings.Contains(said, " row ") {
+				t.Errorf("--after %s gives exit code %d: %s", position, code, said)
+			}
+			return said
+		}
+		advised := regexp.MustCompile(`resume with --after (\d+)\.`).FindStringSubmatch(refusal(nil, lost))[1]
+		later := add("new")
 		add("newer")
 		s.vkey, _, _ = strings.Cut(mustRun(t, s.store, "key"), "\n")
 		check := func(place []string) {
-			wantParts(t, s.note(place, "events search app --after", lost), "the safe position is --after "+safe+"\n")
-			found, said := s.said(place, "events", "search", "app", "--after", safe)
-			if found != logRows("new", 1, 1)+logRows("newer", 1, 1) || strings.Contains(said, "SKIP") {
-				t.Errorf("the safe position gives %q: %s", found, said)
+			refusal(place, lost)
+			refusal(place, "2"+later[1:]) // of a history with a further restore
+			both := logRows("new", 1, 1) + logRows("newer", 1, 1)
+			for position, expected := range map[string]string{safe: both, advised: both, later: logRows("newer", 1, 1)} {
+				if found, said := s.said(place, "events", "search", "app", "--after", position); found != expected {
+					t.Errorf("--after %s gives %q: %s", position, found, said)
+				}
 			}
 		}
 		check(nil)
@@ -104,7 +113,8 @@ func TestAFeedWarnsOfALostPosition(t *testing.T) {
 		setEnv(t, "GRAVEN_TOKEN", strings.TrimSpace(reader))
 		check(remote)
 		setEnv(t, "GRAVEN_TOKEN", strings.TrimSpace(narrow))
-		wantParts(t, s.note(remote, "events search app --after", lost), "may SKIP events")
+		wantParts(t, refusal(remote, lost), "a grant for the whole vault")
+		s.note(remote, "events search app --after", later)
 	}
 }
 
@@ -147,7 +157,7 @@ func TestTheServerCountsTheWarningsOfClients(t *testing.T) {
 	s.note(e.now, "events add app", s.path("input"))
 	metrics := httptest.NewRecorder()
 	e.Metrics().ServeHTTP(metrics, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	for reason, count := range map[string]int{"untimed": 4, "zoneless": 2, "unattributed": 4, "text": 2} {
+	for reason, count := range map[string]int{"untimed": 4, "zoneless": 2, "unattributed": 4} {
 		wantParts(t, metrics.Body.String(), fmt.Sprintf(`graven_event_warnings_total{reason=%q,stream="app",vault="main"} %d`+"\n", reason, count))
 		s.wantCount(e.log.String(), "reason="+reason, 1)
 	}

@@ -66,7 +66,7 @@ func (s *eventStore) await(p *proctest.Process, expected string) {
 	var out watchedOutput
 	p.Await(s.t, func() error {
 		out = watchedOutput{}
-		if runOnStore(s.t, s.store, []string{"events", "search", "app"}, &out, io.Discard); strings.Count(out.String(), "\n") < strings.Count(expected, "\n") {
+		if runOnStore(s.t, s.store, []string{"events", "search", "app", "--where", "graven!=gap"}, &out, io.Discard); strings.Count(out.String(), "\n") < strings.Count(expected, "\n") {
 			return fmt.Errorf("the stream has %.2000q", out.String())
 		}
 		return nil
@@ -162,8 +162,8 @@ func TestEventOutputs(t *testing.T) {
 			t.Errorf("%s prints %q, expected %q", flags, got, expected)
 		}
 	}
-	noted, _ := tryRun(t, s.store, "events", "search", "app", "--where", "id>=1")
-	wantParts(t, noted, `no event of these hours has the field "id>"`)
+	noted, _ := tryRun(t, s.store, "events", "search", "app", "--where", "ID=9")
+	wantParts(t, noted, `no event of these hours has the field "ID"`)
 	mustRun(t, s.store, "events", "add", "ids", s.write("ids", strings.Repeat(`{"id":null}`+"\n"+`{"id":""}`+"\n", 2)))
 	if got := mustRun(t, s.store, "events", "search", "ids", "--count", "--unique", "id"); got != "4\n" {
 		t.Errorf("%q events without an id are left", got)
@@ -171,8 +171,6 @@ func TestEventOutputs(t *testing.T) {
 	mustRun(t, s.store, "retention", "set", "secret", "--keep", "1y", "--encrypt")
 	noted, _ = tryRun(t, s.store, "events", "set", "ids", "--class", "secret", "--subject-field", "id")
 	wantParts(t, noted, "does not reach them")
-	noted, _ = tryRun(t, s.store, "events", "add", "ids", s.write("odd", `{"id":["p","q"]}`+"\n"+"{\"id\":\"p\",\"name\":\"Zo\xeb\"}\n"))
-	wantParts(t, noted, "1 of 2 events name several data subjects", "1 of 2 events are not valid UTF-8")
 	mustRun(t, s.store, "policy", "set", "--once", "events/") // as the manual advises for many streams
 	mustRun(t, s.store, "events", "add", "second", s.path("input"))
 	for args, expected := range map[string]int{
@@ -305,7 +303,7 @@ func TestFollowedFileSurvivesRotationsAndKills(t *testing.T) {
 	log("app.log", 1)
 	p = start()
 	s.await(p, all)
-	wantParts(t, p.Logged(), "MISSING")
+	wantParts(t, s.gaps(), "MISSING")
 }
 
 func TestFollowerTellsRotatedFilesFromOthers(t *testing.T) {
@@ -372,9 +370,7 @@ func TestFollowerTellsRotatedFilesFromOthers(t *testing.T) {
 	s.write("w.log.4.xz", "\xfd7zXZ\x00\x00\x04")
 	s.must(os.Chtimes(s.path("w.log.4.xz"), time.Time{}, time.Now().Add(time.Second)))
 	log("w.log")
-	p = start("bob")
-	s.await(p, all)
-	wantParts(t, p.Logged(), "w.log.4.xz", "MISSING")
+	s.wantStop(start("bob"), "w.log.4.xz", "cannot be read")
 }
 
 func TestEventsTakeTheClassOfEachBinding(t *testing.T) {

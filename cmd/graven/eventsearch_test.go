@@ -64,28 +64,23 @@ func TestTheFieldsOfAWrapperStillMatch(t *testing.T) {
 	s := newEventStore(t)
 	const login, put = `{"eventTime":"2027-03-01T10:00:00Z","eventName":"Login"}`, `{"eventTime":"2027-03-01T10:01:00Z","eventName":"Put"}`
 	const own, nested = `{"time":"2027-03-01T10:00:00Z","user":"ann"}`, `{"time":"2027-03-01T10:00:00Z","data":{"user":"bob"}}`
-	mustRun(t, s.store, "events", "set", "export", "--list-field", "rows")
 	for stream, input := range map[string]string{
-		"trail":  `{"Records":[` + login + "," + put + "]}",
-		"graph":  `{"@odata.context":"x","value":[` + login + "," + put + "]}",
-		"export": `{"rows":[` + login + "," + put + "]}",
-		"watch":  `{"logGroup":"web","logEvents":[` + login + "]}",
-		"app":    own + "\n" + nested,
+		"trail": `{"Records":[` + login + "," + put + "]}",
+		"watch": `{"logGroup":"web","logEvents":[` + login + "]}",
+		"app":   own + "\n" + nested,
 	} {
 		mustRun(t, s.store, "events", "add", stream, s.write(stream, input+"\n"))
 	}
 	for _, place := range [][]string{nil, s.serve()} {
 		for flags, expected := range map[string]string{
-			"trail --where eventName=Login":                           login,
-			"trail --where Records.eventName=Login":                   login,
-			"trail --where Records.eventName!=Login":                  put,
-			"trail --where Records.eventName=Put --after 0":           put,
-			"trail --count-by Records.eventName":                      "1\tLogin\n1\tPut",
-			"trail --fields Records.eventName -n 1":                   `{"Records.eventName":"Login"}`,
-			"graph --where value.eventName=Put":                       put,
-			"export --where rows.eventName=Put":                       put,
-			"watch --where logGroup=web --fields logEvents.eventName": `{"logEvents.eventName":"Login"}`,
-			"app --where data.user=ann --count":                       "0",
+			"trail --where eventName=Login":                                    login,
+			"trail --where Records.eventName=Login":                            login,
+			"trail --where Records.eventName!=Login":                           put,
+			"trail --where Records.eventName=Put --after 0":                    put,
+			"trail --count-by Records.eventName":                               "1\tLogin\n1\tPut",
+			"trail --fields Records.eventName -n 1":                            `{"Records.eventName":"Login"}`,
+			"watch --where @wrapper.logGroup=web --fields logEvents.eventName": `{"logEvents.eventName":"Login"}`,
+			"app --where data.user=ann --count":                                "0",
 		} {
 			args := slices.Concat([]string{"events", "search"}, strings.Fields(flags), place)
 			var out, said strings.Builder
@@ -93,7 +88,7 @@ func TestTheFieldsOfAWrapperStillMatch(t *testing.T) {
 				t.Errorf("%s gives exit code %d and %q, expected %q: %s", flags, code, &out, expected, &said)
 			}
 		}
-		for stream, version := range map[string]string{"trail": "v4", "app": "v2"} { // an alias that no event needs is left out
+		for _, stream := range []string{"trail", "app"} {
 			proof := filepath.Join(t.TempDir(), "proof")
 			printed := mustRun(t, s.store, slices.Concat([]string{"events", "search", stream, "--where", "Records.eventName=Put", "--prove", proof}, place)...)
 			mustRun(t, s.store, "verify", proof, "--vkey", s.vkey)
@@ -101,7 +96,7 @@ func TestTheFieldsOfAWrapperStillMatch(t *testing.T) {
 			s.must(err)
 			report, err := os.ReadFile(filepath.Join(proof, "report.txt"))
 			s.must(err)
-			if string(matches) != printed || !bytes.HasPrefix(report, []byte("graven/audit-package/"+version)) {
+			if string(matches) != printed || !bytes.HasPrefix(report, []byte("graven/audit-package/v4")) {
 				t.Errorf("the search of %s prints %q, and its proof has %q in %.30q", stream, printed, matches, report)
 			}
 		}

@@ -84,13 +84,11 @@ func checkAgainstTruth(t *testing.T, log []trueEvent, found []int, verdict strin
 		switch {
 		case e.lacks != "":
 			differ[e.lacks]++
-		case e.line[0] != '{' && selects(e):
-			differ["JSON"]++
 		default:
 			t.Errorf("the search is wrong about %s", e.line)
 		}
 	}
-	for cause, words := range map[string]string{"time": "time of their own", "year": "year", "zone": "zone", "JSON": "not JSON"} {
+	for cause, words := range map[string]string{"time": "time of their own", "year": "year", "zone": "zone"} {
 		counted := 0
 		for _, n := range numbersAfter(words+`[^:\n]*: `, verdict) {
 			counted += n
@@ -124,11 +122,19 @@ func TestMixedLogsAreFoundOrCounted(t *testing.T) {
 		to := from.Add(time.Duration(3600+random.IntN(12*3600)) * time.Second)
 		c := []struct{ flag, sql string }{{"--text=ann", "line LIKE '%ann%'"}, {"--where=user=ann", "event ->> 'user' = 'ann'"}}[round%2]
 		place, proof, since, until := places[round/2%2], s.path(fmt.Sprint("proof", round)), from.Format(time.RFC3339), to.Format(time.RFC3339)
-		lines, said := s.said(place, "events", "search", "app", "--since", since, "--until", until, c.flag, "--prove", proof)
+		search, onlyJSON := []string{"events", "search", "app", c.flag}, round%2 == 1
+		if onlyJSON { // other lines have the user outside any field
+			said, _ := tryRun(t, s.store, slices.Concat(search, place)...)
+			wantParts(t, said, "cannot be decided")
+			search = append(search, "--text", `"user"`)
+		}
+		lines, said := s.said(place, append(search, "--since", since, "--until", until, "--prove", proof)...)
 		_, verdict, _ := strings.Cut(said, "verified: ")
 		verdict, _, _ = strings.Cut(verdict, "NOT PROVEN")
 		found := numbersAfter("id-", lines)
-		selects := func(e trueEvent) bool { return e.user == "ann" && !e.at.Before(from) && !e.at.After(to) }
+		selects := func(e trueEvent) bool {
+			return (!onlyJSON || e.line[0] == '{') && e.user == "ann" && !e.at.Before(from) && !e.at.After(to)
+		}
 		checkAgainstTruth(t, log, found, verdict, selects)
 
 		rows, notice := s.said(place, "sql", "-o", "csv", fmt.Sprintf("SELECT line FROM graven.events WHERE stream = 'app' AND time BETWEEN '%s' AND '%s' AND %s", since, until, c.sql))
@@ -138,7 +144,7 @@ func TestMixedLogsAreFoundOrCounted(t *testing.T) {
 		if !slices.Equal(numbersAfter("id-", rows), found) || sortedLines(string(saved)) != sortedLines(lines) {
 			t.Errorf("the command finds\n%sSQL\n%sand the proof\n%s", lines, rows, saved)
 		}
-		wantParts(t, mustRun(t, s.store, "verify", proof, "--vkey", s.vkey), verdict)
+		wantParts(t, mustRun(t, s.store, "verify", proof, "--vkey", s.vkey), strings.Split(verdict, "\n")...)
 		proofs, verdicts = append(proofs, proof), append(verdicts, verdict)
 	}
 	t.Run("JavaScript", func(t *testing.T) {
@@ -157,7 +163,7 @@ func TestMixedLogsAreFoundOrCounted(t *testing.T) {
 			if err := pages.Decode(&proven); err != nil {
 				t.Fatal(err)
 			}
-			wantParts(t, strings.Join(proven, "\n"), verdict)
+			wantParts(t, strings.Join(proven, "\n"), strings.Split(verdict, "\n")...)
 		}
 	})
 }

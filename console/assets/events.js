@@ -2,7 +2,8 @@
 import { bytesOf } from '../verifier/bytes.js';
 import { spellTime } from '../verifier/eventbatch.js';
 import { partRead, stepsOf, unwrapped, withAliases } from '../verifier/eventpages.js';
-import { NOT_PROVEN, Search, describeSearch } from '../verifier/events.js';
+import { NOT_PROVEN, describeSearch } from '../verifier/events.js';
+import { FullSearch } from '../verifier/eventterms.js';
 import { ApiError, ask, asciiJSON } from './lib/api.js';
 import { save } from './lib/download.js';
 import { prepareForm, queryOfForm } from './lib/eventform.js';
@@ -106,18 +107,17 @@ class Run {
    * @param {number} at
    * @param {Query} chosen
    * @param {Span} span
-   * @param {string} list the list field of the stream, or ""
    */
-  constructor(vault, at, chosen, span, list) {
+  constructor(vault, at, chosen, span) {
     this.vault = vault;
     this.at = at;
     this.span = span;
     this.newestFirst = query.order === 'newest';
     this.asked = this.newestFirst || query.all ? chosen : withDefaultDates(chosen, span);
     this.byDefault = this.asked !== chosen;
-    this.search = new Search(this.asked);
+    this.search = new FullSearch(this.asked);
     this.source = new BatchSource(vault, at);
-    this.result = new Result(this.newestFirst, query.count ? new Counts(query.count, unwrapped(query.count, list)) : null);
+    this.result = new Result(this.newestFirst, query.count ? new Counts(query.count, unwrapped(query.count)) : null);
     /** Counts, and a search of all time, need every hour. */
     this.mayStop = this.newestFirst && !query.count && !query.all;
     this.steps = stepsOf(this.search, this.source, { reverse: this.newestFirst, mayStop: this.mayStop });
@@ -139,6 +139,7 @@ class Run {
         this.#ended = !step || step.last;
         draw();
       }
+      if (this.#ended) this.search.checkMet();
       this.#elsewhere = this.#read.from || this.#read.before ? await saidElsewhere(this.vault, this.#read) : null;
     }
     fill($('progress'));
@@ -202,9 +203,8 @@ start(async () => {
     return;
   }
   const [stream, at] = [streams.find(({ name }) => name === query.stream), vault.size - 1];
-  const list = String(stream?.list ?? '');
-  const chosen = withAliases(queryOfForm(), list);
+  const chosen = withAliases(queryOfForm());
   const span = await spanOf(vault, chosen.stream, at);
-  if (span) await new Run(vault, at, chosen, span, list).show();
+  if (span) await new Run(vault, at, chosen, span).show();
   else fill($('result'), absentStream(chosen.stream, Boolean(stream)));
 });

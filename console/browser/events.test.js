@@ -28,7 +28,7 @@ graven('events add sparse -', sparse.join('\n'));
 graven('events set unused --compress');
 // 300 hours with three events each. The batches of an hour do not arrive in the order of their times.
 const trailEvent = (n) => JSON.stringify({ time: new Date(Date.UTC(2026, 0, 1) + n * 1_200_000).toISOString(), n, user: `u-${n % 5}`, ...(n % 10 > 0 && { tags: [`t${n % 3}`, `t${n % 4}`] }) });
-graven('events set trail --compress --list-field items');
+graven('events set trail --compress');
 for (const first of [2, 0, 1]) graven('events add trail -', Array.from({ length: 300 }, (_, hour) => trailEvent(3 * hour + first)).join('\n'));
 const expectedCounts = graven('events search trail --where user!=u-1 --count-by tags').split('\n').map((row) => row.split('\t'));
 const prefixToken = graven('grant trail --role read,prove --prefix events/trail/');
@@ -62,7 +62,7 @@ story('events are searched, shown as text and saved with their proof', async ({ 
   assert.match(await text('#proven'), /12 of the 12 events.*ERASED batches of these hours, which may have had matches: 1\./);
 
   await visit('events?vault=main&stream=mixed&before=2021-04-01T00:00&where=user%3Du-3');
-  assert.match(await text('#proven.doubt'), /not JSON objects: 1\..*has the field "user".*arrived in other hours and may belong to these: 1\./);
+  assert.match(await text('#proven.doubt'), /has the field "user".*arrived in other hours and may belong to these: 1\./);
 
   await visit(search);
   assert.match(await text('#proven.good'), /86 of the 600 events/);
@@ -160,7 +160,7 @@ story('a search takes alternatives and both spellings of a field, and counts by 
   await visit('events?vault=main');
   await page.fill('#stream', 'trail');
   await page.fill('[name=where]', 'Records.n=7');
-  for (const condition of ['items.n=500', 'n=800']) {
+  for (const condition of ['records.n=500', 'n=800']) {
     await page.getByRole('button', { name: 'or another condition' }).click();
     await page.keyboard.type(condition);
   }
@@ -170,7 +170,7 @@ story('a search takes alternatives and both spellings of a field, and counts by 
   await page.keyboard.press('Enter');
   await page.locator('#proven.good', { hasText: /whole stream was searched\. 2 of the 900 events.*checked the hour only of events that may match/ }).waitFor();
   assert.deepEqual(await shownNumbers(page), [500, 7]);
-  assert.deepEqual(await page.locator('[name=where-or]').evaluateAll((all) => all.map(({ value }) => value)), ['items.n=500', 'n=800']);
+  assert.deepEqual(await page.locator('[name=where-or]').evaluateAll((all) => all.map(({ value }) => value)), ['records.n=500', 'n=800']);
   for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
   await picture('events-alternatives');
 
@@ -180,7 +180,7 @@ story('a search takes alternatives and both spellings of a field, and counts by 
   await calm();
   assert.match(sh(`graven verify alternatives.zip --vkey '${vkey}'`), /matches {4}2\n/);
 
-  for (const field of ['tags', 'items.tags']) {
+  for (const field of ['tags', 'Records.tags']) {
     await visit(`${newest}&where=user!%3Du-1&count=${field}`);
     const rows = await page.locator('#counts tbody tr').evaluateAll((all) => all.map(({ cells }) => Array.from(cells, (cell) => cell.textContent)));
     assert.deepEqual([...rows, [/\d+/.exec(await text('#without'))[0], '(none)']], expectedCounts);
@@ -192,12 +192,12 @@ story('a search takes alternatives and both spellings of a field, and counts by 
   await page.fill('#key', vkey);
   await page.setInputFiles('#folder', resolve('alternatives'));
   await page.locator('body:is([data-state=verified], [data-state=failed])').waitFor();
-  assert.match(await page.locator('body').innerText(), /^Verified as genuine$.*"Records\.n=7" or "items\.n=500" or "n=800".*\(2 events\)/ms);
+  assert.match(await page.locator('body').innerText(), /^Verified as genuine$.*"Records\.n=7" or "records\.n=500" or "n=800".*\(2 events\)/ms);
 });
 
 story('a grant with a prefix can search its stream', async ({ page, resume, visit }) => {
   await resume(server, vkey, prefixToken);
-  await visit(`${newest}&where=items.n%3D7`);
+  await visit(`${newest}&where=Records.n%3D7`);
   assert.deepEqual(await shownNumbers(page), [7]);
 });
 

@@ -65,7 +65,7 @@ function endOfString(raw, at) {
  * @param {(member: Member) => void} [found] is called with the members of an object, or the elements of an array
  * @returns {number}
  */
-function endOfValue(raw, at, depth, found) {
+export function endOfValue(raw, at, depth, found) {
   const first = raw.charCodeAt(at);
   if (first !== OPEN_OBJECT && first !== OPEN_ARRAY) return first === QUOTE ? endOfString(raw, at) : after(SCALAR, raw, at);
   if (depth >= MAX_DEPTH) return -1;

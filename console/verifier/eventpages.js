@@ -178,21 +178,16 @@ export class NewestFirst {
  * Returns a query in which a field of a list's elements also matches once each element is an event: eventName for
  * Records.eventName. It knows the lists of CloudTrail, Azure Monitor and CloudWatch Logs.
  * @param {Query} query
- * @param {string} list the list field of the stream, or ""
  * @returns {Query}
  */
-export function withAliases(query, list) {
+export function withAliases(query) {
   const fields = new Set([...(query.where ?? []), ...(query.any ?? []).flat()].map((condition) => condition.replace(/!?=.*/s, "")));
-  const aliases = [...fields].filter((field) => unwrapped(field, list)).map((field) => `${field}=${unwrapped(field, list)}`);
+  const aliases = [...fields].filter(unwrapped).map((field) => `${field}=${unwrapped(field)}`);
   return aliases.length > 0 ? { ...query, aliases } : query;
 }
 
 /**
  * Returns the name of a field without its list, or "".
  * @param {string} field
- * @param {string} list
  */
-export function unwrapped(field, list) {
-  const name = [list, "Records", "records", "logEvents"].find((name) => name && field.startsWith(`${name}.`));
-  return name ? field.slice(name.length + 1) : "";
-}
+export const unwrapped = (field) => /^(?:Records|records|logEvents)\.(.*)/s.exec(field)?.[1] ?? "";

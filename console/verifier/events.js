@@ -48,20 +48,12 @@ const always = () => true;
  * @param {EventLine} event
  * @param {{ name: string, alias: string }} field
  */
-export const nameIn = (event, { name, alias }) => (alias && !event.some(name, always) ? alias : name);
-
-/**
- * @param {EventLine} event
- * @param {Field} field
- */
-export function watch(event, field) {
-  field.met ||= event.some(nameIn(event, field), always);
-}
+const nameIn = (event, { name, alias }) => (alias && !event.some(name, always) ? alias : name);
 
 /** @param {string} alias */
 const splitAlias = (alias) => /^([^=]+)=(.+)$/s.exec(alias)?.slice(1) ?? [];
 
-/** Applies a query to batches, and counts what it has read. */
+/** Applies a query to batches by the rules of a saved proof, and counts what it has read. eventterms.js has all other searches. */
 export class Search {
   tally = { matches: 0, events: 0, untimed: 0, batches: 0, erased: 0, unsure: 0, zoneless: 0, continued: 0, text: 0, undated: 0 };
   /** @type {Field[]} */
@@ -92,6 +84,7 @@ export class Search {
       ...[...text.map((term) => [term]), ...anyText].map((group) => group.map((term) => ({ value: rawOf(term) }))),
     ];
     need(this.groups.every((group) => group.length > 0), "format", "a group of alternatives is empty");
+    this.countsText = this.fields.length > 0;
     const prefix = `events/${stream}/`;
     /** The range of keys that has every batch of the query's hours. */
     this.keys = {
@@ -116,11 +109,16 @@ export class Search {
       if (unsure) tally.unsure++;
       if (zoneless) tally.zoneless++;
       if (continued) tally.continued++;
-      if (this.fields.length > 0 && !event.isJSON) tally.text++;
+      if (this.countsText && !event.isJSON) tally.text++;
       if (!this.selects(event, time)) continue;
       tally.matches++;
       yield { line: event.line, time, event };
     }
+  }
+
+  /** @param {bigint} time */
+  covers(time) {
+    return time >= (this.#from ?? time) && (this.#before === null || time < this.#before);
   }
 
   /**
@@ -128,8 +126,8 @@ export class Search {
    * @param {bigint} time
    */
   selects(event, time) {
-    for (const field of this.fields) watch(event, field);
-    if ((this.#from !== null && time < this.#from) || (this.#before !== null && time >= this.#before)) return false;
+    for (const field of this.fields) field.met ||= event.some(nameIn(event, field), always);
+    if (!this.covers(time)) return false;
     const holds = (/** @type {Term} */ { field, value, negated }) => (field ? event.some(nameIn(event, field), (found) => found === value) !== negated : event.contains(value));
     return this.groups.every((group) => group.some(holds));
   }

@@ -3,10 +3,10 @@
 // A search with dates relies on the hour of every line, and so checks each. A search without dates parses and dates only the lines
 // that have the bytes of its terms. It counts the others as undated, and takes the numbers of guessed times from the batch's key.
 // The other lines never become strings, which a browser is slow to free.
-import { bytesOf, rawOf } from "./bytes.js";
+import { bytesOf, rawOf, textOf } from "./bytes.js";
 import { MAX_BATCH, readBatch } from "./eventbatch.js";
 import { EventLine, unescaped } from "./eventlines.js";
-import { watch } from "./events.js";
+import { BEYOND_ASCII, watch } from "./eventterms.js";
 import { SECOND, readTime } from "./eventtimes.js";
 
 /** @import { Batch } from "./eventbatch.js" */
@@ -43,13 +43,15 @@ function sieveOf(all) {
   if (groups.length === 0) return null;
   const finders = groups.map((needles) => needles.map(finderOf));
   const hasEscape = finderOf(groups.flat().some((needle) => /["\\/\b\f\n\r\t]/.test(needle)) ? "\\" : "\\u"); // no other can be part of a needle
+  const foreign = BEYOND_ASCII.test(groups.join()); // a line that is not UTF-8 may have such a needle in other bytes
   return (/** @type {Uint8Array} */ lines) => {
     let replaced = "";
-    return groups.every((needles, i) => {
+    const hasAll = groups.every((needles, i) => {
       if (finders[i].some((has) => has(lines))) return true;
       if (replaced === "" && hasEscape(lines)) replaced = unescaped(rawOf(lines));
       return needles.some((needle) => replaced.includes(needle));
     });
+    return hasAll || (foreign && textOf(rawOf(lines)) === null);
   };
 }
 
@@ -98,7 +100,7 @@ function lookFor(field, lines) {
  */
 function* skimLines(search, rules, lines, passes) {
   const mayMatch = passes(lines);
-  let [events, matches, undated, text] = [0, 0, 0, 0];
+  let [events, matches, undated] = [0, 0, 0];
   for (let at = 0; at < lines.length; events++) {
     const [start, end] = [at, lines.indexOf(LINE_FEED, at)];
     const isText = !hasBraces(lines, start, end);
@@ -106,7 +108,6 @@ function* skimLines(search, rules, lines, passes) {
     if (start === end || (isText && mayMatch)) return matches;
     if (!mayMatch || !passes(lines.subarray(start, end))) {
       undated++;
-      if (isText && search.fields.length > 0) text++;
       continue;
     }
     const event = new EventLine(rawOf(lines.subarray(start, end)));
@@ -122,7 +123,6 @@ function* skimLines(search, rules, lines, passes) {
   tally.events += events;
   tally.matches += matches;
   tally.undated += undated;
-  tally.text += text;
   return null;
 }
 

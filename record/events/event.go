@@ -38,7 +38,8 @@ type Event struct {
 	// more than maxIndexed, and members is incomplete.
 	members   []member
 	wide      bool
-	unescaped []byte // the line with its escapes replaced, once a search for a text has needed it
+	unescaped []byte      // the line with its escapes replaced, once a search for a text has needed it
+	asObject  *textObject // once a search has needed the fields of a text
 }
 
 // Assumption is what the date of an event rests on, besides its line. It is zero if there is nothing.
@@ -124,8 +125,8 @@ func (e *Event) membersFor(wanted func(name []byte) bool) []member {
 
 // Values returns the values of a field: strings without their quotes and escapes, and others as they are written.
 //
-// A dot in the field leads into an object, or is part of a member's name. An array stands for its elements. Of members
-// with the same name only the last one counts.
+// A dot in the field leads into an object, or is part of a member's name. An array stands for its elements, and a
+// repeated name has all its values. A line of text has the fields of its pairs NAME=VALUE, or those of JSON with NaN or Infinity.
 func (e *Event) Values(field string) (values [][]byte) {
 	return slices.Collect(e.ValuesSeq(field))
 }
@@ -133,18 +134,18 @@ func (e *Event) Values(field string) (values [][]byte) {
 // ValuesSeq yields what [Event.Values] returns. Prefer it for events of others, in which a field can have millions of values.
 func (e *Event) ValuesSeq(field string) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		e.visit(field, func(value []byte) bool { return !yield(textOf(value)) })
+		e.visitAll(field, func(value []byte) bool { return !yield(textOf(value)) })
 	}
 }
 
 // Has reports whether a field has a value.
-func (e *Event) Has(field string) bool { return e.visit(field, func([]byte) bool { return true }) }
+func (e *Event) Has(field string) bool { return e.visitAll(field, func([]byte) bool { return true }) }
 
 // JSON returns the value of a field as it is written, an array if it has several, or nil if it has none.
 func (e *Event) JSON(field string) []byte {
 	var last []byte
 	count, size := 0, 0
-	e.visit(field, func(value []byte) bool {
+	e.visitAll(field, func(value []byte) bool {
 		last, count, size = value, count+1, size+len(value)
 		return false
 	})
@@ -152,7 +153,7 @@ func (e *Event) JSON(field string) []byte {
 		return last
 	}
 	array := make([]byte, 0, size+count+1)
-	e.visit(field, func(value []byte) bool {
+	e.visitAll(field, func(value []byte) bool {
 		array = append(append(array, ','), value...)
 		return false
 	})
@@ -198,15 +199,22 @@ func (e *Event) Subject(field string) (subject string) {
 		return ""
 	}
 	e.visit(field, func(value []byte) bool {
-		text := textOf(value)
-		if scalar := value[0] == '"' || value[0] == '-' || value[0]-'0' < 10; scalar && len(text) <= retention.MaxScope && utf8.Valid(text) {
-			if subject = string(text); value[0] != '"' {
-				subject = subjects.Number(subject)
-			}
-		}
+		subject = subjectIn(value)
 		return subject != ""
 	})
 	return subject
+}
+
+// subjectIn returns the data subject that a value names, or "".
+func subjectIn(value []byte) string {
+	switch text := textOf(value); {
+	case len(text) > retention.MaxScope || !utf8.Valid(text):
+	case value[0] == '"':
+		return string(text)
+	case value[0] == '-' || value[0]-'0' < 10:
+		return subjects.Number(string(text))
+	}
+	return ""
 }
 
 // contains reports whether the line has a text, as it is written or with the escapes of JSON replaced.

@@ -44,6 +44,15 @@ func texts(values [][]byte) (list []string) {
 	return list
 }
 
+// filingValues returns the values by which events are dated and filed, and which a saved proof compares.
+func filingValues(e *Event, field string) (values [][]byte) {
+	e.visit(field, func(value []byte) bool {
+		values = append(values, textOf(value))
+		return false
+	})
+	return values
+}
+
 func TestVectors(t *testing.T) {
 	var e Event
 	for _, v := range vectors(t, "times") {
@@ -52,7 +61,7 @@ func TestVectors(t *testing.T) {
 		}
 	}
 	for _, v := range vectors(t, "fields") {
-		if got := texts((&Event{Line: []byte(v.Line)}).Values(v.Field)); !slices.Equal(got, v.Values) {
+		if got := texts(filingValues(&Event{Line: []byte(v.Line)}, v.Field)); !slices.Equal(got, v.Values) {
 			t.Errorf("%.80s has %q in %s, expected %q", v.Line, got, v.Field, v.Values)
 		}
 	}
@@ -112,7 +121,7 @@ func TestJavaScriptAgrees(t *testing.T) {
 	for _, v := range mutants(t) {
 		var e Event
 		e.Set([]byte(v.Line), v.TimeField, time.Unix(0, -1))
-		line, err := json.Marshal([]any{e.Line, v.TimeField, v.Field, fmt.Sprint(e.Time.UnixNano()), append([][]byte{}, e.Values(v.Field)...), e.contains([]byte("é"))})
+		line, err := json.Marshal([]any{e.Line, v.TimeField, v.Field, fmt.Sprint(e.Time.UnixNano()), append([][]byte{}, filingValues(&e, v.Field)...), e.contains([]byte("é"))})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -63,21 +63,21 @@ func plainParts(list string) (names, values []string) {
 	return names, values
 }
 
-// plainValues is the specification's rule for fields. Each name in path follows a dot.
-func plainValues(value, path string) (found []string) {
+// plainValues is the specification's rule for fields. Each name in path follows a dot. A search takes every member of a name.
+func plainValues(value, path string, every bool) (found []string) {
 	switch {
 	case value[0] == '[':
 		_, elements := plainParts(value)
 		for _, element := range elements {
-			found = append(found, plainValues(element, path)...)
+			found = append(found, plainValues(element, path, every)...)
 		}
 	case path == "":
 		return []string{value}
 	case value[0] == '{':
 		names, values := plainParts(value)
 		for i, name := range names {
-			if strings.HasPrefix(path+".", "."+name+".") && !slices.Contains(names[i+1:], name) {
-				found = append(found, plainValues(values[i], path[1+len(name):])...)
+			if strings.HasPrefix(path+".", "."+name+".") && (every || !slices.Contains(names[i+1:], name)) {
+				found = append(found, plainValues(values[i], path[1+len(name):], every)...)
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func plainTime(object string) time.Time {
 		if !slices.Contains(names, field) {
 			continue
 		}
-		for _, value := range plainValues(object, "."+field) {
+		for _, value := range plainValues(object, "."+field, false) {
 			var e Event
 			e.Set([]byte(`{"t":`+value+`}`), "t", time.Time{})
 			if !e.Untimed {
@@ -110,12 +110,12 @@ func followsThePlainRule(t *testing.T, line, field string) {
 		return
 	}
 	line = strings.TrimSpace(line)
-	values := plainValues(line, "."+field)
+	values := plainValues(line, "."+field, true)
 	expected := strings.Join(values, ",")
 	if len(values) > 1 {
 		expected = "[" + expected + "]"
 	}
-	if got != expected || len(e.Values(field)) != len(values) {
+	if got != expected || len(e.Values(field)) != len(values) || len(filingValues(&e, field)) != len(plainValues(line, "."+field, false)) {
 		t.Fatalf("%s has %s in %q, expected %s", line, got, field, expected)
 	}
 	if at := plainTime(line); !e.Time.Equal(at) {

@@ -14,14 +14,14 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-// searchCase is a search with what package events makes of it. Lines and Verdict are nil if a batch is misfiled.
+// searchCase is a search with what package events makes of it. Lines and Verdict are nil if a batch is misfiled, or the search is undecided.
 type searchCase struct {
 	Query   Query
-	List    string
 	Batches []batchVector
 
 	Aliases   []string
 	Described string
+	Undecided bool
 	Lines     [][]byte
 	Tally     Tally
 	Verdict   []string
@@ -60,9 +60,9 @@ func (g searchGenerator) line(withText bool) string {
 		at = "2027-03-01T15:00:00Z"
 	}
 	if withText && g.IntN(3) == 0 {
-		return g.oneOf(at+" ", "  at ", `{"user":`, `\`) + g.spelling() + g.oneOf("", "}", `\`, `\u00`)
+		return g.oneOf(at+" ", "  at ", `{"user":`, `\`, at+" user=", `n=1 user="`, `{"n":NaN,"user":"`) + g.spelling() + g.oneOf("", "}", `\`, `\u00`, `"`, `"}`, " a=ann")
 	}
-	value := fmt.Sprintf(g.oneOf(`"%s"`, `"%s"`, `"x%s"`, `["y","%s"]`, `{"user":"%s"}`, `[{"user":"%s"}]`, `17,"other":"%s"`), g.spelling())
+	value := fmt.Sprintf(g.oneOf(`"%s"`, `"%s"`, `"x%s"`, `["y","%s"]`, `{"user":"%s"}`, `[{"user":"%s"}]`, `17,"other":"%s"`, `"%s","user":1`), g.spelling())
 	name := g.oneOf("user", "user", `\u0075ser`, "User", "Records", "items", "a.user", "a")
 	when := g.oneOf(`"time":"`+at+`",`, `"time":"`+at+`",`, "", `"time":"`+at+`","ts":"2027-01-01T00:00:00Z",`)
 	return fmt.Sprintf(`%s{%s%s"%s":%s}%s`, g.oneOf("", "", " "), g.oneOf("", "", "\t"), when, name, value, g.oneOf("", "", " \r"))
@@ -116,18 +116,14 @@ func (g searchGenerator) query() Query {
 	if g.IntN(8) == 0 {
 		q.From = time.Date(2027, 3, 1, 14, 30, 0, 0, time.UTC)
 	}
-	if q.Check() != nil { // a text is empty
+	if _, err := NewSearch(q); err != nil { // a text is empty, or a value blank
 		return g.query()
 	}
 	return q
 }
 
 func (c *searchCase) run(t *testing.T) {
-	q := c.Query
-	for _, field := range q.Fields() {
-		q.AddAlias(field, Unwrapped(field, c.List))
-	}
-	search, err := NewSearch(q)
+	search, err := NewSearch(c.Query)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +134,7 @@ func (c *searchCase) run(t *testing.T) {
 			lines = append(lines, fmt.Appendf(nil, "%d %s", e.Time.UnixNano(), e.Line))
 			return nil
 		})
-		if errors.Is(err, ErrMisfiled) {
+		if c.Undecided = errors.Is(err, ErrUndecided); c.Undecided || errors.Is(err, ErrMisfiled) {
 			return
 		} else if err != nil {
 			t.Fatal(err)
@@ -152,25 +148,27 @@ func TestSearchesInJavaScript(t *testing.T) {
 	tally.FromCI(t)
 	g := searchGenerator{rand.New(rand.NewPCG(101, 1))}
 	var input bytes.Buffer
-	var skimmed, matched, misfiled int
+	var skimmed, matched, misfiled, undecided int
 	const cases = 6000
 	for range cases {
-		c := searchCase{Query: g.query(), List: g.oneOf("", "items"), Batches: []batchVector{g.batch(), g.batch()}}
+		c := searchCase{Query: g.query(), Batches: []batchVector{g.batch(), g.batch()}}
 		c.run(t)
 		if strings.ContainsRune(c.Described, '\\') { // the two languages quote some characters differently
 			c.Described = ""
 		}
 		skimmed += min(1, int(c.Tally.Undated))
 		matched += min(1, int(c.Tally.Undated*c.Tally.Matches))
-		if c.Verdict == nil {
+		if c.Undecided {
+			undecided++
+		} else if c.Verdict == nil {
 			misfiled++
 		}
 		if err := json.NewEncoder(&input).Encode([]any{json.RawMessage(c.Query.AppendJSON(nil)), c}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if skimmed < cases/3 || matched < cases/10 || misfiled < 10 {
-		t.Errorf("too few cases test the fast search: %d were skimmed, %d of them with a match, and %d were misfiled", skimmed, matched, misfiled)
+	if skimmed < cases/3 || matched < cases/10 || misfiled < 10 || undecided < 10 {
+		t.Errorf("too few cases test the fast search: %d were skimmed, %d of them with a match, %d were misfiled, and %d undecided", skimmed, matched, misfiled, undecided)
 	}
 	runNode(t, "testdata/searches.mjs", &input)
 }

@@ -20,9 +20,10 @@ type Query struct {
 	From   time.Time `json:"from,omitzero"`
 	Before time.Time `json:"before,omitzero"`
 	// Where has conditions of the form FIELD=VALUE, which holds if one of [Event.Values] is VALUE, and FIELD!=VALUE, which
-	// holds if none is.
+	// holds if none is. A search fails with [ErrUndecided] if a line has VALUE where no field can be read.
 	Where []string `json:"where,omitempty"`
-	// Text must occur in the line, as it is written or with the escapes of JSON replaced. Case counts.
+	// Text must occur in the line, as it is written or with the escapes of JSON replaced. Case counts. A line
+	// that is not UTF-8 is also read as Latin-1.
 	Text []string `json:"text,omitempty"`
 	// Any has groups of alternatives, which are written like Where. One condition of each group must hold.
 	Any [][]string `json:"any,omitempty"`

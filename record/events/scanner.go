@@ -2,6 +2,7 @@ package events
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 )
@@ -123,8 +124,8 @@ func (c *Scanner) examine(ctx context.Context, b *Batch, line []byte, t *Tally, 
 	if err := b.checkFiled(number, e); err != nil {
 		return err
 	}
-	selected := c.search.matches(ctx, e)
-	if err := ctx.Err(); err != nil || !selected {
+	selected, err := c.search.matches(ctx, e)
+	if err := cmp.Or(ctx.Err(), atLine(number, err)); err != nil || !selected {
 		return err
 	}
 	t.Matches++

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,34 +12,37 @@ import (
 // Search applies a query to batches. It is safe for concurrent use.
 type Search struct {
 	Query
-	groups  [][]term // one term of each must hold
-	watched []*watchedField
-	sieve   sieve
-	// countsText says that the result depends on fields, so the tally must count the lines that have none.
+	groups      [][]term // one term of each must hold
+	watched     []*watchedField
+	expressions []term // the conditions that look like one; see [Search.CheckMet]
+	sieve       sieve
+	// countsText says that the result depends on fields, and takes none from text, so the tally must count such lines.
 	countsText bool
 	// checksAll says that only some hours are read, so the result relies on the hour of every line.
 	checksAll bool
-}
-
-// term is a condition, or a text if it has no field.
-type term struct {
-	field   *watchedField
-	value   []byte
-	negated bool
+	saved     bool // the search is that of a saved proof
 }
 
 // watchedField is the field of a condition.
 type watchedField struct {
 	name, alias string
+	saved       bool        // see [Search]
 	met         atomic.Bool // an event had it
 }
 
 // visit is [Event.visit] for the field, or for its alias if the event lacks the field.
 func (f *watchedField) visit(e *Event, stop func(value []byte) bool) bool {
-	if f.alias != "" && !e.Has(f.name) {
-		return e.visit(f.alias, stop)
+	if f.alias != "" && !f.visitAs(e, f.name, func([]byte) bool { return true }) {
+		return f.visitAs(e, f.alias, stop)
 	}
-	return e.visit(f.name, stop)
+	return f.visitAs(e, f.name, stop)
+}
+
+func (f *watchedField) visitAs(e *Event, name string, stop func(value []byte) bool) bool {
+	if f.saved {
+		return e.visit(name, stop)
+	}
+	return e.visitAll(name, stop)
 }
 
 func (f *watchedField) watch(e *Event) {
@@ -47,7 +51,7 @@ func (f *watchedField) watch(e *Event) {
 	}
 }
 
-// NewSearch returns the search for a query, or the error of [Query.Check].
+// NewSearch returns the search for a query, or an error if the query or one of its conditions is malformed.
 //
 // A writer turns a wrapper such as CloudTrail's {"Records":[…]} into one event for each element. So that the spelling of the
 // wrapper also matches, the search's query gets an alias for each field that [Unwrapped] knows.
@@ -55,29 +59,40 @@ func NewSearch(q Query) (*Search, error) {
 	for _, field := range q.Fields() {
 		q.AddAlias(field, Unwrapped(field, ""))
 	}
-	return NewVerbatimSearch(q)
+	s, err := newSearch(q, false)
+	for _, text := range q.conditions() {
+		err = cmp.Or(err, checkCondition(text))
+	}
+	return s, err
 }
 
-// NewVerbatimSearch is [NewSearch] without further aliases. It repeats the search of a saved proof.
-func NewVerbatimSearch(q Query) (*Search, error) {
-	s := &Search{Query: q}
+// NewVerbatimSearch repeats the search of a saved proof. It adds no aliases, and reads only the fields of §54.2.
+func NewVerbatimSearch(q Query) (*Search, error) { return newSearch(q, true) }
+
+func newSearch(q Query, saved bool) (*Search, error) {
+	s := &Search{Query: q, saved: saved}
 	for _, group := range slices.Concat(slices.Collect(slices.Chunk(q.Where, 1)), q.Any) {
 		var terms []term
 		for _, text := range group {
 			name, value, negated := splitCondition(text)
-			field := &watchedField{name: name, alias: q.Alias(name)}
-			s.watched, terms = append(s.watched, field), append(terms, term{field, []byte(value), negated})
+			field := &watchedField{name: name, alias: q.Alias(name), saved: saved}
+			t := term{field: field, value: []byte(value), negated: negated, written: text, isASCII: isASCII(text)}
+			if !saved && !negated && likeExpression.MatchString(text) {
+				t.met = new(atomic.Bool)
+				s.expressions = append(s.expressions, t)
+			}
+			s.watched, terms = append(s.watched, field), append(terms, t)
 		}
 		s.groups = append(s.groups, terms)
 	}
 	for _, group := range slices.Concat(slices.Collect(slices.Chunk(q.Text, 1)), q.AnyText) {
 		var terms []term
 		for _, text := range group {
-			terms = append(terms, term{value: []byte(text)})
+			terms = append(terms, term{value: []byte(text), written: text, isASCII: isASCII(text)})
 		}
 		s.groups = append(s.groups, terms)
 	}
-	s.sieve, s.countsText = newSieve(s.groups), len(s.watched) > 0
+	s.sieve, s.countsText = newSieve(s.groups), saved && len(s.watched) > 0
 	s.checksAll = q.Dated()
 	return s, q.Check()
 }
@@ -93,28 +108,49 @@ func (s *Search) UnknownFields() (fields []string) {
 }
 
 // matches reads the event once for each term. Its result means nothing once ctx has ended.
-func (s *Search) matches(ctx context.Context, e *Event) bool {
+func (s *Search) matches(ctx context.Context, e *Event) (bool, error) {
 	for _, f := range s.watched {
 		if ctx.Err() == nil {
 			f.watch(e)
 		}
 	}
 	if e.Time.Before(s.From) || !s.Before.IsZero() && !e.Time.Before(s.Before) {
-		return false
+		return false, nil
 	}
+	var doubt *term // the first term that leaves its group undecided
 	for _, group := range s.groups {
-		if !slices.ContainsFunc(group, func(t term) bool { return ctx.Err() == nil && t.holds(e) }) {
-			return false
+		best, by := fails, (*term)(nil)
+		for i := 0; i < len(group) && best != holds && ctx.Err() == nil; i++ {
+			if o := s.judge(&group[i], e); o > best {
+				best, by = o, &group[i]
+			}
+		}
+		switch best {
+		case fails:
+			return false, nil
+		case undecided:
+			doubt = cmp.Or(doubt, by)
 		}
 	}
-	return true
+	if doubt != nil {
+		return false, doubt.undecidedError(e)
+	}
+	for i := range s.expressions {
+		if t := &s.expressions[i]; !t.met.Load() && t.judge(e) == holds {
+			t.met.Store(true)
+		}
+	}
+	return true, nil
 }
 
-func (t *term) holds(e *Event) bool {
-	if t.field == nil {
-		return e.contains(t.value)
+func (s *Search) judge(t *term, e *Event) outcome {
+	switch {
+	case !s.saved:
+		return t.judge(e)
+	case t.savedHolds(e):
+		return holds
 	}
-	return t.field.visit(e, func(value []byte) bool { return string(textOf(value)) == string(t.value) }) != t.negated
+	return fails
 }
 
 // Scan checks that all events of a batch are filed correctly, adds them to a tally, and calls match with those that the query
@@ -144,8 +180,8 @@ func (s *Search) scanLines(ctx context.Context, b *Batch, lines []byte, t *Tally
 		if s.countsText && !e.IsJSON() {
 			t.Text++
 		}
-		selected := s.matches(ctx, e)
-		if err := ctx.Err(); err != nil || !selected {
+		selected, err := s.matches(ctx, e)
+		if err := cmp.Or(ctx.Err(), atLine(number, err)); err != nil || !selected {
 			return err
 		}
 		t.Matches++
@@ -153,8 +189,15 @@ func (s *Search) scanLines(ctx context.Context, b *Batch, lines []byte, t *Tally
 	})
 }
 
+func atLine(number int, err error) error {
+	if err != nil {
+		return fmt.Errorf("line %d: %w", number, err)
+	}
+	return nil
+}
+
 func withKey(key []byte, err error) error {
-	if errors.Is(err, ErrMisfiled) {
+	if errors.Is(err, ErrMisfiled) || errors.Is(err, ErrUndecided) {
 		return fmt.Errorf("key %q: %w", key, err)
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+	"unicode/utf8"
 )
 
 // sieve rules out lines by their bytes. A line can match only if it has one needle of each group, as it is written or with its
@@ -14,6 +15,8 @@ type sieve struct {
 	escape []byte
 	// caseless says that the needles are in lower case, and that the capitals of ASCII count as their small letters.
 	caseless bool
+	// foreign says that a needle is not ASCII, so a line that is not UTF-8 may have it in other bytes.
+	foreign bool
 }
 
 // scratch is the memory that a sieve overwrites.
@@ -28,7 +31,7 @@ func newSieve(groups [][]term) sieve {
 		}
 		var needles [][]byte
 		for _, t := range group {
-			needles = append(needles, t.value)
+			needles, s.foreign = append(needles, t.value), s.foreign || !isASCII(string(t.value))
 			if bytes.ContainsAny(t.value, shortEscaped) {
 				s.escape = []byte(`\`)
 			}
@@ -56,7 +59,7 @@ func (s *sieve) passes(text []byte, in *scratch) bool {
 			}
 		}
 		if !hasAny(unescaped, needles) {
-			return false
+			return s.foreign && !utf8.Valid(text)
 		}
 	}
 	return true

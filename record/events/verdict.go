@@ -19,7 +19,7 @@ type Tally struct {
 	Unsure    uint64 `json:"unsure,omitempty"`    // events whose year or date was guessed
 	Zoneless  uint64 `json:"zoneless,omitempty"`  // events whose time was read as UTC for lack of a zone
 	Continued uint64 `json:"continued,omitempty"` // lines that take the time of an earlier line
-	Text      uint64 `json:"text,omitempty"`      // events that are not JSON objects; 0 unless the query asks for a field
+	Text      uint64 `json:"text,omitempty"`      // events that are not JSON objects; 0 unless SQL or a saved proof asks for a field
 	// Undated are the events that a [Scanner] has ruled out by their bytes. Continued does not include them.
 	Undated uint64 `json:"undated,omitempty"`
 }

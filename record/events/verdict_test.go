@@ -29,7 +29,7 @@ func TestVerdictVectors(t *testing.T) {
 			t.Fatal(err)
 		}
 		var read, sum Tally
-		search, err := NewSearch(v.Query)
+		search, err := NewVerbatimSearch(v.Query)
 		if err == nil && v.Key != "" {
 			err = search.Scan([]byte(v.Key), v.Type, []byte(v.Value), &read, func(*Event) error { return nil })
 		}

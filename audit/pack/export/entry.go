@@ -10,7 +10,6 @@ import (
 	"graven"
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
-	"graven/internal/service/eventlog"
 	"graven/record"
 	"graven/record/events"
 	"graven/record/retention"
@@ -182,7 +181,7 @@ func (t *trail) search(e *layout.Entry) error {
 			return err
 		}
 	}
-	return eventlog.Classify(t.plan.Search(t.ctx, e, text, t.matches))
+	return t.searchBatch(e, text)
 }
 
 // addFiles adds the tasks that write the files of an entry.

@@ -38,6 +38,7 @@ import (
 	"graven/internal/service/eventlog"
 	"graven/proof/tsa"
 	"graven/record"
+	"graven/record/events"
 )
 
 //go:embed README.txt
@@ -97,6 +98,8 @@ type writer struct {
 	effort  effort
 	hasGzip bool // a value is a compressed batch of events
 
+	fullSearch *events.Search // nil unless the package is for a search; see [trail.searchBatch]
+
 	hasRespelled bool // a version is attached because its key looks like one of a hold
 }
 
@@ -136,6 +139,11 @@ func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink
 		return nil, err
 	}
 	w := &writer{ctx: ctx, sink: sink, options: o, view: view.In(record.SpaceUser), stamps: timestamps.NewReader(view)}
+	if s.Events != nil {
+		if w.fullSearch, err = events.NewSearch(*s.Events); err != nil {
+			return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		}
+	}
 	w.effort.report = o.Share
 	w.report = pack.Report{Checkpoint: view.Head(), Key: view.LogKey(), Created: o.Now.UTC(), Selection: s}
 	if w.log, err = newLogReader(w.view); err != nil {

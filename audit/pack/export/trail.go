@@ -75,6 +75,11 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 	if err := t.walk(wanted); err != nil {
 		return nil, err
 	}
+	if w.fullSearch != nil {
+		if err := w.fullSearch.CheckMet(&w.plan.Tally); err != nil {
+			return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		}
+	}
 	for _, f := range []*file{t.csv, t.jsonl, t.omitted, t.matches} {
 		if f == nil {
 			continue

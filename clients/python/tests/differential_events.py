@@ -7,7 +7,7 @@ import sys
 import support  # noqa: F401
 
 # isort: split
-from graven import MisfiledError
+from graven import MisfiledError, UndecidedError
 from graven.events.append import _parse_stream
 from graven.events.batches import Batch
 from graven.events.encoding import Event
@@ -24,6 +24,8 @@ def search(case):
         found = list(query.scan(case["key"].encode(), case["type"].encode(), base64.b64decode(case["value"]), tally))
     except MisfiledError:
         return ["misfiled"]
+    except UndecidedError:
+        return ["undecided"]
     flags = [(number, d.nanos, d.untimed, d.unsure, d.zoneless, d.continued) for number, _, d in found]
     return [" ".join(map(str, one)).lower() for one in flags] + query.verdict(tally, 9, None, False, False)
 

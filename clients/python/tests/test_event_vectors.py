@@ -7,7 +7,7 @@ import unittest
 from support import FORMAT
 
 # isort: split
-from graven import MisfiledError, ProofError
+from graven import MisfiledError, ProofError, UndecidedError
 from graven.events import fields
 from graven.events.batches import Batch, Line
 from graven.events.binary import is_binary
@@ -34,6 +34,20 @@ class VectorTest(unittest.TestCase):
         for v in vectors("fields"):
             found = fields.values(fields.parse_object(v["line"].encode()), v["field"].encode())
             self.assertEqual([fields.content(value).decode() for value in found], v["values"] or [], v)
+
+    def test_terms(self):
+        for v in vectors("terms"):
+            tally, lines = Tally(), v["line"].encode("latin-1") + b"\n"
+            try:
+                query = Query("app", None, None, v["query"].get("where", ()), v["query"].get("text", ()))
+                key = b"events/app/1970-01-01T00/19700101T000000.000000000Z-A"
+                outcome = "match" if list(query.scan(key, f"{TYPE}1".encode(), lines, tally)) else "none"
+                query.check_met(tally)
+            except UndecidedError:
+                outcome = "undecided"
+            except ValueError:
+                outcome = "malformed"
+            self.assertEqual(outcome, v["outcome"], v)
 
     def test_contents(self):
         for v in vectors("contents"):
@@ -73,6 +87,8 @@ class VectorTest(unittest.TestCase):
 
     def test_verdicts(self):
         for v in vectors("verdicts"):
+            if v.get("saved"):  # only the verifier of a saved proof gives this verdict
+                continue
             q, tally = v["query"], Tally()
             terms = (q.get(name, ()) for name in ("where", "text", "any", "anyText"))
             query = Query(q["stream"], nanos(q.get("from")), nanos(q.get("before")), *terms)

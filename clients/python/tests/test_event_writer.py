@@ -70,7 +70,7 @@ class WriterTest(EventTest):
     def test_batches_by_size_and_delay(self):
         for options in {"max_delay": 0.001}, {"batch_bytes": 100}:
             self.writer(**options).write("x" * 100)
-            self.assertIn("not JSON objects", self.warnings.get(timeout=LIMIT))  # it comes after the commit
+            self.assertIn("time of their arrival", self.warnings.get(timeout=LIMIT))  # it comes after the commit
 
     def test_threads_with_a_small_buffer(self):
         writer, lines = self.writer(buffer_bytes=8000), [f"event {n}" for n in range(400)]
@@ -78,7 +78,7 @@ class WriterTest(EventTest):
             list(pool.map(writer.write, lines))
         writer.close(LIMIT)
         self.assertCountEqual(self.stored(), lines)
-        self.assertEqual(self.warnings.qsize(), 2)
+        self.assertEqual(self.warnings.qsize(), 1)
         with self.assertRaisesRegex(UndeliveredError, "closed"):
             writer.write("late")
         self.assertEqual(self.lost, ["late"])

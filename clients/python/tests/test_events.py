@@ -69,7 +69,7 @@ class AppendTest(EventTest):
         done = self.ledger.append_events(self.stream, events, time=NOON)
         expected = ["2025-01-01T00:00:00Z text", "\tat x", f'{{"time":{STAMP},"a":"é\\n"}}', f'{{"time":{STAMP}}}']
         self.assertCountEqual(self.stored(), [*expected, '{"ts":1700000000}', '{"time":"soon"}'])
-        self.assertIn("2 of 6 events count at the time of their arrival", done.warnings[1])
+        self.assertIn("2 of 6 events count at the time of their arrival", done.warnings[0])
 
     def test_bad_calls_store_nothing(self):
         size, half = self.ledger.update().size, "x" * (8 << 20)

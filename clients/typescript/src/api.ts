@@ -15,6 +15,7 @@ export {
   ServerError,
   StateError,
   UnavailableError,
+  UndecidedError,
   UndeliveredError,
   UnsupportedError,
   UsedIdError,

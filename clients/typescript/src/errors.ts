@@ -147,6 +147,11 @@ export class NoEventsError extends GravenError {
   }
 }
 
+/** A search cannot tell whether it has left out a match, because a line or a condition can be read in several ways. */
+export class UndecidedError extends GravenError {
+  override name = "UndecidedError";
+}
+
 /** An EventWriter has given up events. `cause` is why it gave up the last of them. */
 export class UndeliveredError extends GravenError {
   override name = "UndeliveredError";

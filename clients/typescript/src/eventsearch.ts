@@ -1,13 +1,13 @@
 // Searches a stream. The client reads and filters the batches itself, so the server cannot leave a match out, and learns only the hours.
 import { Download } from "./download.js";
-import { ErasedError, GravenError, NoEventsError, checked, rethrowChecked } from "./errors.js";
+import { ErasedError, GravenError, NoEventsError, UndecidedError, checked, rethrowChecked } from "./errors.js";
 import { checkStream } from "./eventinput.js";
 import { describeStreams } from "./eventstream.js";
 import { checkInteger, checkText, checkTime } from "./input.js";
 import { ErasureClaim } from "./refusal.js";
 import type { Session } from "./session.js";
 import {
-  type BatchRange, type BatchSource, type Elsewhere, NOT_PROVEN, NewestFirst, type Query, Search, type StoredVersion, type Tally,
+  type BatchRange, type BatchSource, type Elsewhere, NOT_PROVEN, NewestFirst, type Query, Search, type StoredVersion, type Tally, Undecided,
   bytesOf, detached, rawOf, spellTime, stepsOf, subjects, withAliases,
 } from "./verifier.js";
 import { type Version, valuesIn, versionOf } from "./version.js";
@@ -135,6 +135,7 @@ class Source implements BatchSource {
 export class EventSearch implements AsyncIterable<EventMatch> {
   readonly #session: Session;
   readonly #query: Query;
+  readonly #search: Search;
   readonly #newestFirst: boolean;
   readonly #limit: number;
   readonly #signal: Signal;
@@ -145,6 +146,7 @@ export class EventSearch implements AsyncIterable<EventMatch> {
   constructor(session: Session, stream: string, options: SearchEventsOptions) {
     this.#session = session;
     this.#query = queryOf(stream, options);
+    this.#search = checked(() => new Search(withAliases(this.#query)));
     this.#newestFirst = Boolean(options.newestFirst);
     this.#limit = options.limit === undefined ? Infinity : checkInteger(options.limit, "limit", 1);
     this.#signal = options.signal;
@@ -159,8 +161,7 @@ export class EventSearch implements AsyncIterable<EventMatch> {
   async *[Symbol.asyncIterator](): AsyncGenerator<EventMatch, void> {
     if (this.#started) throw new TypeError("a search can be iterated only once");
     this.#started = true;
-    const query = withAliases(this.#query, await this.#listField());
-    const search = checked(() => new Search(query));
+    const search = this.#search;
     const { result: whole } = await this.#session.prove<"count">(subjects.count({ prefix: search.keys.prefix }), { signal: this.#signal });
     const [position, decoder] = [whole.commit.seq, new TextDecoder("utf-8", { ignoreBOM: true })];
     const source = new Source(this.#session, position, this.#signal);
@@ -171,10 +172,12 @@ export class EventSearch implements AsyncIterable<EventMatch> {
         yield { line, text: decoder.decode(line), time: spellTime(time), seq };
         if (++matches === this.#limit) break;
       }
+      if (matches < this.#limit) search.checkMet();
     } catch (error) {
+      if (error instanceof Undecided) throw new UndecidedError(error.message);
       rethrowChecked(error);
     }
-    if (whole.count === 0) throw new NoEventsError(query.stream); // after the list, which tells of deleted batches
+    if (whole.count === 0) throw new NoEventsError(this.#query.stream); // after the list, which tells of deleted batches
     const [limited, elsewhere] = [matches === this.#limit, search.dated ? await this.#elsewhere() : null];
     const verdict = this.#verdict(search, position, limited, elsewhere, source.unprovenErasures);
     this.#result = { tally: { ...search.tally, matches }, position, limited, elsewhere, verdict };
@@ -209,14 +212,6 @@ export class EventSearch implements AsyncIterable<EventMatch> {
       "NOT SEARCHED: older events. More of them may match, and one whose time was guessed may be newer than it seems.",
       notProven,
     ];
-  }
-
-  /** Returns the stream's list field as the server names it, if a field of the query can begin with one. */
-  async #listField(): Promise<string> {
-    const { stream, where = [], any = [] } = this.#query;
-    if (![...where, ...any.flat()].some((condition) => /^[^=]*\./.test(condition))) return "";
-    const streams = (await describeStreams(this.#session.transport, this.#signal)).messages("streams");
-    return streams.find((said) => said.text("name") === stream)?.text("list") ?? "";
   }
 
   /** Without this count the result is verified all the same, and its verdict says NOT COUNTED. */

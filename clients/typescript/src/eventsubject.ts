@@ -24,8 +24,3 @@ export function subjectOf(event: EventLine, field: string): string {
   });
   return subject;
 }
-
-/** Reports whether a field names anyone but the subject. */
-export function namesOthers(event: EventLine, field: string, subject: string): boolean {
-  return event.some(field, (value) => value !== subject && plainNumber(value) !== subject);
-}

@@ -1,7 +1,6 @@
 // Says where events were not filed as their writer may expect.
 import type { Stream } from "./eventstream.js";
-import { namesOthers } from "./eventsubject.js";
-import { type EventLine, type EventTime, rawOf, textOf } from "./verifier.js";
+import { type EventLine, type EventTime, rawOf } from "./verifier.js";
 
 /** An event with what its filer has found. */
 export interface Filed {
@@ -20,15 +19,12 @@ export function warningsAbout(events: Filed[], stream: Stream): string[] {
   const lists = stream.list === "-" ? [] : [rawOf(stream.list), ...VENDOR_LISTS].filter(Boolean);
   const isList = (event: EventLine) => lists.some((list) => event.values(list).filter((value) => value[0] === "{").length > 1);
   const reasons: [applies: (filed: Filed) => boolean, text: string][] = [
-    [({ event }) => !event.isJSON, "are not JSON objects, so only a search by time or text finds them"],
     [({ read }) => read.untimed, `count at the time of their arrival, because they have no time that could be read; name its field with ${set("--time-field FIELD")}, and an unusual form with --time-layout`],
     [({ read }) => read.zoneless && !stream.zone, `have a time without a zone, which was read as UTC; if it is local time, name the zone for later events with ${set("--zone ZONE")}`],
     [({ read }) => read.zoneless && stream.zone !== "", `have a time that ${stream.zone} has twice, because its clocks went back; their order and their arrival decided`],
     [({ read }) => read.unsure, "have a time that is a guess, because it lacks a year, can be read in two ways, is borrowed, or disagrees with another field; " +
       `write it as in RFC 3339, or describe it with ${set("--time-field FIELD --time-layout LAYOUT")}`],
     [({ subject }) => subjectField !== "" && subject === "", `name no data subject in the field ${named}, so erasing a person does not reach them`],
-    [({ event, subject }) => subject !== "" && namesOthers(event, subjectField, subject), `name several data subjects in the field ${named}, and only erasing the first of them reaches the event`],
-    [({ event }) => textOf(event.line) === null, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has those letters only in line_bytes"],
     [({ event }) => isList(event), "seem to be lists of events, so a search may combine the fields of different ones; pass each element as an event of its own"],
   ];
   return reasons.flatMap(([applies, text]) => {

@@ -94,7 +94,7 @@ export interface Tally {
   zoneless: number;
   /** Lines that take the time of an earlier line. */
   continued: number;
-  /** Events that are not JSON objects; 0 unless the search asks for a field. */
+  /** Always 0. Only the search of a saved proof counts the events that are not JSON objects. */
   text: number;
   /** Events that a search without dates has ruled out by their bytes. */
   undated: number;
@@ -109,11 +109,14 @@ export interface Elsewhere {
   unexamined: number;
 }
 
+export class Undecided extends Error {}
+
 export class Search {
   constructor(query: Query);
   readonly tally: Tally;
   readonly dated: boolean;
   readonly keys: { prefix: string; from: string; to: string };
+  checkMet(): void;
   proven(position: number, elsewhere: Elsewhere | null): string[];
 }
 
@@ -130,7 +133,7 @@ export interface BatchSource {
   values(range: BatchRange, entries: Version[]): Promise<(Uint8Array | null)[]>;
 }
 
-export function withAliases(query: Query, list: string): Query;
+export function withAliases(query: Query): Query;
 export function stepsOf(
   search: Search,
   source: BatchSource,

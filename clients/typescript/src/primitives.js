@@ -7,5 +7,6 @@ export { MAX_BATCH, nanosOf, readBatch, spellTime } from "../../../console/verif
 export { unpack } from "../../../console/verifier/eventgzip.js";
 export { EventLine } from "../../../console/verifier/eventlines.js";
 export { NewestFirst, detached, stepsOf, withAliases } from "../../../console/verifier/eventpages.js";
-export { NOT_PROVEN, Search } from "../../../console/verifier/events.js";
+export { NOT_PROVEN } from "../../../console/verifier/events.js";
+export { FullSearch as Search, UndecidedError as Undecided } from "../../../console/verifier/eventterms.js";
 export { readTime } from "../../../console/verifier/eventtimes.js";

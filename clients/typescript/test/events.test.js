@@ -1,12 +1,12 @@
 // Appending and searching events. The graven command is the independent reader.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { all, intercepting, newFolder, newStore, serve, served } from "./kit.js";
 import graven from "./package.js";
 
-const { NoEventsError, UsedIdError, VerificationError } = graven;
+const { NoEventsError, UndecidedError, UsedIdError, VerificationError } = graven;
 const server = served.skip ? null : await serve(await newStore());
 const ledger = server?.client();
 
@@ -22,7 +22,7 @@ test("objects and lines are stored with the role append alone", served, async ()
   const stamp = '"time":"2026-05-06T07:08:09.123456Z"';
   const expected = ['{"time":"2026-01-02T03:04:05Z","user":"bob"}', `{${stamp},"user":"ann"}`, `{${stamp}}`, '{"time":"soon"}', '{"user":"raw"}', "\ufffdA"];
   assert.deepEqual([await stored("app"), await found("app")], [expected, expected]);
-  assert.deepEqual(receipt.warnings.map((text) => text.split(" ", 7).join(" ")), ["1 of 6 events are not JSON", "3 of 6 events count at the", "1 of 6 events are not valid"]);
+  assert.deepEqual(receipt.warnings.map((text) => text.split(" ", 7).join(" ")), ["3 of 6 events count at the"]);
   assert.equal((await ledger.authorship(receipt.seq)).actor, "app");
   await assert.rejects(writer.appendEvents("other", [{}]), { code: "permission_denied", unknown: false });
 
@@ -30,6 +30,21 @@ test("objects and lines are stored with the role append alone", served, async ()
   await assert.rejects(ledger.appendEvents("app", []), RangeError);
   await assert.rejects(ledger.appendEvents("a/b", [{}]), TypeError);
   await assert.rejects(ledger.authorship(0), RangeError);
+});
+
+test("binary data is refused, and text in any encoding is not", served, async () => {
+  const vectors = readFileSync(new URL("../../../testdata/format/events/contents.jsonl", import.meta.url), "utf8").trim().split("\n");
+  for (const { name, value, binary } of vectors.map((line) => JSON.parse(line))) {
+    const appended = ledger.appendEvents("contents", [Buffer.from(value, "base64").map((byte) => (byte === 10 ? 9 : byte))]);
+    await (binary ? assert.rejects(appended, /binary data/, name) : appended);
+  }
+});
+
+test("a condition matches, or it is an error", served, async () => {
+  await ledger.appendEvents("terms", ["user=ann n=1", "login of eve"]);
+  assert.deepEqual(await found("terms", { where: ["user=ann"] }), ["user=ann n=1"]);
+  for (const condition of ["user=eve", "user=a*"]) await assert.rejects(found("terms", { where: [condition] }), UndecidedError);
+  assert.throws(() => ledger.searchEvents("terms", { where: ["user = ann"] }), TypeError);
 });
 
 test("events are filed as the command files them", served, async () => {
@@ -74,7 +89,8 @@ test("each person's events are encrypted by themselves, and a search tells of th
   const writer = server.client(await grant("people", "append", "people"));
   const events = [{ user: "ann" }, { user: 17 }, { user: [true, "rené"] }, { nobody: 1 }];
   const { id, seq, warnings } = await writer.appendEvents("people", events);
-  assert.match(warnings.join("\n"), /1 of 4 events name no data subject.*\n1 of 4 events name several/);
+  assert.match(warnings.join("\n"), /1 of 4 events name no data subject/);
+  await assert.rejects(writer.appendEvents("people", [{ user: ["ann", "bob"] }]), { code: "invalid_argument", message: /several data subjects/ });
   assert.equal((await ledger.record(seq)).record.class, "people");
   assert.equal((await writer.appendEvents("people", events, { id })).replayed, true);
   await server.command("shred", "--data-subject", "rené");

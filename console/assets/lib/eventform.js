@@ -1,5 +1,5 @@
 // The form of the page of events, and the query that it stands for.
-import { Search } from '../../verifier/events.js';
+import { FullSearch } from '../../verifier/eventterms.js';
 import { query } from './page.js';
 import { $, h, recordTime } from './show.js';
 
@@ -44,7 +44,7 @@ export function queryOfForm() {
   const [from, before] = [query.from, query.before].map((text) => (text && !query.all ? recordTime(text) : undefined));
   const asked = { stream: query.stream, from, before, where: single(conditions), text: single(texts), any: several(conditions), anyText: several(texts) };
   try {
-    new Search({ ...asked, from: undefined, before: undefined });
+    new FullSearch({ ...asked, from: undefined, before: undefined });
     if (from && before && from >= before) throw new Error('it ends before it begins');
   } catch (error) { // a mistake in the form is no alarm
     throw new Error(`The search cannot be made: ${/** @type {Error} */ (error).message}.`, { cause: error });

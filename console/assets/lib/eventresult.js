@@ -1,7 +1,7 @@
 // What a search has found so far, within the memory of a tab.
 import { rawOf } from '../../verifier/bytes.js';
 import { NewestFirst, detached } from '../../verifier/eventpages.js';
-import { nameIn } from '../../verifier/events.js';
+import { valuesOf } from '../../verifier/eventterms.js';
 
 /** @import { EventLine } from '../../verifier/eventlines.js' */
 /** @import { Step } from '../../verifier/eventpages.js' */
@@ -32,7 +32,7 @@ export class Counts {
 
   /** @param {EventLine} event */
   add(event) {
-    const values = event.values(nameIn(event, this.#field));
+    const values = valuesOf(event, this.#field);
     if (values.length === 0) this.without++;
     for (const value of values.length > 1 ? new Set(values) : values) {
       const count = this.values.get(value);

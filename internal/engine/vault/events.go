@@ -102,6 +102,9 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 	if err == nil && b.Doubted > 0 { // older programs must find their own counts too
 		err = checkBatchEvents(new(b.WithoutDoubts()), value, subject)
 	}
+	if errors.Is(err, events.ErrSeveralSubjects) {
+		return fmt.Errorf("%w: stream %q: %w", base.ErrInvalid, stream, err)
+	}
 	if err != nil {
 		return fmt.Errorf("%w: key %s: %w", base.ErrDenied, base.KeyText(op.Key), err)
 	}
@@ -120,7 +123,7 @@ func checkBatchEvents(b *events.Batch, value []byte, subject string) error {
 		if own := e.Subject(b.SubjectField); own != "" && !subjects.Same(own, subject) {
 			return fmt.Errorf("%w: an event is about another data subject than its batch", events.ErrMisfiled)
 		}
-		return nil
+		return e.CheckSubject(b.SubjectField)
 	})
 	if err == nil && b.Counted && guesses != b.Guesses {
 		return fmt.Errorf("%w: the counts at the end of the key are not those of its events", events.ErrMisfiled)

@@ -109,6 +109,16 @@ func Classify(err error) error {
 		return fmt.Errorf("%w: %w", graven.ErrDamaged, err)
 	case errors.Is(err, events.ErrVersion):
 		return fmt.Errorf("%w: %w", graven.ErrUnsupported, err)
+	case errors.Is(err, events.ErrUndecided):
+		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
 	return err
+}
+
+// CheckSubject is [events.Event.CheckSubject] for a line. Its error matches [graven.ErrInvalid].
+func CheckSubject(line []byte, field string) error {
+	if err := (&events.Event{Line: line}).CheckSubject(field); err != nil {
+		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+	}
+	return nil
 }

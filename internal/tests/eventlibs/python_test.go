@@ -76,6 +76,8 @@ func searchCase(t *testing.T, q events.Query, key []byte, mediaType string, valu
 	})
 	if want = append(want, s.Verdict(&read, 9, nil)...); errors.Is(err, events.ErrMisfiled) {
 		want = []string{"misfiled"}
+	} else if errors.Is(err, events.ErrUndecided) {
+		want = []string{"undecided"}
 	} else {
 		must(t, err)
 	}
@@ -125,7 +127,7 @@ func filingCase(t *testing.T, s *events.Stream, lines []string, at time.Time) ob
 func fieldCases(t *testing.T, random *rand.Rand, count int) (cases []object) {
 	lines := []string{
 		`{"a":{"b":"é","b.c":[1,[2.50,"x"]]},"a.b":null}`, `{"\u0061":"\u00e9","Records":[{"a":"x"}],"a":[{"b":true},{"b":"\ud83d\ude00"}]}`,
-		` {"a" : { "b" : { "c" : -1e5 } } , "x":"\ud83d"} `, `{"a":{},"b":"x\/y\n"}`, `{"a":NaN}`, "é x",
+		` {"a" : { "b" : { "c" : -1e5 } } , "x":"\ud83d"} `, `{"a":{},"b":"x\/y\n"}`, `{"a":NaN}`, "é x", `a=x a.b="\u00e9" x=true`, "b=\xe9 a=2.50,",
 		`{"a":` + strings.Repeat("[", 255) + `"x"` + strings.Repeat("]", 255) + "}", `{"a":` + strings.Repeat("[", 256) + `"x"` + strings.Repeat("]", 256) + "}",
 	}
 	pick := func(list ...string) string { return list[random.IntN(len(list))] }
@@ -137,8 +139,8 @@ func fieldCases(t *testing.T, random *rand.Rand, count int) (cases []object) {
 	}
 	for range count {
 		var value []byte
-		for _, line := range lines {
-			value = append(value, mutate(random, line, random.IntN(2))+"\n"...)
+		for range 3 {
+			value = append(value, mutate(random, pick(lines...), random.IntN(2))+"\n"...)
 		}
 		q := []events.Query{
 			{Where: []string{condition()}},
@@ -156,7 +158,7 @@ func TestPythonAgreesWithGo(t *testing.T) {
 	python := conformance.Python(t)
 	inputs.Tree(t, pythonClient)
 	random, rounds := rand.New(rand.NewPCG(tally.Seed(101), 4)), tally.Cases(12, 48, 600)
-	cases := fieldCases(t, random, 20*rounds)
+	cases := fieldCases(t, random, 80*rounds)
 	for _, v := range timeVectors(t) {
 		b, err := events.ParseBatch([]byte("events/app/2026-03-02T09/20270102T120000.000000000Z-A_u0y0z0"+v.Notes), "application/vnd.graven.events.v2"+v.Type)
 		must(t, err)

@@ -63,8 +63,8 @@ func TestConcurrentWritersWithASmallBuffer(t *testing.T) {
 		group.Wait()
 		s.expect(lines...)
 		must(t, w.Close(t.Context()))
-		if len(r.warnings) != 2 {
-			t.Errorf("got %d warnings, expected one for text and one for missing times", len(r.warnings))
+		if len(r.warnings) != 1 {
+			t.Errorf("got %d warnings, expected one for missing times", len(r.warnings))
 		}
 		if err := w.Write(t.Context(), "late"); !errors.Is(err, events.ErrWriterClosed) {
 			t.Errorf("after Close: %v", err)

@@ -4,17 +4,19 @@ import { createInterface } from "node:readline";
 import { ProofError, bytesOf } from "../../../console/verifier/bytes.js";
 import { Plan } from "../../../console/verifier/check/plan.js";
 import { withAliases } from "../../../console/verifier/eventpages.js";
-import { Search, describeSearch } from "../../../console/verifier/events.js";
+import { describeSearch } from "../../../console/verifier/events.js";
 import { skim } from "../../../console/verifier/eventskim.js";
+import { FullSearch, UndecidedError } from "../../../console/verifier/eventterms.js";
 
-/** Returns null if a batch is misfiled. */
+/** Returns null if a batch is misfiled, and undefined if the search is undecided. */
 function run(query, batches, scan) {
-  const search = new Search(query);
+  const search = new FullSearch(query);
   try {
     const matches = batches.flatMap(({ Key, Type, Value }) => [...scan(search, { key: Key, type: Type, n: 1 }, atob(Value))]);
     return { lines: matches.map(({ time, line }) => `${time} ${line}`), tally: search.tally, verdict: search.proven(9), met: search.fields.map(({ met }) => met) };
   } catch (error) {
     if (error instanceof ProofError) return null;
+    if (error instanceof UndecidedError) return undefined;
     throw error;
   }
 }
@@ -27,12 +29,14 @@ for (const extension of [{ any: [["a=b"]] }, { anyText: [["a"]] }, { aliases: ["
 
 for await (const text of createInterface(process.stdin)) {
   const [asked, go] = JSON.parse(text);
-  const query = withAliases(asked, go.List);
+  const query = withAliases(asked);
   const fast = run(query, go.Batches, (search, batch, lines) => skim(search, batch, bytesOf(lines)));
   const plain = run(query, go.Batches, (search, batch, lines) => search.scan(batch, lines));
   try {
     assert.deepEqual(query.aliases ?? null, go.Aliases);
     if (go.Described) assert.equal(describeSearch(query), go.Described);
+    assert.equal(fast === undefined, go.Undecided);
+    if (plain !== null) assert.equal(plain === undefined, go.Undecided);
     assert.deepEqual(fast?.lines ?? null, go.Lines && go.Lines.map(atob));
     if (fast) assert.deepEqual([fast.tally, fast.verdict], [{ unsure: 0, zoneless: 0, continued: 0, text: 0, undated: 0, ...go.Tally }, go.Verdict.slice(0, -1)]);
     // Only the plain scan finds a misfiled line that cannot match, and tells every text from an object.

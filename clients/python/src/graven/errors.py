@@ -85,6 +85,10 @@ class MisfiledError(VerificationError):
     """A stream has a key that is not a correct batch of events, so a search of it could miss events."""
 
 
+class UndecidedError(GravenError):
+    """A search cannot tell whether it has left out a match, because a line or a condition can be read in two ways."""
+
+
 class UndeliveredError(GravenError):
     """A writer has given up events. They are not stored, unless `unknown` says that they may be.
 

@@ -19,6 +19,7 @@ import (
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/util/platform"
+	"graven/record/events"
 )
 
 const (
@@ -74,6 +75,7 @@ func addCommand(a *cli.App) *cobra.Command {
 				if follow {
 					return followFile(ctx, s, logNames{path: files[0], rotatedDir: rotatedDir}, cursor)
 				}
+				err = checkSubjects(ctx, s.stream, files)
 				for i := 0; err == nil && i < len(files); i++ {
 					if err = addFile(ctx, s, files[i], pipes); err != nil && files[i] != "-" {
 						err = fmt.Errorf("%s: %w", files[i], err)
@@ -116,6 +118,29 @@ func checkFiles(a *cli.App, names []string) (pipes bool, err error) {
 		pipes = pipes || !regular
 	}
 	return pipes, nil
+}
+
+// checkSubjects refuses the regular files before anything is written, if the vault would refuse one of their events.
+func checkSubjects(ctx context.Context, stream *events.Stream, names []string) error {
+	for _, name := range names {
+		if info, err := os.Stat(name); stream.SubjectField == "" || name == "-" || err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		number := 0
+		err := readFile(name, func(plain io.Reader) error {
+			return eventfiling.SplitterFor(stream).Split(plain, func(line []byte) error {
+				number++
+				if err := eventlog.CheckSubject(line, stream.SubjectField); err != nil {
+					return fmt.Errorf("event %d: %w", number, err)
+				}
+				return ctx.Err()
+			})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readFile calls read with the decoded content of a regular file.

@@ -34,6 +34,8 @@ type cursor struct {
 	Since time.Time `json:"since"`
 	// Target is where the log's name led, if it is a link. The files of earlier dates have been read.
 	Target string `json:"target,omitempty"`
+	// Skipped are the last files at which the command has stopped, because they may belong to another program.
+	Skipped []string `json:"skipped,omitempty"`
 	// Seq is the record of the last committed transaction, and Record its hash if the store is local.
 	Seq    uint64 `json:"seq"`
 	Record string `json:"record,omitempty"`

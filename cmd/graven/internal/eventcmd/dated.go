@@ -192,11 +192,11 @@ func (f *follower) lastDate() string {
 	return before.date
 }
 
-// warnOfUnseenDates says what the logger may have written behind the link while no command was following it.
-func (f *follower) warnOfUnseenDates() error {
+// noteUnseenDates says what the logger may have written behind the link while no command was following it.
+func (f *follower) noteUnseenDates() error {
 	last := f.lastDate()
 	if before := f.cursor.Target; last == "" && before != "" && f.target != "" && filepath.Dir(before) != filepath.Dir(f.target) {
-		f.app.Talk("warning: %s has moved from %s to %s; if it led to other files in between, their lines are MISSING from the stream", f.path, before, f.target)
+		f.noteGap("%s has moved from %s to %s; if it led to other files in between, their lines are MISSING from the stream", f.path, before, f.target)
 	}
 	if last == "" || f.target == f.cursor.Target {
 		return nil
@@ -207,12 +207,12 @@ func (f *follower) warnOfUnseenDates() error {
 	for _, file := range files {
 		present[file.date] = present[file.date] || file.exact
 		if !file.exact && file.date >= last && file.info.ModTime().After(f.cursor.Since) {
-			f.warnOfSkipped(file.name)
+			f.noteSkipped(file.name)
 		}
 	}
 	for date := nextDate(last); date != "" && date < s.date; date = nextDate(date) {
 		if !present[date] {
-			f.app.Talk("warning: %s has moved from %s to %s, and no file has the date %s between them; if one had, its lines are MISSING from the stream", f.path, f.cursor.Target, f.target, date)
+			f.noteGap("%s has moved from %s to %s, and no file has the date %s between them; if one had, its lines are MISSING from the stream", f.path, f.cursor.Target, f.target, date)
 			break
 		}
 	}

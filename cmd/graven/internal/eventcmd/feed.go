@@ -40,6 +40,7 @@ type feed struct {
 	resumes bool // without --after, the first view is searched by hour
 
 	patience  *patience
+	epoch     uint64 // of the history to which the positions belong; see [perEpoch]
 	reached   position
 	announced position // its events have left the process
 	started   bool     // the first view is searched
@@ -54,14 +55,15 @@ type feed struct {
 func (f *feed) run(ctx context.Context, after uint64) error {
 	ctx, stop := cli.UntilReaderLeaves(ctx, f.app.Out)
 	defer stop()
+	f.epoch, after = after/perEpoch, after%perEpoch
 	f.reached.record, f.announced.record = after, after
 	f.patience = &patience{app: f.app, stop: ctx.Done()}
 	err := f.eachView(ctx, func(w target.View) error { return f.step(ctx, w) })
 	f.doubts.say(f.app)
 	if again := f.out.matches - f.announced.events; again > 0 {
-		f.app.Talk("note: resume with --after %d, which prints the last %s again", f.announced.record, cli.CountOf(again, "event"))
+		f.app.Talk("note: resume with --after %d, which prints the last %s again", f.spell(f.announced.record), cli.CountOf(again, "event"))
 	} else if f.started || f.announced.record > after {
-		f.app.Talk("note: resume with --after %d", f.announced.record)
+		f.app.Talk("note: resume with --after %d", f.spell(f.announced.record))
 	}
 	if errors.Is(err, errEnough) {
 		return nil
@@ -77,29 +79,27 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 	if f.started && w.Seq() <= f.reached.record {
 		return nil
 	}
-	if !f.started && f.reached.record > 0 {
-		if err := f.warnOfAdoptions(ctx, w); err != nil {
-			return err
-		}
-	}
-	if w.Seq() < f.reached.record {
-		return cli.WithHint(fmt.Errorf("--after %d: %w: the newest record is %d", f.reached.record, graven.ErrFuture, w.Seq()),
-			"The position belongs to another vault, or this copy lacks records.")
-	}
-	from, err := f.source(ctx, w)
-	if err == nil && !f.started {
-		err = f.respell(ctx, w, from, false)
-	}
-	if err != nil {
-		return err
-	}
 	after := f.reached.record
 	if f.started {
 		ctx = target.Following(ctx, after)
 	}
+	if err := f.enter(ctx, w); err != nil {
+		return err
+	}
+	if w.Seq() < f.reached.record {
+		return cli.WithHint(fmt.Errorf("--after %d: %w: the newest record is %d", f.spell(f.reached.record), graven.ErrFuture, w.Seq()),
+			"The position belongs to another vault, or this copy lacks records.")
+	}
+	from, err := f.source(ctx, w)
+	if err != nil {
+		return err
+	}
 	var tally events.Tally
 	unwritten := f.app.Buffered(func() error {
-		if tally, err = f.searchView(ctx, w, from); err != nil {
+		if tally, err = f.searchView(ctx, w, from); err == nil && after == 0 && !f.follows {
+			err = f.search.CheckMet(&tally)
+		}
+		if err != nil {
 			return nil
 		}
 		f.reached = position{w.Seq(), f.out.matches}
@@ -233,7 +233,7 @@ func (f *feed) announce(always bool) {
 	if due && !f.out.listing.Terminal {
 		f.patience.mu.Lock() // a reader may be warning
 		defer f.patience.mu.Unlock()
-		f.app.Talk("position: record=%d events=%d", f.reached.record, f.reached.events)
+		f.app.Talk("position: record=%d events=%d", f.spell(f.reached.record), f.reached.events)
 	}
 }
 

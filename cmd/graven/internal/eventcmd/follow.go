@@ -27,12 +27,15 @@ type follower struct {
 	*sink
 	logNames
 	cursor   *cursorFile
-	listed   []rotated      // at the start of the round
-	unsaved  bool           // the cursor has changed
-	skipped  map[int64]bool // the times of the undecodable files that a warning has named
-	lastLive os.FileInfo    // the file that last had the log's name, or nil
-	deleted  *knownFile     // it was deleted while the last round read it
-	named    []string       // the last files that a warning has called skipped
+	listed   []rotated   // at the start of the round
+	unsaved  bool        // the cursor has changed
+	lastLive os.FileInfo // the file that last had the log's name, or nil
+	deleted  *knownFile  // it was deleted while the last round read it
+	named    []string    // the last files that a gap has called skipped
+	gaps     []string    // they are not recorded yet
+	doubted  []string    // the files that are new to [cursor.Skipped]
+	stop     error       // it ends the command once the gaps are recorded
+	resumed  bool        // a round has examined the files that were rotated before this run
 }
 
 func followFile(ctx context.Context, s *sink, names logNames, cursorName string) error {
@@ -45,12 +48,12 @@ func followFile(ctx context.Context, s *sink, names logNames, cursorName string)
 	}
 	defer c.close()
 	s.seq = c.Seq
-	f := &follower{sink: s, logNames: names, cursor: c, skipped: map[int64]bool{}}
+	f := &follower{sink: s, logNames: names, cursor: c}
 	f.target = cmp.Or(linkTarget(f.path), c.Target)
 	if c.Since.IsZero() {
 		err = f.begin(ctx)
 	} else {
-		err = f.warnOfUnseenDates()
+		err = f.noteUnseenDates()
 	}
 	for err == nil {
 		if err = f.round(ctx); err == nil || errors.Is(err, errMoved) {
@@ -118,24 +121,42 @@ func (f *follower) round(ctx context.Context) (err error) {
 	if err := f.identify(files); err != nil {
 		return err
 	}
+	if err := f.refuseRenamed(files); err != nil {
+		return err
+	}
 	if c.ID != "" {
 		if err := f.resend(ctx, files.all()); err != nil {
 			return err
 		}
 	}
+	if !f.resumed {
+		f.noteMissingNumbers(files)
+		f.resumed = true
+	}
+	if err := f.recordGaps(ctx); err != nil {
+		return err
+	}
 	for _, l := range files.copiesLast() {
-		if err := f.catchUp(ctx, l, files); l.undecodable(err) {
-			f.skip(l, err)
-		} else if err != nil {
+		err := f.catchUp(ctx, l, files)
+		if l.undecodable(err) {
+			err = f.refuseUndecodable(l, err)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	f.reportLost(files)
-	f.warnOfLookalikes()
+	f.noteLookalikes()
+	if err := f.recordGaps(ctx); err != nil {
+		return err
+	}
 	if c.Target != f.target {
 		c.Target, f.unsaved = f.target, true
 	}
 	c.Files = c.Files[max(0, len(c.Files)-maxKnown):]
+	if err := f.stopIfInDoubt(); err != nil {
+		return err
+	}
 	if files.live == nil {
 		return f.settle(ctx)
 	}
@@ -204,12 +225,4 @@ func (f *follower) catchUp(ctx context.Context, l *logFile, files *fileSet) erro
 		k.Modified, k.Packed, f.unsaved = l.info.ModTime(), l.packed, true
 	}
 	return f.recogniseLive(files.live) // it may continue this file, or have had only its header
-}
-
-// skip warns of a rotated file that cannot be decoded, unless it is older than what was read.
-func (f *follower) skip(l *logFile, reason error) {
-	if t := l.info.ModTime(); t.After(f.cursor.Since) && !f.skipped[t.UnixNano()] {
-		f.skipped[t.UnixNano()] = true
-		f.app.Talk("warning: skipped %s, so its unread lines are MISSING from the stream; compress with gzip, zstd or bzip2 (%s)", l.Name(), cli.OneLine(reason.Error()))
-	}
 }

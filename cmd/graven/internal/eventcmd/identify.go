@@ -109,8 +109,8 @@ func (f *follower) dropOtherWorkers(files *fileSet) {
 		if !l.ambiguous {
 			return false
 		}
-		if f.lastLive == nil && l.known != nil && !files.isCopy(l) {
-			f.app.Talk("warning: skipped %s, which has the header of %s; unless it is another program's log, its lines are MISSING from the stream", l.Name(), f.path)
+		if !f.resumed && l.known != nil && !files.isCopy(l) {
+			f.passOver(l.Name(), "which has the header of "+f.path)
 		}
 		_ = l.Close() // nothing was written to it
 		return true
@@ -190,12 +190,12 @@ func (f *follower) isEarlier(l *logFile, files *fileSet) bool {
 	return l.known == files.liveKnown() && written.Before(l.known.Modified)
 }
 
-// reportLost warns if no file has the lines that were read last.
+// reportLost notes a gap if no file has the lines that were read last.
 func (f *follower) reportLost(files *fileSet) {
 	for _, k := range f.cursor.Files {
 		lost := k.Growing && k != files.liveKnown()
 		if lost {
-			f.app.Talk("warning: neither %s nor a rotated file has the lines that were read last; any that followed them in that file are MISSING from the stream", f.path)
+			f.noteGap("neither %s nor a rotated file has the lines that were read last; any that followed them in that file are MISSING from the stream", f.path)
 			k.finish()
 			f.unsaved = true
 		}

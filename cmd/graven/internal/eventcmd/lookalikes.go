@@ -1,6 +1,6 @@
 package eventcmd
 
-// No rule knows every way to name the files behind a link. So once the link has moved, the follower names each file that looks
+// No rule knows every way to name the files behind a link. So once the link has moved, the follower stops at each file that looks
 // like its targets, was written meanwhile, and is not read.
 
 import (
@@ -25,8 +25,8 @@ func looksAlike(name, before, now string) bool {
 	return strings.HasPrefix(name, start) && varying.ReplaceAllString(name, "") == varying.ReplaceAllString(now, "")
 }
 
-// warnOfLookalikes must follow the listing of the rotated files.
-func (f *follower) warnOfLookalikes() {
+// noteLookalikes must follow the listing of the rotated files.
+func (f *follower) noteLookalikes() {
 	if f.previous == "" || f.previous == f.target {
 		return
 	}
@@ -47,18 +47,17 @@ func (f *follower) warnOfLookalikes() {
 				return k.Modified.Equal(info.ModTime()) && (k.Read.Size == info.Size() || plain != e.Name())
 			}
 			if !slices.ContainsFunc(f.listed, isListed) && !slices.ContainsFunc(f.cursor.Files, wasRead) {
-				f.warnOfSkipped(name)
+				f.noteSkipped(name)
 			}
 		}
 	}
 }
 
-// warnOfSkipped warns once of a file.
-func (f *follower) warnOfSkipped(name string) {
+// noteSkipped passes over a file once.
+func (f *follower) noteSkipped(name string) {
 	if slices.Contains(f.named, name) {
 		return
 	}
 	f.named = append(f.named[max(0, len(f.named)-maxKnown):], name)
-	f.app.Talk("warning: skipped %s, whose name differs from that of %s in a date or a number; unless it is another program's log, its lines are MISSING from the stream, "+
-		"so add that file once without --follow", name, f.target)
+	f.passOver(name, "whose name differs from that of "+f.target+" in a date or a number")
 }

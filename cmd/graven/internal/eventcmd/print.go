@@ -44,11 +44,8 @@ type printer struct {
 	matches, repeats uint64
 	counts           *eventsearch.Counts // see counter
 	seen             map[[16]byte]bool
-	names            events.Query // has the aliases of the shape's fields
 
-	named bool     // the shape names a field
-	unmet []string // its fields that no match has had
-	text  uint64   // matches that are not JSON objects, if named is set
+	unmet []string // the fields of the shape that no match has had
 }
 
 func newPrinter(a *cli.App, s shape) *printer {
@@ -66,22 +63,21 @@ func newPrinter(a *cli.App, s shape) *printer {
 		p.listing.Titled("COUNT", s.countBy)
 	}
 	p.unmet = s.namedFields()
-	p.named = len(p.unmet) > 0
 	return p
 }
 
 // spelling returns the name under which a match has a field of the shape.
 func (p *printer) spelling(m *eventsearch.Match, field string) string {
-	if other := p.names.Alias(field); other != "" && !m.Has(field) {
+	if other := events.Unwrapped(field, ""); other != "" && !m.Has(field) {
 		return other
 	}
 	return field
 }
 
-// counter returns the counts of --count and --count-by. The aliases must be known by then.
+// counter returns the counts of --count and --count-by.
 func (p *printer) counter() *eventsearch.Counts {
 	if p.counts == nil {
-		p.counts = eventsearch.NewCounts(&p.names, p.countBy)
+		p.counts = eventsearch.NewCounts(p.countBy)
 	}
 	return p.counts
 }
@@ -89,7 +85,7 @@ func (p *printer) counter() *eventsearch.Counts {
 // counted takes the place of print for the matches that were added to the counter directly.
 func (p *printer) counted() {
 	c := p.counter()
-	p.matches, p.text = c.Matches, c.Text
+	p.matches = c.Matches
 	if c.Without < c.Matches {
 		p.unmet = nil
 	}
@@ -97,9 +93,6 @@ func (p *printer) counted() {
 
 // watchFields remembers what the fields of the shape cannot show of a match.
 func (p *printer) watchFields(m *eventsearch.Match) {
-	if p.named && !m.IsJSON() {
-		p.text++
-	}
 	p.unmet = slices.DeleteFunc(p.unmet, func(field string) bool { return m.Has(p.spelling(m, field)) })
 }
 
@@ -107,9 +100,6 @@ func (p *printer) watchFields(m *eventsearch.Match) {
 func (p *printer) sayUnseen() {
 	if p.matches == 0 {
 		return
-	}
-	if p.text > 0 {
-		p.app.Talk("note: matches that are not JSON objects, and so have no fields: %d", p.text)
 	}
 	for _, field := range p.unmet {
 		p.app.Talk("note: no match has the field %q", field)

@@ -38,11 +38,12 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 		Long: "Print the matching events as they were stored, by hour and then by batch. The command verifies the list of\n" +
 			"the batches of those hours, hashes each batch and filters it itself, also with --server. So no match can be\n" +
 			"left out. The verdict goes to standard error, and names what the search could not see: events whose time is\n" +
-			"missing or guessed, lines that are not JSON, and fields that no event has.\n\n" +
+			"missing or guessed, and fields that no event has.\n\n" +
 			"All conditions must hold, and --or adds an alternative to the one before it. A dot in FIELD leads into an\n" +
 			"object, or is part of a name, and an array matches if one of its elements does. VALUE is compared with a\n" +
 			"string, or with a number, true, false or null as it is written. FIELD!=VALUE also selects events without the\n" +
-			"field. Case counts.\n\n" +
+			"field. Case counts. Fields are read from JSON, and from the pairs NAME=VALUE of other lines. The search\n" +
+			"fails if a line has VALUE where no field can be read.\n\n" +
 			"--newest prints by descending time. With --limit it reads only the last hours.\n\n" +
 			"--follow waits while the server restarts. To feed another system, begin with --after 0. A line on standard\n" +
 			"error, \"position: record=R events=N\", says that the first N printed events are all matches up to record R.\n" +
@@ -81,7 +82,7 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 	o.terms.define(f)
 	f.BoolVar(&o.newest, "newest", false, "print the newest events first")
 	f.BoolVar(&o.follow, "follow", false, "then print matching events as they arrive")
-	f.Uint64Var(&o.after, "after", 0, "only events that were stored after this record, in the order of their records")
+	f.Uint64Var(&o.after, "after", 0, "only events that were stored after this position, in the order of their records")
 	f.BoolVar(&o.count, "count", false, "print the number of matches")
 	f.StringVar(&o.countBy, "count-by", "", "print the number of matches for each value of this field")
 	f.StringSliceVar(&o.fields, "fields", nil, "print only these fields, separated by commas")
@@ -181,9 +182,6 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 			return err
 		}
 		batches, err := r.requireEvents(ctx, from)
-		if err == nil {
-			err = r.respell(ctx, w, from, prove != nil)
-		}
 		if err == nil && prove != nil {
 			err = prove(w.Seq())
 		}
@@ -199,7 +197,7 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 		})
 		switch {
 		case errors.Is(err, errEnough) && r.newest:
-			r.say(r.search.VerdictOfNewest(&tally, r.out.matches, w.Seq()), &tally)
+			r.say(r.search.VerdictOfNewest(&tally, r.out.matches, w.Seq()))
 		case errors.Is(err, errEnough):
 			r.app.Talk("note: stopped at the limit. These events are verified, but more may match.")
 		case err != nil:
@@ -231,22 +229,16 @@ func (r *searcher) verdict(ctx context.Context, w target.View, t *events.Tally) 
 	if err != nil { // the result is verified all the same
 		r.app.Talk("warning: the events of other hours could not be counted: %s", cli.OneLine(err.Error()))
 	}
-	r.say(r.search.Verdict(t, w.Seq(), elsewhere), t)
+	r.say(r.search.Verdict(t, w.Seq(), elsewhere))
 }
 
 // say prints a verdict, and what may explain an unexpected result.
-func (r *searcher) say(verdict []string, t *events.Tally) {
+func (r *searcher) say(verdict []string) {
 	for i, text := range verdict {
 		if i == 0 {
 			text = "verified: " + text
 		}
 		r.app.Talk("%s", cli.OneLine(text))
-	}
-	const syntax = "--where takes one FIELD=VALUE or FIELD!=VALUE, without spaces, wildcards or other operators"
-	if unknown := r.search.UnknownFields(); t.Events > 0 && len(unknown) > 0 {
-		r.app.Talk("note: no event of these hours has the field %q; %s", unknown[0], syntax)
-	} else if t.Matches == 0 && slices.ContainsFunc(slices.Concat(r.search.Where, slices.Concat(r.search.Any...)), func(c string) bool { return strings.Count(c, "=") > 1 || strings.Contains(c, "*") }) {
-		r.app.Talk("note: %s", syntax)
 	}
 	for _, group := range r.search.AnyText {
 		if i := slices.IndexFunc(group[1:], func(text string) bool { return strings.Contains(text, "=") }); i >= 0 && !strings.Contains(group[0], "=") {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/util/platform"
@@ -42,7 +43,7 @@ func (f *follower) resend(ctx context.Context, logs []*logFile) error {
 			return err
 		}
 	}
-	f.app.Talk("warning: no file has the lines that were being sent when the command ended; they may be MISSING from the stream")
+	f.noteGap("no file has the lines that were being sent when the command ended; they may be MISSING from the stream")
 	c.ID, f.unsaved = "", true
 	return nil
 }
@@ -66,7 +67,7 @@ func (f *follower) send(ctx context.Context, text []byte) error {
 
 // settle saves that no transaction is on its way. An idempotency id holds only for one actor, and the next run may have another.
 func (f *follower) settle(ctx context.Context) error {
-	if !f.unsaved {
+	if !f.unsaved || len(f.gaps) > 0 {
 		return nil
 	}
 	f.unsaved = false
@@ -247,6 +248,7 @@ func (f *follower) leave(l *logFile) {
 	}
 	files, _ := f.rotated() // the next round reports an error
 	if platform.HasName(l.File) && !includes(files, l) {
-		f.app.Talk("warning: %s was rotated to an unknown name or folder, so lines may be MISSING from the stream; name the folder with --rotated-dir", f.path)
+		f.noteGap("%s was rotated to an unknown name or folder; if it was rotated again at once, lines are MISSING from the stream", f.path)
+		f.stop = cli.WithHint(fmt.Errorf("%w: %s was rotated to an unknown name or folder", graven.ErrInvalid, f.path), f.renameAdvice())
 	}
 }

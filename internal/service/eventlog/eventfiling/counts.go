@@ -16,8 +16,6 @@ type Counts struct {
 	Zoneless int `json:"zoneless"` // events whose time has no zone
 	// Unattributed are the events that name no data subject, in a stream with a field for it.
 	Unattributed int `json:"unattributed"`
-	Shared       int `json:"shared,omitempty"`      // events that name several data subjects
-	NotUTF8      int `json:"not_utf8,omitempty"`    // events with bytes that are not UTF-8
 	Cut          int `json:"cut,omitempty"`         // events that have the greatest length, as the pieces of a longer line do
 	Yearless     int `json:"yearless,omitempty"`    // events whose year comes from their arrival
 	Continued    int `json:"continued,omitempty"`   // events that have the time of the line before them
@@ -55,8 +53,6 @@ func (c *Counts) Add(o Counts) {
 	c.Untimed += o.Untimed
 	c.Zoneless += o.Zoneless
 	c.Unattributed += o.Unattributed
-	c.Shared += o.Shared
-	c.NotUTF8 += o.NotUTF8
 	c.Cut += o.Cut
 	c.Replaced += o.Replaced
 	c.Lists += o.Lists
@@ -104,7 +100,6 @@ func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
 		list = append(list, w)
 	}
 	set := func(flag string) string { return fmt.Sprintf(`"graven events set %s %s"`, s.Name, flag) }
-	add("text", c.Text, "are not JSON objects, so only a search by time or text finds them")
 	add("untimed", c.Untimed, "count at the time of their arrival, because they have no time "+c.whyUntimed(s))
 	add("zoneless", c.Zoneless, "have a time without a zone, which was read as UTC; if it is local time, name the zone for later events with "+set("--zone ZONE"))
 	add("yearless", c.Yearless, "have a time without a year, which was read as one of the last twelve months; before you add an older log, run "+set("--year YYYY-MM")+" with its first month")
@@ -124,8 +119,6 @@ func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
 	add("repeated", c.Repeated, fmt.Sprintf("have a time that %s has twice, because its clocks went back; their order and their arrival decided", s.Zone))
 	add("continued", c.Continued, "take the time of the line before them")
 	add("unattributed", c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))
-	add("shared", c.Shared, fmt.Sprintf("name several data subjects in the field %q, and only erasing the first of them reaches the event", s.SubjectField))
-	add("not_utf8", c.NotUTF8, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has those letters only in line_bytes")
 	add("replaced", c.Replaced, "have the character U+FFFD, which stands for a byte that was not valid UTF-8; convert the log before it is sent")
 	add("cut", c.Cut, "are pieces of a line that is longer than 16 MiB; if it is a list of events, name it with "+set("--list-field FIELD")+", and add it without --follow")
 	add("list", c.Lists, "seem to be lists of events, so a search may combine the fields of different ones; split later lists with "+

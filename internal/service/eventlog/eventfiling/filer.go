@@ -12,7 +12,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"graven/internal/format/subjects"
 	"graven/record/encryption"
 	"graven/record/events"
 )
@@ -118,9 +117,8 @@ func (f *Filer) Add(line []byte) {
 		Yearless: one(e.Assumed == events.YearOfArrival), YearSet: one(e.Assumed == events.YearOfStream),
 		MonthFirst: one(e.Assumed == events.MonthFirst), TwoTimes: one(e.Assumed == events.OneOfTwo),
 		Unattributed: one(at.subject == "" && f.stream.SubjectField != ""),
-		Shared:       one(at.subject != "" && namesOthers(e, f.stream.SubjectField, at.subject)),
-		NotUTF8:      one(!utf8.Valid(line)), Cut: one(len(line) == events.MaxEvent),
-		Lists: one(list != ""), ListField: list, Wrappers: one(isRemainder(line)),
+		Cut:          one(len(line) == events.MaxEvent),
+		Lists:        one(list != ""), ListField: list, Wrappers: one(isRemainder(line)),
 		Replaced:   one(bytes.Contains(line, []byte(string(utf8.RuneError)))),
 		OtherZone:  one(e.Local && namesOtherZone(line, f.stream.Zone)),
 		UnreadZone: one(e.Assumed == events.UnreadZone), UnreadHalf: one(e.Assumed == events.UnreadHalf),
@@ -188,24 +186,6 @@ func (f *Filer) Finish() []Batch {
 		batches[i] = Batch{Key: key, Value: value, Type: b.MediaType(b.Settings), Subject: cmp.Or(d.subject, f.stream.Unattributed)}
 	}
 	return batches
-}
-
-// namesOthers reports whether a field has another value than subject, in an event or in the copy of its wrapper.
-func namesOthers(e *events.Event, field, subject string) bool {
-	if hasOtherValue(e, field, subject) {
-		return true
-	}
-	inWrapper := "@wrapper." + field
-	return e.Subject(inWrapper) != "" && hasOtherValue(e, inWrapper, subject)
-}
-
-func hasOtherValue(e *events.Event, field, subject string) bool {
-	for value := range e.ValuesSeq(field) {
-		if string(value) != subject && subjects.Number(string(value)) != subject {
-			return true
-		}
-	}
-	return false
 }
 
 func one(is bool) int {

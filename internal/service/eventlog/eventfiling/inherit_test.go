@@ -20,19 +20,19 @@ func fileInput(t *testing.T, stream *events.Stream, input string) *Filer {
 func TestUnwrappedEventsKeepTheirSubject(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	for _, c := range []struct {
-		field, input   string // each capital A is data of ann, and each B of bob
-		events, shared int
+		field, input string // each capital A is data of ann, and each B of bob
+		events       int
 	}{
-		{"user", `{"user":"ann","rows":[{"n":"A"},{"n":"A"}]}`, 2, 0},
-		{"user", `{"rows":[{"n":"A","user":null},{},"A",["A"]],"user":"ann"}`, 3, 0},
-		{"user", `{"user":"ann","note":"A` + long[:500] + `","rows":[{"n":"A"}]}`, 2, 0},
-		{"user", `{"user":"ann","rows":[{"n":"A"},{"n":"B","user":"bob"}]}`, 2, 1},
-		{"user", `{"user":"ann","note":"A","rows":[]}`, 1, 0},
-		{"user", `{"user":"ann","kind":"EventList","items":[{"n":"A"}]}`, 1, 0},
-		{"by.id", `{"by":{"id":"ann"},"rows":[{"n":"A","by":{"app":1}}]}`, 1, 0},
-		{"@wrapper.user", `{"user":"ann","note":"` + long[:500] + `","rows":[{"n":"A"}]}`, 2, 0},
-		{"rows.user", `{"rows":[{"user":"ann","n":"A"},{"user":"bob","n":"B"},[{"user":"bob","n":"B"}]]}`, 3, 0},
-		{"user", `{"user":"ann","rows":[` + strings.Repeat(`{"A":"`+long+`"},`, 17) + `{"n":"A"}]}`, 18, 0},
+		{"user", `{"user":"ann","rows":[{"n":"A"},{"n":"A"}]}`, 2},
+		{"user", `{"rows":[{"n":"A","user":null},{},"A",["A"]],"user":"ann"}`, 3},
+		{"user", `{"user":"ann","note":"A` + long[:500] + `","rows":[{"n":"A"}]}`, 2},
+		{"user", `{"user":"ann","rows":[{"n":"A"},{"n":"B","user":"bob"}]}`, 2},
+		{"user", `{"user":"ann","note":"A","rows":[]}`, 1},
+		{"user", `{"user":"ann","kind":"EventList","items":[{"n":"A"}]}`, 1},
+		{"by.id", `{"by":{"id":"ann"},"rows":[{"n":"A","by":{"app":1}}]}`, 1},
+		{"@wrapper.user", `{"user":"ann","note":"` + long[:500] + `","rows":[{"n":"A"}]}`, 2},
+		{"rows.user", `{"rows":[{"user":"ann","n":"A"},{"user":"bob","n":"B"},[{"user":"bob","n":"B"}]]}`, 3},
+		{"user", `{"user":"ann","rows":[` + strings.Repeat(`{"A":"`+long+`"},`, 17) + `{"n":"A"}]}`, 18},
 	} {
 		stream := streamWithList("rows")
 		stream.SubjectField = c.field
@@ -41,7 +41,7 @@ func TestUnwrappedEventsKeepTheirSubject(t *testing.T) {
 			found += strings.Count(string(b.Value), strings.ToUpper((b.Subject + "?")[:1]))
 		}
 		all := strings.Count(c.input, "A") + strings.Count(c.input, "B")
-		if found != all || f.Events != c.events || f.Shared != c.shared || f.Unattributed > 0 {
+		if found != all || f.Events != c.events || f.Unattributed > 0 {
 			t.Errorf("%.90s by %s: %d of %d values are under their subject: %+v", c.input, c.field, found, all, f.Counts)
 		}
 	}

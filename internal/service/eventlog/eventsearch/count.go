@@ -15,15 +15,14 @@ import (
 type Counts struct {
 	Matches uint64
 	Without uint64 // matches that lack the field
-	Text    uint64 // those among them that are not JSON objects
 
 	field, alias string
 	values       map[string]uint64
 }
 
-// NewCounts returns empty counts for a field, which may have an alias in the query. Without a field they count only the matches.
-func NewCounts(q *events.Query, field string) *Counts {
-	return &Counts{values: map[string]uint64{}, field: field, alias: q.Alias(field)}
+// NewCounts returns empty counts for a field, which may be named as [events.Unwrapped] knows. Without a field they count only the matches.
+func NewCounts(field string) *Counts {
+	return &Counts{values: map[string]uint64{}, field: field, alias: events.Unwrapped(field, "")}
 }
 
 // Add counts a match.
@@ -33,9 +32,6 @@ func (c *Counts) Add(e *events.Event) {
 		return
 	}
 	c.Without++
-	if !e.IsJSON() {
-		c.Text++
-	}
 }
 
 func (c *Counts) addValues(e *events.Event, field string) (has bool) {
@@ -81,7 +77,7 @@ func (c *Counts) Largest() iter.Seq2[string, uint64] {
 
 // Count is [Search] with [Counts.Add] for each match. It counts on all cores, and keeps no event.
 func Count(ctx context.Context, from Source, s *events.Search, total *Counts) (events.Tally, error) {
-	return scan(ctx, from, s, allBatches(from, s), func() result {
+	return scanAll(ctx, from, s, func() result {
 		return &countPart{own: &Counts{field: total.field, alias: total.alias, values: map[string]uint64{}}, total: total}
 	})
 }
@@ -99,7 +95,6 @@ func (c *countPart) take(ctx context.Context, by *Scanner, p *proof.Present, val
 func (c *countPart) deliver(context.Context) error {
 	c.total.Matches += c.own.Matches
 	c.total.Without += c.own.Without
-	c.total.Text += c.own.Text
 	for value, count := range c.own.values {
 		c.total.values[value] += count
 	}

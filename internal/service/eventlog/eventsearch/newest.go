@@ -17,6 +17,9 @@ const firstKeys = 64
 func Newest(ctx context.Context, from Source, s *events.Search, limit uint64, found func(*Match) error) (events.Tally, error) {
 	r := &provenReader{from: from, search: s}
 	err := Sort(ctx, r, SortOptions{Limit: limit}, found)
+	if err == nil && (limit == 0 || r.tally.Matches < limit) {
+		err = s.CheckMet(&r.tally)
+	}
 	return r.tally, err
 }
 

@@ -88,7 +88,15 @@ func batches(ctx context.Context, from Source, s record.RangeSubject) iter.Seq2[
 // Search calls found with every match of the query's hours, by hour and then by arrival. It returns what it has read, also
 // after an error. A stream that breaks the rules gives an error that matches [events.ErrMisfiled].
 func Search(ctx context.Context, from Source, s *events.Search, found func(*Match) error) (events.Tally, error) {
-	return scan(ctx, from, s, allBatches(from, s), matchesFor(s, found))
+	return scanAll(ctx, from, s, matchesFor(s, found))
+}
+
+func scanAll(ctx context.Context, from Source, s *events.Search, newResult func() result) (events.Tally, error) {
+	tally, err := scan(ctx, from, s, allBatches(from, s), newResult)
+	if err == nil {
+		err = s.CheckMet(&tally)
+	}
+	return tally, err
 }
 
 func allBatches(from Source, s *events.Search) lister {

@@ -121,8 +121,44 @@ func randomQuery(g eventgen.Generator) (q events.Query, matches func(*eventgen.E
 	}
 }
 
-func plainScan(t *testing.T, from *memory, s *events.Search) (lines []string, tally events.Tally) {
+func savedSearch(t *testing.T, q events.Query) *events.Search {
 	t.Helper()
+	q.Stream = "app"
+	q.AddAlias("Records.user", "user")
+	s, err := events.NewVerbatimSearch(q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func distinctValues(line, field string) (values []string) {
+	for value := range (&events.Event{Line: []byte(line)}).ValuesSeq(field) {
+		values = append(values, string(value))
+	}
+	return slices.Compact(slices.Sorted(slices.Values(values)))
+}
+
+// compareFullSearches requires the same matches of the fast search as of the plain one, or that both are undecided.
+func compareFullSearches(t *testing.T, from *memory, q events.Query) {
+	t.Helper()
+	q.Stream = "app"
+	s, err := events.NewSearch(q)
+	if err != nil { // a value begins with a line feed
+		return
+	}
+	plain, _, plainErr := plainScan(from, s)
+	var fast []string
+	_, err = Search(t.Context(), from, s, linesTo(&fast))
+	if errors.Is(err, events.ErrUndecided) && errors.Is(plainErr, events.ErrUndecided) {
+		return
+	}
+	if err != nil || plainErr != nil || !slices.Equal(fast, plain) {
+		t.Fatalf("%s\nfast:  %v %q\nplain: %v %q", &q, err, fast, plainErr, plain)
+	}
+}
+
+func plainScan(from *memory, s *events.Search) (lines []string, tally events.Tally, _ error) {
 	first, _ := s.Keys()
 	for _, b := range from.batches {
 		if bytes.Compare(b.Key, first) < 0 {
@@ -130,10 +166,10 @@ func plainScan(t *testing.T, from *memory, s *events.Search) (lines []string, ta
 		}
 		err := s.Scan(b.Key, b.Type, b.Value, &tally, func(e *events.Event) error { return linesTo(&lines)(&Match{Event: *e}) })
 		if err != nil {
-			t.Fatal(err)
+			return nil, tally, err
 		}
 	}
-	return lines, tally
+	return lines, tally, nil
 }
 
 func TestEveryFastSearchEqualsThePlainScan(t *testing.T) {
@@ -169,13 +205,17 @@ func compareSearches(t *testing.T, g eventgen.Generator, from *memory, stored []
 	for _, e := range stored {
 		if matches(&e) {
 			known = append(known, e.Time.Format("15:04:05.000000 ")+e.Line)
-			for _, value := range slices.Compact(slices.Clone(e.Values[field])) {
+			for _, value := range distinctValues(e.Line, field) {
 				knownCounts[value]++
 			}
 		}
 	}
-	plainSearch, fastSearch := newSearch(t, q), newSearch(t, q)
-	plain, plainTally := plainScan(t, from, plainSearch)
+	plainSearch, fastSearch := savedSearch(t, q), savedSearch(t, q) // the generator knows the fields of a saved proof
+	plain, plainTally, err := plainScan(from, plainSearch)
+	if err != nil {
+		t.Fatal(err)
+	}
+	compareFullSearches(t, from, q)
 	var fast []string
 	tally, err := Search(t.Context(), from, fastSearch, linesTo(&fast))
 	if err != nil || !slices.Equal(fast, plain) || !slices.Equal(slices.Sorted(slices.Values(fast)), slices.Sorted(slices.Values(known))) {
@@ -189,7 +229,7 @@ func compareSearches(t *testing.T, g eventgen.Generator, from *memory, stored []
 		t.Fatalf("%s counts %+v and misses %q, and the plain scan %+v and %q", &q, tally, fastSearch.UnknownFields(), plainTally, plainSearch.UnknownFields())
 	}
 
-	counts := NewCounts(&q, field)
+	counts := NewCounts(field)
 	if _, err := Count(t.Context(), from, fastSearch, counts); err != nil || !maps.Equal(maps.Collect(counts.Largest()), knownCounts) || counts.Matches != tally.Matches {
 		t.Fatalf("%s by %s: %v\ncounted: %v\nknown:   %v", &q, field, err, maps.Collect(counts.Largest()), knownCounts)
 	}
@@ -263,7 +303,7 @@ func TestASkimNamesTheTextThatCouldHideAMatch(t *testing.T) {
 		"not JSON objects: 1.":     {events.Query{Where: []string{"user=eve"}}, []string{`{"time":"2027-03-01T00:10:00Z","user":"eve",}`}},
 		"matched by themselves: 1": {events.Query{Text: []string{"ann", "Login.java"}}, []string{head, "\tat Login.java"}},
 	} {
-		from, s := &memory{}, newSearch(t, c.q)
+		from, s := &memory{}, savedSearch(t, c.q)
 		from.file(true, c.lines...)
 		tally, err := Search(t.Context(), from, s, linesTo(new([]string)))
 		if verdict := strings.Join(s.Verdict(&tally, 1, nil), " "); err != nil || !strings.Contains(verdict, expected) {
@@ -301,21 +341,4 @@ func FuzzBothGunzipsAgree(f *testing.F) {
 			t.Errorf("plain: %+v, %v; fast: %+v, %v", plain, plainErr, fast, fastErr)
 		}
 	})
-}
-
-func TestARecentFieldIsFoundWithoutTheOldHours(t *testing.T) {
-	t.Parallel()
-	from := &memory{}
-	lines := []string{fmt.Sprintf(`{"time":%d,"data":{"user":"ann"}}`, firstHour.Unix())}
-	for hour := range int64(500) {
-		lines = append(lines, fmt.Sprintf(`{"time":%d}`, firstHour.Unix()-3600*(hour+1)))
-	}
-	from.file(false, lines...)
-	q := &events.Query{Stream: "app"}
-	if has, err := HasField(t.Context(), from, q, "data.user"); !has || err != nil || from.read.Load() > 1 {
-		t.Errorf("found: %t after %d batches: %v", has, from.read.Load(), err)
-	}
-	if has, err := HasField(t.Context(), from, q, "user"); has || err != nil {
-		t.Errorf("a field that no event has is found: %t, %v", has, err)
-	}
 }

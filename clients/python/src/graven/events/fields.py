@@ -12,7 +12,9 @@ _MAX_DEPTH = 256
 _SPACE = re.compile(r"[ \t\r\n]*")
 _BETWEEN = re.compile(r"[ \t\r\n,:]*")
 _TOKEN = re.compile(r'\\.|["\[\]{}]', re.DOTALL)
-_ESCAPE = re.compile(rb"\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})|\\u(....)|\\(.)")
+_ESCAPE = re.compile(
+    rb'\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})|\\u([0-9a-fA-F]{4})|\\(["\\/bfnrt])'
+)
 _DECIMAL = re.compile(rb"-?\d{1,40}(\.\d{1,40}|(\.\d{1,40})?[eE][-+]?\d{1,2})")
 _SHORT_ESCAPES = dict(zip(b'"\\/bfnrt', b'"\\/\b\f\n\r\t'))  # noqa: B905 (strict requires Python 3.10)
 
@@ -34,7 +36,7 @@ def _replace(escape: re.Match[bytes]) -> bytes:
 
 
 def unescape(text: bytes) -> bytes:
-    """Replace the escapes in valid JSON."""
+    """Replace the escapes of JSON. A backslash that begins none stays."""
     return _ESCAPE.sub(_replace, text) if b"\\" in text else text
 
 
@@ -118,6 +120,21 @@ def _follow(value: bytes, rest: bytes) -> Iterator[bytes]:
         yield from values(_members(value), rest[1:])
 
 
+def every_value(value: bytes, rest: bytes) -> Iterator[bytes]:
+    """Yield the values of a field from all members of a name. `rest` is empty, or a dot and the field."""
+    if value.startswith(b"["):
+        for element in _parts(value):
+            yield from every_value(element, rest)
+    elif not rest:
+        yield value
+    elif value.startswith(b"{"):
+        parts = _parts(value)
+        for name in map(content, parts):
+            inner = next(parts)
+            if (rest + b".").startswith(b"." + name + b"."):
+                yield from every_value(inner, rest[1 + len(name) :])
+
+
 def has(members: dict[bytes, bytes] | None, field: bytes) -> bool:
     return any(values(members, field))  # no value is empty as it is written
 
@@ -146,8 +163,3 @@ def subject(members: dict[bytes, bytes] | None, field: bytes) -> bytes:
         if value[0] in b'"-0123456789' and 0 < len(text) <= 850 and is_utf8(text):
             return text if value.startswith(b'"') else plain_number(text)
     return b""
-
-
-def names_others(members: dict[bytes, bytes] | None, field: bytes, person: bytes) -> bool:
-    """Report whether a field has a value that is not this data subject."""
-    return any(person not in (text, plain_number(text)) for text in map(content, values(members, field)))

@@ -19,7 +19,7 @@ from ..verify.encryption import OVERHEAD
 from .batches import MAX_BATCH, MAX_RATIO, Batch, Dated, Line, hour_prefix, media_type
 from .clocks import DAY, HOUR, SECOND, to_datetime
 from .encoding import Event
-from .fields import is_utf8, names_others, subject
+from .fields import subject
 from .times import Rules
 
 _BATCH_SIZE = MAX_INLINE - OVERHEAD
@@ -27,7 +27,6 @@ _EMPTY_BLOCK, _LAST_BLOCK = b"\x00\x00\x00\xff\xff", b"\x03\x00"  # of DEFLATE
 
 # What the events of each warning do. SET stands for the command that changes the stream.
 _WARNINGS = {
-    "text": "are not JSON objects, so only a search by time or text finds them",
     "untimed": "count at the time of their arrival, because they have no time that could be read; name its field with "
     '"SET --time-field FIELD", and an unusual form with --time-layout',
     "zoneless": "have a time without a zone, which was read as UTC; if it is local time, name the zone for later "
@@ -45,8 +44,6 @@ _WARNINGS = {
     '0.5.0, and run "SET"',
     "repeated": "have a time that the stream's zone has twice, because its clocks went back",
     "unattributed": "name no data subject in the stream's field for it, so erasing a person does not reach them",
-    "shared": "name several data subjects, and only erasing the first of them reaches the event",
-    "not_utf8": "are not valid UTF-8, so a search does not find their letters outside ASCII",
 }
 
 
@@ -160,7 +157,7 @@ def file_events(stream: Stream, events: Iterable[Event], id: str, arrived: int) 
             batch.offset, batch.repeated = _offset_of(zone, dated.nanos + batch.offset, arrived)
             dated, lead = batch.read(line, None)
         person = subject(line.members, batch.rules.subject)
-        counts.update(_reasons(batch.rules, line, dated, person))
+        counts.update(_reasons(batch.rules, dated, person))
         place = dated.nanos // HOUR, person, batch.offset, batch.repeated
         if place not in filling or not filling[place].fits(line, dated):
             filling[place] = _Draft(replace(batch, hour=place[0] * HOUR), person)
@@ -180,14 +177,11 @@ def file_events(stream: Stream, events: Iterable[Event], id: str, arrived: int) 
     return filed, warnings
 
 
-def _reasons(rules: Rules, line: Line, dated: Dated, person: bytes) -> list[str]:
+def _reasons(rules: Rules, dated: Dated, person: bytes) -> list[str]:
     applies = {
-        "text": line.members is None,
         "untimed": dated.untimed,
         "repeated" if rules.zone else "zoneless": dated.zoneless,
         "unattributed": rules.subject and not person,
-        "shared": person and names_others(line.members, rules.subject, person),
-        "not_utf8": not is_utf8(line.text),
     }
     return ["events", dated.assumed, *(reason for reason, holds in applies.items() if holds)]
 

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ..errors import MisfiledError
+from ..errors import MisfiledError, UndecidedError
 from ..verify import canonical
 from ..verify.reader import show
 from .batches import Batch, Dated, Line, check_stream, hour_prefix
-from .fields import content, has, unescape, values
+from .terms import FAILS, HOLDS, UNDECIDED, Condition, Text
 
 _MAX_TERM = 1024
-_VENDOR_LISTS = b"Records", b"records", b"logEvents"  # writers turn each element into an event
 
 _ERASED = "ERASED batches of these hours, which may have had matches: {}. The log records each erasure."
 _NOT_PROVEN = (
@@ -25,7 +24,6 @@ _DOUBTS = {
     "unsure": "Events whose year or date was guessed: {}.",
     "zoneless": "Events whose time has no known zone and was read as UTC, or occurs twice in its zone: {}.",
     "continued": "Continuation lines, which take the time of an earlier line and are matched by themselves: {}.",
-    "text": "NOT SEEN: the fields of lines that are not JSON objects: {}. Search these lines by text.",
 }
 _ELSEWHERE = {
     "untimed": "NOT SEEN: events without a time of their own, which arrived in other hours and may belong to these: "
@@ -48,7 +46,7 @@ _OWN_COUNT = (
 
 @dataclass
 class Tally:
-    """What a search has read. `erased` counts batches, and `text` is 0 unless the query asks for a field."""
+    """What a search has read. `erased` counts batches."""
 
     matches: int = 0
     events: int = 0
@@ -58,7 +56,6 @@ class Tally:
     unsure: int = 0
     zoneless: int = 0
     continued: int = 0
-    text: int = 0
 
 
 class Elsewhere(NamedTuple):
@@ -96,26 +93,6 @@ def _groups(every: str | Iterable[str], alternatives: Iterable[Iterable[str]]) -
     return groups
 
 
-class _Condition:
-    def __init__(self, text: bytes) -> None:
-        name, equals, self._value = text.partition(b"=")
-        self.field, self._negated = name.removesuffix(b"!"), name.endswith(b"!")
-        if not equals or not self.field:
-            raise ValueError(f"the condition {show(text)} must be FIELD=VALUE or FIELD!=VALUE")
-        wrapper, _, rest = self.field.partition(b".")
-        self._alias = rest if wrapper in _VENDOR_LISTS else b""
-
-    def values(self, line: Line) -> Iterator[bytes]:
-        return values(line.members, self._alias if self._alias and not has(line.members, self.field) else self.field)
-
-    def holds(self, line: Line) -> bool:
-        return (self._value in map(content, self.values(line))) != self._negated
-
-
-def _contains(line: Line, text: bytes) -> bool:
-    return text in line.text or line.members is not None and text in unescape(line.text)
-
-
 class Query:
     """The conditions of one search. `since` and `before` are in nanoseconds since 1970, or None."""
 
@@ -136,16 +113,37 @@ class Query:
         self.prefix = f"events/{stream}/".encode()
         self.start = b"" if since is None else hour_prefix(stream, since) + b"/"
         self.end = b"" if before is None else hour_prefix(stream, before - 1) + b"0"
-        self._conditions = [list(map(_Condition, group)) for group in _groups(where, any_where)]
-        self._unmet = [condition for group in self._conditions for condition in group]
-        self._texts = _groups(text, any_text)
+        conditions = [list(map(Condition, group)) for group in _groups(where, any_where)]
+        self._unmet = [condition for group in conditions for condition in group]  # no event has had their field
+        self._expressions = [condition for condition in self._unmet if condition.like_expression]
+        self._groups: list[Sequence[Text]] = [*conditions, *(list(map(Text, g)) for g in _groups(text, any_text))]
 
     def _matches(self, line: Line, nanos: int) -> bool:
-        self._unmet = [condition for condition in self._unmet if not any(condition.values(line))]
+        self._unmet = [condition for condition in self._unmet if not condition.values(line)]
         if self.since is not None and nanos < self.since or self.before is not None and nanos >= self.before:
             return False
-        holds = all(any(condition.holds(line) for condition in group) for group in self._conditions)
-        return holds and all(any(_contains(line, text) for text in group) for group in self._texts)
+        doubt = None
+        for group in self._groups:
+            outcomes = [term.judge(line) for term in group]
+            if max(outcomes) == FAILS:
+                return False
+            if max(outcomes) == UNDECIDED:
+                doubt = doubt or group[outcomes.index(UNDECIDED)]
+        if doubt:
+            raise UndecidedError(
+                f"a line may match {show(doubt.written)}, but is not UTF-8, or has the value outside the fields of "
+                "JSON and logfmt; search for a part of the value in ASCII as a text"
+            )
+        self._expressions = [condition for condition in self._expressions if condition.judge(line) != HOLDS]
+        return True
+
+    def check_met(self, tally: Tally) -> None:
+        """After the last batch, fail if a condition looks like an expression, and has held for no match."""
+        if self._expressions and tally.events:
+            raise UndecidedError(
+                f"no match has exactly {show(self._expressions[0].written)}, and a condition has no wildcards, lists "
+                "or operators; give each condition or alternative by itself, or search for a text"
+            )
 
     def scan(self, key: bytes, kind: bytes, value: bytes, tally: Tally) -> Iterator[tuple[int, bytes, Dated]]:
         """Check that a batch is filed correctly, count its events, and yield the matches with their numbers."""
@@ -158,7 +156,6 @@ class Query:
                 tally.unsure += dated.unsure
                 tally.zoneless += dated.zoneless
                 tally.continued += dated.continued
-                tally.text += bool(self._conditions) and line.members is None
                 if self._matches(line, dated.nanos):
                     tally.matches += 1
                     yield number, line.text, dated

@@ -17,10 +17,10 @@ from ..verify import CountResult, ListResult, Version, subjects
 from ..verify.canonical import MAX_KEY
 from ..verify.reader import show, to_bytes
 from ..verify.statetree import after_prefix
-from .batches import MAX_BATCH, Batch, Dated
+from .batches import MAX_BATCH, Batch, Dated, Line
 from .clocks import SECOND, to_datetime
-from .fields import content, parse_object, values
 from .query import Elsewhere, Query, Tally
+from .terms import values_of
 
 _FIRST_PAGE, _MAX_PAGE = 64, 1000  # keys
 # The matches that are sorted at once may have so many bytes. An hour with more is read in several passes.
@@ -48,8 +48,7 @@ class Match:
 
     def values(self, name: str) -> list[str]:
         """Return the values of a field as a condition sees them."""
-        found = values(parse_object(self.line), name.encode())
-        return [content(value).decode(errors="replace") for value in found]
+        return [value.decode(errors="replace") for value in values_of(Line(self.line), name.encode())]
 
 
 @dataclass(frozen=True)
@@ -133,6 +132,8 @@ class EventSearch:
             d = one.dated
             yield Match(one.line, to_datetime(d.nanos), one.seq, d.untimed, d.unsure, d.zoneless, d.continued)
         tally.matches, limited = delivered, delivered == self._limit
+        if not limited:
+            q.check_met(tally)
         elsewhere = self._elsewhere() if q.dated else None
         verdict = q.verdict(tally, self._position, elsewhere, limited, self._newest_first)
         self._result = SearchResult(tally, self._position, limited, elsewhere, tuple(verdict))
