@@ -1,10 +1,12 @@
 package sql
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 
+	"graven"
 	"graven/internal/testkit/tally"
 	"graven/sql/internal/scratch"
 	"graven/sql/internal/tables"
@@ -192,6 +194,32 @@ func TestSavepointKeepsMemoryBounded(t *testing.T) {
 		k.must("INSERT INTO t VALUES (repeat('x', 200000))")
 	}
 	k.wants(itoa(rows), "SELECT count(*) FROM t")
+}
+
+// cancelling is a ledger that cancels a statement at each commit.
+type cancelling struct {
+	Vault
+	cancel context.CancelFunc
+}
+
+func (c *cancelling) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+	c.cancel()
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return c.Vault.Commit(ctx, tx)
+}
+
+func TestCancelDoesNotStopALargeCommit(t *testing.T) {
+	t.Parallel()
+	plain := newKit(t)
+	l := &cancelling{Vault{plain.vault}, func() {}}
+	k := plain.reopened(l, false)
+	k.db.limits = smallRecords
+	k.must("BEGIN; CREATE TABLE t AS SELECT generate_series(1, 100)")
+	k.ctx, l.cancel = context.WithCancel(t.Context())
+	k.must("COMMIT")
+	plain.wants("100", "SELECT count(*) FROM t")
 }
 
 func TestDryRunWritesNoRecord(t *testing.T) {

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -98,11 +99,11 @@ func scratchError(err error) error {
 	if err == nil {
 		return nil
 	}
-	code := sqlstate.IOError
-	if sqlstate.Of(err) == sqlstate.DiskFull {
-		code = sqlstate.DiskFull
+	code, cause := sqlstate.IOError, err.Error()
+	if coded, is := errors.AsType[*sqlstate.Error](err); is {
+		code, cause = coded.Code, coded.Message
 	}
-	e := sqlstate.New(code, "could not keep the rows of a large transaction in a temporary file: %v", err)
+	e := sqlstate.New(code, "could not keep the rows of a large transaction in a temporary file: %s", cause)
 	e.Hint = "Set TMPDIR to a writable directory with enough space in the environment of the graven process (SQLITE_TMPDIR takes precedence if it is set)."
 	e.Cause = err
 	return e

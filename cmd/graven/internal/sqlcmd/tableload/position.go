@@ -11,7 +11,7 @@ import (
 	"graven/sql/sqlstate"
 )
 
-const createPositions = `CREATE TABLE graven_loads (table_name text, load_number bigint, source text NOT NULL,
+const createPositions = `CREATE TABLE IF NOT EXISTS graven_loads (table_name text, load_number bigint, source text NOT NULL,
 	row_count bigint NOT NULL, digest text NOT NULL, complete boolean NOT NULL, table_oid bigint NOT NULL, PRIMARY KEY (table_name, load_number))`
 
 // ofTable selects the loads of the table named $1. They include those under a name that it no longer has.
@@ -26,7 +26,7 @@ type position struct {
 	digest   string
 	complete bool
 
-	noTable bool // graven_loads does not exist
+	noTable bool // graven_loads did not exist; another load may have created it since
 	forget  bool // the earlier loads of this table are gone
 }
 
