@@ -47,6 +47,7 @@ func TestEveryJobWorks(t *testing.T) {
 		"office":     {"-dimensions records", countJobs(officeJobs)},
 		"dimensions": {"-dimensions holds,released-holds,subjects,streams,tables -only ^local.get.case/1$", 5},
 		"years":      {"-years 0.085", countJobs(yearJobs)},
+		"sizes":      {"-sizes 2 -only upsert|hold|move|class|stream|grant", 17},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -27,7 +27,7 @@ import (
 type settings struct {
 	dir             string
 	records, steps  int
-	factor          int
+	factor, sizes   int
 	years           float64
 	dimensions      string
 	only            *regexp.Regexp
@@ -62,6 +62,7 @@ func parseFlags(args []string) (*settings, error) {
 	f.IntVar(&s.factor, "factor", 10, "how many times as much the larger store has")
 	f.StringVar(&s.dimensions, "dimensions", strings.Join(dimensions, ","), "what grows")
 	f.Float64Var(&s.years, "years", 0, "instead, simulate so many years of a quiet vault, and compare them with its first half year")
+	f.IntVar(&s.sizes, "sizes", 0, "instead, let the jobs themselves grow, from so many percent of their usual size")
 	only := f.String("only", "", "regular expression that selects jobs by way and name, such as '^local get'")
 	f.StringVar(&s.program, "program", "", "run the jobs with this file, or with a release such as 0.4.0 (default: built from this tree)")
 	f.StringVar(&s.agedBy, "aged-by", "", "age the stores with the code of this release, such as 0.4.0 (default: this tree)")
@@ -74,8 +75,8 @@ func parseFlags(args []string) (*settings, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
-	if f.NArg() > 0 || s.runs < 1 || s.factor < 2 || s.steps < 1 || s.years < 0 {
-		return nil, errors.New("expected only flags, with -runs and -steps above 0, -factor above 1, and no negative -years")
+	if f.NArg() > 0 || s.runs < 1 || s.factor < 2 || s.steps < 1 || s.years < 0 || s.sizes < 0 {
+		return nil, errors.New("expected only flags, with -runs and -steps above 0, -factor above 1, and no negative -years or -sizes")
 	}
 	var err error
 	s.only, err = regexp.Compile(*only)
@@ -100,9 +101,12 @@ func run(ctx context.Context, s *settings, r *report) (err error) {
 	if b.graven, err = findProgram(work, s.program); err != nil {
 		return err
 	}
-	if s.years > 0 {
+	switch {
+	case s.years > 0:
 		err = b.compareYears(ctx)
-	} else {
+	case s.sizes > 0:
+		err = b.compareSizes(ctx)
+	default:
 		err = b.compareDimensions(ctx)
 	}
 	return errors.Join(err, r.conclude())

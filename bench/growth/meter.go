@@ -42,11 +42,12 @@ func runMeasured(cmd *exec.Cmd) (cost, error) {
 		ended = unix.Waitid(unix.P_PID, cmd.Process.Pid, &unix.Siginfo{}, unix.WEXITED|unix.WNOWAIT, nil)
 	}
 	read, unread := procNumber(cmd.Process.Pid, "io", "rchar")
-	if err := errors.Join(cmd.Wait(), ended, unread); err != nil {
-		return cost{}, err
-	}
+	failure := cmd.Wait() // a refusal has a cost too
 	state := cmd.ProcessState
-	return cost{cpu: state.UserTime() + state.SystemTime(), read: read, peak: state.SysUsage().(*syscall.Rusage).Maxrss << 10}, nil
+	if err := errors.Join(ended, unread); err != nil || state == nil {
+		return cost{}, errors.Join(failure, err)
+	}
+	return cost{cpu: state.UserTime() + state.SystemTime(), read: read, peak: state.SysUsage().(*syscall.Rusage).Maxrss << 10}, failure
 }
 
 // costSoFar returns the work of a running process.
