@@ -228,7 +228,8 @@ func (p *Prepared) try(ctx context.Context, args []any, give func(row []any) err
 		defer t.reader.Release(mark)
 		undo = func() error {
 			t.waiting = waiting
-			return errors.Join(t.reader.Rewind(mark), s.refresh())
+			t.reader.Rewind(mark)
+			return s.refresh()
 		}
 	}
 	for range maxTries {

@@ -47,7 +47,8 @@ func (p *Prepared) performWithSpace(ctx context.Context, args []any, give func(r
 			return tag, s.renewAll(ctx, changed)
 		}
 		t.waiting = waiting
-		if err := errors.Join(r.Rewind(mark), s.refresh()); err != nil {
+		r.Rewind(mark)
+		if err := s.refresh(); err != nil {
 			return "", err
 		}
 		if err := s.renewAll(ctx, changed); err != nil {

@@ -372,9 +372,7 @@ func (s *Session) rollbackTo(name string) error {
 		return sqlstate.New(sqlstate.BadSavepoint, "savepoint %q does not exist", name)
 	}
 	t := s.txn
-	if err := t.reader.Rewind(t.savepoints[i].at); err != nil {
-		return err
-	}
+	t.reader.Rewind(t.savepoints[i].at)
 	s.configured, t.readOnly, t.waiting = t.savepoints[i].configured, t.savepoints[i].readOnly, t.savepoints[i].waiting
 	t.savepoints, t.failed = t.savepoints[:i+1], false
 	s.closeCursors(i)

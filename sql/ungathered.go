@@ -18,15 +18,15 @@ func (p *Prepared) perform(ctx context.Context, args []any, give func(row []any)
 	if p.gathers == 0 {
 		return p.try(ctx, args, give)
 	}
-	undo := func() error { return nil }
+	undo := func() {}
 	if _, reads := p.parsed.Statement.(*syntax.Query); !reads && s.txn != nil {
 		t, waiting := s.txn, s.txn.waiting
 		s.pin()
 		mark := t.reader.Mark()
 		defer t.reader.Release(mark)
-		undo = func() error {
+		undo = func() {
 			t.waiting = waiting
-			return t.reader.Rewind(mark)
+			t.reader.Rewind(mark)
 		}
 	}
 	gave, completed := false, s.joinSpace.Completed
@@ -37,9 +37,7 @@ func (p *Prepared) perform(ctx context.Context, args []any, give func(row []any)
 	if err == nil || gave || !isAboutValues(err) || s.joinSpace.Completed-completed >= p.gathers {
 		return tag, err
 	}
-	if err := undo(); err != nil {
-		return "", err
-	}
+	undo()
 	defer func(before bool) { s.joinSpace.NoGathering, p.catalog = before, nil }(s.joinSpace.NoGathering)
 	s.joinSpace.NoGathering, p.catalog = true, nil // so it is planned again, now and for the next run
 	return p.try(ctx, args, give)

@@ -43,7 +43,7 @@ func (r *Reader) Release(depth int) {
 
 // Rewind undoes all writes since a mark, which stays. With Exact, it also undoes the conditions since then, because
 // the locks that protect them are released.
-func (r *Reader) Rewind(depth int) error {
+func (r *Reader) Rewind(depth int) {
 	m := &r.marks[depth]
 	r.marks, r.special, r.Reason = r.marks[:depth+1], m.special, m.reason
 	for i := len(r.undo) - 1; i >= m.undo; i-- {
@@ -57,7 +57,6 @@ func (r *Reader) Rewind(depth int) error {
 		r.early.runs = m.runs
 		r.View = r.over(r.View)
 	}
-	return nil
 }
 
 // remember lets Rewind restore a key.

@@ -102,7 +102,8 @@ func TestWritesAgainstAModel(t *testing.T) {
 				marks = append(marks, maps.Clone(writes))
 			case op == 10 && len(marks) > 0:
 				i := g.IntN(len(marks))
-				err, marks, writes = r.Rewind(i), marks[:i+1], maps.Clone(marks[i])
+				r.Rewind(i)
+				marks, writes = marks[:i+1], maps.Clone(marks[i])
 			case op == 11 && len(marks) > 0:
 				marks = marks[:g.IntN(len(marks))]
 				r.Release(len(marks))
