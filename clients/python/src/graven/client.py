@@ -274,7 +274,8 @@ class Client:
 
         Each of `where` is FIELD=VALUE or FIELD!=VALUE, and each of `text` must occur in the line. `any_where` and
         `any_text` have groups of alternatives, one of each must hold. The iterator's `result()` has the verdict. A
-        stream without events raises NoEventsError. The server learns only the hours.
+        stream without events raises NoEventsError, and a line that may or may not match UndecidedError.
+        The server learns only the hours.
         """
         if limit is not None:
             check_integer("limit", limit, 1)

@@ -71,7 +71,11 @@ func (f *follower) identify(files *fileSet) error {
 		return err
 	}
 	for _, l := range files.rotated {
-		if err := l.recognise(f.cursor.Files); err != nil && !l.undecodable(err) {
+		err := l.recognise(f.cursor.Files)
+		if l.undecodable(err) { // it may have the lines of an interrupted transaction
+			err = f.refuseUndecodable(l, err)
+		}
+		if err != nil {
 			return err
 		}
 	}
