@@ -129,7 +129,8 @@ func TestLoadRefusesDoubts(t *testing.T) {
 	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", `CREATE TABLE old (a numeric, b text); CREATE TABLE derived (a int, twice int GENERATED ALWAYS AS (2 * a) STORED);
-		CREATE TABLE coarse (cents numeric(6,2), whole numeric(6), at timestamp(0), clock time(0), small real)`)
+		CREATE TABLE coarse (cents numeric(6,2), whole numeric(6), at timestamp(0), clock time(0), small real,
+		count int, span interval, days date[], moments timestamp(0)[], instants timestamptz[], prices numeric(4,1)[])`)
 	keys := func(n int) (text string) {
 		for i := range n {
 			text += fmt.Sprintf(`{"k%d":1}`+"\n", i)
@@ -167,6 +168,26 @@ func TestLoadRefusesDoubts(t *testing.T) {
 		{"coarse", "cents\n0.239\n", "than the 2 that", "--round"},
 		{"coarse", "whole\n2.5\n", "than the 0 that", "--round"},
 		{"coarse", "small\n16777216\n16777217\n", "line 3, ", "--round"},
+		{"coarse", "clock\n10:00:00-08:00\n", "has a date or a zone", ""},
+		{"coarse", "clock\n10:00 CET\n", "has a date or a zone", ""},
+		{"coarse", "clock\n2024-01-01 10:00:00\n", "has a date or a zone", ""},
+		{"coarse", "count;span\n1;1,5 hours\n", "has a comma between digits", ""},
+		{"coarse", "count,days\n1,{03/04/2021}\n", "is not written like 2021-03-04", ""},
+		{"coarse", "count,days\n1,{2021-03-04 10:00}\n", "would drop", ""},
+		{"coarse", "count,moments\n1,{2021-03-04 10:00+05}\n", "would drop", ""},
+		{"coarse", "count,moments\n1,{2021-03-04 23:59:59.6}\n", "more precise", "--round"},
+		{"coarse", "count,instants\n1,{2021-03-04 10:00}\n", "has no UTC offset", ""},
+		{"coarse", `{"prices":[1.2,1.26]}`, "more precise", "--round"},
+		{"coarse", "count,prices\n1,{012}\n", "may be a code", ""},
+		{"coarse", "count,small\n25.000,1\n", "is ambiguous", "--decimal point"},
+		{"new", "id,qty\n1,1.200\n2,900\n", "is ambiguous", "--decimal point"},
+		{"new", "Customers, by city\n\nname,city\nann,Rome\nbob,Oslo\n", "may be a title", "--header-line 3"},
+		{"new", "# by tool, version two\nname,city\nann,Rome\nbob,Oslo\n", "may be a title", "--header-line 2"},
+		{"new", "List;;As of 05.01.2026\nName;Place;Zip\nA;Bonn;53111\nB;Kiel;24103\n", "like a row of units", "--header-line 2"},
+		{"new --encoding windows-1252", "a,b\n1,Müller\n", "the file is UTF-8", ""},
+		{"new", "key,value\nKey,Value\nsize,big\n", "looks like another header", "--no-header --first-line 2"},
+		{"new", "n,a\nx,10\ny,20\n\nSource: census,\n", "or a footnote", "--last-line 4"},
+		{"new", "id,price\n1,50¢\n2,2\n3,3\n", `"50¢" is not a number`, "--type price=text"},
 		{"derived", "a,twice\n1,3\n", "is generated", "--ignore twice"},
 		{"old --type a=text", "a\n1\n", "has the type numeric", ""},
 		{"new", "a,b\n\"101,102\",1.5\n", "the number 101102", "--type a=text"},
@@ -194,7 +215,16 @@ func TestLoadRefusesDoubts(t *testing.T) {
 			s.wantRun(c.text, strings.Fields(words+c.advice), cli.ExitOK)
 		}
 	}
+	const plain = `{"clock":"10:00 PM","span":"1 day, 2:00:00","days":["2021-03-04",null],"moments":["2021-03-04 10:00:01.0"],"prices":[0.5,1.20]}
+		{"clock":"10:00:00+00:00"}
+		{"clock":"10:00:00 UTC"}`
+	s.wantRun(plain, strings.Fields("load coarse - --dry-run"), cli.ExitOK, "would load 3 rows")
+	s.wantRun("a,b\n1,plain\n", strings.Fields("load new - --create --dry-run --encoding windows-1252"), cli.ExitOK)
 	for text, want := range map[string]string{
+		"a,b\nx,1.234\ny,900\n":                                                        "(a text, b numeric)",
+		"a,b\nx,1.200\ny,900.000\n":                                                    "(a text, b numeric)",
+		"a;b\nx;9,-\ny;100,-\n":                                                        "(a text, b numeric)",
+		"name,city\r\r\nann,Rome\r\r\nbob,Oslo\r\r\n":                                  "would load 2 rows",
 		"a,b\n1,\"x\ny, z\"\n":                                                         "(a bigint, b text)",
 		"id\tcode\n1\t\"if x:\n\treturn\"\n":                                           "(id bigint, code text)",
 		"a, b\n1, \"Lee, K\"\n2, \"Wu, J\"\n":                                          "(a bigint, b text)",

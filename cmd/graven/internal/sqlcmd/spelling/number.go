@@ -47,6 +47,9 @@ const (
 // The number is without its unit; see [CutUnit].
 func Number(text string, mark int) (number string, traits Traits) {
 	text, unit := CutUnit(text)
+	if whole := strings.TrimRight(text, "-–—"); whole != text && len(whole) > 1 && strings.HasSuffix(whole, ".,"[mark:mark+1]) { // the price 9,- has no cents
+		text = whole + "00"
+	}
 	text, sign, traits := cutSign(text)
 	if unit == "%" {
 		traits |= Percent

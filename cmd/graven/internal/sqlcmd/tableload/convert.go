@@ -38,6 +38,9 @@ func (l *Load) convert(row tabular.Row) (sql.CopyRow, error) {
 			if text = l.respell(c, cell, text); text == "" { // the survey has read every value
 				return out, errChanged
 			}
+			if doubt := l.doubtOf(c.typ, text); doubt != "" {
+				return out, wrongValue(c, spelling.Example{Line: row.Line, Text: cell.Text}, "%s", doubt)
+			}
 		}
 		texts[i], out.Values[i] = text, &texts[i]
 	}

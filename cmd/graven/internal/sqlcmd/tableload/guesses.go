@@ -19,6 +19,9 @@ type lookalikes struct {
 	strings   int // of those: JSON strings without a unit
 	declared  int // of those: JSON numbers
 
+	whole  bool // a value has no point
+	zeroed bool // a value is like 1.200
+
 	lists bool // another value is like 1,2,3 or 1.2.3
 	codes bool // another value is like 14a or B-12
 
@@ -72,6 +75,7 @@ func (p *lookalikes) addFigure(c tabular.Cell, value spelling.Example, traits sp
 // addMinor looks for a value like 1.10 beside one like 1.9. No program writes both for numbers.
 func (p *lookalikes) addMinor(value spelling.Example) {
 	major, minor, _ := strings.Cut(value.Text, ".")
+	p.whole, p.zeroed = p.whole || major == value.Text, p.zeroed || len(minor) == 3 && minor[2] == '0'
 	tenth := len(minor) == 2 && minor[0] != '0' && minor[1] == '0'
 	if len(major) > 4 || len(minor) != 1 && !tenth || p.version.Line > 0 {
 		return
@@ -83,6 +87,11 @@ func (p *lookalikes) addMinor(value spelling.Example) {
 	if p.minors[major+"."].Line > 0 {
 		p.version = p.minors[major+".."]
 	}
+}
+
+// mayGroupByPoints reports whether 1.200 is unlikely to be a program's way to write a fraction in this column.
+func (c *column) mayGroupByPoints() bool {
+	return c.typ.IsInteger() || c.profile.lookalikes.whole && c.profile.lookalikes.zeroed
 }
 
 // codeName matches the names of columns whose digits are not quantities.

@@ -129,7 +129,7 @@ func (l *Load) answer(q *question) error {
 		switch {
 		case len(proven) == 1 && slices.Contains(q.fitting(c), proven[0]):
 			c.convention = proven[0]
-		case len(proven) == 0 && q.noun == "number" && l.file.Delimiter == ',' && !strings.Contains(value.Text, ",") && !c.has(spelling.Money):
+		case len(proven) == 0 && q.noun == "number" && l.file.Delimiter == ',' && !strings.Contains(value.Text, ",") && !c.has(spelling.Money) && !c.mayGroupByPoints():
 			// Where the comma is the decimal mark, spreadsheets separate values with semicolons.
 			c.convention = spelling.Point
 			l.note("--decimal point for %.40q on line %d, because commas separate the values", value.Text, value.Line)

@@ -160,7 +160,7 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 	if l.Rows > 1 {
 		if l.Rows > 2 && !l.file.JSON && l.opts.FirstLine == 0 && l.isSubheading(profiles, first) {
 			return nil, tabular.Errorf(first.Line, "", "this row has text where all others have numbers or dates, like a row of units; "+
-				"skip it with --first-line %d, or load it with --first-line %d", first.Line+1, first.Line)
+				"skip it with --first-line %d, load it with --first-line %d, or if it is the header, set --header-line %[2]d", first.Line+1, first.Line)
 		}
 		if err := l.checkTotals(sums, lastLine, rows.Cut); err != nil {
 			return nil, err

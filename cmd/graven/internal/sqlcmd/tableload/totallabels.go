@@ -24,6 +24,7 @@ var (
 	totalLabel    = regexp.MustCompile(`(?i)^(` + totalWords + `):?$`)
 	totalPrefix   = regexp.MustCompile(`(?i)^(` + totalWords + `)(:| |$)`)
 	totalAnywhere = regexp.MustCompile(`(?i)(^|\PL)(` + totalWords + `|` + moreTotalWords + `)(\PL|$)|^(` + wholeTotalWords + `):?$|` + joinedTotalWords)
+	footnote      = regexp.MustCompile(`(?i)^(sources?|quellen?|notes?|stand): \S`)
 	// After another word, "sum" usually means an amount, as in "lump sum".
 	ordinarySum = regexp.MustCompile(`(?i)\pL[ -]sum\b`)
 )
@@ -43,4 +44,9 @@ func firstText(row tabular.Row) string {
 		}
 	}
 	return ""
+}
+
+// isFootnote reports whether a row of several columns has nothing but a text such as "Source: census".
+func isFootnote(row tabular.Row) bool {
+	return len(row.Cells) > 1 && footnote.MatchString(row.Cells[0].Text) && firstText(tabular.Row{Cells: row.Cells[1:]}) == ""
 }

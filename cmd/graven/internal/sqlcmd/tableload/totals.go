@@ -37,6 +37,7 @@ type totals struct {
 	closing  int       // that line, if no figures follow it and it would be a total at the end of the file
 	named    int       // the line of the last row with the exact label
 	namedAt  int       // that row's number
+	footnote int       // the line from which all rows so far are footnotes
 
 	earliest int // the line of the first total; 0: none
 }
@@ -110,6 +111,11 @@ func (t *totals) add(row tabular.Row) {
 	t.rows++
 	if label := firstText(row); !t.json && len(label) < 20 && totalLabel.MatchString(label) {
 		t.named, t.namedAt = row.Line, t.rows
+	}
+	if t.json || !isFootnote(row) {
+		t.footnote = 0
+	} else if t.footnote == 0 {
+		t.footnote = row.Line
 	}
 }
 
@@ -256,6 +262,7 @@ func (t *totals) finish() {
 	if t.namedAt > 2 && t.rows-t.namedAt <= footerRows {
 		t.record(t.named)
 	}
+	t.record(t.footnote)
 	if t.record(t.closing); t.data > 2 {
 		var e evidence
 		for i, c := range t.columns {
@@ -282,5 +289,5 @@ func (l *Load) checkTotals(t *totals, lastLine int, cut bool) error {
 	if cut {
 		keep = fmt.Sprintf("load it too by removing the lines after line %d", l.opts.LastLine)
 	}
-	return tabular.Errorf(t.earliest, "", "this row looks like a total; remove such rows,%s or %s", skip, keep)
+	return tabular.Errorf(t.earliest, "", "this row looks like a total or a footnote; remove such rows,%s or %s", skip, keep)
 }

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -46,6 +47,9 @@ func (f *File) checkEncoding() error {
 			f.encoding = e
 		}
 	}
+	if _, isCodePage := f.encoding.(*charmap.Charmap); isCodePage && !strings.HasPrefix(start, "\uFEFF") && isWideUTF8(f.raw()) {
+		return Errorf(0, "", "the file is UTF-8, which --encoding %s would garble; remove that flag", f.opts.Encoding)
+	}
 	// A decoder writes U+FFFD for what it cannot read. In UTF-8, which passes unchanged, that is an ordinary character.
 	decoded := f.encoding != nil || strings.HasPrefix(start, "\xff\xfe") || strings.HasPrefix(start, "\xfe\xff")
 	in := bufio.NewReaderSize(f.text(f.raw()), 64<<10)
@@ -65,5 +69,16 @@ func (f *File) checkEncoding() error {
 			line++
 		}
 		last = r
+	}
+}
+
+// isWideUTF8 reports whether text is valid UTF-8, and not only ASCII. Text in a code page hardly ever is.
+func isWideUTF8(text io.Reader) (wide bool) {
+	for in := bufio.NewReader(text); ; {
+		r, size, err := in.ReadRune()
+		if err != nil || r == utf8.RuneError && size == 1 {
+			return wide && isEOF(err)
+		}
+		wide = wide || size > 1
 	}
 }

@@ -41,11 +41,21 @@ func (f *File) repeatsHeader(row Row) (bool, error) {
 	switch same := inPlace == len(f.keys) && inPlace == filled(row); {
 	case named == 0, !same && (named < 2 || named*2 <= filled(row)):
 		return false, nil
-	case same && named > 1 && !f.titled:
+	case same && named > 1 && !f.titled && f.spellsHeader(row):
 		return true, nil
 	}
 	return false, Errorf(row.Line, "", "this row looks like another header; if files were joined, load each by itself; "+
 		"if the row is data, set --no-header --first-line %d, and name the columns with --columns", f.above+1)
+}
+
+// spellsHeader reports whether a row has the header's letter case. If not, it may be data, as Key,Value is below key,value.
+func (f *File) spellsHeader(row Row) bool {
+	for i, name := range f.Header {
+		if strings.Trim(row.Cell(i).Text, "\uFEFF\" \t") != strings.Trim(name, "\" \t") {
+			return false
+		}
+	}
+	return true
 }
 
 // logLine matches text that begins with a date and a time in seconds, and goes on; or with pairs of logfmt.
@@ -78,6 +88,12 @@ func (f *File) checkHeader(s *sample, at int) error {
 	}
 	if s.misquoted > 0 && s.misquoted < header.Line {
 		return Errorf(s.misquoted, "", "this line has a misplaced quote; if it is a title, set --header-line %d; %s", header.Line, quoteAdvice)
+	}
+	if len(below) > 1 && valueIn(below[0]) == "" {
+		endsTitle := below[0].Line > s.ends[at]+1 && below[1].Line == s.ends[at+1]+1
+		if endsTitle || strings.HasPrefix(header.Cells[0].Text, "# ") {
+			return Errorf(header.Line, "", "this line may be a title; if it is, set --header-line %d; if it is the header, set --header-line %d", below[0].Line, header.Line)
+		}
 	}
 	for i, c := range header.Cells {
 		name := strings.TrimSpace(c.Text)
