@@ -75,7 +75,9 @@ func catalogFunctions(m builtin.Registry) {
 		if err := sessionOf(e).set(&syntax.Set{Name: name, Value: value, Default: !given, Local: a[2] == true}); err != nil {
 			return nil, err
 		}
-		value, _ = sessionOf(e).setting(name)
+		if value, _ = sessionOf(e).setting(name); name == ReasonSetting {
+			sessionOf(e).noteReason(value)
+		}
 		return value, nil
 	})
 	set.Wild, set.Lenient = true, true

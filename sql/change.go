@@ -233,6 +233,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 		return "", err
 	}
 	s.applyDryRun(r)
+	s.setReasons = nil
 	written, changes := s.written, r.Changes
 	var out [][]any
 	if p.change == nil {

@@ -16,7 +16,7 @@ const ReasonSetting = "graven.reason"
 
 // bindReason is called after each statement that has written. A record has one reason for all its changes, so it refuses a second one.
 func (s *Session) bindReason(r *tables.Reader) error {
-	if now := s.settings[ReasonSetting]; s.reasonFor(r) != now && now != "" {
+	if now := s.settings[ReasonSetting]; s.reasonFor(r) != now && now != "" || len(s.setReasons) > 1 {
 		// The reasons stay out of the message, because it may be logged and they may be erased.
 		err := sqlstate.New(sqlstate.ActiveTransaction, "the transaction has written under another value of %s, and can have only one", ReasonSetting)
 		err.Hint = "Set one reason before the first change, or COMMIT before you set the next one."
@@ -24,6 +24,13 @@ func (s *Session) bindReason(r *tables.Reader) error {
 	}
 	r.Reason = s.reasonFor(r)
 	return nil
+}
+
+// noteReason is told each reason that a function sets, because one statement can set another for each row.
+func (s *Session) noteReason(reason string) {
+	if len(s.setReasons) < 2 && !slices.Contains(s.setReasons, reason) {
+		s.setReasons = append(s.setReasons, reason)
+	}
 }
 
 // reasonFor returns the reason that the writes of a reader would be committed with.

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"fmt"
 	"testing"
 
 	"graven/sql/sqlstate"
@@ -37,5 +38,18 @@ func TestATransactionHasOneReason(t *testing.T) {
 		k.must("BEGIN; " + a + first + "RESET graven.reason; " + b)
 		k.fails(sqlstate.ActiveTransaction, write)
 		k.wants("0", "COMMIT; SELECT count(*) FROM t")
+	}
+}
+
+func TestAStatementHasOneReason(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.must("CREATE TABLE t (id int, why text)")
+	const insert = "INSERT INTO t SELECT n, set_config('graven.reason', %s, true) FROM generate_series(1, 3) n"
+	k.fails(sqlstate.ActiveTransaction, fmt.Sprintf(insert, "'ticket ' || n"))
+	k.must("SELECT set_config('graven.reason', 'earlier ' || n, true) FROM generate_series(1, 3) n")
+	k.must(fmt.Sprintf(insert, "'ticket'"))
+	if got := k.must("SELECT count(*) FROM t_history WHERE graven_reason(seq) IS DISTINCT FROM why"); got[0] != "0" {
+		t.Errorf("%s rows have another reason", got[0])
 	}
 }

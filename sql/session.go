@@ -52,6 +52,7 @@ type Session struct {
 	joinSpace   hashjoin.Space
 	erased      map[string]*leftOut // by table: the rows that the statement has left out
 	deleting    int64               // the number of the table whose lost rows a DELETE is searching too, or 0
+	setReasons  []string            // the first two different ones that set_config has set during a write
 	reasons     map[uint64]any      // by record: those that the statement has read
 	backend     *backend            // nil until others can see the session
 	observed    observed
