@@ -51,9 +51,6 @@ func TestUnsavedKeys(t *testing.T) {
 	expect(false, "")
 	for pattern, want := range map[string]string{"data/*": "data keys", "signing/*": "signing keys", "state": "data keys and signing keys", "..": "data keys and signing keys"} {
 		f.Must(os.RemoveAll(must(filepath.Glob(filepath.Join(place.String(), f.Vault.ID().String(), pattern)))[0]))
-		if pattern == "signing/*" { // the first may have been the cosigner's
-			f.Must(os.RemoveAll(filepath.Join(place.String(), f.Vault.ID().String(), "signing")))
-		}
 		expect(false, want)
 		if signing, data := Vanished(f.ctx, f.Vault, nil, func(string) Place { return nil }, true); signing || data {
 			t.Errorf("without %s, a place that cannot be reached has lost signing keys %v, data keys %v", pattern, signing, data)
@@ -64,6 +61,9 @@ func TestUnsavedKeys(t *testing.T) {
 	for pattern, want := range map[string]string{"data/*": "data keys", "signing/*": "signing keys"} {
 		for _, file := range must(filepath.Glob(filepath.Join(place.String(), f.Vault.ID().String(), pattern))) {
 			f.Must(os.Truncate(file, 0))
+			expect(false, want)
+			save()
+			f.Must(os.Remove(file))
 			expect(false, want)
 			save()
 			expect(false, "")
@@ -116,13 +116,17 @@ func TestOneBadKeyFileAmongMany(t *testing.T) {
 	if len(names) <= 2*surveyed {
 		t.Fatalf("the backup has only %d files of data keys", len(names))
 	}
-	for _, name := range names[:16] { // a sample would miss half of them
+	for _, name := range names[:8] { // a sample would miss half of them
 		damaged := f.place.clone()
 		damaged.files[name] += "x"
 		for kind, place := range map[string]Place{"damaged": damaged, "unreadable": unreadableFile{f.place, name}} {
 			if got := vanished(place, true); got != [2]bool{false, true} {
 				t.Errorf("%s is %s, and the signing and data keys have vanished: %v", name, kind, got)
 			}
+			if ring := must((*vault.Vault)(f.Vault).Ledger().DataKeys.Describe()); ring.Unbacked == 0 {
+				t.Errorf("%s is %s, and the keyring has not recorded that", name, kind)
+			}
+			f.save()
 		}
 	}
 	if got := vanished(unreadableFile{f.place, id + "/" + signingFile(f.Vault.VKeys()[0])}, false); got != [2]bool{true, false} {

@@ -59,9 +59,15 @@ func recordedPlaces(v *graven.Vault, own Place, open Opener) map[string]Place {
 	return places
 }
 
+// SeparatePlaces returns the names of the key backups that a vault has recorded, apart from those in backups of its ledger.
+func SeparatePlaces(v *graven.Vault) []string {
+	keys := (*vault.Vault)(v).Ledger().DataKeys
+	return slices.DeleteFunc(recovery.Places(v), func(name string) bool { return keys.Copy(name).InBackup || isInBackup(folder(name)) })
+}
+
 // Vanished says which kinds of keys a vault has recorded as saved, although none of those places still has them. The
 // record of a place that cannot be reached is trusted. own is the caller's key backup, or nil. Without readAll, it
-// reads a sample of the data keys.
+// reads a sample of the data keys. Damage is recorded, so that the status and later samples know of it.
 func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener, readAll bool) (signing, data bool) {
 	keys, id := (*vault.Vault)(v).Ledger().DataKeys, v.ID().String()
 	places, recorded, found := recordedPlaces(v, own, open), 0, 0
@@ -71,8 +77,11 @@ func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener, read
 		recorded = max(recorded, files)
 		batches, hasSigning := files, true
 		if place != nil {
-			if n, has, err := (vaultFiles{place, id}).survey(ctx, v.VKeys(), readAll); err == nil || errors.Is(err, graven.ErrNotFound) {
+			if n, has, err := (vaultFiles{place, id}).survey(ctx, v, readAll); err == nil || errors.Is(err, graven.ErrNotFound) {
 				batches, hasSigning = n, has
+			} else if errors.Is(err, errDamagedKeys) {
+				batches, hasSigning = 0, has
+				_ = keys.NoteCopy(name, func(c *datakeys.Copy) { c.Files = 0 }) // the store may be read-only
 			}
 		}
 		if signing = signing && !hasSigning; batches >= files {
@@ -82,12 +91,14 @@ func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener, read
 	return signing, found < recorded
 }
 
+var errDamagedKeys = errors.New("a file of data keys is damaged or unreadable")
+
 // surveyed is how many files of data keys a survey reads, unless it is to read all.
 const surveyed = 64
 
-// survey counts the files of data keys, and looks for the signing keys. It also counts a copy of a keyring. A place with a
-// damaged or unreadable file counts as having none. The error says that the place did not answer.
-func (d vaultFiles) survey(ctx context.Context, vkeys []string, readAll bool) (batches int, signing bool, _ error) {
+// survey counts the files of data keys, and looks for the signing keys. It also counts a copy of a keyring. Any error
+// but errDamagedKeys says that the place did not answer.
+func (d vaultFiles) survey(ctx context.Context, v *graven.Vault, readAll bool) (batches int, signing bool, _ error) {
 	look, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
 	st, err := d.read(look, datakeys.KeyBackupState)
@@ -106,19 +117,20 @@ func (d vaultFiles) survey(ctx context.Context, vkeys []string, readAll bool) (b
 		return batches, false, nil
 	}
 	signing = true
-	for i, vkey := range vkeys {
+	for i, vkey := range v.VKeys() {
 		key, err := d.read(look, signingFile(vkey))
 		if look.Err() != nil {
 			return 0, false, err
 		}
-		signing = signing && err == nil && (key.intact || i > 0 && key.tag == "") // a signer may hold the others
+		inVault, _ := (*vault.Vault)(v).Ledger().Dir.Exists(keyFiles[i].current)
+		signing = signing && err == nil && (key.intact || i > 0 && key.tag == "" && !inVault) // a vault works without its cosigner
 	}
 	if !readAll {
 		rand.Shuffle(len(names), reflect.Swapper(names))
 		names = names[:min(len(names), surveyed)]
 	}
 	if !d.intact(look, names) {
-		batches = 0
+		return 0, signing, errDamagedKeys
 	}
 	return batches, signing, nil
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"graven"
@@ -240,9 +241,12 @@ func (b *backupRun) missingKeys(ctx context.Context, where string) error {
 		return nil
 	}
 	advice := target.NewRecoveryKey(cli.Quote(cli.OneLine(where)))
-	switch {
-	case b.a.Conf.Server != "":
+	switch store, _ := b.source.(*storeSource); {
+	case store == nil:
 		advice = onServersMachine
+	case len(store.lacking) > 0:
+		place := cli.OneLine(slices.Min(store.lacking))
+		advice = fmt.Sprintf("The key backup %s is behind, damaged or not mounted. Once it is mounted, repair it with: graven keyring backup %s", place, cli.Quote(place))
 	case where == "-" || b.archive != nil:
 		advice = "No erasure could reach keys in a stream or a locked bucket, so first back up to a folder. " + target.SaveKeysAdvice(ctx, b.a)
 	}

@@ -55,6 +55,7 @@ type storeSource struct {
 
 	options graven.Options // of open
 	keys    *keySaver      // nil unless a backup to a folder saves the keys too
+	lacking []string       // the key backups of the vaults whose keys are unsaved
 }
 
 // beginChecks takes the store's lock if it can. With the lock a check can recover and rebuild; without
@@ -130,7 +131,9 @@ func (l *storeSource) send(ctx context.Context, name string, use func(graven.Bac
 
 func (l *storeSource) unsavedKeys(ctx context.Context, name string, signingCopied, readAll bool) (kinds string, err error) {
 	err = withReader(ctx, l.a, target.ForReading(l.a, l.options), name, func(v *graven.Vault) error {
-		kinds, err = keybackup.Unsaved(ctx, v, signingCopied, readAll)
+		if kinds, err = keybackup.Unsaved(ctx, v, signingCopied, readAll); kinds != "" {
+			l.lacking = append(l.lacking, keybackup.SeparatePlaces(v)...)
+		}
 		return err
 	})
 	return kinds, err
