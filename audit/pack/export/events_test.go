@@ -145,15 +145,17 @@ func TestAMatterHasTheEventsThatItsHoldKeeps(t *testing.T) {
 		f.putBatch(48, "after", "", eventAt(48, "ann"))
 		_, err := f.Vault.Retention().PlaceHold(t.Context(), "m", scope, retentiontest.By)
 		f.Must(err)
-		m, _ := f.export(pack.Selection{Hold: "m"}, 0)
-		_, err = f.verify(m, verify.Options{})
-		f.Must(err)
-		var suffixes []string
-		for _, entry := range m.trail() {
-			if _, suffix, isBatch := strings.Cut(entry["key"], "Z-"); isBatch {
-				suffixes = append(suffixes, suffix)
+		for _, selection := range []pack.Selection{{Hold: "m"}, {Hold: "m", Dates: day}, {Prefix: []byte("events/"), Dates: day, OwnDates: true}} {
+			m, _ := f.export(selection, 0)
+			_, err = f.verify(m, verify.Options{})
+			f.Must(err)
+			var suffixes []string
+			for _, entry := range m.trail() {
+				if _, suffix, isBatch := strings.Cut(entry["key"], "Z-"); isBatch {
+					suffixes = append(suffixes, suffix)
+				}
 			}
+			expect(t, fmt.Sprint(scope, selection), strings.Join(suffixes, " "), "untimed zoneless within")
 		}
-		expect(t, scope.String(), strings.Join(suffixes, " "), "untimed zoneless within")
 	}
 }

@@ -5,6 +5,7 @@ package retentionadmin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -13,6 +14,8 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/retain"
+	"graven/record"
+	"graven/record/events"
 	"graven/record/retention"
 )
 
@@ -38,10 +41,29 @@ func (a *Admin) checkTableName(s retention.Scope) error {
 	return fmt.Errorf("%w: there is no table %.80q, and a rule takes no wildcards and no list; name each table by itself", base.ErrInvalid, s.Value)
 }
 
+// checkHours refuses a prefix within a stream of events that no batch can have, such as events/app/2027-03/.
+func (a *Admin) checkHours(s retention.Scope) error {
+	s, _ = s.Dates()
+	stream := events.StreamOf([]byte(s.Value))
+	whole := events.KeyPrefix(stream)
+	if s.Kind != retention.OfPrefix || stream == "" || s.Value == whole {
+		return nil
+	}
+	if _, _, ok := events.HoursOf(s.Value[:min(len(s.Value), len(whole+"2027-03-01T14/"))]); ok {
+		return nil
+	}
+	if _, err := a.vault.View().In(record.SpaceSystem).Get([]byte(events.Prefix + stream)); errors.Is(err, base.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: no event can have the prefix %.120q; write a month as in %s2027-03, and a day as in %[3]s2027-03-01", base.ErrInvalid, s.Value, whole)
+}
+
 // checkKept refuses the scope of a hold or an extension if it is a mistake, or selects nothing and is not meant for later values.
 func (a *Admin) checkKept(ctx context.Context, s retention.Scope, by retention.Change) error {
 	empty, err := retain.CheckKept(s, a.vault.FirstKey, by.Future)
-	if err = cmp.Or(err, a.checkTableName(s)); err != nil || by.Future {
+	if err = cmp.Or(err, a.checkTableName(s), a.checkHours(s)); err != nil || by.Future {
 		return vault.RefusedRule(err)
 	}
 	if s, _ = s.Dates(); !empty {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -113,6 +114,22 @@ func TestTheEdgesOfAHoldOnEvents(t *testing.T) {
 			t.Errorf("%s: the event is not kept: %v", name, err)
 		case !c.held && (!errors.Is(err, errreason.EmptyDates) || !errors.Is(err, graven.ErrNotFound)):
 			t.Errorf("%s: a hold that keeps nothing gives %v", name, err)
+		}
+	}
+}
+
+func TestAHoldThatNoEventCanMeetIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.Class("main", "1y", retention.Governance, false)
+	f.open(nil)
+	for prefix, possible := range map[string]bool{
+		"app/": true, "app/2027-03": true, "app/2027-03-01T14/": true, "app/2027-03-01T14/2027": true, "other/2027-03/": true,
+		"app/2027-03/": false, "app/2027/03": false, "app/2027-3": false, "app/2027-02-30": false, "app/march": false,
+	} {
+		scope := retention.Scope{Kind: retention.OfPrefix, Value: "events/" + prefix}
+		_, err := f.Vault.Retention().PlaceHold(t.Context(), "m", scope, retention.Change{Actor: "root", Reason: "a subpoena", Future: true})
+		if possible && err != nil || !possible && (!errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "no event can have")) {
+			t.Errorf("%s: %v", prefix, err)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (p *Plan) HoldsFor(r *Record, op *record.Op, pseudonym string) bool {
 func (p *Plan) Dated() bool { return p.dated }
 
 // FitsByOwnDate reports whether a version that is omitted for the date of its record is selected by one of its own dates.
-// Those count for the dates of a hold, and with [pack.Selection.OwnDates] for those of the selection.
+// Those count for the dates of a hold, and for those of the selection if it has OwnDates or they are those of events.
 func (p *Plan) FitsByOwnDate(r *Record, op *record.Op, own []retention.Dates, facts Facts) (bool, error) {
 	filed, err := p.filing(r, op, KindKey, facts)
 	either := append(slices.Clip(own), r.instant())
@@ -67,17 +67,18 @@ func (p *Plan) FitsByOwnDate(r *Record, op *record.Op, own []retention.Dates, fa
 		_, during := p.holdsOn(op, filed, t)
 		return during
 	})
-	return held && p.selects(r, own), err
+	return held && p.selects(r, op, own), err
 }
 
-func (p *Plan) selects(r *Record, own []retention.Dates) bool {
+func (p *Plan) selects(r *Record, op *record.Op, own []retention.Dates) bool {
+	_, notEvents := events.ParseBatch(op.Key, op.Type)
 	dates := p.selection.Dates
-	return dates.Contains(r.Parsed.Time) || p.selection.OwnDates && slices.ContainsFunc(own, dates.Overlaps)
+	return dates.Contains(r.Parsed.Time) || (p.selection.OwnDates || notEvents == nil) && slices.ContainsFunc(own, dates.Overlaps)
 }
 
 // HoldsRespelled reports whether a scope of the matter names a version of a key only in another Unicode spelling.
 func (p *Plan) HoldsRespelled(r *Record, op *record.Op, own []retention.Dates) bool {
-	if kind, _ := p.kindOf(op, false); kind != KindKey || !p.selects(r, own) {
+	if kind, _ := p.kindOf(op, false); kind != KindKey || !p.selects(r, op, own) {
 		return false
 	}
 	for scope, ranges := range p.holds {
@@ -92,7 +93,7 @@ func (p *Plan) HoldsRespelled(r *Record, op *record.Op, own []retention.Dates) b
 // HoldsStrayEvents reports whether a scope of the matter names hours that a batch touches, although it is filed under another.
 func (p *Plan) HoldsStrayEvents(r *Record, op *record.Op, own []retention.Dates) bool {
 	b, err := events.ParseBatch(op.Key, op.Type)
-	if kind, _ := p.kindOf(op, false); err != nil || kind != KindKey || !p.selects(r, own) {
+	if kind, _ := p.kindOf(op, false); err != nil || kind != KindKey || !p.selects(r, op, own) {
 		return false
 	}
 	own = append(slices.Clip(own), r.instant())

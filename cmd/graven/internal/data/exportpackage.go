@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/timestamps"
 	"graven/internal/service/othervaults"
+	"graven/record/events"
 	"graven/record/retention"
 	"graven/record/stamping"
 	"graven/sql/changes"
@@ -43,7 +45,7 @@ func (p *packageFlags) register(cmd *cobra.Command) {
 	f.BoolVar(&p.allVaults, "all-vaults", false, "with --data-subject or --hold: export from every vault that has the subject or the matter, each to a folder of its name")
 	f.BoolVar(&p.partial, "partial", false, "with --data-subject: export even if some of the person's data was stored without that subject")
 	cli.DatesFlags(cmd)
-	f.BoolVar(&p.ownDates, "own-dates", false, "with --audit-package or --data-subject: also select files whose own date is within --since and --until")
+	f.BoolVar(&p.ownDates, "own-dates", false, "with --audit-package or --data-subject: also select files and events whose own date is within --since and --until")
 	f.StringArrayVar(&p.tables, "table", nil, "with --audit-package: select this SQL table; repeatable")
 	f.BoolVar(&p.withLog, "with-log", false, "with --audit-package: add all records of the log, which proves a hold on a class or a data subject complete")
 	f.BoolVar(&p.unsigned, "unsigned", false, "with --audit-package: do not sign the report, as on a mirror, which has no signing key")
@@ -154,6 +156,9 @@ func (p *packageFlags) request(ctx context.Context, a *cli.App, prefix, at strin
 	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog, Dates: p.dates, OwnDates: p.ownDates}, at: at, subject: p.subject, partial: p.partial}
 	if r.selection.Prefix, err = cli.ParsePrefix(prefix); err != nil {
 		return nil, err
+	}
+	if !p.dates.IsZero() && strings.HasPrefix(string(r.selection.Prefix)+"/", events.Prefix) { // dates then mean those of the events
+		r.selection.OwnDates = true
 	}
 	if err := r.selection.Check(); err != nil {
 		return nil, cli.Usage("%w", err)
@@ -341,7 +346,7 @@ func printPackage(a *cli.App, dir string, r *pack.Report, request *packageReques
 		a.Talk("note: left out %s; omitted.jsonl says which, and why", cli.CountOf(r.Omitted, "change"))
 	}
 	if r.Omitted > 0 && !r.Selection.Dates.IsZero() && !r.Selection.OwnDates {
-		a.Talk("note: --since and --until select by the dates of the writes; to select imported files by their own dates too, add --own-dates")
+		a.Talk("note: --since and --until select by the dates of the writes; to select imported files and events by their own dates too, add --own-dates")
 	}
 	if !r.Complete && proofs {
 		a.Talk("note: the proofs do not show that the values of a class or a data subject are complete; --with-log proves that, but discloses all keys of the vault")

@@ -176,7 +176,10 @@ func (c coverage) sayDeleted(a *cli.App) {
 // say tells the user what a scope selects.
 func (c coverage) say(a *cli.App, s retention.Scope) {
 	switch _, _, namesHours := retain.HeldHours(s); {
-	case !c.known, c.empty && namesHours: // a hold may keep events that are filed elsewhere
+	case !c.known:
+	case namesHours:
+		a.Talk("Filed under these dates so far: %s.", strings.TrimSuffix(c.text, ": "))
+		a.Talk("A hold also keeps the events of other hours that may have happened or arrived then.")
 	case c.empty:
 		a.Talk("At present %s selects no current value.", cli.OneLine(s.String()))
 	default:
