@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -51,6 +52,9 @@ func (w *writer) mayWriteRows(t *tables.Table) error {
 	if t.Temporary() || w.catalog.Tables.Get(ingestTables) == nil {
 		return nil
 	}
+	if t.Name == ingestGaps {
+		return w.mayWriteGaps()
+	}
 	// An ingest follows only the tables that it has created, so this answer lasts.
 	own, key := &w.session.db.notIngested, [2]any{t.Identity(), t.Name}
 	if _, known := own.Load(key); known {
@@ -61,6 +65,15 @@ func (w *writer) mayWriteRows(t *tables.Table) error {
 		return source.refusal()
 	} else if !is && all != nil && err == nil {
 		own.Store(key, true)
+	}
+	return err
+}
+
+// mayWriteGaps refuses to change the record of what the history of an ingested table lacks.
+func (w *writer) mayWriteGaps() error {
+	all, err := w.ingested(w.catalog)
+	if err == nil && len(all) > 0 {
+		return sqlstate.New(sqlstate.NotInState, "table %q says which changes an ingest has missed, and only graven ingest can change it", ingestGaps)
 	}
 	return err
 }
@@ -85,13 +98,14 @@ func (d *definer) keptIngested(st syntax.Statement, before *tables.Catalog) erro
 	return err
 }
 
-// takesSameRows reports whether a table has kept its rows and columns, and has no new constraint.
+// takesSameRows reports whether a table has kept its rows, its columns and their marks, and has no new constraint.
 func takesSameRows(was, is *tables.Table) bool {
 	constraints := func(t *tables.Table) int {
 		return len(t.Checks) + len(t.Foreign) + len(slices.DeleteFunc(slices.Clone(t.Indexes), func(x tables.Index) bool { return !x.Unique }))
 	}
 	return was.Number == is.Number && was.PrimaryName == is.PrimaryName && constraints(is) <= constraints(was) &&
 		slices.EqualFunc(was.Columns, is.Columns, func(a, b tables.Column) bool {
-			return a.Number == b.Number && a.Name == b.Name && a.Type == b.Type && (a.NotNull || !b.NotNull)
+			return a.Number == b.Number && a.Name == b.Name && a.Type == b.Type && (a.NotNull || !b.NotNull) &&
+				bind.DifferencesOf(a.Comment) == bind.DifferencesOf(b.Comment)
 		})
 }

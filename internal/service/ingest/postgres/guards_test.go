@@ -98,12 +98,14 @@ func withIngestedTable(t *testing.T) func(script string) error {
 func TestOtherWritersAreRefused(t *testing.T) {
 	run := withIngestedTable(t)
 	must(t, run("CREATE TABLE own (id int); INSERT INTO own SELECT id FROM t; CREATE INDEX ON t (plain); CREATE VIEW v AS SELECT id FROM t; DROP VIEW v; COMMENT ON TABLE t IS 'x'"))
+	must(t, run("COMMENT ON COLUMN t.id IS 'x'"))
 	must(t, run("UPDATE graven_ingest SET step = step + 1; UPDATE t SET plain = 'e'"))
 	var hint string
 	for _, text := range []string{
 		"UPDATE t SET plain = 'e'", "INSERT INTO t (id) VALUES (2)", "DELETE FROM t", "WITH gone AS (DELETE FROM t RETURNING id) SELECT * FROM gone", "DO 'BEGIN DELETE FROM t;END'",
 		"TRUNCATE t", "DROP TABLE t", "DROP SCHEMA public CASCADE", "ALTER TABLE t RENAME TO u", "ALTER TABLE t RENAME plain TO x", "ALTER TABLE t ADD x int", "ALTER TABLE t DROP plain",
 		"ALTER TABLE t ALTER plain TYPE text USING 'x'", "CREATE SCHEMA s; ALTER TABLE t SET SCHEMA s", "CREATE UNIQUE INDEX ON t (plain)", "ALTER TABLE t ADD CHECK (id > 0)", "ALTER TABLE t ALTER plain SET NOT NULL",
+		"DELETE FROM graven_ingest_gaps", "COMMENT ON COLUMN t.mail IS 'the login'",
 	} {
 		e, is := errors.AsType[*sqlstate.Error](run(text))
 		if !is || !strings.Contains(e.Message, "only graven ingest can change it") {
@@ -114,7 +116,7 @@ func TestOtherWritersAreRefused(t *testing.T) {
 	}
 	_, release, _ := strings.Cut(hint, "with: ")
 	must(t, run(release))
-	must(t, run("DELETE FROM t; DROP TABLE t"))
+	must(t, run("DELETE FROM t; DROP TABLE t; DELETE FROM graven_ingest_gaps"))
 }
 
 // TestDumpOfIngestIsRestored runs statements in the order of pg_dump.
