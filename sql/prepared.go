@@ -35,6 +35,7 @@ type Prepared struct {
 	declared []types.Type // of parameters, as PREPARE has named them
 	created  time.Time
 	runs     int64
+	untold   bool // its client does not know the columns yet, so they may change
 	// feed, if set, inserts a batch of a COPY in place of the statement's one row, and returns the number of rows.
 	feed func(c *change, w *writer) (int, error)
 

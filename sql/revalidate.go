@@ -36,9 +36,33 @@ func (p *Prepared) Revalidate(ctx context.Context) (err error) {
 	return p.keepColumns(described)
 }
 
+// Refresh is [Prepared.Revalidate] for a statement whose client does not know the columns yet. They may change.
+func (p *Prepared) Refresh(ctx context.Context) error {
+	p.untold = true
+	defer func() { p.untold = false }()
+	return p.Revalidate(ctx)
+}
+
+// RunDescribing is [Prepared.Run] for a statement whose client does not know the columns yet. They may change while it
+// waits for a migration. describe gets them once: before the first row, or at the end if there is no row.
+func (p *Prepared) RunDescribing(ctx context.Context, args []any, describe func([]Column), give func(row []any) error) (string, error) {
+	p.untold = true
+	tell := func() {
+		if p.untold {
+			p.untold = false
+			describe(p.columns)
+		}
+	}
+	defer tell()
+	return p.Run(ctx, args, func(row []any) error {
+		tell()
+		return give(row)
+	})
+}
+
 // keepColumns refuses a statement whose result is no longer the one that its client expects.
 func (p *Prepared) keepColumns(described []Column) error {
-	if sameColumns(described, p.columns) {
+	if p.untold || sameColumns(described, p.columns) {
 		return nil
 	}
 	p.columns, p.catalog = described, nil

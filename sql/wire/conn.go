@@ -73,20 +73,22 @@ type conn struct {
 type prepared struct {
 	*sql.Prepared // nil: it is empty
 	statement     syntax.Parsed
-	size          int // of what it keeps, about
-	users         int // its name, and the portals that run it
+	size          int  // of what it keeps, about
+	users         int  // its name, and the portals that run it
+	told          bool // the client knows its columns, so they must not change
 }
 
 // portal is a statement with its parameters, and what is left of its rows.
 type portal struct {
-	of      *prepared
-	args    []any
-	formats []int16
-	ran     bool
-	streams bool     // the session gives the rows when they are asked for
-	rows    [][]byte // rows that were not asked for yet, each as its message
-	tag     string
-	size    int // of args and rows
+	of        *prepared
+	args      []any
+	formats   []int16
+	ran       bool
+	describes bool     // the answer to a Describe waits until the portal runs
+	streams   bool     // the session gives the rows when they are asked for
+	rows      [][]byte // rows that were not asked for yet, each as its message
+	tag       string
+	size      int // of args and rows
 }
 
 func lower(s string) string { return strings.ToLower(s) }
@@ -461,10 +463,10 @@ func (c *conn) once(st syntax.Parsed) error {
 	if len(p.Params()) > 0 {
 		return sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $1")
 	}
-	c.describe(p.Columns(), nil)
 	ctx, end := c.running()
 	defer end()
-	tag, err := p.Run(ctx, nil, func(row []any) error { return c.give(&pgproto3.DataRow{Values: c.values(p.Columns(), nil, row)}) })
+	describe := func(columns []sql.Column) { c.describe(columns, nil) }
+	tag, err := p.RunDescribing(ctx, nil, describe, func(row []any) error { return c.give(&pgproto3.DataRow{Values: c.values(p.Columns(), nil, row)}) })
 	if err != nil {
 		return err
 	}

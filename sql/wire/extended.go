@@ -187,6 +187,7 @@ func (c *conn) bind(m *pgproto3.Bind) error {
 	o := &portal{of: p, formats: m.ResultFormatCodes}
 	size := 64 * len(m.Parameters)
 	if p.Prepared != nil {
+		p.told = p.told || len(m.ResultFormatCodes) > 1 // it has a format for each column
 		if err := c.revalidate(p); err != nil {
 			return err
 		}
@@ -242,6 +243,9 @@ func (c *conn) revalidate(p *prepared) error {
 	}
 	ctx, _, end := c.interruptible()
 	defer end()
+	if !p.told {
+		return p.Refresh(ctx)
+	}
 	return p.Revalidate(ctx)
 }
 
@@ -281,12 +285,32 @@ func (c *conn) describeNamed(m *pgproto3.Describe) error {
 		if o == nil {
 			return sqlstate.New(sqlstate.NoCursor, "portal %q does not exist", m.Name)
 		}
+		if later, err := c.describesLater(m.Name, o); later || err != nil {
+			return err
+		}
 		p, formats = o.of, o.formats
 	}
+	p.told = true
 	if p.Prepared == nil || !c.describe(p.Columns(), formats) {
 		c.out.Send(&pgproto3.NoData{})
 	}
 	return nil
+}
+
+// describesLater postpones the description of a portal if the next message runs it. PostgreSQL waits for a migration
+// when it parses a statement, but Graven when it runs one, so only then are the columns certain.
+func (c *conn) describesLater(name string, o *portal) (bool, error) {
+	if o.of.told || o.ran || o.of.Prepared == nil || o.of.Columns() == nil {
+		return false, nil
+	}
+	msg, err := c.receive()
+	if err != nil {
+		return false, err
+	}
+	c.next = msg
+	run, is := msg.(*pgproto3.Execute)
+	o.describes = is && run.Portal == name
+	return o.describes, nil
 }
 
 // execute runs a portal, or goes on with its rows. If more comes before the next Sync, all of that is one transaction.
@@ -424,8 +448,7 @@ func (c *conn) run(o *portal, most int) error {
 		return nil
 	}
 	kept := 0
-	var err error
-	o.tag, err = o.of.Run(ctx, o.args, func(row []any) error {
+	give := func(row []any) error {
 		m := &pgproto3.DataRow{Values: c.values(o.of.Columns(), o.formats, row)}
 		if most > 0 {
 			text, err := m.Encode(nil)
@@ -442,6 +465,16 @@ func (c *conn) run(o *portal, most int) error {
 			return c.keep(&o.size, len(text)+24)
 		}
 		return c.give(m)
-	})
+	}
+	var err error
+	if o.of.told {
+		o.tag, err = o.of.Run(ctx, o.args, give)
+		return err
+	}
+	o.tag, err = o.of.RunDescribing(ctx, o.args, func(columns []sql.Column) {
+		if o.of.told = true; o.describes {
+			c.describe(columns, o.formats)
+		}
+	}, give)
 	return err
 }

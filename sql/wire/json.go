@@ -303,7 +303,6 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 		if err := a.memory.use(columnMemory + len(c.Name)); err != nil {
 			return err
 		}
-		out.Columns = append(out.Columns, Field{c.Name, c.Type.String()})
 	}
 	if alone && returning(st.Statement, p) {
 		a.again = true
@@ -319,7 +318,12 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 		}
 	}
 	var refused error // Run would make an error of SQL of it
-	out.Tag, err = p.Run(ctx, values, func(row []any) error {
+	describe := func(columns []sql.Column) {
+		for _, c := range columns {
+			out.Columns = append(out.Columns, Field{c.Name, c.Type.String()})
+		}
+	}
+	out.Tag, err = p.RunDescribing(ctx, values, describe, func(row []any) error {
 		if refused = a.memory.use((1 + len(row)) * valueMemory); refused != nil {
 			return refused
 		}

@@ -122,13 +122,15 @@ func oneStatement(ctx context.Context, a *cli.App, s *sqlSession, st sql.Stateme
 	if len(p.Params()) > 0 {
 		return sqlstate.New(sqlstate.UndefinedParameter, "there is no parameter $1")
 	}
-	columns, out := p.Columns(), &result{a: a}
-	for _, c := range columns {
-		out.column(c.Name, c.Type)
+	out := &result{a: a}
+	describe := func(columns []sql.Column) {
+		for _, c := range columns {
+			out.column(c.Name, c.Type)
+		}
 	}
-	return out.end(p.Run(ctx, nil, func(row []any) error {
-		texts := make([]*string, len(columns))
-		for i, c := range columns {
+	return out.end(p.RunDescribing(ctx, nil, describe, func(row []any) error {
+		texts := make([]*string, len(p.Columns()))
+		for i, c := range p.Columns() {
 			if row[i] != nil {
 				texts[i] = new(s.FormatValue(c.Type, row[i]))
 			}
