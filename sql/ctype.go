@@ -149,6 +149,11 @@ func (s *Session) locale() string {
 
 // refuseLooseCollation refuses a statement with a COLLATE "C" that may not have PostgreSQL's effect.
 func (s *Session) refuseLooseCollation(st *syntax.Parsed) error {
+	if st.UnicodeCollation {
+		if err := s.refuseUnicodeCollation(st.Statement); err != nil {
+			return err
+		}
+	}
 	if !st.LooseCollation {
 		return nil
 	}
@@ -168,8 +173,23 @@ func (s *Session) refuseLooseCollation(st *syntax.Parsed) error {
 	return looseCollation("the statement")
 }
 
+// refuseUnicodeCollation refuses COLLATE "C.utf8" where that is not the vault's locale, or may not stay so.
+func (s *Session) refuseUnicodeCollation(st syntax.Statement) error {
+	switch st.(type) {
+	case *syntax.Query, *syntax.Insert, *syntax.Update, *syntax.Delete, *syntax.Chain, *syntax.Explain, *syntax.Copy, *syntax.Declare, *syntax.Prepare:
+	default:
+		return hinted(sqlstate.FeatureNotSupported, `COLLATE "C.utf8" is not supported in a definition`, "Write it in the queries that use the definition.")
+	}
+	rule, err := s.ctype()
+	if err != nil || rule != ctype.C {
+		return err
+	}
+	return hinted(sqlstate.FeatureNotSupported, `COLLATE "C.utf8" requires a vault with the locale C.UTF-8`,
+		"Change the letter case of the whole vault with: ALTER DATABASE "+builtin.QuoteName(s.db.opts.Name)+" SET lc_ctype = 'C.UTF-8'")
+}
+
 func looseCollation(where string) error {
 	e := sqlstate.New(sqlstate.FeatureNotSupported, `COLLATE "C" in %s is not supported, because later uses of the value would lose it in the locale C.UTF-8`, where)
-	e.Hint = `Remove it, since all text sorts as in C. For the letter case of ASCII, write it in each operation, as in lower(name COLLATE "C").`
+	e.Hint = `Remove it, since all text sorts as in C; in a query of an ingested table, write COLLATE "C.utf8" instead. For the letter case of ASCII, write it in each operation, as in lower(name COLLATE "C").`
 	return e
 }

@@ -179,7 +179,7 @@ func (b *planner) CastToUserType(n *bind.Node, to types.Type, how int) (*bind.No
 	if n, err = b.Cast(n, t, how); err != nil || m == nil || b.Late || !m.NotNull && len(m.Checks) == 0 {
 		return n, err
 	}
-	checks, in := make([]*rowProgram, len(m.Checks)), b.sub()
+	checks, in := make([]*rowProgram, len(m.Checks)), b.forDefinition()
 	in.NumericLiterals = nil // the offsets would be those of another text
 	for i, k := range m.Checks {
 		in.Ctype = k.Ctype

@@ -200,7 +200,7 @@ func (b *planner) pastColumns(p *pastRows, at moment, hide bool) (_ string, colu
 	}
 	for _, c := range p.table.Columns {
 		a := add(c.Name, c.Typ)
-		a.Differs = bind.DifferencesOf(c.Comment) | retyped(at.catalog.TableNumbered(p.table.Identity()), c)
+		a.Differs = b.ColumnDifferences(c.Comment) | retyped(at.catalog.TableNumbered(p.table.Identity()), c)
 		a.Origin.Number, a.Indexed = c.Number, p.keyed && slices.Contains(p.table.Primary, c.Number)
 	}
 	if p.last {

@@ -39,4 +39,11 @@ func (b *planner) sub() *planner {
 	return &c
 }
 
+// forDefinition is [planner.sub] for the expressions of a definition. They follow the vault's rules, whatever the statement reads.
+func (b *planner) forDefinition() *planner {
+	c := b.sub()
+	c.ComputedText = nil
+	return c
+}
+
 func itoa(n int) string { return strconv.Itoa(n) }

@@ -187,7 +187,7 @@ func (p *Prepared) bind(c *tables.Catalog, params []types.Type, typing *bind.Typ
 	b.defined, b.Beside, b.decrypts = map[string]bool{}, &p.beside, p.decrypts
 	p.selects, b.selects = nil, &p.selects
 	p.configures, b.Configures = false, &p.configures
-	b.Incomparable = new(error)
+	b.Incomparable, b.ComputedText = new(error), &bind.ComputedText{}
 	if _, explains := p.parsed.Statement.(*syntax.Explain); !explains {
 		b.locked = &lockedRows{}
 	}
@@ -217,7 +217,7 @@ func (p *Prepared) bind(c *tables.Catalog, params []types.Type, typing *bind.Typ
 			p.columns = p.change.columns
 		}
 	}
-	if err := *b.Incomparable; err != nil {
+	if err := cmp.Or(*b.Incomparable, b.ComputedText.Refusal()); err != nil {
 		return err
 	}
 	p.locks, p.forRows = b.tableLocks(p.change), b.locked.any()

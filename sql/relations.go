@@ -112,7 +112,7 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 	columns := attributesOf(t)
 	for i, c := range t.Columns {
 		columns[i].Origin = bind.Origin{Table: t.Identity(), Number: c.Number, Fixed: at.view != nil}
-		columns[i].Differs = bind.DifferencesOf(c.Comment)
+		columns[i].Differs = b.ColumnDifferences(c.Comment)
 	}
 	for _, i := range sortable(t) {
 		columns[i].Sorted = "o" + itoa(i+1)

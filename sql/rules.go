@@ -37,7 +37,7 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 	}
 	t = withDomains(b.Catalog, t)
 	r := &rules{table: t, defaults: make([]*bind.Node, len(t.Columns))}
-	late := b.sub()
+	late := b.forDefinition()
 	late.Late = true
 	late.ReadStored(false)
 	for i := range t.Columns {
@@ -60,7 +60,7 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 	if err := b.computedColumns(r); err != nil || len(t.Checks) == 0 {
 		return r, err
 	}
-	in := b.sub()
+	in := b.forDefinition()
 	in.ReadStored(false)
 	s := &bind.Scope{NoAggs: "check constraints", NoWindows: "check constraints"}
 	from, err := in.memory(t, b.Catalog.Local(t.Name), s, func() [][]any { return r.rows })
@@ -85,7 +85,7 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 // computedColumns reads the expressions of columns that are computed.
 func (b *planner) computedColumns(r *rules) error {
 	t := r.table
-	in := b.sub()
+	in := b.forDefinition()
 	in.ReadStored(true)
 	s := &bind.Scope{NoAggs: "column generation expressions", NoWindows: "column generation expressions"}
 	var texts []string

@@ -24,13 +24,13 @@ func castOf(x Expr, to types.Type, at int) *Cast {
 	if a, ok := x.(*Array); ok && to.Array && allLiterals(a.List) {
 		for i, element := range a.List {
 			if c, ok := element.(*Const); ok {
-				a.List[i] = &Cast{c, to.Elem(), c.At}
+				a.List[i] = &Cast{c, to.Elem(), c.At, false}
 			} else {
 				a.List[i] = castOf(element, to, at)
 			}
 		}
 	}
-	return &Cast{x, to, at}
+	return &Cast{x, to, at, false}
 }
 
 func allLiterals(list []Expr) bool {
@@ -50,7 +50,7 @@ func (p *parser) subscript(x Expr, at int) Expr {
 	elements, bounds, isSlice := x, []Expr{x}, false
 	for more := true; more; more = p.takes("[") {
 		p.taller()
-		var low, high Expr = &Const{NumberConst, "-2147483648", at}, &Const{NumberConst, "2147483647", at}
+		var low, high Expr = &Const{NumberConst, "-2147483648", at, false}, &Const{NumberConst, "2147483647", at, false}
 		if !p.is(":") {
 			low = p.expr()
 		}
@@ -59,7 +59,7 @@ func (p *parser) subscript(x Expr, at int) Expr {
 				high = p.expr()
 			}
 		} else {
-			elements, low, high = &Subscript{elements, low, at}, &Const{NumberConst, "1", at}, low
+			elements, low, high = &Subscript{elements, low, at, false}, &Const{NumberConst, "1", at, false}, low
 		}
 		p.want("]")
 		bounds = append(bounds, low, high)

@@ -1,10 +1,14 @@
 package syntax
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Every collation that Graven has sorts by bytes, so the tree has no node for COLLATE. But COLLATE "C" also selects
 // ASCII's letter case. The parser follows it from its operand outwards, through the expressions that are certain to
 // return text, and sets CollateC in the operations that it reaches. One that it cannot follow to its end is loose.
+// COLLATE "C.utf8" is the collation of a vault with that locale, so it only sets Collated.
 
 // UsesCtype reports whether an operator or a function can depend on letter case or on classes of characters.
 func UsesCtype(name string) bool {
@@ -27,33 +31,93 @@ var (
 
 // collations is what the parser knows about the COLLATE "C" clauses of one statement.
 type collations struct {
-	carried map[Expr]int // how many of them determine the collation of each expression
-	loose   int          // how many have not ended
+	carried map[Expr]int  // how many of them determine the collation of each expression
+	loose   int           // how many have not ended
+	named   map[Expr]bool // the expressions that have a COLLATE clause of any name
+	unicode bool          // one of the names is C.utf8
 }
 
 // collation reads the name after COLLATE, and refuses one that does not sort by bytes.
-func (p *parser) collation(at int) (isC bool) {
-	n := p.qualified()
-	if n.Name != "C" && n.Name != "POSIX" && n.Name != "default" && n.Name != "ucs_basic" {
+func (p *parser) collation(at int) string {
+	switch p.qualified().Name {
+	case "C", "POSIX", "ucs_basic":
+		return "C"
+	case "C.utf8", "C.UTF-8", "pg_c_utf8":
+		p.collations.unicode = true
+		return "C.utf8"
+	case "default":
+	default:
 		p.refuse(at, "a collation other than C")
 	}
-	return n.Name != "default"
+	return ""
+}
+
+// Collated reports whether a COLLATE clause other than "default" determines the collation of an expression.
+func Collated(x Expr) bool {
+	flag := collatedFlag(x)
+	return flag != nil && *flag
+}
+
+func collatedFlag(x Expr) *bool {
+	switch x := x.(type) {
+	case *Column:
+		return &x.Collated
+	case *Param:
+		return &x.Collated
+	case *Const:
+		return &x.Collated
+	case *Binary:
+		return &x.Collated
+	case *Scalar:
+		return &x.Collated
+	case *Cast:
+		return &x.Collated
+	case *Case:
+		return &x.Collated
+	case *Subscript:
+		return &x.Collated
+	case *Field:
+		return &x.Collated
+	case *Call:
+		return &x.Collated
+	}
+	return nil
+}
+
+// inheritCollated sets Collated in an expression that returns text with the collation of an operand.
+func inheritCollated(x Expr) {
+	switch x := x.(type) {
+	case *Binary:
+		x.Collated = keepsCollation[x.Op] && (Collated(x.L) || Collated(x.R))
+	case *Call:
+		x.Collated = keepsCollation[x.Name.Name] && slices.ContainsFunc(x.Args, Collated)
+	case *Subscript:
+		x.Collated = Collated(x.X)
+	case *Cast:
+		x.Collated = x.Type.Elem().IsText() && Collated(x.X)
+	case *Case:
+		x.Collated = Collated(x.Else) || slices.ContainsFunc(x.When, func(w When) bool { return Collated(w.Then) })
+	}
 }
 
 // columnCollation reads the collation of a column or a domain, which the catalogue does not store.
 func (p *parser) columnCollation(at int) {
-	if p.collation(at) {
+	if p.collation(at) == "C" {
 		p.collations.loose++
 	}
 }
 
 // collate gives an expression a collation.
-func (c *collations) collate(x Expr, isC bool) {
-	if c.end(x); !isC {
-		return
+func (c *collations) collate(x Expr, name string) {
+	if c.named == nil {
+		c.named, c.carried = map[Expr]bool{}, map[Expr]int{}
 	}
-	if c.carried == nil {
-		c.carried = map[Expr]int{}
+	c.named[x] = true
+	if flag := collatedFlag(x); flag != nil {
+		*flag = name != ""
+	}
+	if c.end(x); name != "C" {
+		return
 	}
 	c.carried[x] = 1
 	c.loose++
@@ -72,6 +136,9 @@ func (c *collations) take(list ...Expr) (n int) {
 
 // follow passes the collation of its operands to an expression that was just read, and returns that expression.
 func (c *collations) follow(x Expr) Expr {
+	if c.named != nil && !c.named[x] {
+		inheritCollated(x)
+	}
 	if len(c.carried) == 0 {
 		return x
 	}

@@ -70,18 +70,9 @@ func (p *parser) above(least int) Expr {
 func (p *parser) signed(sign token) Expr {
 	if n := p.peek(); n.kind == number && sign.text == "-" && p.ahead(1).text != "::" && p.ahead(1).text != "^" {
 		p.next()
-		return &Const{NumberConst, "-" + n.text, sign.at}
+		return &Const{NumberConst, "-" + n.text, sign.at, false}
 	}
 	return &Unary{sign.text, p.above(bindSign), sign.at}
-}
-
-// CastColumn returns the column that x is, apart from casts, or nil.
-func CastColumn(x Expr) *Column {
-	if cast, is := x.(*Cast); is {
-		return CastColumn(cast.X)
-	}
-	c, _ := x.(*Column)
-	return c
 }
 
 // postfix reads ::type, [i], .name and COLLATE.
@@ -94,15 +85,12 @@ func (p *parser) postfix(x Expr) Expr {
 			x = castOf(x, p.typeName(), t.at)
 		case p.takes("."):
 			if p.takes("*") {
-				return &Field{x, "*", t.at}
+				return &Field{x, "*", t.at, false}
 			}
-			x = &Field{x, p.label(), t.at}
+			x = &Field{x, p.label(), t.at, false}
 		case p.takes("["):
 			x = p.subscript(x, t.at)
 		case p.takes("collate"):
-			if c := CastColumn(x); c != nil {
-				c.Collated = true
-			}
 			p.collations.collate(x, p.collation(t.at))
 		default:
 			return x
@@ -284,16 +272,16 @@ func (p *parser) primary() Expr {
 	t := p.next()
 	switch t.kind {
 	case number:
-		return &Const{NumberConst, t.text, t.at}
+		return &Const{NumberConst, t.text, t.at, false}
 	case literal:
-		return &Const{StringConst, t.text, t.at}
+		return &Const{StringConst, t.text, t.at, false}
 	case param:
 		n, err := strconv.Atoi(t.text)
 		if err != nil || n < 1 || n > 65535 {
 			panic(wrongAt(p.text, t.at, sqlstate.UndefinedParameter, "there is no parameter $%s", t.text))
 		}
 		p.noteParam(n, t.at)
-		return &Param{n, t.at}
+		return &Param{N: n, At: t.at}
 	case punctuation:
 		if t.text == "(" {
 			return p.parentheses(t)
@@ -326,7 +314,7 @@ func (p *parser) primary() Expr {
 	}
 	if s := p.peek(); s.kind == literal { // mood 'happy'
 		p.next()
-		return &Cast{&Const{StringConst, s.text, s.at}, UserType(n), t.at}
+		return &Cast{&Const{StringConst, s.text, s.at, false}, UserType(n), t.at, false}
 	}
 	return &Column{Name: n}
 }
@@ -337,7 +325,7 @@ func (p *parser) parentheses(t token) Expr {
 		at := p.at
 		q := p.query()
 		if p.takes(")") {
-			return &Scalar{q, t.at}
+			return &Scalar{q, t.at, false}
 		}
 		p.at = at // it was an operand: ((select 1) + 1)
 	}
@@ -357,7 +345,7 @@ func (p *parser) keyword(t token) Expr {
 	case "null":
 		return &Const{Kind: NullConst, At: t.at}
 	case "true", "false":
-		return &Const{BoolConst, t.text, t.at}
+		return &Const{BoolConst, t.text, t.at, false}
 	case "case":
 		return p.cases(t)
 	case "default":
@@ -444,7 +432,7 @@ func (p *parser) spelledOut(t token) Expr {
 	case "extract":
 		field := p.next()
 		p.want("from")
-		c.Args = []Expr{&Const{StringConst, field.text, field.at}, p.expr()}
+		c.Args = []Expr{&Const{StringConst, field.text, field.at, false}, p.expr()}
 	case "position":
 		needle := p.above(bindIn + 1)
 		p.want("in")
@@ -478,7 +466,7 @@ func (p *parser) spelledOut(t token) Expr {
 	case "substring", "overlay":
 		c.Args = []Expr{p.expr()}
 		if p.is("for") { // from the beginning
-			c.Args = append(c.Args, &Const{NumberConst, "1", t.at})
+			c.Args = append(c.Args, &Const{NumberConst, "1", t.at, false})
 		}
 		for p.takes("from") || p.takes("for") || p.takes(",") || p.takes("placing") {
 			c.Args = append(c.Args, p.expr())

@@ -20,6 +20,8 @@ type Parsed struct {
 	NeedsInference bool
 	// LooseCollation is set if a COLLATE "C" may reach an operation that does not have CollateC, as that of a column does.
 	LooseCollation bool
+	// UnicodeCollation is set if it has COLLATE "C.utf8".
+	UnicodeCollation bool
 }
 
 // maxDepth bounds how deep expressions and queries may lie in each other.
@@ -81,7 +83,7 @@ func Parse(text string) (list []Parsed, err error) {
 		if t := p.peek(); t.kind != end && !p.is(";") {
 			p.fail(t)
 		}
-		list = append(list, Parsed{s, strings.TrimSpace(text[from:p.peek().at]), p.params, p.needsInference, p.collations.anyLoose(s)})
+		list = append(list, Parsed{s, strings.TrimSpace(text[from:p.peek().at]), p.params, p.needsInference, p.collations.anyLoose(s), p.collations.unicode})
 	}
 }
 

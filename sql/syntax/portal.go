@@ -91,7 +91,7 @@ func (p *parser) nameOrAll() string {
 func (p *parser) inner(read func() Statement) Parsed {
 	from := p.peek().at
 	s := read()
-	return Parsed{s, strings.TrimSpace(p.text[from:p.peek().at]), p.params, p.needsInference, false}
+	return Parsed{s, strings.TrimSpace(p.text[from:p.peek().at]), p.params, p.needsInference, false, false}
 }
 
 func (p *parser) declare() Statement {

@@ -474,7 +474,7 @@ func (p *parser) sample(r *TableRef, at int) From {
 		p.refuse(p.peek().at, "this TABLESAMPLE method")
 	}
 	p.want("(")
-	part := &Binary{Op: "/", L: p.expr(), R: &Const{NumberConst, "100.0", at}, At: at}
+	part := &Binary{Op: "/", L: p.expr(), R: &Const{NumberConst, "100.0", at, false}, At: at}
 	p.want(")")
 	if p.is("repeatable") {
 		p.refuse(p.peek().at, "REPEATABLE")

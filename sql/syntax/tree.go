@@ -158,16 +158,20 @@ type Expr any
 type (
 	// Const is a literal. Of a number Text is as it was written, of a string its bytes.
 	Const struct {
-		Kind ConstKind
-		Text string
-		At   int
+		Kind     ConstKind
+		Text     string
+		At       int
+		Collated bool
 	}
 	// Param is $N.
-	Param struct{ N, At int }
+	Param struct {
+		N, At    int
+		Collated bool
+	}
 	// Column is a column, maybe of a table that is named.
 	Column struct {
 		Name
-		Collated bool // it, or a cast of it, has a COLLATE clause
+		Collated bool // see [Collated]
 	}
 	// Unary is an operator before its operand: -, +, not, ~.
 	Unary struct {
@@ -182,6 +186,7 @@ type (
 		At   int
 		// CollateC says that the result can depend on letter case, and that an operand has COLLATE "C".
 		CollateC bool
+		Collated bool
 	}
 	// Is is X IS [NOT] null, true, false or unknown.
 	Is struct {
@@ -217,8 +222,9 @@ type (
 	Exists struct{ Query *Query }
 	// Scalar is a query whose one value is used.
 	Scalar struct {
-		Query *Query
-		At    int
+		Query    *Query
+		At       int
+		Collated bool
 	}
 	// ArrayQuery is ARRAY(Query), Array is ARRAY[List…], Row is (List…).
 	ArrayQuery struct {
@@ -242,27 +248,31 @@ type (
 	}
 	// Cast is X::Type.
 	Cast struct {
-		X    Expr
-		Type types.Type
-		At   int
+		X        Expr
+		Type     types.Type
+		At       int
+		Collated bool
 	}
 	// Case is CASE [X] WHEN … THEN … ELSE … END.
 	Case struct {
-		X    Expr
-		When []When
-		Else Expr
-		At   int
+		X        Expr
+		When     []When
+		Else     Expr
+		At       int
+		Collated bool
 	}
 	// Subscript is X[I].
 	Subscript struct {
-		X, I Expr
-		At   int
+		X, I     Expr
+		At       int
+		Collated bool
 	}
 	// Field is (X).Name, a column of a row.
 	Field struct {
-		X    Expr
-		Name string
-		At   int
+		X        Expr
+		Name     string
+		At       int
+		Collated bool
 	}
 	// Call is a function with arguments, an aggregate or a window function.
 	Call struct {
@@ -278,6 +288,7 @@ type (
 		Over     *Window // nil: it is none of a window
 		At       int
 		CollateC bool // as in [Binary]
+		Collated bool
 	}
 )
 

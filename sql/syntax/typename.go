@@ -161,7 +161,7 @@ func (p *parser) typedLiteral() Expr {
 	if t.Kind == types.IntervalKind && t.Mod == 0 {
 		t = p.intervalType(0)
 	}
-	return &Cast{&Const{StringConst, text.text, text.at}, t, first.at}
+	return &Cast{&Const{StringConst, text.text, text.at, false}, t, first.at, false}
 }
 
 // typeWords can follow the first word of a type.

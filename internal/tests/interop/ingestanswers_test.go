@@ -71,6 +71,17 @@ func ingestLocale(c *sourceCluster, t *testing.T) {
 			p.want(0, p.words("--drop-slot"))
 		}
 	}
+	p := c.pair(t, "TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'en-US'")
+	p.exec(`CREATE TYPE state AS ENUM ('open', 'Paid'); CREATE TABLE bills (id int PRIMARY KEY, state state); CREATE TABLE t (name text PRIMARY KEY);
+		INSERT INTO bills VALUES (1, 'open'), (2, 'Paid'); INSERT INTO t VALUES ('Émile'); CREATE PUBLICATION p FOR ALL TABLES`)
+	p.catchUp()
+	p.want(7, []string{"sql", "SELECT min(state::text) FROM bills"}, "another collation")
+	p.exec("ALTER TABLE bills DROP id, REPLICA IDENTITY FULL", "INSERT INTO bills VALUES ('open')", "DELETE FROM bills WHERE state = 'open'")
+	p.wantEqual("bills", "t")
+	p.want(7, []string{"sql", "SELECT upper(state::text) FROM bills"}, "another letter case")
+	p.wantValue(`SELECT min(state::text COLLATE "C") FROM bills`, "Paid")
+	p.wantValue(`SELECT name FROM t WHERE name COLLATE "C.utf8" ILIKE '%émile%'`, "Émile")
+	p.want(0, p.words("--drop-slot"))
 }
 
 // ingestStandby names the ingest among the source's synchronous standbys, before it starts and while it runs.

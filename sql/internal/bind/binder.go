@@ -50,6 +50,8 @@ type Binder struct {
 	Incomparable *error        // gets the refusal of a use of ingested columns, see differences.go; nil: nobody asks
 	KeyValues    *KeyValueUses // nil: the statement has not read graven.keys
 	operands     Differences   // of those that were checked so far of the present expression
+	kinds        operandKinds  // likewise
+	ComputedText *ComputedText // nil: nobody asks
 
 	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
 
@@ -222,12 +224,20 @@ func (b *Binder) Exprs(list []syntax.Expr, s *Scope) (out []*Node, err error) {
 
 // Expr checks an expression. One that the query groups by may be used whatever columns are in it.
 func (b *Binder) Expr(x syntax.Expr, s *Scope) (*Node, error) {
-	if n, err := b.asGroup(x, s); n != nil || err != nil {
-		return n, err
+	outer := b.kinds
+	n, err := b.asGroup(x, s)
+	if err != nil {
+		return nil, err
 	}
-	var n *Node
-	var err error
+	if n != nil {
+		if syntax.Collated(x) {
+			n = n.collated()
+		}
+		b.kinds = outer | operandKind(n)
+		return n, nil
+	}
 	check := func() error {
+		b.kinds = 0
 		n, err = b.checkDiffering(x, s)
 		return err
 	}
@@ -236,7 +246,16 @@ func (b *Binder) Expr(x syntax.Expr, s *Scope) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.shown(n), spend(b, n, n.size())
+	kind := operandKind(n)
+	if _, is := x.(*syntax.Param); is && kind == computedText { // it is like a literal
+		kind = 0
+	}
+	b.kinds = outer | kind
+	shown := s.shown(n)
+	if (shown.differs^n.differs)&hasCollate != 0 { // a group is found regardless of COLLATE
+		shown = shown.withDifferences(n.differs)
+	}
+	return shown, spend(b, n, n.size())
 }
 
 func (b *Binder) check(x syntax.Expr, s *Scope) (*Node, error) {

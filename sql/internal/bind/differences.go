@@ -12,17 +12,20 @@ import (
 // Differences says in what the text of a column does not compare as the value that it stands for: that of an ingested
 // table's source, of a history's earlier type, or of a key. An expression inherits them from its operands, and a
 // statement whose answer could depend on one is refused.
-type Differences uint8
+type Differences uint16
 
-// The differences. The first three are those of [DifferencesOf].
+// The differences. The first five are the words of a comment.
 const (
 	onlyText Differences = 1 << iota // the ledger has only the text of a value of another type
 	otherCollation
 	differsInCase
-	Retyped    // only text holds the values of all types that a column has had
-	Relabelled // likewise, but the present type is an enum, whose labels have one spelling
-	BytesValue // it is NULL where a key's value is no text; see [KeyValueUses]
-	BytesKey   // likewise for the key itself
+	computedOrder // the source of the table sorts computed text otherwise; see computedtext.go
+	computedCase  // likewise for letter case
+	hasCollate    // no difference: a COLLATE clause determines the collation
+	Retyped       // only text holds the values of all types that a column has had
+	Relabelled    // likewise, but the present type is an enum, whose labels have one spelling
+	BytesValue    // it is NULL where a key's value is no text; see [KeyValueUses]
+	BytesKey      // likewise for the key itself
 
 	mayBeBytes     = BytesValue | BytesKey
 	differsInValue = onlyText | Retyped | mayBeBytes
@@ -42,7 +45,7 @@ func DifferencesOf(comment string) (d Differences) {
 		return 0
 	}
 	for word := range strings.SplitSeq(list, ",") {
-		if i := slices.Index([]string{"value", "order", "case"}, word); i >= 0 {
+		if i := slices.Index([]string{"value", "order", "case", "computed-order", "computed-case"}, word); i >= 0 {
 			d |= 1 << i
 		}
 	}
@@ -73,11 +76,11 @@ func (b *Binder) dependsOn(d Differences, at int) {
 		e.Hint, *b.Incomparable = "Cast the column to its present type, as in COLUMN::integer or COLUMN::timestamptz.", e
 		return
 	}
-	what, hint := "has another letter case in its source", `Write COLUMN COLLATE "C" for the letter case of ASCII, or give the vault the source's locale and run the ingest again.`
+	what, hint := "has another letter case in its source", caseHint
 	if d&differsInValue != 0 {
 		what, hint = "is only the text of its source's value", "Write COLUMN::text to use it as text."
 	} else if d&differsInOrder != 0 {
-		what, hint = "has another collation in its source", `Write COLUMN COLLATE "C" to sort it by its bytes.`
+		what, hint = "has another collation in its source", orderHint
 	}
 	e := b.Wrong(at, sqlstate.FeatureNotSupported, "the answer could differ from that of the ingested database, because a column in this expression %s", what)
 	e.Hint, *b.Incomparable = hint, e
@@ -88,15 +91,12 @@ func (b *Binder) equates(n *Node) { b.dependsOn(n.differs&differsInValue, n.At) 
 
 // sorts notes that the statement sorts by n, which is written as x.
 func (b *Binder) sorts(n *Node, x syntax.Expr) {
-	if b.equates(n); !hasCollation(x) {
+	if b.equates(n); !syntax.Collated(x) {
 		b.dependsOn(n.differs&differsInOrder, n.At)
+		if operandKind(n) == computedText {
+			b.usesComputed(computedOrder)
+		}
 	}
-}
-
-// hasCollation reports whether x is a column, or a cast of one, with a COLLATE clause.
-func hasCollation(x syntax.Expr) bool {
-	c := syntax.CastColumn(x)
-	return c != nil && c.Collated
 }
 
 // checkDiffering is [Binder.check], and gives the result its differences.
@@ -104,9 +104,14 @@ func (b *Binder) checkDiffering(x syntax.Expr, s *Scope) (*Node, error) {
 	outer := b.operands
 	b.operands = 0
 	n, err := b.check(x, s)
-	if err == nil && n.differs|b.operands != 0 {
+	if err == nil {
+		b.noteComputed(x, n)
+	}
+	if collated := syntax.Collated(x); err == nil && (collated || n.differs|b.operands != 0) {
 		same := *n
-		same.differs = b.inherit(x, n).in(n.Typ)
+		if same.differs = b.inherit(x, n).in(n.Typ); collated {
+			same.differs = same.differs&differsInValue | hasCollate
+		}
 		n = &same
 		outer |= n.differs
 	}
@@ -116,15 +121,9 @@ func (b *Binder) checkDiffering(x syntax.Expr, s *Scope) (*Node, error) {
 
 // inherit notes the differences on which the operation x depends, and returns those that it passes on to its result n.
 func (b *Binder) inherit(x syntax.Expr, n *Node) Differences {
-	d, used := b.operands, differsInValue
-	ordering := []string{"<", "<=", ">", ">="}
+	d, used := b.operands&^hasCollate, differsInValue
 	switch x := x.(type) {
-	case *syntax.Column:
-		if x.Collated {
-			return n.differs & differsInValue
-		}
-		return n.differs
-	case checked:
+	case *syntax.Column, checked:
 		return n.differs
 	case *syntax.Cast:
 		b.dependsOn(d&mayBeBytes, n.At)
@@ -136,35 +135,47 @@ func (b *Binder) inherit(x syntax.Expr, n *Node) Differences {
 		return d
 	case *syntax.Exists, *syntax.Scalar, *syntax.ArrayQuery, *syntax.Array, *syntax.Row, *syntax.Case, *syntax.Subscript, *syntax.Field:
 		return d
-	case *syntax.Binary:
-		if slices.Contains(ordering, x.Op) {
-			used |= differsInOrder
-		}
-	case *syntax.Quantified:
-		if slices.Contains(ordering, x.Op) {
-			used |= differsInOrder
-		}
 	case *syntax.Call:
 		if slices.Contains(passesValues, x.Name.Name) && !x.Distinct {
 			used = 0
-		} else if slices.Contains([]string{"min", "max", "least", "greatest"}, x.Name.Name) || x.Within || x.Distinct && x.Name.Name != "count" {
-			used |= differsInOrder.in(n.Typ)
 		}
 	}
-	if usesCtype(x) {
+	orders, folds := collationUses(x, n)
+	if orders {
+		used |= differsInOrder
+	}
+	if folds {
 		used |= differsInCase
 	}
 	b.dependsOn(d&used, n.At)
 	return d
 }
 
+// collationUses reports whether the operation x with the result n uses the order or the letter case of its operands, and
+// no COLLATE clause determines those.
+func collationUses(x syntax.Expr, n *Node) (orders, folds bool) {
+	var collated bool
+	switch x := x.(type) {
+	case *syntax.Binary:
+		orders, collated = isOrdering(x.Op), syntax.Collated(x.L) || syntax.Collated(x.R)
+	case *syntax.Quantified:
+		orders, collated = isOrdering(x.Op), syntax.Collated(x.L) || syntax.Collated(x.R)
+	case *syntax.Call:
+		orders = slices.Contains([]string{"min", "max", "least", "greatest"}, x.Name.Name) || x.Within || x.Distinct && x.Name.Name != "count"
+		orders, collated = orders && differsInOrder.in(n.Typ) != 0, slices.ContainsFunc(x.Args, syntax.Collated)
+	}
+	return orders && !collated, usesCtype(x) && !collated
+}
+
+func isOrdering(op string) bool { return op == "<" || op == "<=" || op == ">" || op == ">=" }
+
 // passesValues are the functions that neither compare nor interpret their arguments.
 var passesValues = strings.Fields(`count coalesce pg_typeof concat concat_ws format array_agg string_agg unnest lag lead first_value last_value nth_value
 	to_json to_jsonb row_to_json json_agg jsonb_agg json_build_object jsonb_build_object json_build_array jsonb_build_array`)
 
 // yields makes the columns of a query the only operands that it adds to those from before.
-func (b *Binder) yields(before Differences, columns *[]*Attribute) {
-	b.operands = before
+func (b *Binder) yields(before Differences, kinds operandKinds, columns *[]*Attribute) {
+	b.operands, b.kinds = before, kinds
 	for _, c := range *columns {
 		b.operands |= c.Differs
 	}

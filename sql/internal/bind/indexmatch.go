@@ -102,8 +102,8 @@ func (b *Binder) IndexMeaning(x *tables.Index, s *Scope) (indexMeaning, error) {
 
 // TargetMeaning binds the expressions of an index as a statement means them, in the types of that index.
 func (b *Binder) TargetMeaning(x *tables.Index, s *Scope) (m indexMeaning, err error) {
-	defer func(before bool) { b.EarlierTypes = before }(b.EarlierTypes)
-	b.EarlierTypes = !x.PostgresTypes
+	defer func(earlier bool, text *ComputedText) { b.EarlierTypes, b.ComputedText = earlier, text }(b.EarlierTypes, b.ComputedText)
+	b.EarlierTypes, b.ComputedText = !x.PostgresTypes, nil // an index decides no answer
 	for _, k := range x.Keys {
 		one, err := b.storedNodes(k.Expr, false, s)
 		if err != nil {

@@ -22,7 +22,7 @@ func (b *Binder) Query(q *syntax.Query, outer *Scope) (text string, columns []*A
 }
 
 func (b *Binder) query(q *syntax.Query, outer *Scope) (text string, columns []*Attribute, err error) {
-	defer b.yields(b.operands, &columns)
+	defer b.yields(b.operands, b.kinds, &columns)
 	q = unwrapped(q)
 	if q.Locks != nil {
 		b.unstable++

@@ -147,6 +147,9 @@ func (b *Binder) outputColumn(r *result, i int, s *Scope) (err error) {
 	if err != nil {
 		return err
 	}
+	if syntax.Collated(it.Expr) { // a literal loses it with its new type
+		n = n.collated()
+	}
 	c := &Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1), Loose: loose}
 	if text, _ := n.Value.(string); loose {
 		c.length = utf8.RuneCountInString(text)

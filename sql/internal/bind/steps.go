@@ -317,7 +317,9 @@ func (b *Binder) sortKey(o syntax.Order, r *result, s *Scope) (k sortKey, err er
 		return k, err
 	}
 	if k.item < 0 {
-		k.item = slices.IndexFunc(r.items, func(it Output) bool { return it.Node == nil && b.same(it.Expr, o.Expr) })
+		k.item = slices.IndexFunc(r.items, func(it Output) bool {
+			return it.Node == nil && (syntax.Collated(o.Expr) || !syntax.Collated(it.Expr)) && b.same(it.Expr, o.Expr)
+		})
 	}
 	if k.item >= 0 {
 		b.sorts(r.nodes[k.item], o.Expr)

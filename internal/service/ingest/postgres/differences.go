@@ -22,6 +22,9 @@ const (
 	differsInValue = "value"
 	differsInOrder = "order"
 	differsInCase  = "case"
+	// The first column of a table has these, for the default collation of its source.
+	computedOrder = "computed-order"
+	computedCase  = "computed-case"
 )
 
 // defaultCollation is the OID that stands for the database's locale.
@@ -97,7 +100,23 @@ func (s *source) noteDifferences(ctx context.Context, t *table) error {
 		}
 		c.Differs = strings.Join(words, ",")
 	}
+	rule, err := s.collation(ctx, defaultCollation)
+	if err != nil || len(t.Columns) == 0 {
+		return err
+	}
+	if !rule.orderedBytes {
+		t.Columns[0].addDifference(computedOrder)
+	}
+	if rule.locale != s.vaultLocale {
+		t.Columns[0].addDifference(computedCase)
+	}
 	return nil
+}
+
+func (c *column) addDifference(word string) {
+	if !strings.Contains(c.Differs, word) {
+		c.Differs = strings.TrimPrefix(c.Differs+","+word, ",")
+	}
 }
 
 // opaque reports whether the ledger has only the text of the column's values.
