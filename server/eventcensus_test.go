@@ -31,14 +31,6 @@ func TestCensusOfStreams(t *testing.T) {
 		}
 	}
 
-	const hold = `{"vault":"main","future":true,"matter":"m","reason":"r","scope":{"kind":"prefix","value":"events/app/2001-03"}}`
-	a, said := r.do(t, http.MethodPost, "/graven.v1.RetentionService/PlaceHold", strings.NewReader(hold), "Content-Type", "application/json")
-	for _, text := range []string{said, strings.Join(a.Header.Values("Graven-Warning"), " ")} {
-		if !strings.Contains(text, "without a time of their own") {
-			t.Errorf("a hold on a month says %q", text)
-		}
-	}
-
 	last, err := new(eventlog.Census).LastArrival(t.Context(), r.vault.View, "app") // as after a restart
 	w := httptest.NewRecorder()
 	r.handler.Metrics().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))

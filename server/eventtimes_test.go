@@ -27,10 +27,10 @@ func TestBorrowedTimesAreDoubted(t *testing.T) {
 		}
 		_, answer := r.do(t, http.MethodPost, "/events/main/"+stream+c.route, strings.NewReader(c.body), "Content-Type", "application/json")
 		_, census := r.do(t, http.MethodGet, "/events/main", nil, "Graven-Census", `{"stream":"`+stream+`","before":"2025-04-01T00:00:00Z"}`)
-		hold := `{"vault":"main","future":true,"matter":"m","reason":"r","scope":{"kind":"prefix","value":"events/` + stream + `/2025-03"}}`
-		_, held := r.do(t, http.MethodPost, "/graven.v1.RetentionService/PlaceHold", strings.NewReader(hold), "Content-Type", "application/json")
+		hold := `{"vault":"main","matter":"m","reason":"r","scope":{"kind":"prefix","value":"events/` + stream + `/2025-03"}}`
+		a, held := r.do(t, http.MethodPost, "/graven.v1.RetentionService/PlaceHold", strings.NewReader(hold), "Content-Type", "application/json")
 		doubted := c.unsure > 0
-		if strings.Contains(answer, "collector or their wrapper") != doubted || strings.Contains(held, "guessed") != doubted {
+		if strings.Contains(answer, "collector or their wrapper") != doubted || (a.StatusCode == http.StatusOK) != doubted { // a hold that keeps nothing is refused
 			t.Errorf("%s: the writer is told %s, and a hold %s", stream, answer, held)
 		}
 		if !strings.Contains(census, fmt.Sprintf(`"unsure":%d,`, c.unsure)) {
