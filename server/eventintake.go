@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +34,7 @@ const (
 // eventReceipt is the answer to a request with events.
 type eventReceipt struct {
 	eventfiling.Counts
+	eventRefusals
 	Seq      uint64         `json:"seq,omitempty"` // of the last transaction
 	Replayed bool           `json:"replayed"`
 	Warnings []string       `json:"warnings,omitempty"`
@@ -91,6 +91,10 @@ func (s *Server) postEvents(w http.ResponseWriter, r *http.Request) {
 		failEvents(w, r, err)
 		return
 	}
+	if receipt.Refused > 0 {
+		sendPartlyRefused(w, receipt)
+		return
+	}
 	sendJSON(w, r, receipt)
 }
 
@@ -102,7 +106,7 @@ func (s *Server) postLogs(w http.ResponseWriter, r *http.Request) {
 		failEvents(w, r, err)
 		return
 	}
-	send(w, r, mediaType, otlp.Response(strings.Join(receipt.Warnings, ". "), mediaType != protobufType))
+	send(w, r, mediaType, otlp.Response(receipt.Refused, strings.Join(receipt.Warnings, ". "), mediaType != protobufType))
 }
 
 func readLogs(r *http.Request, mediaType string, memory *eventMemory) (eventInput, error) {
@@ -154,8 +158,20 @@ func (s *Server) takeEvents(r *http.Request, read func(*eventMemory) (eventInput
 	if in.stream, err = s.openStream(ctx, v, d, r, nil); err != nil {
 		return nil, err
 	}
+	if field := in.stream.SubjectField; field != "" {
+		in.input = in.receipt.filter(input, field)
+	}
 	if err := in.store(ctx); err != nil {
 		return nil, err
+	}
+	if in.stream.SubjectField != "" && !in.receipt.Replayed {
+		s.intake.warnings.refused(s.now(), v.Name(), in.actor, in.stream.Name, &in.receipt)
+	}
+	if in.receipt.Refused > 0 {
+		in.receipt.Warnings = slices.Concat([]string{in.receipt.refusal()}, in.receipt.Warnings)
+		if in.receipt.Events == 0 {
+			return &in.receipt, nil
+		}
 	}
 	if in.receipt.Events == 0 {
 		described := []events.Stream{*in.stream}
@@ -185,14 +201,6 @@ type intake struct {
 func (in *intake) store(ctx context.Context) error {
 	if small := in.asSharer(); small != nil {
 		return in.share(ctx, small)
-	}
-	if field := in.stream.SubjectField; field != "" { // the vault would refuse such an event only after earlier transactions
-		err := in.input.each(eventfiling.SplitterFor(in.stream), func(line []byte) error {
-			return cmp.Or(ctx.Err(), eventlog.CheckSubject(line, field))
-		})
-		if err != nil {
-			return err
-		}
 	}
 	in.filer = eventfiling.NewFiler(in.stream, in.s.now())
 	in.filer.Expected = in.input.size

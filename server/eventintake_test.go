@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -97,7 +98,7 @@ func TestEventRequests(t *testing.T) {
 	}
 }
 
-func TestAnEventWithSeveralSubjectsIsRefused(t *testing.T) {
+func TestOnlyTheEventWithSeveralSubjectsIsRefused(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{})
 	by := retention.Change{Actor: "admin"}
@@ -106,14 +107,40 @@ func TestAnEventWithSeveralSubjectsIsRefused(t *testing.T) {
 	if a, said := r.do(t, http.MethodPut, "/events/main/app", strings.NewReader(`{"subject":"user"}`)); noClass != nil || unbound != nil || a.StatusCode != http.StatusOK {
 		t.Fatal(noClass, unbound, said)
 	}
-	const one, several = `{"user":"ann"}` + "\n", `{"user":["ann","bob"]}`
-	for _, body := range []string{several, strings.Repeat(one, 50_001) + several} { // the vault refuses the first, and the server the second
-		if a, said := r.do(t, http.MethodPost, "/events/main/app", strings.NewReader(body)); a.StatusCode != http.StatusBadRequest || !strings.Contains(said, "several data subjects") {
-			t.Errorf("%d %s", a.StatusCode, said)
+	const one, several = `{"user":"ann"}` + "\n", `{"user":["ann","bob"]}` + "\n"
+	const logs = `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"stringValue":"ann"}},` +
+		`{"body":{"arrayValue":{"values":[{"stringValue":"ann"},{"stringValue":"bob"}]}}}]}]}]}`
+	stored := 0
+	for _, c := range []struct {
+		path, body, id string
+		status, stored int
+		said           string
+	}{
+		{"", one, "", 200, 1, `"events":1`},
+		{"", several, "", 422, 0, `"refused":1,"refused_numbers":[1]`},
+		{"", one + several + one, "", 422, 2, `"message":"1 of 3 events were refused, and the other 2 are stored; the first is number 2: `},
+		{"", strings.Repeat(one, 2000) + several + several, "", 422, 2000, `"refused":2,"refused_numbers":[2001,2002]`},
+		{"", strings.Repeat(several, 101), "", 422, 0, `,99,100],`},
+		{"", several + one, "k", 422, 1, `"replayed":false`},
+		{"", several + one, "k", 422, 0, `"replayed":true`},
+		{"/v1/logs", logs, "", 200, 1, `{"partialSuccess":{"rejectedLogRecords":"1","errorMessage":"1 of 2 events were refused`},
+	} {
+		if c.path != "" {
+			r.do(t, http.MethodPut, "/events/main/app", strings.NewReader(`{"subject":"body"}`))
+		}
+		a, said := r.do(t, http.MethodPost, "/events/main/app"+c.path, strings.NewReader(c.body), "Content-Type", "application/json", "Idempotency-Key", c.id)
+		if a.StatusCode != c.status || !strings.Contains(said, c.said) || strings.Contains(said, "bob") {
+			t.Errorf("%.60q: %d %s", c.body, a.StatusCode, said)
+		}
+		stored += c.stored
+		if lines := r.eventsOf(t, "app"); strings.Count(lines, "\n") != stored || strings.Contains(lines, "bob") {
+			t.Fatalf("%.60q: expected %d events, but the stream has %.200q", c.body, stored, lines)
 		}
 	}
-	if stored := r.eventsOf(t, "app"); stored != "" {
-		t.Errorf("the stream has %.100q", stored)
+	metrics := httptest.NewRecorder()
+	r.handler.Metrics().ServeHTTP(metrics, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	if said := metrics.Body.String(); !strings.Contains(said, `{reason="several_subjects",stream="app",vault="main"} 107`+"\n") {
+		t.Errorf("the metrics lack the refused events: %.200s", said)
 	}
 }
 

@@ -33,7 +33,7 @@ func (s *Server) eventRoutes() []routes.Route {
 			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"time", "subject", "version", "zone", "layout", "year", "list", "compress"}, Status: "200", Gives: anyJSON,
 		},
 		{
-			Pattern: "POST /events/{vault}/{stream}", Handler: s.postEvents, Does: "Adds the events in the body: lines, a JSON array of objects, or a wrapper such as CloudTrail's or a Kubernetes EventList. If the Content-Type has lines=separate, no line takes the time of an earlier one. Returns {events, seq, warnings}, or for an empty body {stream}." + durable,
+			Pattern: "POST /events/{vault}/{stream}", Handler: s.postEvents, Does: "Adds the events in the body: lines, a JSON array of objects, or a wrapper such as CloudTrail's or a Kubernetes EventList. If the Content-Type has lines=separate, no line takes the time of an earlier one. Returns {events, seq, warnings}, or for an empty body {stream}. Events that name several data subjects are left out; the status is then 422, and {refused, refused_numbers} says which." + durable,
 			Shipped: true, Takes: takes, Body: anyBytes, Use: routes.ReadToEnd, Status: "200", Gives: anyJSON,
 		},
 		{

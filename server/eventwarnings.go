@@ -29,7 +29,7 @@ type warningKey struct{ vault, stream, reason string }
 
 func newEventWarnings(logger *slog.Logger, registry prometheus.Registerer) *eventWarnings {
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "graven_event_warnings_total", Help: "Events that were stored with a warning, by its reason.",
+		Name: "graven_event_warnings_total", Help: "Events that were stored with a warning, or left out of their request, by the reason.",
 	}, []string{"vault", "stream", "reason"})
 	registry.MustRegister(counter)
 	return &eventWarnings{logger: logger, counter: counter, lines: rate.NewLimiter(failuresPerSecond, failureBurst), logged: map[warningKey]time.Time{}}
@@ -42,6 +42,15 @@ func (w *eventWarnings) report(now time.Time, vault, actor string, stream *event
 		if warning.Events > 0 && w.isDue(now, warningKey{vault, stream.Name, warning.Reason}) {
 			w.logger.Warn("stored events with a warning", "vault", vault, "stream", stream.Name, "actor", actor, "reason", warning.Reason, "warning", warning.Text)
 		}
+	}
+}
+
+// refused counts and logs the events that were left out of a request.
+func (w *eventWarnings) refused(now time.Time, vault, actor, stream string, receipt *eventReceipt) {
+	const reason = "several_subjects"
+	w.counter.WithLabelValues(vault, stream, reason).Add(float64(receipt.Refused))
+	if receipt.Refused > 0 && w.isDue(now, warningKey{vault, stream, reason}) {
+		w.logger.Warn("refused some events of a request", "vault", vault, "stream", stream, "actor", actor, "reason", reason, "warning", receipt.refusal())
 	}
 }
 

@@ -117,9 +117,9 @@ func Lines(request []byte, o Options) ([]byte, error) {
 	return text, err
 }
 
-// Response returns the answer to a request whose records were all accepted, in JSON or in protobuf. A warning that is not empty
-// becomes a partial success without rejected records, which a sender does not repeat.
-func Response(warning string, inJSON bool) []byte {
+// Response returns the answer to a request, in JSON or in protobuf. A warning that is not empty becomes a partial success, which a
+// sender does not repeat. Rejected records require a warning.
+func Response(rejected int, warning string, inJSON bool) []byte {
 	switch {
 	case warning == "" && inJSON:
 		return []byte("{}")
@@ -127,9 +127,16 @@ func Response(warning string, inJSON bool) []byte {
 		return nil
 	case inJSON:
 		quoted, _ := json.Marshal(warning) // a string cannot fail
+		if rejected > 0 {
+			return fmt.Appendf(nil, `{"partialSuccess":{"rejectedLogRecords":"%d","errorMessage":%s}}`, rejected, quoted)
+		}
 		return fmt.Appendf(nil, `{"partialSuccess":{"errorMessage":%s}}`, quoted)
 	}
-	partial := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), bytes.ToValidUTF8([]byte(warning), []byte("?")))
+	var partial []byte
+	if rejected > 0 {
+		partial = protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(rejected))
+	}
+	partial = protowire.AppendBytes(protowire.AppendTag(partial, 2, protowire.BytesType), bytes.ToValidUTF8([]byte(warning), []byte("?")))
 	return protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), partial)
 }
 

@@ -81,11 +81,11 @@ func TestRefusals(t *testing.T) {
 
 func TestAWarningIsAPartialSuccess(t *testing.T) {
 	for inJSON, unmarshal := range map[bool]func([]byte, proto.Message) error{true: protojson.Unmarshal, false: proto.Unmarshal} {
-		for _, warning := range []string{"", `no subject in "usér"`} {
+		for warning, rejected := range map[string]int{"": 0, `no subject in "usér"`: 0, "refused": 300} {
 			var response collector.ExportLogsServiceResponse
-			err := unmarshal(Response(warning, inJSON), &response)
+			err := unmarshal(Response(rejected, warning, inJSON), &response)
 			partial := response.GetPartialSuccess()
-			if err != nil || partial.GetErrorMessage() != warning || partial.GetRejectedLogRecords() != 0 || (partial == nil) != (warning == "") {
+			if err != nil || partial.GetErrorMessage() != warning || partial.GetRejectedLogRecords() != int64(rejected) || (partial == nil) != (warning == "") {
 				t.Errorf("%q in JSON %v gives %v, %v", warning, inJSON, partial, err)
 			}
 		}

@@ -3,7 +3,8 @@
 // It has no rules of its own. The messages that have arrived on a connection become one request to an event route of an HTTP
 // handler, with the connection's client certificate. They are acknowledged after its success. After a failure the connection is
 // closed, because rsyslog drops a message that is refused, and sends one again that was not answered. Warnings about
-// a request follow the code 200 in the acknowledgement of its last message.
+// a request follow the code 200 in the acknowledgement of its last message. One of them names the messages that the stream has
+// left out for good, because any other answer could make rsyslog repeat the stored ones.
 package relp
 
 import (
@@ -221,13 +222,17 @@ func (r *Listener) post(ctx context.Context, conn *tls.Conn, lines []byte) (warn
 	request.TLS, request.RemoteAddr, request.Host = &state, conn.RemoteAddr().String(), conn.LocalAddr().String()
 	request.Header.Set("Content-Type", events.MediaType+"; lines=separate") // no message continues another
 	w := &response{header: http.Header{}}
-	if r.Handler.ServeHTTP(w, request); w.status != http.StatusOK {
+	r.Handler.ServeHTTP(w, request)
+	var receipt struct {
+		Warnings []string
+		Refused  int
+	}
+	_ = json.Unmarshal(w.body.Bytes(), &receipt) // the status 200 alone says that the lines are stored
+	if othersStored := w.status == http.StatusUnprocessableEntity && receipt.Refused > 0; w.status != http.StatusOK && !othersStored {
 		said := struct{ Message string }{w.body.String()}
 		_ = json.Unmarshal(w.body.Bytes(), &said) // a gateway answers with plain text
 		return nil, fmt.Errorf("the stream refused with status %d: %s", w.status, said.Message)
 	}
-	var receipt struct{ Warnings []string }
-	_ = json.Unmarshal(w.body.Bytes(), &receipt) // the status alone says that the lines are stored
 	return receipt.Warnings, nil
 }
 

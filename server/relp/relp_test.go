@@ -41,6 +41,10 @@ func exchange(t *testing.T, withCertificate bool, text string) (answers, stored 
 			http.Error(w, "disk full", http.StatusServiceUnavailable)
 			return
 		}
+		if _, answer, is := bytes.Cut(body, []byte("422 ")); is {
+			http.Error(w, string(answer), http.StatusUnprocessableEntity)
+			return
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		stored += string(body)
@@ -105,5 +109,14 @@ func TestWarningsFollowTheAcknowledgement(t *testing.T) {
 	text := "200 OK, but " + strings.Repeat("é", 35) + "\n" + strings.Repeat("é", 50) + "\napplication/vnd.graven.events.v1; lines=separate"
 	if !strings.Contains(answers, fmt.Sprintf("2 rsp 6 200 OK\n3 rsp %d %s\n", len(text), text)) {
 		t.Errorf("the answers are %q", answers)
+	}
+}
+
+func TestAPartlyRefusedRequestIsAcknowledged(t *testing.T) {
+	if answers, _ := exchange(t, true, frames(`422 {"refused":1,"warnings":["refused"]}`)); !strings.Contains(answers, "2 rsp 27 200 OK, but refused\nrefused\n") {
+		t.Errorf("the answers are %q", answers)
+	}
+	if answers, _ := exchange(t, true, frames(`422 {"message":"of a gateway"}`)); strings.Contains(answers, "\n2 rsp") {
+		t.Errorf("without a receipt the answers are %q", answers)
 	}
 }
