@@ -26,8 +26,9 @@ import (
 // requires only the role append for the stream's prefix.
 //
 // A string or a []byte is a line, which is stored as it is. Any other event must become a JSON object with encoding/json,
-// and gets the member "time", or the stream's time field, unless it has a time. If an event or the call is malformed or too
-// large, the error matches [events.ErrInvalid]. For many small calls, use an [EventWriter], which takes far less disk space.
+// and gets the member "time", or the stream's time field, unless it has a time of its own, which a field such as
+// created_at is not. If an event or the call is malformed or too large, the error matches [events.ErrInvalid].
+// For many small calls, use an [EventWriter], which takes far less disk space.
 //
 // After an [*UnconfirmedError], repeat the call with the error's ID. If the id was used for other events, or for events that
 // cannot be compared with these, the error is an [*events.UsedIDError]. They can always be compared if the caller passes the

@@ -33,8 +33,9 @@ type Log struct {
 // AppendEvents stores events in one transaction, and returns when it is durable and signed. It creates a new stream.
 //
 // A string or a []byte is a line, which is stored as it is. Any other event must become a JSON object with encoding/json,
-// and gets the member "time", or the stream's time field, unless it has a time. If an event or the call is malformed or too
-// large, the error matches [events.ErrInvalid]. For many small calls, use an [EventWriter], which takes far less disk space.
+// and gets the member "time", or the stream's time field, unless it has a time of its own, which a field such as
+// created_at is not. If an event or the call is malformed or too large, the error matches [events.ErrInvalid].
+// For many small calls, use an [EventWriter], which takes far less disk space.
 //
 // Other errors are those of [graven.Vault.Commit]. To repeat a call after [graven.ErrUnknown] or a crash, give it an id. If the
 // id was used for other events, or for events that are erased, the error is an [*events.UsedIDError].

@@ -56,10 +56,31 @@ export function checkEvent(event: Pending): Pending {
   return event;
 }
 
+/** These fields date a line of a log, but in a program's object they rather belong to the thing that it is about. */
+const OTHER_TIMES = "published created_at createdAt date Date CreationTime CreationDate createdDateTime date_create start_time StartUTC".split(" ");
+/** It ends an object. Of the members with one name, only the last can date an event. */
+const WITHOUT_OTHER_TIMES = `${OTHER_TIMES.map((name) => `,"${name}":null`).join("")}}`;
+
+const has = (event: EventLine, field: string): boolean => event.some(field, () => true);
+
+/** Returns an object with a first member that has a time, unless it has that field. */
+function withTime(event: EventLine, field: string, at: bigint): EventLine {
+  const microseconds = `${spellTime(at).slice(0, 26)}Z`; // every library writes this form
+  return has(event, field) ? event : new EventLine(`{${quote(field)}:"${microseconds}"${event.line === "{}" ? "" : ","}${event.line.slice(1)}`);
+}
+
 /** Returns an event as a stream with some rules stores it. A member of the caller is never replaced or repeated. */
-export function stamped({ line, isObject, at }: Pending, rules: TimeRules): EventLine {
-  const [event, field] = [new EventLine(line), rules.field || "time"];
-  if (!isObject || !event.isJSON || !readTime(event, rules, null).untimed || event.some(field, () => true)) return event;
-  const microseconds = `${spellTime(at ?? rules.arrived).slice(0, 26)}Z`; // every library writes this form
-  return new EventLine(`{${quote(field)}:"${microseconds}"${line === "{}" ? "" : ","}${line.slice(1)}`);
+export function stamped({ line, isObject, at: given }: Pending, rules: TimeRules): EventLine {
+  const [event, call] = [new EventLine(line), given ?? rules.arrived];
+  if (!isObject || !event.isJSON) return event;
+  if (readTime(event, rules, null).untimed) return withTime(event, rules.field || "time", call);
+  if (rules.field || !OTHER_TIMES.some((name) => line.includes(name))) return event;
+
+  const read = (one: EventLine) => readTime(one, { ...rules, zone: "", doubted: 1 }, null); // with every doubt
+  const own = read(new EventLine(line.slice(0, -1) + WITHOUT_OTHER_TIMES));
+  if (!own.untimed && (own.time === read(event).time || own.unsure || own.zoneless)) return event; // a guess never becomes a stamp
+  const at = own.untimed ? call : own.time;
+  const timed = withTime(event, has(event, "time") ? "@timestamp" : "time", at);
+  const { unsure, time } = read(timed);
+  return unsure && time / 1000n === at / 1000n ? withTime(timed, "@t", at) : timed; // no field after that one counts as a time
 }

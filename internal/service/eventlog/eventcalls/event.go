@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"graven/internal/service/eventlog/eventfiling"
@@ -105,20 +106,49 @@ func (e *Event) line(rules *events.Batch, scratch *events.Event) []byte {
 	at, field := cmp.Or(e.At, rules.Arrived), cmp.Or(rules.TimeField, "time")
 	rules.Read(scratch, e.Text, events.Lead{})
 	timed := !scratch.Untimed
+	line, misdated := e.Text, false
+	if e.Kind == Value && timed && rules.TimeField == "" {
+		if at, misdated = ownTime(rules, scratch, at); misdated {
+			timed = false
+			if scratch.JSON(field) != nil {
+				field = "@timestamp"
+			}
+		}
+	}
 	if e.Kind == LogRecord {
 		timed = timed && scratch.Time.Equal(at)
 		field = cmp.Or(rules.TimeField, "@timestamp") // it precedes all other fields
 	}
-	line := e.Text
 	if !timed && scratch.JSON(field) == nil {
 		line = stamped(line, field, at)
 		rules.Read(scratch, line, events.Lead{})
 	}
-	disputed := e.Kind == LogRecord && rules.TimeField == "" && scratch.Unsure && scratch.Time.Sub(at).Abs() < time.Microsecond
+	disputed := (e.Kind == LogRecord || misdated) && rules.TimeField == "" && scratch.Unsure && scratch.Time.Sub(at).Abs() < time.Microsecond
 	if disputed && scratch.JSON("@t") == nil { // no field after that one counts as a time
 		line = stamped(line, "@t", at)
 	}
 	return line
+}
+
+// otherTimes are the fields that date a line of a log, but in a program's value rather belong to the thing that it is about. The
+// Python and TypeScript clients have the same list; testdata/format/events/stamps.jsonl has cases.
+var otherTimes = strings.Fields("published created_at createdAt date Date CreationTime CreationDate createdDateTime date_create start_time StartUTC")
+
+// withoutOtherTimes ends an object. Of the members with one name, only the last can date an event.
+var withoutOtherTimes = []byte(`,"` + strings.Join(otherTimes, `":null,"`) + `":null}`)
+
+// ownTime returns the time that a value needs as a stamp, if one of otherTimes has dated it: that of another field, or else that
+// of the call. A guess never becomes a stamp.
+func ownTime(rules *events.Batch, read *events.Event, call time.Time) (at time.Time, misdated bool) {
+	if !slices.ContainsFunc(otherTimes, func(name string) bool { return bytes.Contains(read.Line, []byte(name)) }) {
+		return call, false
+	}
+	var own events.Event
+	rules.Read(&own, slices.Concat(read.Line[:len(read.Line)-1], withoutOtherTimes), events.Lead{})
+	if own.Untimed {
+		return call, true
+	}
+	return own.Time, !own.Time.Equal(read.Time) && !own.Unsure && !own.Zoneless && !own.Local
 }
 
 // stamped returns an object with a first member that has a time.

@@ -15,6 +15,12 @@ from .fields import has
 MAX_EVENTS, MAX_BYTES = 50_000, 16 << 20  # of one call, with a line feed after each event
 MAX_STAMP = 256  # bytes that a time adds
 
+# These fields date a line of a log, but in a program's value they rather belong to the thing that it is about.
+_OTHER_TIMES = b"""published created_at createdAt date Date CreationTime CreationDate createdDateTime date_create
+    start_time StartUTC""".split()
+# It ends an object. Of the members with one name, only the last can date an event.
+_WITHOUT_OTHER_TIMES = b"".join(b',"%s":null' % name for name in _OTHER_TIMES) + b"}"
+
 
 class Event(NamedTuple):
     """An event before it is filed. A record of a logger has the time `at`, whatever its fields are called."""
@@ -43,10 +49,17 @@ class Event(NamedTuple):
         dated, at = batch.read(line, None)[0], batch.arrived if self.at is None else self.at
         timed = not dated.untimed and (self.kind == "value" or dated.nanos == at)
         field = batch.rules.time or (b"time" if self.kind == "value" else b"@timestamp")  # that one precedes all others
+        misdated = False
+        if self.kind == "value" and timed and not batch.rules.time and any(has(line.members, f) for f in _OTHER_TIMES):
+            own = batch.read(Line(self.text[:-1] + _WITHOUT_OTHER_TIMES), None)[0]
+            misdated = own.untimed or own.nanos != dated.nanos and not (own.unsure or own.zoneless or own.local)
+            timed, at = not misdated, at if own.untimed else own.nanos
+            field = b"@timestamp" if has(line.members, field) else field
         if not timed and not has(line.members, field):
             line = _stamped(line, field, at)
             dated = batch.read(line, None)[0]
-        disputed = self.kind == "record" and not batch.rules.time and dated.unsure and abs(dated.nanos - at) < 1000
+        certain = misdated or self.kind == "record"
+        disputed = certain and not batch.rules.time and dated.unsure and abs(dated.nanos - at) < 1000
         if disputed and not has(line.members, b"@t"):  # no field after that one counts as a time
             line = _stamped(line, b"@t", at)
         return line
