@@ -134,3 +134,47 @@ func TestAServerThatHidesABatchIsCaught(t *testing.T) {
 		}
 	}
 }
+
+func TestPagesOfASearch(t *testing.T) {
+	t.Parallel()
+	s := newEventStore(t)
+	add := func(hour int, numbers ...int) {
+		var lines string
+		for _, n := range numbers {
+			lines += fmt.Sprintf(`{"time":"2027-03-01T%d:00:00Z","n":%d}`+"\n", hour, n)
+		}
+		mustRun(t, s.store, "events", "add", "app", s.write(fmt.Sprint(numbers[0]), lines))
+	}
+	add(10, 1, 2, 3)
+	add(11, 4, 5)
+	add(11, 6, 7)
+	search := []string{"events", "search", "app", "--newest", "-n", "3", "--fields", "n", "-o", "json"}
+	var paged, cursor string
+	for page := range 3 {
+		args := search
+		if page > 0 {
+			args = slices.Concat(search, []string{"--cursor", cursor})
+		}
+		said, code := tryRun(t, s.store, args...)
+		_, next, more := strings.Cut(said, "\ncursor: ")
+		if code != 0 || more != (page < 2) || strings.Contains(said, "follows its cursor") != (page > 0) || strings.Contains(said, "note:") {
+			t.Fatalf("page %d: exit code %d: %s", page, code, said)
+		}
+		paged += mustRun(t, s.store, args...)
+		if more {
+			cursor = strings.TrimSpace(next)
+		}
+		add(11, 10+page)
+	}
+	if got := strings.NewReplacer(`{"n":`, "", "}\n", "").Replace(paged); got != "7654321" {
+		t.Errorf("the pages have %q", got)
+	}
+	for flags, problem := range map[string]string{
+		"app --cursor ": "requires --newest", "other --newest --cursor ": "another stream", "app --newest --cursor A": "malformed",
+		"app --newest --unique n --cursor ": "cannot be used with --unique",
+	} {
+		if said, code := tryRun(t, s.store, strings.Fields("events search "+flags+cursor)...); code != 2 || !strings.Contains(said, problem) {
+			t.Errorf("%s: exit code %d: %s", flags, code, said)
+		}
+	}
+}

@@ -16,12 +16,13 @@ import { leavesOf } from "./range.js";
 /**
  * @typedef {object} Step One batch.
  * @property {number} seq the record that wrote it
- * @property {Iterable<Match>} matches they must be taken before the next step
+ * @property {string} key raw
+ * @property {Iterable<Match & { number: number }>} matches they must be taken before the next step
  * @property {string} hour as its key has it, such as 2027-03-01T14
  * @property {boolean} endsHour no further batch has that hour
  * @property {boolean} last
  */
-/** @typedef {Omit<Step, "seq" | "matches"> & { entry: Entry }} Listed */
+/** @typedef {Omit<Step, "seq" | "key" | "matches"> & { entry: Entry }} Listed */
 
 const ENCRYPTION_OVERHEAD = 72;
 const USUAL_BATCH = 256 << 10;
@@ -100,7 +101,7 @@ export async function* stepsOf(search, source, { reverse, mayStop }) {
     ahead?.catch(() => {}); // its failure counts only if the reader comes that far
     for (const [i, { entry, ...place }] of fetched.page.entries()) {
       const [batch, value] = [{ ...entry, key: rawOf(entry.key) }, fetched.values[i]];
-      yield { ...place, seq: entry.seq, matches: skim(search, batch, value && (await unpack(batch, value, space))) };
+      yield { ...place, seq: entry.seq, key: batch.key, matches: skim(search, batch, value && (await unpack(batch, value, space))) };
     }
     fetched = await (ahead ?? fetchNext());
   }

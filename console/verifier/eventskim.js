@@ -96,7 +96,7 @@ function lookFor(field, lines) {
  * @param {ReturnType<typeof readBatch>} rules
  * @param {Uint8Array} lines
  * @param {(lines: Uint8Array) => boolean} passes
- * @returns {Generator<Match, number | null>}
+ * @returns {Generator<Match & { number: number }, number | null>}
  */
 function* skimLines(search, rules, lines, passes) {
   const mayMatch = passes(lines);
@@ -115,7 +115,7 @@ function* skimLines(search, rules, lines, passes) {
     if (!event.isJSON || time < rules.hour || time >= rules.hour + 3600n * SECOND) return matches;
     if (!search.selects(event, time)) continue;
     matches++;
-    yield { line: event.line, time, event };
+    yield { line: event.line, time, event, number: events + 1 };
   }
   for (const field of search.fields) if (!field.met) lookFor(field, lines);
   const { tally } = search;
@@ -131,18 +131,19 @@ function* skimLines(search, rules, lines, passes) {
  * @param {Search} search
  * @param {Batch} batch
  * @param {Uint8Array | null} lines null if the batch is erased
- * @returns {Generator<Match>}
+ * @returns {Generator<Match & { number: number }>} with the number of each line, from 1
  */
 export function* skim(search, batch, lines) {
   const [rules, passes] = [readBatch(batch), search.dated ? null : sieveOf(search.groups)];
   const guesses = rules.counted && /_u(\d+)y(\d+)z(\d+)[^_]*$/.exec(batch.key);
-  if (!passes || !guesses || lines?.at(-1) !== LINE_FEED || lines.length > MAX_BATCH) return yield* search.scan(batch, lines && rawOf(lines));
-  let yielded = yield* skimLines(search, rules, lines, passes);
-  if (yielded === null) {
+  const skims = passes && guesses && lines?.at(-1) === LINE_FEED && lines.length <= MAX_BATCH;
+  const before = search.tally.events;
+  let yielded = skims ? yield* skimLines(search, rules, lines, passes) : 0;
+  if (yielded === null && guesses) {
     search.tally.untimed += Number(guesses[1]);
     search.tally.unsure += Number(guesses[2]) + rules.doubted;
     search.tally.zoneless += Number(guesses[3]);
-    return;
   }
-  for (const match of search.scan(batch, rawOf(lines))) if (yielded-- <= 0) yield match;
+  if (yielded === null) return;
+  for (const match of search.scan(batch, lines && rawOf(lines))) if (yielded-- <= 0) yield { ...match, number: search.tally.events - before };
 }

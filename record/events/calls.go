@@ -67,6 +67,9 @@ type SearchOptions struct {
 	NewestFirst bool
 	// Limit ends the search after so many matches; 0 means no limit.
 	Limit uint64
+	// Cursor is the [Result.NextCursor] of the previous page, or empty for the first. It requires NewestFirst. If it is malformed
+	// or of another stream, the error matches [ErrCursor].
+	Cursor string
 }
 
 // Match is an event that a search has found. The caller may keep it.
@@ -81,6 +84,8 @@ type Result struct {
 	Tally
 	Position uint64 // the last record that the search covers
 	Limited  bool   // it stopped at its limit, so more events may match
+	// NextCursor is the [SearchOptions.Cursor] of the next page. It is empty unless the search was NewestFirst and Limited.
+	NextCursor string
 	// Elsewhere is the vault's own count of events in other hours that may belong to those of a dated search. It is nil for a
 	// search without dates, and if the vault gave none.
 	Elsewhere *Elsewhere

@@ -12,6 +12,7 @@ from graven.events import fields
 from graven.events.batches import Batch, Line
 from graven.events.binary import is_binary
 from graven.events.clocks import parse_calendar
+from graven.events.cursor import Cursor
 from graven.events.query import Elsewhere, Query, Tally
 from graven.events.times import time_of_version1
 
@@ -34,6 +35,14 @@ class VectorTest(unittest.TestCase):
         for v in vectors("fields"):
             found = fields.values(fields.parse_object(v["line"].encode()), v["field"].encode())
             self.assertEqual([fields.content(value).decode() for value in found], v["values"] or [], v)
+
+    def test_cursors(self):
+        for v in vectors("cursors"):
+            if "error" in v:
+                self.assertRaisesRegex(ValueError, v["error"], Cursor.parse, v["text"], v["stream"])
+            else:
+                cursor = Cursor(int(v["nanos"]), v["key"].encode(), v["number"])
+                self.assertEqual((cursor.spell(), Cursor.parse(v["text"], v["stream"])), (v["text"], cursor))
 
     def test_terms(self):
         for v in vectors("terms"):

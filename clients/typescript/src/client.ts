@@ -148,7 +148,7 @@ export class BaseClient {
 
   /** Returns the events of a stream that match, to be iterated. It is proven that none is left out. */
   searchEvents(stream: string, options: SearchEventsOptions = {}): EventSearch {
-    return new EventSearch(this.#session, stream, checkOptions(options, "from", "before", "where", "text", "any", "anyText", "newestFirst", "limit", "signal"));
+    return new EventSearch(this.#session, stream, checkOptions(options, "from", "before", "where", "text", "any", "anyText", "newestFirst", "limit", "cursor", "signal"));
   }
 
   /** Returns the value of a key, now or in the past. A NotFoundError is proven too. */

@@ -1,6 +1,7 @@
 // Searches a stream. The client reads and filters the batches itself, so the server cannot leave a match out, and learns only the hours.
 import { Download } from "./download.js";
 import { ErasedError, GravenError, NoEventsError, UndecidedError, checked, rethrowChecked } from "./errors.js";
+import { type Cursor, hourOf, parseCursor, precedes, spellCursor } from "./eventcursor.js";
 import { checkStream } from "./eventinput.js";
 import { describeStreams } from "./eventstream.js";
 import { checkInteger, checkText, checkTime } from "./input.js";
@@ -34,6 +35,8 @@ export interface SearchEventsOptions {
   newestFirst?: boolean;
   /** End after so many matches. The default is all. */
   limit?: number;
+  /** The `nextCursor` of the previous page. It requires `newestFirst`. */
+  cursor?: string | null;
   signal?: AbortSignal;
 }
 
@@ -56,13 +59,15 @@ export interface SearchResult {
   position: number;
   /** It stopped at its limit, so more events may match. */
   limited: boolean;
+  /** The `cursor` of the next page. It is null unless the search was `newestFirst` and `limited`. */
+  nextCursor: string | null;
   /** The vault's own count of events in other hours that may belong to those of a dated search, or null. */
   elsewhere: Elsewhere | null;
   /** Says in sentences what the search proves, what it could not see, and what it does not prove. */
   verdict: string[];
 }
 
-type Found = { line: string; time: bigint; seq: number };
+type Found = Cursor & { line: string; seq: number };
 
 function checkTerms(terms: string[], what: string, areConditions: boolean): string[] {
   if (!Array.isArray(terms)) throw new TypeError(`${what} must be a list of strings`);
@@ -138,6 +143,7 @@ export class EventSearch implements AsyncIterable<EventMatch> {
   readonly #search: Search;
   readonly #newestFirst: boolean;
   readonly #limit: number;
+  readonly #after: Cursor | null;
   readonly #signal: Signal;
   #started = false;
   #result: SearchResult | null = null;
@@ -150,6 +156,9 @@ export class EventSearch implements AsyncIterable<EventMatch> {
     this.#newestFirst = Boolean(options.newestFirst);
     this.#limit = options.limit === undefined ? Infinity : checkInteger(options.limit, "limit", 1);
     this.#signal = options.signal;
+    const { cursor = null } = options;
+    if (cursor !== null && !this.#newestFirst) throw new TypeError("invalid cursor: it requires newestFirst");
+    this.#after = cursor === null ? null : parseCursor(cursor, stream);
   }
 
   /** What the search has verified. It exists only once the iteration has ended by itself, without an error. */
@@ -166,11 +175,14 @@ export class EventSearch implements AsyncIterable<EventMatch> {
     const [position, decoder] = [whole.commit.seq, new TextDecoder("utf-8", { ignoreBOM: true })];
     const source = new Source(this.#session, position, this.#signal);
     let matches = 0;
+    let nextCursor: string | null = null;
     try {
-      for await (const { line: raw, time, seq } of this.#found(search, source)) {
-        const line = bytesOf(raw);
+      for await (const found of this.#found(search, source)) {
+        const [line, { time, seq }] = [bytesOf(found.line), found];
         yield { line, text: decoder.decode(line), time: spellTime(time), seq };
-        if (++matches === this.#limit) break;
+        if (++matches < this.#limit) continue;
+        if (this.#newestFirst) nextCursor = spellCursor(found);
+        break;
       }
       if (matches < this.#limit) search.checkMet();
     } catch (error) {
@@ -180,17 +192,25 @@ export class EventSearch implements AsyncIterable<EventMatch> {
     if (whole.count === 0) throw new NoEventsError(this.#query.stream); // after the list, which tells of deleted batches
     const [limited, elsewhere] = [matches === this.#limit, search.dated ? await this.#elsewhere() : null];
     const verdict = this.#verdict(search, position, limited, elsewhere, source.unprovenErasures);
-    this.#result = { tally: { ...search.tally, matches }, position, limited, elsewhere, verdict };
+    if (this.#after) {
+      verdict[0] = `This page has the ${limited ? "next" : "last"} ${matches} of the matches up to record ${position}, by the hours under which events are filed, and follows its cursor without a gap. Each batch has the hash that the log names.`;
+    }
+    this.#result = { tally: { ...search.tally, matches }, position, limited, nextCursor, elsewhere, verdict };
   }
 
   async *#found(search: Search, source: Source): AsyncGenerator<Found, void> {
+    const [after, { keys }] = [this.#after, search];
+    const end = after && `${hourOf(after, this.#query.stream)}0`;
+    if (end && end < keys.to) keys.to = end;
+    if (keys.to <= keys.from) return;
     let [left, batches] = [this.#limit, 0];
     let hour = new NewestFirst<Found>(left, () => 1);
-    for await (const { matches, seq, endsHour } of stepsOf(search, source, { reverse: this.#newestFirst, mayStop: left < Infinity })) {
+    for await (const { matches, seq, key, endsHour } of stepsOf(search, source, { reverse: this.#newestFirst, mayStop: left < Infinity })) {
       this.#signal?.throwIfAborted();
-      for (const { line, time } of matches) {
-        if (this.#newestFirst) hour.add({ line: detached(line), time, seq }, batches);
-        else yield { line, time, seq };
+      for (const { line, time, number } of matches) {
+        if (after && !precedes(after, { time, key, number })) continue;
+        if (this.#newestFirst) hour.add({ line: detached(line), time, seq, key, number }, batches);
+        else yield { line, time, seq, key, number };
       }
       batches++;
       if (!endsHour) continue;

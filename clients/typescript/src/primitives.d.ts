@@ -62,6 +62,7 @@ export interface EventTime extends Lead {
   lead: Lead | null;
 }
 
+export const END_OF_TIME: bigint;
 export function readTime(event: EventLine, rules: TimeRules, lead: Lead | null): EventTime;
 export function readBatch(batch: { key: string; type: string; n: number }): TimeRules;
 export function unpack(batch: { key: string; type: string; n: number }, value: Uint8Array): Promise<Uint8Array>;
@@ -138,7 +139,7 @@ export function stepsOf(
   search: Search,
   source: BatchSource,
   how: { reverse: boolean; mayStop: boolean },
-): AsyncGenerator<{ seq: number; matches: Iterable<{ line: string; time: bigint }>; endsHour: boolean }, void>;
+): AsyncGenerator<{ seq: number; key: string; matches: Iterable<{ line: string; time: bigint; number: number }>; endsHour: boolean }, void>;
 
 export class NewestFirst<T extends { line: string; time: bigint }> {
   constructor(room: number, weigh: (match: T) => number);

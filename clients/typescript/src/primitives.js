@@ -9,4 +9,4 @@ export { EventLine } from "../../../console/verifier/eventlines.js";
 export { NewestFirst, detached, stepsOf, withAliases } from "../../../console/verifier/eventpages.js";
 export { NOT_PROVEN } from "../../../console/verifier/events.js";
 export { FullSearch as Search, UndecidedError as Undecided } from "../../../console/verifier/eventterms.js";
-export { readTime } from "../../../console/verifier/eventtimes.js";
+export { END_OF_TIME, readTime } from "../../../console/verifier/eventtimes.js";

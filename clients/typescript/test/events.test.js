@@ -40,6 +40,48 @@ test("binary data is refused, and text in any encoding is not", served, async ()
   }
 });
 
+const vectorsOf = (name) => readFileSync(new URL(`../../../testdata/format/events/${name}.jsonl`, import.meta.url), "utf8").trim().split("\n").map((line) => JSON.parse(line));
+
+test("only an event's own time counts as given", served, async () => {
+  const vectors = vectorsOf("stamps");
+  await ledger.appendEvents("stamps", vectors.map(({ event }) => event), { time: "2026-03-01T12:00:00Z" });
+  const matches = await all(ledger.searchEvents("stamps"));
+  assert.deepEqual(new Map(matches.map(({ text, time }) => [text, `${time.slice(0, 19)}Z`])), new Map(vectors.map(({ stored: line, time }) => [line, time])));
+});
+
+test("cursors are read as the vectors say", served, () => {
+  for (const { name, stream, text, error } of vectorsOf("cursors")) {
+    const start = () => ledger.searchEvents(stream, { newestFirst: true, cursor: text });
+    if (error) assert.throws(start, { name: "TypeError", message: new RegExp(error) }, name);
+    else assert.doesNotThrow(start, name);
+  }
+  assert.throws(() => ledger.searchEvents("app", { cursor: vectorsOf("cursors")[0].text }), /requires newestFirst/);
+});
+
+test("the pages of a growing stream have each event once", served, async () => {
+  const add = (user, hour, ...numbers) => ledger.appendEvents("pages", numbers.flatMap((n) => [{ user, n }, { user: "other" }]), { time: `2026-03-01T${hour}:00:00Z` });
+  for (const n of [0, 4, 8, 12]) await add("ann", n < 8 ? 12 : 13, n, n + 1, n + 2, n + 3); // two calls share each time
+  const query = { where: ["user=ann"], newestFirst: true };
+  const [expected, paged] = [await found("pages", query), []];
+  let cursor = null;
+  for (let i = 0; i < 6; i++) {
+    const search = ledger.searchEvents("pages", { ...query, limit: 3, cursor, from: i % 2 ? "2026-01-01T00:00:00Z" : undefined }); // only an undated search skims
+    const lines = (await all(search)).map(({ text }) => text);
+    paged.push(...lines);
+    assert.equal(search.result.nextCursor === null, i === 5);
+    if (cursor) {
+      assert.deepEqual(await stored("pages", "--where", "user=ann", "--newest", "--limit", "3", "--cursor", cursor), lines);
+      assert.match(search.result.verdict[0], /follows its cursor without a gap/);
+      assert.equal(search.result.elsewhere === null, i % 2 === 0);
+    }
+    cursor = search.result.nextCursor ?? cursor;
+    await add("ann", 14, 100 + i);
+    await add("bob", 12, 200 + i);
+  }
+  assert.deepEqual([paged, new Set(paged).size], [expected, 16]);
+  for (const dates of [{ from: "2026-03-01T13:00:00Z" }, { before: "2026-03-01T12:00:00Z" }]) assert.deepEqual(await found("pages", { ...query, ...dates, cursor }), []);
+});
+
 test("a condition matches, or it is an error", served, async () => {
   await ledger.appendEvents("terms", ["user=ann n=1", "login of eve"]);
   assert.deepEqual(await found("terms", { where: ["user=ann"] }), ["user=ann n=1"]);

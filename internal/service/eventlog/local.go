@@ -109,7 +109,7 @@ func Classify(err error) error {
 		return fmt.Errorf("%w: %w", graven.ErrDamaged, err)
 	case errors.Is(err, events.ErrVersion):
 		return fmt.Errorf("%w: %w", graven.ErrUnsupported, err)
-	case errors.Is(err, events.ErrUndecided):
+	case errors.Is(err, events.ErrUndecided), errors.Is(err, events.ErrCursor):
 		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
 	return err

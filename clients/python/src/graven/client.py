@@ -242,8 +242,9 @@ class Client:
         """Store events in one transaction, and return when its receipt is verified. A new stream is created.
 
         A str or bytes is a line, which is stored as it is. A dict becomes JSON, and gets the member "time", or the
-        stream's time field, unless it has a time. That is the moment of the call, which `time` replaces. For many small
-        calls use `event_writer`, which takes far less disk space.
+        stream's time field, unless it has a time of its own, which a field such as "created_at" is not. The member
+        has the moment of the call, which `time` replaces. For many small calls use `event_writer`, which takes far less
+        disk space.
 
         After a TransportError or an UnavailableError, repeat the call with the error's `id`. If the id was used for
         other events, or for events that cannot be compared with these, it raises UsedIdError. They can always be
@@ -269,20 +270,21 @@ class Client:
         any_text: Iterable[Iterable[str]] = (),
         newest_first: bool = False,
         limit: int | None = None,
+        cursor: str | None = None,
     ) -> EventSearch:
         """Iterate over the events that match, by hour and then by arrival. It is proven that none is left out.
 
         Each of `where` is FIELD=VALUE or FIELD!=VALUE, and each of `text` must occur in the line. `any_where` and
         `any_text` have groups of alternatives, one of each must hold. The iterator's `result()` has the verdict. A
         stream without events raises NoEventsError, and a line that may or may not match UndecidedError.
-        The server learns only the hours.
+        The server learns only the hours. With `newest_first`, `cursor` takes the `next_cursor` of the previous page.
         """
         if limit is not None:
             check_integer("limit", limit, 1)
         start = None if since is None else clocks.from_datetime("since", since)
         end = None if before is None else clocks.from_datetime("before", before)
         query = EventQuery(stream, start, end, where, text, any_where, any_text)
-        return EventSearch(self._session, query, newest_first, limit)
+        return EventSearch(self._session, query, newest_first, limit, cursor)
 
     def event_writer(
         self,

@@ -42,6 +42,7 @@ type printer struct {
 	listing *cli.Listing
 
 	matches, repeats uint64
+	last             events.Cursor       // of the match that has reached the limit
 	counts           *eventsearch.Counts // see counter
 	seen             map[[16]byte]bool
 
@@ -143,6 +144,7 @@ func (p *printer) print(m *eventsearch.Match) (err error) {
 		err = p.line(m.Line)
 	}
 	if err == nil && p.matches == p.limit {
+		p.last = m.Cursor()
 		return errEnough
 	}
 	return err

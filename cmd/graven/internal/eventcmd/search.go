@@ -23,6 +23,7 @@ import (
 type searchFlags struct {
 	events.Query
 	since, until, prove string
+	cursor              string
 	follow, unsigned    bool
 	newest              bool
 	after               uint64
@@ -44,7 +45,9 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 			"string, or with a number, true, false or null as it is written. FIELD!=VALUE also selects events without the\n" +
 			"field. Case counts. Fields are read from JSON, and from the pairs NAME=VALUE of other lines. The search\n" +
 			"fails if a line has VALUE where no field can be read.\n\n" +
-			"--newest prints by descending time. With --limit it reads only the last hours.\n\n" +
+			"--newest prints by descending time. With --limit it reads only the last hours. If it stops at the limit, a line\n" +
+			"on standard error, \"cursor: TEXT\", names the next page, in every output format. Repeat the search with\n" +
+			"--cursor TEXT to get that page. The last page has no such line, and may be empty.\n\n" +
 			"--follow waits while the server restarts. To feed another system, begin with --after 0. A line on standard\n" +
 			"error, \"position: record=R events=N\", says that the first N printed events are all matches up to record R.\n" +
 			"--after R resumes there.\n\n" +
@@ -64,6 +67,11 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 				return err
 			}
 			r := &searcher{app: a, search: search, out: newPrinter(a, o.shape), newest: o.newest}
+			if o.cursor != "" {
+				if r.after, err = events.ParseCursor(o.cursor, o.Stream); err != nil {
+					return cli.Usage("--cursor: %w", err)
+				}
+			}
 			if resumes := cmd.Flags().Changed("after"); resumes || o.follow {
 				f := &feed{searcher: r, follows: o.follow, resumes: resumes}
 				return f.run(cmd.Context(), o.after)
@@ -81,6 +89,7 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 	f.StringVar(&o.until, "until", "", "only events up to this point: a time, a date (its end in UTC) or an age (2h)")
 	o.terms.define(f)
 	f.BoolVar(&o.newest, "newest", false, "print the newest events first")
+	f.StringVar(&o.cursor, "cursor", "", "with --newest: print the page that follows this cursor")
 	f.BoolVar(&o.follow, "follow", false, "then print matching events as they arrive")
 	f.Uint64Var(&o.after, "after", 0, "only events that were stored after this position, in the order of their records")
 	f.BoolVar(&o.count, "count", false, "print the number of matches")
@@ -94,7 +103,7 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 }
 
 func (o *searchFlags) check(a *cli.App, cmd *cobra.Command) (*events.Search, error) {
-	if err := cli.RefuseEmpty(cmd, "since", "until", "prove", "count-by", "unique"); err != nil {
+	if err := cli.RefuseEmpty(cmd, "since", "until", "prove", "count-by", "unique", "cursor"); err != nil {
 		return nil, err
 	}
 	for _, pair := range [][2]string{
@@ -113,6 +122,8 @@ func (o *searchFlags) check(a *cli.App, cmd *cobra.Command) (*events.Search, err
 		{"newest", "after"},
 		{"newest", "count"},
 		{"newest", "count-by"},
+		{"cursor", "prove"},
+		{"cursor", "unique"},
 	} {
 		if cmd.Flags().Changed(pair[0]) && cmd.Flags().Changed(pair[1]) {
 			return nil, cli.Usage("--%s cannot be used with --%s", pair[0], pair[1])
@@ -120,6 +131,9 @@ func (o *searchFlags) check(a *cli.App, cmd *cobra.Command) (*events.Search, err
 	}
 	if o.unsigned && o.prove == "" {
 		return nil, cli.Usage("--unsigned requires --prove")
+	}
+	if o.cursor != "" && !o.newest {
+		return nil, cli.Usage("--cursor requires --newest")
 	}
 	p, err := cli.ParsePeriod(o.since, o.until, a.Now)
 	if err != nil {
@@ -147,6 +161,7 @@ type searcher struct {
 	search *events.Search
 	out    *printer
 	newest bool
+	after  *events.Cursor // nil for the first page
 }
 
 const listAdvice = "Run graven events list to see the streams."
@@ -167,7 +182,7 @@ func (r *searcher) requireEvents(ctx context.Context, from eventsearch.Source) (
 
 // sayOtherHours names what was searched, if the dates leave out some of the stream's batches.
 func (r *searcher) sayOtherHours(all, searched uint64) {
-	if all > searched {
+	if all > searched && r.after == nil {
 		dates := events.Query{Stream: r.search.Stream, From: r.search.From, Before: r.search.Before}
 		r.app.Talk("note: searched %s. The stream also has events in earlier or later hours, in %d of its %d batches; leave out --since and --until to search them too.", &dates, all-searched, all)
 	}
@@ -197,7 +212,10 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 		})
 		switch {
 		case errors.Is(err, errEnough) && r.newest:
-			r.say(r.search.VerdictOfNewest(&tally, r.out.matches, w.Seq()))
+			r.say(r.ofPage(r.search.VerdictOfNewest(&tally, r.out.matches, w.Seq()), w.Seq(), true))
+			if r.out.unique == "" { // the next page would not know the values of this one
+				r.app.Talk("cursor: %s", &r.out.last)
+			}
 		case errors.Is(err, errEnough):
 			r.app.Talk("note: stopped at the limit. These events are verified, but more may match.")
 		case err != nil:
@@ -213,9 +231,9 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 func (r *searcher) printMatches(ctx context.Context, from eventsearch.Source) (events.Tally, error) {
 	switch out := r.out; {
 	case r.newest && out.unique == "":
-		return eventsearch.Newest(ctx, from, r.search, out.limit, out.print)
+		return eventsearch.Newest(ctx, from, r.search, r.after, out.limit, out.print)
 	case r.newest: // repeats do not count for the limit
-		return eventsearch.Newest(ctx, from, r.search, 0, out.print)
+		return eventsearch.Newest(ctx, from, r.search, nil, 0, out.print)
 	case out.unique == "" && (out.count || out.countBy != ""):
 		tally, err := eventsearch.Count(ctx, from, r.search, out.counter())
 		out.counted()
@@ -229,7 +247,15 @@ func (r *searcher) verdict(ctx context.Context, w target.View, t *events.Tally) 
 	if err != nil { // the result is verified all the same
 		r.app.Talk("warning: the events of other hours could not be counted: %s", cli.OneLine(err.Error()))
 	}
-	r.say(r.search.Verdict(t, w.Seq(), elsewhere))
+	r.say(r.ofPage(r.search.Verdict(t, w.Seq(), elsewhere), w.Seq(), false))
+}
+
+// ofPage adapts a verdict if the search began at a cursor.
+func (r *searcher) ofPage(verdict []string, position uint64, limited bool) []string {
+	if r.after != nil {
+		verdict[0] = events.PageSentence(r.out.matches, position, limited)
+	}
+	return verdict
 }
 
 // say prints a verdict, and what may explain an unexpected result.

@@ -32,6 +32,11 @@ func newMatch(e *events.Event, p *proof.Present, number int) Match {
 	return Match{Event: *e, Seq: p.Seq, Key: p.Key, Number: number, batch: p}
 }
 
+// Cursor returns the place of the match in the order of [Sort].
+func (m *Match) Cursor() events.Cursor {
+	return events.Cursor{Time: m.Time, Key: m.Key, Number: m.Number}
+}
+
 // clone returns a match that shares no memory with its batch's value.
 func (m *Match) clone() Match {
 	c := *m

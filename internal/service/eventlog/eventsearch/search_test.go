@@ -258,12 +258,12 @@ func TestTheNewestCostTheSameInALongStream(t *testing.T) {
 		}
 		from.file(false, lines...)
 		var newest []string
-		if _, err := Newest(t.Context(), from, newSearch(t, events.Query{}), 20, linesTo(&newest)); err != nil || len(newest) != 20 {
+		if _, err := Newest(t.Context(), from, newSearch(t, events.Query{}), nil, 20, linesTo(&newest)); err != nil || len(newest) != 20 {
 			t.Fatalf("%d matches: %v", len(newest), err)
 		}
 		read = append(read, from.read.Load())
 		newest = nil
-		if _, err := Newest(t.Context(), from, newSearch(t, events.Query{}), 0, linesTo(&newest)); err != nil || len(newest) != len(lines) {
+		if _, err := Newest(t.Context(), from, newSearch(t, events.Query{}), nil, 0, linesTo(&newest)); err != nil || len(newest) != len(lines) {
 			t.Fatalf("%d of %d matches without a limit: %v", len(newest), len(lines), err)
 		}
 	}

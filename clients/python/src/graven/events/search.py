@@ -17,8 +17,9 @@ from ..verify import CountResult, ListResult, Version, subjects
 from ..verify.canonical import MAX_KEY
 from ..verify.reader import show, to_bytes
 from ..verify.statetree import after_prefix
-from .batches import MAX_BATCH, Batch, Dated, Line
+from .batches import MAX_BATCH, Batch, Dated, Line, hour_prefix
 from .clocks import SECOND, to_datetime
+from .cursor import Cursor
 from .query import Elsewhere, Query, Tally
 from .terms import values_of
 
@@ -57,7 +58,8 @@ class SearchResult:
 
     `verdict` says in sentences what it proves, what it could not see, and what it does not prove. If it was `limited`,
     more events may match, and `tally` counts only what was read. `elsewhere` is None unless the search has dates and
-    the server gave its own count of other hours.
+    the server gave its own count of other hours. `next_cursor` is the `cursor` of the next page. It is None unless the
+    search was `newest_first` and `limited`.
     """
 
     tally: Tally
@@ -65,6 +67,7 @@ class SearchResult:
     limited: bool
     elsewhere: Elsewhere | None
     verdict: tuple[str, ...] = field(repr=False)
+    next_cursor: str | None = None
 
 
 class _Found(NamedTuple):
@@ -76,6 +79,10 @@ class _Found(NamedTuple):
     line: bytes
     seq: int
     dated: Dated
+
+    @property
+    def cursor(self) -> Cursor:
+        return Cursor(self.nanos, self.key, self.number + 1)
 
 
 class _Listed(NamedTuple):
@@ -90,7 +97,12 @@ def _spell(nanos: int) -> str:
 class EventSearch:
     """An iterator over the matches of a search. They are complete only once it has ended without an exception."""
 
-    def __init__(self, session: Session, query: Query, newest_first: bool, limit: int | None) -> None:
+    def __init__(
+        self, session: Session, query: Query, newest_first: bool, limit: int | None, cursor: str | None = None
+    ) -> None:
+        if cursor is not None and not newest_first:
+            raise ValueError("invalid cursor: it requires newest_first")
+        self._after = None if cursor is None else Cursor.parse(cursor, query.stream)
         self._session, self._query, self._newest_first, self._limit = session, query, newest_first, limit
         counted = session.prove(subjects.count(query.prefix), CountResult).result
         if not counted.count:
@@ -127,8 +139,11 @@ class EventSearch:
     def _run(self) -> Iterator[Match]:
         q, tally, delivered = self._query, Tally(), 0
         found = self._newest(tally) if self._newest_first else self._scan(self._list(q.start, q.end), tally)
+        next_cursor = None
         for one in islice(found, self._limit):
             delivered += 1
+            if delivered == self._limit and self._newest_first:
+                next_cursor = one.cursor.spell()
             d = one.dated
             yield Match(one.line, to_datetime(d.nanos), one.seq, d.untimed, d.unsure, d.zoneless, d.continued)
         tally.matches, limited = delivered, delivered == self._limit
@@ -136,7 +151,13 @@ class EventSearch:
             q.check_met(tally)
         elsewhere = self._elsewhere() if q.dated else None
         verdict = q.verdict(tally, self._position, elsewhere, limited, self._newest_first)
-        self._result = SearchResult(tally, self._position, limited, elsewhere, tuple(verdict))
+        if self._after:
+            verdict[0] = (
+                f"This page has the {'next' if limited else 'last'} {delivered} of the matches up to record "
+                f"{self._position}, by the hours under which events are filed, and follows its cursor without a gap. "
+                "Each batch has the hash that the log names."
+            )
+        self._result = SearchResult(tally, self._position, limited, elsewhere, tuple(verdict), next_cursor)
 
     def _list(self, start: bytes, end: bytes, reverse: bool = False) -> Iterator[_Listed]:
         limit = _FIRST_PAGE
@@ -181,13 +202,20 @@ class EventSearch:
                 tally.erased += 1
                 continue
             for number, line, dated in self._query.scan(key, kind, value, tally):
-                yield _Found(dated.nanos, key, number, line, version.seq, dated)
+                one = _Found(dated.nanos, key, number, line, version.seq, dated)
+                if not self._after or one.cursor < self._after:
+                    yield one
 
     def _newest(self, tally: Tally) -> Iterator[_Found]:
         """Read whole hours backwards, because the events of an hour can be in any of its batches."""
-        q = self._query
+        q, end = self._query, self._query.end
+        if self._after:
+            of_cursor = hour_prefix(q.stream, self._after.nanos) + b"0"
+            end = min(end or of_cursor, of_cursor)
+            if end <= q.start:
+                return
         length = len(q.prefix) + len("2027-03-01T14")
-        for hour, batches in groupby(self._list(q.start, q.end, True), lambda listed: listed.version.key[:length]):
+        for hour, batches in groupby(self._list(q.start, end, True), lambda listed: listed.version.key[:length]):
             erased = tally.erased
             kept, dropped = self._newest_of(self._scan(batches, tally))
             yield from kept
