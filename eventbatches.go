@@ -1,5 +1,5 @@
 package graven
 
-// TakesNewestBatches reports whether the vault's event streams take batches of the newest version that package events
-// writes. In a cluster they do so once every node is known to read them.
-func (v *Vault) TakesNewestBatches() bool { return v.engine().TakesNewestBatches() }
+// NewestBatches returns the newest version of batches that the vault's event streams take. In a cluster, that is the newest one
+// which every node is known to read.
+func (v *Vault) NewestBatches() int { return v.engine().NewestBatches() }

@@ -24,6 +24,13 @@ func (c *Client) EventStreams(ctx context.Context) ([]events.Stream, error) {
 	return answer.Streams, err
 }
 
+// EventActivities is [Client.EventStreams] with the last arrival of each stream.
+func (c *Client) EventActivities(ctx context.Context) ([]events.Activity, error) {
+	var answer struct{ Streams []events.Activity }
+	err := c.callJSON(ctx, http.MethodGet, "/events/"+c.vault, nil, &answer)
+	return answer.Streams, err
+}
+
 // OpenEventStream returns how the events of a stream must be filed, and creates the stream if it is new. Unless settings is nil,
 // the stream gets those and keeps its rules, which requires the role admin. The answer is unverified.
 func (c *Client) OpenEventStream(ctx context.Context, name string, settings *events.Settings) (*events.Stream, error) {
@@ -47,16 +54,10 @@ func (c *Client) SetEventStream(ctx context.Context, name string, settings event
 	switch {
 	case refused && onlyVersion:
 		return c.declareStream(ctx, name, settings, settings, &rules)
-	case refused && c.predatesRules(ctx, name), err == nil && !onlyVersion && s.Rules != rules:
+	case err == nil && !onlyVersion && s.Rules != rules:
 		return nil, fmt.Errorf("%w: the server has not stored the rules of the stream %q, which require release 0.4.0; upgrade the server", errors.ErrUnsupported, name)
 	}
 	return s, err
-}
-
-// predatesRules reports whether the server is known to run 0.3.0, which has neither rules nor a census.
-func (c *Client) predatesRules(ctx context.Context, stream string) bool {
-	census, err := c.EventCensus(ctx, &events.Query{Stream: stream})
-	return err == nil && census.Elsewhere == nil
 }
 
 // declareStream puts a body, or without one only creates the stream. It signs only a declaration with these settings, and with
@@ -75,7 +76,7 @@ func (c *Client) declareStream(ctx context.Context, name string, body any, setti
 		method, into = http.MethodPut, &answer.Stream
 		text, _ = json.Marshal(body) // it has only scalars
 	}
-	err := c.callJSON(ctx, method, "/events/"+c.vault+"/"+url.PathEscape(name), text, into, signedwire.EventsHeader, fmt.Sprint(events.Version))
+	err := c.callJSON(ctx, method, "/events/"+c.vault+"/"+url.PathEscape(name), text, into, signedwire.EventsHeader, fmt.Sprint(events.StoredTimes))
 	if err != nil {
 		return nil, err
 	}

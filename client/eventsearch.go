@@ -11,7 +11,7 @@ import (
 )
 
 // SearchEvents calls found with each event that matches a query, and then says what the search proves. It verifies the list
-// of the batches of the query's hours, hashes each batch and filters it itself, so the server cannot leave a match out and
+// of the batches that may have its dates, hashes each batch and filters it itself, so the server cannot leave a match out and
 // learns only the hours. Its memory does not depend on the number of matches. It requires the role read or audit, and for a
 // grant with a prefix also prove.
 //
@@ -38,13 +38,5 @@ func (c *Client) SearchEvents(ctx context.Context, q events.Query, o events.Sear
 		},
 		Value: func(ctx context.Context, p *proof.Present) io.ReadCloser { return c.Value(ctx, p.Key, VersionOf(*p)) },
 	}
-	return eventcalls.Search(ctx, eventcalls.Searched{Source: source, Position: at, Elsewhere: c.eventsElsewhere}, search, o, found)
-}
-
-func (c *Client) eventsElsewhere(ctx context.Context, q *events.Query) (*events.Elsewhere, error) {
-	census, err := c.EventCensus(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	return census.Elsewhere, nil
+	return eventcalls.Search(ctx, eventcalls.Searched{Source: source, Position: at}, search, o, found)
 }

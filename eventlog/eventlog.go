@@ -20,14 +20,12 @@ import (
 	"graven/record/events"
 )
 
-// Log is the event streams of a vault. It is safe for concurrent use. Do not copy or change it after its first use.
+// Log is the event streams of a vault. It is safe for concurrent use.
 type Log struct {
 	Vault *graven.Vault
 	// Actor and Sign are those of its transactions; see [graven.Tx].
 	Actor string
 	Sign  func(vault record.VaultID, req record.ID) (record.Sig, error)
-
-	census streams.Census
 }
 
 // AppendEvents stores events in one transaction, and returns when it is durable and signed. It creates a new stream.
@@ -52,7 +50,7 @@ func (l *Log) AppendEvents(ctx context.Context, stream string, list []any, o eve
 }
 
 // SearchEvents calls found with each event that matches a query, and then says what the search proves. It verifies the list
-// of the batches of the query's hours against the vault's signed checkpoint, and hashes each batch. Its memory does not
+// of the batches that may have its dates against the vault's signed checkpoint, and hashes each batch. Its memory does not
 // depend on the number of matches.
 //
 // found gets one match at a time, possibly in another goroutine, and may be nil. Its error ends the search. Matches are
@@ -68,9 +66,6 @@ func (l *Log) SearchEvents(ctx context.Context, q events.Query, o events.SearchO
 	if err != nil {
 		return nil, err
 	}
-	elsewhere := func(ctx context.Context, q *events.Query) (*events.Elsewhere, error) {
-		return l.census.Elsewhere(ctx, l.Vault.View, q)
-	}
-	r, err := eventcalls.Search(ctx, eventcalls.Searched{Source: source, Position: w.Seq(), Elsewhere: elsewhere}, search, o, found)
+	r, err := eventcalls.Search(ctx, eventcalls.Searched{Source: source, Position: w.Seq()}, search, o, found)
 	return r, streams.Classify(err)
 }

@@ -16,7 +16,6 @@ import (
 	"graven"
 	"graven/audit/pack"
 	"graven/audit/pack/export"
-	"graven/internal/service/eventlog"
 	"graven/reads"
 	"graven/record/events"
 	"graven/record/retention"
@@ -208,7 +207,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	archive := newArchive(buffered, "")
 	defer archive.Abort()
 	archive.SetTopFolder(folder)
-	if _, err := export.Write(eventlog.WithCensus(ctx, &s.census), v, selection, archive, options); err != nil {
+	if _, err := export.Write(ctx, v, selection, archive, options); err != nil {
 		return err
 	}
 	if err := archive.Commit(); err != nil {

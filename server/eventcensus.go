@@ -14,25 +14,17 @@ import (
 	"graven/record/events"
 )
 
-// censusHeader has the query for which a client wants the count of other hours. 0.3.0 would refuse a query parameter.
-const censusHeader = "Graven-Census"
-
-// listStreams shows no event, only settings and counts.
+// listStreams shows no event, only settings and last arrivals.
 func (s *Server) listStreams(r *http.Request) (any, error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, err
 	}
-	answer := events.Census{Streams: []events.Activity{}}
-	if query := r.Header.Get(censusHeader); query != "" {
-		answer.Elsewhere, err = countElsewhere(r.Context(), d, &s.census, query)
-	} else {
-		answer.Streams, err = readableStreams(r.Context(), d, &s.census)
-	}
+	streams, err := readableStreams(r.Context(), d, &s.census)
 	if err != nil {
 		return nil, err
 	}
-	text, err := json.Marshal(answer)
+	text, err := json.Marshal(map[string]any{"streams": streams})
 	if err != nil {
 		return nil, err
 	}
@@ -53,22 +45,6 @@ func readableStreams(ctx context.Context, d *desk, census *eventlog.Census) ([]e
 		return err != nil
 	})
 	return census.Activities(ctx, v.View, streams)
-}
-
-func countElsewhere(ctx context.Context, d *desk, census *eventlog.Census, query string) (*events.Elsewhere, error) {
-	var q events.Query
-	err := json.Unmarshal([]byte(query), &q)
-	if err == nil {
-		err = q.Check()
-	}
-	if err != nil {
-		return nil, invalid("header %s: expected {stream, from, before}: %v", censusHeader, err)
-	}
-	v, err := d.vault(read, []byte(events.KeyPrefix(q.Stream)))
-	if err != nil {
-		return nil, err
-	}
-	return census.Elsewhere(ctx, v.View, &q)
 }
 
 var lastArrival = prometheus.NewDesc("graven_events_last_arrival_timestamp_seconds", "Time of the record that wrote the newest batch of an event stream.", []string{"vault", "stream"}, nil)

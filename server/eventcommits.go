@@ -17,7 +17,7 @@ import (
 // noteBatch remembers a put that may be a batch of events.
 func (b *builder) noteBatch(key []byte, put *ledgerpb.Put) {
 	name := events.StreamOf(key)
-	if name == "" {
+	if name == "" || events.IsPointer(key) {
 		return
 	}
 	if b.batches == nil {

@@ -333,9 +333,10 @@ func (in *intake) earlier(id string, batches []eventfiling.Batch) (seq uint64, f
 	seed, difference := maphash.MakeSeed(), uint64(0)
 	sum := func(mediaType string, value []byte) (sum uint64) { // of the lines, in any order
 		_, rules, _ := events.ParseRules(mediaType)
-		lines, _ := (&events.Batch{Rules: rules}).Lines(value) // what is no batch has none
+		b := events.Batch{Rules: rules}
+		lines, _ := b.Lines(value) // what is no batch has none
 		for line := range bytes.Lines(lines) {
-			sum += maphash.Bytes(seed, line)
+			sum += maphash.Bytes(seed, b.EventOf(line))
 		}
 		return sum
 	}

@@ -25,7 +25,6 @@ func (s *Server) eventRoutes() []routes.Route {
 	return []routes.Route{
 		{
 			Pattern: "GET /events/{vault}", Handler: answerJSON(s.listStreams), Does: "Returns {streams}: the event streams that the caller may read, with their settings and last arrivals.",
-			Takes:  []string{"header " + censusHeader + ": {stream, from, before}, to get instead {elsewhere}: the counts of events in other hours whose time is missing or guessed"},
 			Status: "200", Gives: anyJSON,
 		},
 		{
@@ -62,9 +61,14 @@ func (s *Server) openStream(ctx context.Context, v *graven.Vault, d *desk, r *ht
 	name := r.PathValue("stream")
 	stream, err := eventlog.Find(v, name)
 	if change != nil || errors.Is(err, graven.ErrNotFound) {
-		signsOnlyVersion1 := d.author(ctx).Sign != nil && r.Header.Get(signedwire.EventsHeader) == ""
+		knows := r.Header.Get(signedwire.EventsHeader)
+		signsOnlyVersion1 := d.author(ctx).Sign != nil && knows == ""
+		// A client that files events itself opens its stream with an empty request. Before 0.6.0 it writes no pointers.
+		lacksPointers := knows == "2" || knows == "" && r.Method == http.MethodPost && r.ContentLength == 0
 		edit := func(stream *events.Stream, isNew bool) {
-			eventlog.Create(stream, isNew && !signsOnlyVersion1)
+			if eventlog.Create(stream, isNew && !signsOnlyVersion1); isNew && lacksPointers {
+				stream.Pointers = false
+			}
 			if change != nil {
 				change(stream)
 			}

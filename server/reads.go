@@ -15,10 +15,12 @@ import (
 
 	"graven"
 	"graven/internal/service/errkind"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
 	"graven/proof"
 	"graven/record"
+	"graven/record/events"
 	"graven/server/ledgerpb"
 )
 
@@ -429,6 +431,9 @@ func scopeOf(subject string) (a action, prefix []byte) {
 	case "b64":
 		prefix, _ = base64.StdEncoding.Strict().DecodeString(rest)
 	case "space":
+		if stream, is := strings.CutPrefix(subject, eventsearch.DeclarationSubject("")); is && events.CheckName(stream) == nil {
+			return prove, []byte(events.KeyPrefix(stream)) // a search with dates needs it
+		}
 		if space = record.SpaceSystem; strings.HasPrefix(rest, hex.EncodeToString([]byte{record.SpaceSQL})+":") {
 			space = record.SpaceSQL
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/service/eventlog"
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/fastpath"
@@ -75,7 +74,6 @@ type DB struct {
 
 	backends  backends
 	memo      tables.Memo
-	census    eventlog.Census
 	locks     *locks.Manager
 	moves     atomic.Uint64                // commits that have changed a primary key, see Session.latest
 	tempFile  func() (scratch.File, error) // the engine's, except in tests

@@ -81,7 +81,7 @@ func streamNames(w tables.View, stream any) iter.Seq2[string, error] {
 				if from, _ = record.KeyBehind(e.Key); events.CheckName(name) != nil {
 					continue
 				}
-				if _, from = (&events.Query{Stream: name}).Keys(); !yield(name, nil) {
+				if from = events.AllPointers(name).To; !yield(name, nil) {
 					return
 				}
 			}
@@ -227,22 +227,11 @@ func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, again bool
 	if err != nil {
 		return err
 	}
-	tally := &events.Tally{}
-	if scan := r.scans[events.StreamOf(e.Key)]; scan != nil && !again {
-		tally = &scan.tally
-	}
 	m := eventsearch.Match{Seq: e.Seq, Key: e.Key}
-	return r.scanner.Scan(ctx, e.Key, e.Type, value, tally, func(number int, event *events.Event) error {
+	return r.scanner.Scan(ctx, e.Key, e.Type, value, &events.Tally{}, func(number int, event *events.Event) error {
 		m.Event, m.Number = *event, number
 		return found(e, &m)
 	})
-}
-
-// countText notes a line of text whose fields the statement reads, unless the scanner has counted it.
-func (r *eventReader) countText(m *eventsearch.Match) {
-	if scan := r.scans[events.StreamOf(m.Key)]; scan != nil && !r.filter.ByFields {
-		scan.tally.Text++
-	}
 }
 
 // batchMemory bounds the memory of a value and its lines.

@@ -86,7 +86,6 @@ func (s *ledgerSource) scanEvents(r *tables.Reader, l eventLimits) (engine.Curso
 			return nil, err
 		}
 	}
-	filter.ByFields = s.events.ByFields && filter.Needles != nil
 	reader := &eventReader{session: s.session, reader: r, stream: l.stream, hours: hours, filter: filter}
 	c := &eventCursor{reader: reader, members: s.events.Members}
 	c.next, c.stop = iter.Pull2(func(yield func(*eventsearch.Match, error) bool) {
@@ -163,8 +162,6 @@ func (c *eventCursor) object() (_ driver.Value, err error) {
 	}
 	if c.row.IsJSON() {
 		c.document, err = eventDocument(c.reader.session, onlyMembers(&c.row.Event, c.members))
-	} else {
-		c.reader.countText(c.row)
 	}
 	c.hasDocument = err == nil
 	return c.document, err

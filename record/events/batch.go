@@ -23,8 +23,9 @@ type Batch struct {
 	Settings
 	Rules
 
-	// Counted is set if the key ends with [Batch.Notes], which have the remaining fields. Version 2 requires them.
+	// Counted is set if the key ends with [Batch.Notes], which have the remaining fields. Only version 1 does without them.
 	Counted  bool
+	Stored   Span // of version 4, which has no other notes
 	Guesses  Guesses
 	Offset   time.Duration // how far the stream's zone was ahead of UTC for these events
 	Repeated bool          // the zone has their local times twice, so Offset is a guess
@@ -36,7 +37,21 @@ type Batch struct {
 
 // Key returns the key of the batch. suffix tells it from others that arrived at the same time.
 func (b *Batch) Key(suffix string) []byte {
-	return []byte(KeyPrefix(b.Stream) + b.Hour.UTC().Format(hourLayout) + "/" + b.Arrived.UTC().Format(arrivalLayout) + "-" + suffix)
+	return hourKey(KeyPrefix(b.Stream), b.Hour, b.Arrived, suffix)
+}
+
+func hourKey(prefix string, hour, arrived time.Time, suffix string) []byte {
+	return []byte(prefix + hour.UTC().Format(hourLayout) + "/" + arrived.UTC().Format(arrivalLayout) + "-" + suffix)
+}
+
+// parseHourKey reads what [hourKey] returns.
+func parseHourKey(prefix string, key []byte) (hour, arrived time.Time, suffix string, valid bool) {
+	start, id, _ := strings.Cut(strings.TrimPrefix(string(key), prefix), "/")
+	arrival, suffix, _ := strings.Cut(id, "-")
+	hour, _ = time.Parse(hourLayout, start) // spelling the key again shows what is wrong
+	arrived, _ = time.Parse(arrivalLayout, arrival)
+	inRange := func(t time.Time) bool { return t.Unix() >= 0 && t.Unix() < maxSeconds }
+	return hour, arrived, suffix, inRange(hour) && inRange(arrived) && bytes.Equal(hourKey(prefix, hour, arrived, suffix), key)
 }
 
 // ParseBatch reads the key and the media type of a batch. The error matches [ErrMisfiled] or [ErrVersion].
@@ -45,17 +60,23 @@ func ParseBatch(key []byte, mediaType string) (b Batch, err error) {
 		return b, fmt.Errorf("key %.200q: %w", key, err)
 	}
 	b.Stream = StreamOf(key)
-	hour, id, _ := strings.Cut(strings.TrimPrefix(string(key), KeyPrefix(b.Stream)), "/")
-	arrived, suffix, _ := strings.Cut(id, "-")
-	b.Hour, _ = time.Parse(hourLayout, hour) // spelling the key again shows what is wrong
-	b.Arrived, _ = time.Parse(arrivalLayout, arrived)
-	inRange := func(t time.Time) bool { return t.Unix() >= 0 && t.Unix() < maxSeconds }
-	if b.Stream == "" || !inRange(b.Hour) || !inRange(b.Arrived) || !bytes.Equal(b.Key(suffix), key) {
+	var suffix string
+	var valid bool
+	if b.Hour, b.Arrived, suffix, valid = parseHourKey(KeyPrefix(b.Stream), key); b.Stream == "" || !valid {
 		return b, fmt.Errorf("key %.200q: %w: expected the form events/STREAM/2027-03-01T14/20270301T142233.000000000Z-SUFFIX", key, ErrMisfiled)
 	}
-	b.parseNotes(suffix)
-	if b.Version >= Version && !b.Counted {
-		return b, fmt.Errorf("key %.200q: %w: expected notes such as %s at its end", key, ErrMisfiled, noGuesses)
+	if b.Version == StoredTimes {
+		b.Stored = parseSpanNote(suffix, b.Hour)
+		b.Counted = b.Stored != nil
+	} else {
+		b.parseNotes(suffix)
+	}
+	switch {
+	case b.Counted:
+	case b.Version >= Version:
+		return b, fmt.Errorf("key %.200q: %w: expected notes such as %s or %s0:0 at its end", key, ErrMisfiled, noGuesses, spanNote)
+	default:
+		b.Doubted = 1 // its writer knew none of the doubts of version 3
 	}
 	return b, nil
 }
@@ -89,10 +110,13 @@ func (b *Batch) eachLine(lines []byte, fn func(number int, e *Event) error) erro
 
 func (b *Batch) checkFiled(number int, e *Event) error {
 	if len(e.Line) == 0 {
-		return fmt.Errorf("%w: line %d is empty", ErrMisfiled, number)
+		return fmt.Errorf("%w: line %d has no event, or malformed times", ErrMisfiled, number)
 	}
 	if at, hour := e.Time.Unix(), b.Hour.Unix(); at < hour || at >= hour+3600 {
 		return fmt.Errorf("%w: line %d belongs to the hour %s", ErrMisfiled, number, e.Time.Format(hourLayout))
+	}
+	if !b.Stored.Covers(e.Others) {
+		return fmt.Errorf("%w: line %d may have a time that the key leaves out", ErrMisfiled, number)
 	}
 	return nil
 }

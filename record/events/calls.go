@@ -37,7 +37,7 @@ type Appended struct {
 	ID  string // its idempotency id
 	// Replayed is set if an earlier call with this id has stored the same events.
 	Replayed bool
-	// Warnings say where a time was missing or guessed, and what else was not filed as the caller may expect.
+	// Warnings say which events have an uncertain time, and what else was not filed as the caller may expect.
 	Warnings []string
 }
 
@@ -86,10 +86,7 @@ type Result struct {
 	Limited  bool   // it stopped at its limit, so more events may match
 	// NextCursor is the [SearchOptions.Cursor] of the next page. It is empty unless the search was NewestFirst and Limited.
 	NextCursor string
-	// Elsewhere is the vault's own count of events in other hours that may belong to those of a dated search. It is nil for a
-	// search without dates, and if the vault gave none.
-	Elsewhere *Elsewhere
-	// Verdict says in sentences what the search proves, what it could not see, and what it does not prove.
+	// Verdict says in sentences what the search proves, and what it does not.
 	Verdict []string
 }
 

@@ -56,13 +56,3 @@ func ParseCursor(text, stream string) (*Cursor, error) {
 func (c *Cursor) Precedes(other *Cursor) bool {
 	return cmp.Or(c.Time.Compare(other.Time), bytes.Compare(c.Key, other.Key), cmp.Compare(c.Number, other.Number)) > 0
 }
-
-// PageSentence replaces the first sentence of a verdict if the search began at a cursor. limited says that it stopped at its limit.
-func PageSentence(matches, position uint64, limited bool) string {
-	which := "last"
-	if limited {
-		which = "next"
-	}
-	return fmt.Sprintf("This page has the %s %d of the matches up to record %d, by the hours under which events are filed, and follows its cursor without a gap. "+
-		"Each batch has the hash that the log names.", which, matches, position)
-}

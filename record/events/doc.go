@@ -1,11 +1,12 @@
 // Package events is the format of event streams (docs/format.md §54), as far as writers and verifiers share it.
 //
 // An event is one line. If the line is a JSON object it has fields, and otherwise it is text. A batch is a value of such
-// lines that belong to one hour, under the key events/STREAM/HOUR/ID. Its media type and its key have all the rules for its
-// times, so a batch can be checked without the stream's settings and without a database of zones.
+// lines that belong to one hour, under the key events/STREAM/HOUR/ID. It stores its times, or its media type and key have
+// all the rules for them. So a batch can be checked without the stream's settings and without a database of zones.
 //
-// A search of some hours is therefore a range of keys. Whoever has a proof of that range, and the values that it names,
-// has every event of those hours, and can filter them without trusting an index:
+// An event whose time is uncertain has a [Span], and a [Pointer] leads from the other hours of that span to its batch. A search
+// with dates is therefore some ranges of keys. Whoever has their proofs, and the values that they name, has every event that
+// may be of those dates, and can filter them without trusting an index:
 //
 //	search, err := events.NewSearch(events.Query{Stream: "app", Where: []string{"user=u-17"}})
 //	if err != nil {

@@ -17,8 +17,14 @@ const MaxEvent = 16<<20 - 1
 // Event is one line of a stream. It is for one goroutine at a time.
 type Event struct {
 	Line []byte // without its line feed
-	// Time is the event's own, in UTC. If it has none, Untimed is set and Time is that of its arrival.
-	Time    time.Time
+	// Time is the likeliest one, in UTC. [Event.Span] has all that the event may have.
+	Time time.Time
+	// Others are the further times that its writer has stored. The next six fields are those of batches that store none.
+	Others Span
+	// Possible is set by a search with dates if the event may also have happened outside them.
+	Possible bool
+
+	// Untimed is set if the event has no time, and Time is that of its arrival.
 	Untimed bool
 	// Zoneless is set if the event's time has no zone, and was read as UTC or occurs twice in the zone of its stream.
 	Zoneless bool
@@ -85,7 +91,7 @@ func (e *Event) SameInVersion1(timeField string) bool {
 
 // Clone returns an event that stays valid when e is set again. It shares the line.
 func (e *Event) Clone() Event {
-	return Event{Line: e.Line, Time: e.Time, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Unsure: e.Unsure, Assumed: e.Assumed, Continued: e.Continued, revised: e.revised, rivals: e.rivals}
+	return Event{Line: e.Line, Time: e.Time, Others: slices.Clone(e.Others), Possible: e.Possible, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Unsure: e.Unsure, Assumed: e.Assumed, Continued: e.Continued, revised: e.revised, rivals: e.rivals}
 }
 
 // IsJSON reports whether the line is a JSON object.

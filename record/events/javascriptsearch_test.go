@@ -140,7 +140,7 @@ func (c *searchCase) run(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.Lines, c.Verdict = lines, search.Verdict(&c.Tally, 9, nil)
+	c.Lines, c.Verdict = lines, search.Verdict(&c.Tally, 9, Extent{})
 }
 
 // TestSearchesInJavaScript compares the fast search of JavaScript with its plain scan, and with the fast search of Go.
@@ -156,8 +156,8 @@ func TestSearchesInJavaScript(t *testing.T) {
 		if strings.ContainsRune(c.Described, '\\') { // the two languages quote some characters differently
 			c.Described = ""
 		}
-		skimmed += min(1, int(c.Tally.Undated))
-		matched += min(1, int(c.Tally.Undated*c.Tally.Matches))
+		skimmed += min(1, int(c.Tally.Events-c.Tally.Matches))
+		matched += min(1, int((c.Tally.Events-c.Tally.Matches)*c.Tally.Matches))
 		if c.Undecided {
 			undecided++
 		} else if c.Verdict == nil {

@@ -79,6 +79,9 @@ var doubtsSyntax = regexp.MustCompile(`_d([1-9]\d{0,7})$`)
 
 // Notes returns what the suffix of the batch's key must end with.
 func (b *Batch) Notes() string {
+	if b.Version == StoredTimes {
+		return spellSpanNote(b.Stored, b.Hour)
+	}
 	text := noGuesses
 	if g := b.Guesses; g != (Guesses{}) {
 		text = fmt.Sprintf("_u%dy%dz%d", g.Untimed, g.Unsure-b.Doubted, g.Zoneless)

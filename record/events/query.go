@@ -11,12 +11,13 @@ import (
 	"unicode/utf8"
 
 	"graven/record"
+	"graven/record/retention"
 )
 
 // Query selects events of one stream. All its conditions must hold.
 type Query struct {
 	Stream string `json:"stream"`
-	// From and Before bound the time of an event. A zero bound is open.
+	// From and Before select the events whose [Event.Span] touches them. A zero bound is open.
 	From   time.Time `json:"from,omitzero"`
 	Before time.Time `json:"before,omitzero"`
 	// Where has conditions of the form FIELD=VALUE, which holds if one of [Event.Values] is VALUE, and FIELD!=VALUE, which
@@ -86,17 +87,14 @@ func (q *Query) Extended() bool { return len(q.Any)+len(q.AnyText)+len(q.Aliases
 // Dated reports whether the query bounds the time of an event.
 func (q *Query) Dated() bool { return !q.From.IsZero() || !q.Before.IsZero() }
 
-// Keys returns the range of keys that has every batch of the query's hours.
+// Dates returns the bounds of an event's time.
+func (q *Query) Dates() retention.Dates { return retention.Dates{From: q.From, Before: q.Before} }
+
+// Keys returns the range of keys that has every batch of the query's own hours.
 func (q *Query) Keys() (from, to []byte) {
 	prefix := KeyPrefix(q.Stream)
-	from, to = []byte(prefix), []byte(Prefix+q.Stream+"0") // 0 follows the slash
-	if !q.From.IsZero() {
-		from = []byte(prefix + q.From.UTC().Format(hourLayout) + "/")
-	}
-	if !q.Before.IsZero() {
-		to = []byte(prefix + q.Before.Add(-1).UTC().Format(hourLayout) + "0")
-	}
-	return from, to
+	r := hourRange(prefix, q.Dates(), prefix+pointerMark)
+	return r.From, r.To
 }
 
 // AppendJSON appends the query's one spelling, which a saved proof has.

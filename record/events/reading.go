@@ -152,6 +152,10 @@ func (r *reading) value(text []byte) (plausible bool) {
 // Read makes e the event of a line of the batch, and returns the lead of the next line. lead is what the call for the previous
 // line returned, or the batch's own for its first line. e keeps the line.
 func (b *Batch) Read(e *Event, line []byte, lead Lead) (next Lead) {
+	if b.Version == StoredTimes {
+		readStored(e, line)
+		return next
+	}
 	if b.Version < Version {
 		e.Set(line, b.TimeField, b.Arrived)
 	} else {

@@ -209,3 +209,12 @@ func (r *reading) inPlainField(e *Event) bool {
 func (e *Event) Rivals() (chosen, other string) {
 	return rankedFields[e.rivals[0]], rankedFields[e.rivals[1]]
 }
+
+// KnownFields returns those fields of an object in which a stream without a time field looks for the time, and that it may have.
+func (e *Event) KnownFields() (fields []string) {
+	_, set := timeMembers(e)
+	for set &^= hasBorrowed; set != 0; set &= set - 1 {
+		fields = append(fields, rankedFields[bits.TrailingZeros64(uint64(set))])
+	}
+	return fields
+}

@@ -8,15 +8,19 @@ import (
 	"time"
 )
 
-// Version is the newest version of a stream's declaration.
-const Version = 2
-
-// BatchVersion is the newest version of a batch. A stream of version 2 takes such batches too; see [Stream.Takes].
-const BatchVersion = 3
+// The versions of the format.
+const (
+	// Version is that of a stream's [Rules].
+	Version = 2
+	// BatchVersion is the last version of a batch whose times follow from rules. See [Stream.Takes].
+	BatchVersion = 3
+	// StoredTimes is the version of a batch that stores the times which its writer chose.
+	StoredTimes = 4
+)
 
 // Rules are what version 2 of the format adds to a stream's [Settings]. The zero value means version 1.
 type Rules struct {
-	// Version is 0 or [Version], or in a batch also [BatchVersion]. The other fields require that it is not 0.
+	// Version is 0 or [Version], or in a media type also a later one. The other fields require that it is not 0.
 	Version int `json:"version,omitempty"`
 	// Zone is that of times without one, such as Europe/Berlin or +05:30. If it is empty, they are read as UTC.
 	Zone string `json:"zone,omitempty"`
@@ -82,6 +86,8 @@ func (r Rules) MediaType(s Settings) string {
 		text = mediaType2
 	case BatchVersion:
 		text = mediaType3
+	case StoredTimes:
+		text = mediaType4
 	}
 	for _, p := range parameters(&s, &r) {
 		if *p.value != "" {
@@ -100,13 +106,11 @@ func ParseRules(mediaType string) (s Settings, r Rules, err error) {
 		return s, r, nil
 	}
 	rest, known := strings.CutPrefix(mediaType, MediaType)
-	if !known {
-		rest, known = strings.CutPrefix(mediaType, mediaType2)
-		r.Version = Version
-	}
-	if !known {
-		rest, known = strings.CutPrefix(mediaType, mediaType3)
-		r.Version = BatchVersion
+	for i, name := range [...]string{mediaType2, mediaType3, mediaType4} {
+		if !known {
+			rest, known = strings.CutPrefix(mediaType, name)
+			r.Version = Version + i
+		}
 	}
 	for _, p := range parameters(&s, &r) {
 		inside, opened := strings.CutPrefix(rest, p.opening)

@@ -10,8 +10,7 @@ import (
 // Scanner finds the same events as [Search.Scan], in less time. It is for one goroutine.
 //
 // A search with dates relies on the hour of every line, and so checks each. A search without dates reads all batches anyway. For
-// such a search, a scanner parses and dates only the lines that have the bytes of the query's terms. It counts the others as
-// [Tally.Undated], and takes the numbers of guessed times from the batch's key.
+// such a search, a scanner parses and dates only the lines that have the bytes of the query's terms.
 type Scanner struct {
 	search   *Search
 	unpacker unpacker
@@ -31,7 +30,6 @@ type Filter struct {
 	Needles  [][]string
 	Caseless bool // the capitals of ASCII count as their small letters
 	Dated    bool // the caller reads only some hours
-	ByFields bool // the caller compares fields, so the tally counts the lines that have none
 }
 
 // NewScanner returns a scanner that matches the lines which pass the filter. It decompresses with r, which it keeps.
@@ -46,7 +44,7 @@ func (f Filter) NewScanner(r GzipReader) *Scanner {
 			groups[i] = append(groups[i], term{value: value})
 		}
 	}
-	s := &Search{sieve: newSieve(groups), countsText: f.ByFields, checksAll: f.Dated}
+	s := &Search{sieve: newSieve(groups), checksAll: f.Dated}
 	s.sieve.caseless = f.Caseless
 	return &Scanner{search: s, unpacker: unpacker{reader: r}, filters: len(groups) > 0}
 }
@@ -64,7 +62,7 @@ func (c *Scanner) Scan(ctx context.Context, key []byte, mediaType string, value 
 		return withKey(key, err)
 	}
 	s, delivered := c.search, 0
-	if !s.checksAll && len(s.sieve.groups) > 0 && b.Counted {
+	if !s.checksAll && len(s.sieve.groups) > 0 {
 		skimmed, err := c.skim(ctx, &b, lines, match)
 		if !errors.Is(err, errNeedsLead) {
 			t.Add(skimmed)
@@ -86,29 +84,22 @@ var errNeedsLead = errors.New("the batch needs the plain scan")
 // skim delivers the matches among the lines that pass the sieve. After an error, the tally is that of the earlier lines.
 func (c *Scanner) skim(ctx context.Context, b *Batch, lines []byte, match func(int, *Event) error) (t Tally, _ error) {
 	s, e := c.search, &c.event
-	t.Untimed, t.Unsure, t.Zoneless = b.Guesses.Untimed, b.Guesses.Unsure, b.Guesses.Zoneless
 	mayMatch := s.sieve.passes(lines, &c.scratch)
 	for line := range bytes.Lines(lines) {
 		line = line[:len(line)-1]
-		isText := !hasBraces(line)
-		switch {
-		case len(line) == 0, isText && mayMatch:
+		switch event := b.EventOf(line); {
+		case len(event) == 0, mayMatch && b.Version != StoredTimes && !hasBraces(line):
 			return t, errNeedsLead
-		case mayMatch && s.sieve.passes(line, &c.scratch):
+		case mayMatch && s.sieve.passes(event, &c.scratch):
 			if err := c.examine(ctx, b, line, &t, match); err != nil {
 				return t, err
 			}
-		case isText && s.countsText:
-			t.Text++
-			fallthrough
-		default:
-			t.Undated++
 		}
 		t.Events++
 	}
 	for _, f := range s.watched {
 		if !f.met.Load() {
-			c.lookFor(ctx, f, lines, e)
+			c.lookFor(ctx, f, b, lines, e)
 		}
 	}
 	return t, ctx.Err()
@@ -118,7 +109,7 @@ func (c *Scanner) skim(ctx context.Context, b *Batch, lines []byte, match func(i
 func (c *Scanner) examine(ctx context.Context, b *Batch, line []byte, t *Tally, match func(int, *Event) error) error {
 	e, number := &c.event, int(t.Events)+1
 	b.Read(e, line, Lead{}) // the time of an object does not depend on other lines
-	if !e.IsJSON() {
+	if b.Version != StoredTimes && !e.IsJSON() {
 		return errNeedsLead
 	}
 	if err := b.checkFiled(number, e); err != nil {
@@ -128,12 +119,12 @@ func (c *Scanner) examine(ctx context.Context, b *Batch, line []byte, t *Tally, 
 	if err := cmp.Or(ctx.Err(), atLine(number, err)); err != nil || !selected {
 		return err
 	}
-	t.Matches++
+	t.Match(e)
 	return match(number, e)
 }
 
 // lookFor notes whether some line has a field, so that the verdict names the same unknown fields as after a plain scan.
-func (c *Scanner) lookFor(ctx context.Context, f *watchedField, lines []byte, e *Event) {
+func (c *Scanner) lookFor(ctx context.Context, f *watchedField, b *Batch, lines []byte, e *Event) {
 	named := sieveOf(f)
 	if !named.passes(lines, &c.scratch) {
 		return
@@ -143,7 +134,7 @@ func (c *Scanner) lookFor(ctx context.Context, f *watchedField, lines []byte, e 
 			return
 		}
 		if named.passes(line, &c.scratch) {
-			*e = Event{Line: line[:len(line)-1], members: e.members[:0]}
+			*e = Event{Line: b.EventOf(line[:len(line)-1]), members: e.members[:0]}
 			f.watch(e)
 		}
 	}

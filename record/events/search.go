@@ -16,11 +16,9 @@ type Search struct {
 	watched     []*watchedField
 	expressions []term // the conditions that look like one; see [Search.CheckMet]
 	sieve       sieve
-	// countsText says that the result depends on fields, and takes none from text, so the tally must count such lines.
-	countsText bool
 	// checksAll says that only some hours are read, so the result relies on the hour of every line.
 	checksAll bool
-	saved     bool // the search is that of a saved proof
+	saved     bool // the search is that of a package before version 5
 }
 
 // watchedField is the field of a condition.
@@ -66,8 +64,9 @@ func NewSearch(q Query) (*Search, error) {
 	return s, err
 }
 
-// NewVerbatimSearch repeats the search of a saved proof. It adds no aliases, and reads only the fields of §54.2.
-func NewVerbatimSearch(q Query) (*Search, error) { return newSearch(q, true) }
+// NewVerbatimSearch repeats the search of a package, and adds no aliases. If that package is earlier than version 5, the search
+// reads only the fields of §54.2, and selects by an event's time alone.
+func NewVerbatimSearch(q Query, earlier bool) (*Search, error) { return newSearch(q, earlier) }
 
 func newSearch(q Query, saved bool) (*Search, error) {
 	s := &Search{Query: q, saved: saved}
@@ -92,8 +91,7 @@ func newSearch(q Query, saved bool) (*Search, error) {
 		}
 		s.groups = append(s.groups, terms)
 	}
-	s.sieve, s.countsText = newSieve(s.groups), saved && len(s.watched) > 0
-	s.checksAll = q.Dated()
+	s.sieve, s.checksAll = newSieve(s.groups), q.Dated()
 	return s, q.Check()
 }
 
@@ -114,7 +112,11 @@ func (s *Search) matches(ctx context.Context, e *Event) (bool, error) {
 			f.watch(e)
 		}
 	}
-	if e.Time.Before(s.From) || !s.Before.IsZero() && !e.Time.Before(s.Before) {
+	may, must := e.Within(s.Dates())
+	if s.saved {
+		may, must = s.Dates().Contains(e.Time), true
+	}
+	if e.Possible = !must; !may {
 		return false, nil
 	}
 	var doubt *term // the first term that leaves its group undecided
@@ -176,15 +178,12 @@ func (s *Search) ScanContext(ctx context.Context, key []byte, mediaType string, 
 // scanLines is the plain scan, which parses and dates every line.
 func (s *Search) scanLines(ctx context.Context, b *Batch, lines []byte, t *Tally, match func(number int, e *Event) error) error {
 	return b.eachLine(lines, func(number int, e *Event) error {
-		t.Count(e)
-		if s.countsText && !e.IsJSON() {
-			t.Text++
-		}
+		t.Events++
 		selected, err := s.matches(ctx, e)
 		if err := cmp.Or(ctx.Err(), atLine(number, err)); err != nil || !selected {
 			return err
 		}
-		t.Matches++
+		t.Match(e)
 		return match(number, e)
 	})
 }

@@ -1,83 +1,179 @@
 package events
 
-// A guess is not a fact. An event has a span of times that it may have, and a selection by dates takes it if it touches that.
+// A guess is not a fact. An event has a span of times that it may have, and a selection by dates takes it if it touches that
+// (docs/format.md §54.8).
 
 import (
-	"sort"
-	"strings"
+	"bytes"
+	"regexp"
+	"slices"
+	"strconv"
 	"time"
 
 	"graven/record/retention"
 )
 
-// Span returns the times that the event may have. Without a zone they span the zones, and after a guess they have no bounds.
-func (e *Event) Span() retention.Dates {
-	return spanOf(retention.Instant(e.Time), e.Untimed || e.Unsure, e.Zoneless)
+// Span is the times that an event, or the events of a batch, may have.
+type Span []retention.Dates
+
+// maxRanges is how many a stored span has at most.
+const maxRanges = 4
+
+// Touches reports whether the span has a time of some dates.
+func (s Span) Touches(d retention.Dates) bool { return slices.ContainsFunc(s, d.Overlaps) }
+
+// Covers reports whether each range of another span is within one of its own.
+func (s Span) Covers(other Span) bool {
+	for _, inner := range other {
+		if !slices.ContainsFunc(s, func(outer retention.Dates) bool { return isWithin(inner, outer) }) {
+			return false
+		}
+	}
+	return true
 }
 
-// Span returns the times that the batch's events may have, as far as its key says.
-func (b *Batch) Span() retention.Dates {
-	hour := retention.Dates{From: b.Hour, Before: b.Hour.Add(time.Hour)}
-	return spanOf(hour, b.Guesses.Untimed+b.Guesses.Unsure > 0, b.Guesses.Zoneless > 0)
+func isWithin(inner, outer retention.Dates) bool {
+	return outer.Contains(inner.From) && (outer.Before.IsZero() || !inner.Before.IsZero() && !inner.Before.After(outer.Before))
 }
 
-func spanOf(filed retention.Dates, guessed, zoneless bool) retention.Dates {
+// Hull returns the smallest range that has the whole span, which must not be empty.
+func (s Span) Hull() retention.Dates {
+	hull := s[0]
+	for _, d := range s[1:] {
+		hull = hull.Union(d)
+	}
+	return hull
+}
+
+// merged returns the same times in order, in ranges that do not meet.
+func (s Span) merged() (merged Span) {
+	for _, d := range slices.SortedFunc(slices.Values(s), func(a, b retention.Dates) int { return a.From.Compare(b.From) }) {
+		if last := len(merged) - 1; last >= 0 && (merged[last].Overlaps(d) || merged[last].Before.Equal(d.From)) {
+			merged[last] = merged[last].Union(d)
+		} else {
+			merged = append(merged, d)
+		}
+	}
+	return merged
+}
+
+func roundedOut(d retention.Dates, unit time.Duration) retention.Dates {
+	if d.From = d.From.Truncate(unit); !d.Before.IsZero() {
+		d.Before = d.Before.Add(unit - 1).Truncate(unit)
+	}
+	return d
+}
+
+// Rounded returns a span that covers s, can be stored, and has whole seconds or hours.
+func (s Span) Rounded(unit time.Duration) (rounded Span) {
+	for _, d := range s {
+		rounded = append(rounded, roundedOut(d, unit))
+	}
+	rounded = rounded.merged()
+	for len(rounded) > maxRanges {
+		gap, closest := func(i int) int64 { return rounded[i+1].From.Unix() - rounded[i].Before.Unix() }, 0
+		for i := range len(rounded) - 1 {
+			if gap(i) < gap(closest) {
+				closest = i
+			}
+		}
+		rounded = slices.Replace(rounded, closest, closest+2, rounded[closest].Union(rounded[closest+1]))
+	}
+	return rounded
+}
+
+// scale says what the numbers of stored ranges count.
+type scale struct {
+	seconds int64 // of a unit
+	syntax  *regexp.Regexp
+}
+
+func newScale(seconds int64, digits int) scale {
+	number := `(?:0|-?[1-9]\d{0,` + strconv.Itoa(digits-1) + `})?`
+	one := number + ":" + number
+	return scale{seconds, regexp.MustCompile("^" + one + "(?:," + one + "){0," + strconv.Itoa(maxRanges-1) + "}$")}
+}
+
+var inSeconds, inHours = newScale(1, 10), newScale(3600, 7)
+
+// append spells a span that is rounded to the unit.
+func (c scale) append(dst []byte, s Span, origin time.Time) []byte {
+	for i, d := range s {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		if !d.From.IsZero() {
+			dst = strconv.AppendInt(dst, (d.From.Unix()-origin.Unix())/c.seconds, 10)
+		}
+		if dst = append(dst, ':'); !d.Before.IsZero() {
+			dst = strconv.AppendInt(dst, (d.Before.Unix()-origin.Unix())/c.seconds-1, 10)
+		}
+	}
+	return dst
+}
+
+// parse appends the ranges that [scale.append] has spelled.
+func (c scale) parse(dst Span, text []byte, origin time.Time) (_ Span, valid bool) {
+	if !c.syntax.Match(text) {
+		return dst, false
+	}
+	bound := func(number []byte, more int64) (t time.Time) {
+		if n, err := strconv.ParseInt(string(number), 10, 64); err == nil { // otherwise it is empty
+			t = time.Unix(origin.Unix()+(n+more)*c.seconds, 0).UTC()
+		}
+		return t
+	}
+	for one := range bytes.SplitSeq(text, []byte(",")) {
+		first, last, _ := bytes.Cut(one, []byte(":"))
+		d := retention.Dates{From: bound(first, 0), Before: bound(last, 1)}
+		if !d.Contains(d.From) {
+			return dst, false
+		}
+		dst = append(dst, d)
+	}
+	return dst, true
+}
+
+// Doubtful reports whether the event may have another time than its Time.
+func (e *Event) Doubtful() bool { return e.Untimed || e.Unsure || e.Zoneless || len(e.Others) > 0 }
+
+// Span returns the times that the event may have.
+func (e *Event) Span() Span {
+	return append(Span{guessed(retention.Instant(e.Time), e.Untimed || e.Unsure, e.Zoneless)}, e.Others...)
+}
+
+// Within reports whether the event may have happened within some dates, and whether it certainly did.
+func (e *Event) Within(d retention.Dates) (may, must bool) {
+	if !e.Doubtful() {
+		may = d.Contains(e.Time)
+		return may, may
+	}
+	span := e.Span()
+	return span.Touches(d), Span{d}.Covers(span)
+}
+
+// Span returns the times that the batch's events may have, as far as its key says. That is all of them if it is Counted.
+func (b *Batch) Span() Span {
+	if b.Version == StoredTimes {
+		return b.Stored
+	}
+	return Span{guessed(hourAt(b.Hour), b.Guesses.Untimed+b.Guesses.Unsure > 0, b.Guesses.Zoneless > 0)}
+}
+
+// Doubtful reports whether the batch's key gives its events times outside its hour.
+func (b *Batch) Doubtful() bool { return !Span{hourAt(b.Hour)}.Covers(b.Span()) }
+
+func hourAt(start time.Time) retention.Dates {
+	return retention.Dates{From: start, Before: start.Add(time.Hour)}
+}
+
+// guessed returns the span of a time that rules have given.
+func guessed(filed retention.Dates, unbounded, zoneless bool) retention.Dates {
 	switch {
-	case guessed:
+	case unbounded:
 		return retention.Dates{}
 	case zoneless:
 		return filed.Widened(MaxOffset)
 	}
 	return filed
-}
-
-// carriers are the fields in which shippers put a line that they have read, beside the time of that reading.
-var carriers = strings.Fields("log message msg MESSAGE Message body Body _raw event.original")
-
-// UnnotedSpans returns the further times that the events of the batch's value may have, which its key does not show. A key of
-// release 0.3.0 counts no guesses, and none counts the time of a line that a shipper has wrapped.
-func (b *Batch) UnnotedSpans(value []byte) (spans []retention.Dates, _ error) {
-	add := func(s retention.Dates) {
-		if last := len(spans) - 1; last >= 0 && spans[last].Widened(time.Hour).Overlaps(s) {
-			spans[last] = spans[last].Union(s)
-		} else {
-			spans = append(spans, s)
-		}
-	}
-	doubting, carried := *b, Batch{Arrived: b.Arrived, Rules: Rules{Version: BatchVersion, Layout: b.Layout, Year: b.Year}}
-	doubting.Doubted = max(1, b.Doubted)
-	var inner Event
-	err := doubting.Each(value, func(e *Event) error {
-		if e.Untimed || e.Unsure || e.Zoneless {
-			add(e.Span())
-		}
-		for i := 0; i < len(carriers) && b.TimeField == ""; i++ {
-			for line := range e.ValuesSeq(carriers[i]) {
-				carried.Read(&inner, line, Lead{})
-				if inner.Assumed == YearOfArrival && inner.Time.Sub(e.Time).Abs() < 24*time.Hour { // the wrapper confirms the year
-					inner.Unsure = false
-				}
-				if !inner.Untimed {
-					add(inner.Span())
-				}
-			}
-		}
-		return nil
-	})
-	return spans, err
-}
-
-// HoursOf returns the stream and the hours that a key prefix such as events/app/2027-03 names. ok is false for any other prefix.
-func HoursOf(prefix string) (stream string, hours retention.Dates, ok bool) {
-	const layout, all = hourLayout + "/", maxSeconds / 3600
-	stream = StreamOf([]byte(prefix))
-	date := strings.TrimPrefix(prefix, KeyPrefix(stream))
-	if CheckName(stream) != nil || date == "" || len(date) > len(layout) {
-		return "", hours, false
-	}
-	start := func(hour int) time.Time { return time.Unix(int64(hour)*3600, 0).UTC() }
-	name := func(hour int) string { return start(hour).Format(layout)[:len(date)] }
-	hours.From = start(sort.Search(all, func(hour int) bool { return name(hour) >= date }))
-	hours.Before = start(sort.Search(all, func(hour int) bool { return name(hour) > date }))
-	return stream, hours, hours.From.Before(hours.Before)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
@@ -20,6 +21,7 @@ const (
 	typePrefix = "application/vnd.graven.events.v"
 	mediaType2 = typePrefix + "2"
 	mediaType3 = typePrefix + "3"
+	mediaType4 = typePrefix + "4"
 )
 
 var (
@@ -31,7 +33,7 @@ var (
 
 var (
 	streamName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-	laterType  = regexp.MustCompile(`^` + regexp.QuoteMeta(typePrefix) + `(?:[4-9]|[1-9][0-9]+)(?:;|$)`)
+	laterType  = regexp.MustCompile(`^` + regexp.QuoteMeta(typePrefix) + `(?:[5-9]|[1-9][0-9]+)(?:;|$)`)
 )
 
 // CheckName returns an error unless a stream may have this name.
@@ -96,7 +98,30 @@ type Stream struct {
 	Class string `json:"class,omitempty"`
 	// Unattributed is the data subject of events that name none. It is empty unless the binding requires a subject.
 	Unattributed string `json:"unattributed,omitempty"`
-	// Takes is the newest version of batches that the vault takes for the stream, if that is later than the stream's Version. It
-	// is 0 for a stream of version 1, from a server of 0.4.0, and in a cluster with such a member.
+	// Takes is the newest version of batches that the vault takes for the stream, if that is later than the stream's Version.
 	Takes int `json:"takes,omitempty"`
+	// Pointers is set if each doubtful batch needs a [Pointer]. The streams of releases before 0.6.0 have none.
+	Pointers bool `json:"pointers,omitempty"`
+}
+
+// DeclaredType returns the media type of the stream's declaration.
+func (s *Stream) DeclaredType() string {
+	rules := s.Rules
+	if s.Pointers {
+		rules.Version = StoredTimes
+	}
+	return rules.MediaType(s.Settings)
+}
+
+// HasPointers reports whether a stream has pointers, by the media type of its declaration.
+func HasPointers(declared string) bool {
+	_, rules, _ := ParseRules(declared) // a search of any other stream lists all keys
+	return rules.Version == StoredTimes
+}
+
+// Activity is a stream with its last arrival. Nothing in it is verified.
+type Activity struct {
+	Stream
+	// LastArrival is the time of the record that wrote the newest batch. It is zero if there is none, or if it is unknown.
+	LastArrival time.Time `json:"last_arrival,omitzero"`
 }

@@ -269,3 +269,6 @@ func canContinue(line []byte) bool {
 func beginsWithNumber(line []byte) bool {
 	return isDigit(byteAt(line, 0)) || isOneOf(byteAt(line, 0), "<[") && isDigit(byteAt(line, 1))
 }
+
+// CanContinue reports whether a line of text without a time may belong to the line before it.
+func CanContinue(line []byte) bool { return canContinue(line[:min(len(line), textBytes)]) }

@@ -10,109 +10,64 @@ import (
 
 // Tally counts what a search has read.
 type Tally struct {
-	Matches uint64 `json:"matches"`
-	Events  uint64 `json:"events"`  // in the hours of the query, without those of erased batches
-	Untimed uint64 `json:"untimed"` // those among them that have no time of their own
-	Batches uint64 `json:"batches"` // that have these events
-	Erased  uint64 `json:"erased"`  // other batches, which a record has shredded, disposed of or written off
-
-	Unsure    uint64 `json:"unsure,omitempty"`    // events whose year or date was guessed
-	Zoneless  uint64 `json:"zoneless,omitempty"`  // events whose time was read as UTC for lack of a zone
-	Continued uint64 `json:"continued,omitempty"` // lines that take the time of an earlier line
-	Text      uint64 `json:"text,omitempty"`      // events that are not JSON objects; 0 unless SQL or a saved proof asks for a field
-	// Undated are the events that a [Scanner] has ruled out by their bytes. Continued does not include them.
-	Undated uint64 `json:"undated,omitempty"`
+	Matches  uint64 `json:"matches"`
+	Possible uint64 `json:"possible"` // those among them that may also have happened outside the dates
+	Events   uint64 `json:"events"`   // in the batches that were read
+	Batches  uint64 `json:"batches"`  // that have these events
+	Erased   uint64 `json:"erased"`   // other batches, which a record has shredded, disposed of or written off
 }
 
-// Count adds an event, and what is doubtful about its time.
-func (t *Tally) Count(e *Event) {
-	t.Events++
-	if e.Untimed {
-		t.Untimed++
-	}
-	if e.Unsure {
-		t.Unsure++
-	}
-	if e.Zoneless {
-		t.Zoneless++
-	}
-	if e.Continued {
-		t.Continued++
+// Match adds an event that a search has selected.
+func (t *Tally) Match(e *Event) {
+	if t.Matches++; e.Possible {
+		t.Possible++
 	}
 }
 
 // Add adds another tally.
 func (t *Tally) Add(o Tally) {
 	t.Matches += o.Matches
+	t.Possible += o.Possible
 	t.Events += o.Events
-	t.Untimed += o.Untimed
 	t.Batches += o.Batches
 	t.Erased += o.Erased
-	t.Unsure += o.Unsure
-	t.Zoneless += o.Zoneless
-	t.Continued += o.Continued
-	t.Text += o.Text
-	t.Undated += o.Undated
 }
 
-// Verdict says in sentences what a complete search up to a record proves, and what it does not. Prefer [Search.Verdict], which
-// also knows the query's fields and the rest of the stream.
-func (t *Tally) Verdict(position uint64) []string { return t.verdict(position, t.doubts()) }
-
-func (t *Tally) verdict(position uint64, doubts []string) []string {
-	checked := "Each batch has the hash that the log names, and holds only events of its hour."
-	if t.Undated > 0 {
-		checked = "Each batch has the hash that the log names. The search has no dates, so it has checked the hour only of events that may match."
-	}
-	says := sentences{fmt.Sprintf("%d of the %d events that are filed under these hours up to record %d match, and no match is left out. %s", t.Matches, t.Events, position, checked)}
-	says.count(erasedBatches, t.Erased)
-	return append(append(says, doubts...), notProven)
+// Extent says which of a search's matches were delivered.
+type Extent struct {
+	Newest  bool // they came by descending time
+	Paged   bool // they follow a cursor
+	Limited bool // the search has stopped at its limit
 }
 
-const (
-	erasedBatches = "ERASED batches of these hours, which may have had matches: %d. The log records each erasure."
-	notProven     = "NOT PROVEN: that every event was sent, that its content and its time are true, that it was filed under its hour on arrival, " +
-		"or that no event of these hours arrives later."
-)
-
-func (t *Tally) doubts() (says sentences) {
-	says.count("Events without a time of their own, which count at the time of their arrival: %d.", t.Untimed)
-	says.count("Events whose year or date was guessed: %d.", t.Unsure)
-	says.count("Events whose time has no known zone and was read as UTC, or occurs twice in its zone: %d.", t.Zoneless)
-	says.count("Continuation lines, which take the time of an earlier line and are matched by themselves: %d.", t.Continued)
-	says.count("NOT SEEN: the fields of lines that are not JSON objects: %d. Search these lines by text.", t.Text)
-	return says
-}
-
-// Verdict says in sentences what a complete search up to a record proves, what it could not see, and what it does not prove.
-// t is all that the search has scanned. elsewhere is nil if the vault gave no count.
-func (s *Search) Verdict(t *Tally, position uint64, elsewhere *Elsewhere) []string {
-	return t.verdict(position, s.Doubts(t, elsewhere))
-}
-
-// VerdictOfNewest is [Search.Verdict] for a search by descending time that has stopped after so many matches.
-func (s *Search) VerdictOfNewest(t *Tally, matches, position uint64) []string {
-	found := fmt.Sprintf("These are the newest %d matches", matches)
-	if matches == 1 {
-		found = "This is the newest match"
-	}
-	says := sentences{fmt.Sprintf("%s up to record %d, by the hours under which events are filed, and no newer match is left out. "+
-		"Each batch has the hash that the log names.", found, position)}
-	says.count(erasedBatches, t.Erased)
-	says = append(says, s.Doubts(t, &Elsewhere{})...)
-	return append(says, "NOT SEARCHED: older events. More of them may match, and one whose time was guessed may be newer than it seems.", notProven)
-}
-
-// Doubts returns the sentences of [Search.Verdict] that say why an event may be wrongly in the result, or missing from it.
-func (s *Search) Doubts(t *Tally, elsewhere *Elsewhere) []string {
-	says := t.doubts()
+// Verdict says in sentences what a search up to a record proves, and what it does not. t is all that the search has scanned, but
+// counts only the matches that it has delivered.
+func (s *Search) Verdict(t *Tally, position uint64, x Extent) []string {
+	says := sentences{x.claim(t, position) + " Each batch has the hash that the log names."}
+	says.count("POSSIBLE matches among them, whose time is uncertain and may be outside the dates: %d.", t.Possible)
+	says.count("ERASED batches, which may have had matches: %d. The log records each erasure.", t.Erased)
 	if unknown := s.UnknownFields(); t.Events > 0 && len(unknown) > 0 {
-		says = append(says, "NOT SEEN: no event of these hours has the field "+nameFields(unknown)+". Check the spelling and the case.")
+		says = append(says, "No event that was read has the field "+nameFields(unknown)+". Check the spelling and the case.")
 	}
-	if s.Dated() {
-		says = append(says, elsewhere.doubts()...)
+	if s.saved {
+		says = append(says, "This package is of a release before 0.6.0. It lacks events that match only by a guessed time, or by a field outside JSON.")
 	}
-	return says
+	return append(says, "NOT PROVEN: that every event was sent, that its content and its time are true, that it was filed under its hour on arrival, "+
+		"or that no event of these hours arrives later.")
+}
+
+func (x Extent) claim(t *Tally, position uint64) string {
+	switch {
+	case x.Paged && x.Limited:
+		return fmt.Sprintf("This page has the next %d of the matches up to record %d, and follows its cursor without a gap.", t.Matches, position)
+	case x.Paged:
+		return fmt.Sprintf("This page has the last %d of the matches up to record %d, and follows its cursor without a gap.", t.Matches, position)
+	case x.Limited && x.Newest:
+		return fmt.Sprintf("These are the newest %d of the matches up to record %d, by the times under which they are filed. Older events may match too.", t.Matches, position)
+	case x.Limited:
+		return fmt.Sprintf("These are the first %d of the matches up to record %d. More events may match.", t.Matches, position)
+	}
+	return fmt.Sprintf("%d of the %d events that were read match, and no match is left out up to record %d.", t.Matches, t.Events, position)
 }
 
 // nameFields quotes fields. It bounds their length, because a package's report has the sentence and must fit a signer.

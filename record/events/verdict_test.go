@@ -22,19 +22,20 @@ func TestVerdictVectors(t *testing.T) {
 		var v struct {
 			Name, Key, Type, Value string
 			Query                  Query
-			Elsewhere              *Elsewhere
-			Doubts                 []string
+			Earlier bool
+			Extent Extent
+			Verdict []string
 		}
 		if err := json.Unmarshal(line, &v); err != nil {
 			t.Fatal(err)
 		}
 		var read, sum Tally
-		search, err := NewVerbatimSearch(v.Query)
+		search, err := NewVerbatimSearch(v.Query, v.Earlier)
 		if err == nil && v.Key != "" {
 			err = search.Scan([]byte(v.Key), v.Type, []byte(v.Value), &read, func(*Event) error { return nil })
 		}
 		sum.Add(read)
-		if says := search.Verdict(&sum, 9, v.Elsewhere); err != nil || !slices.Equal(says[1:len(says)-1], v.Doubts) {
+		if says := search.Verdict(&sum, 9, v.Extent); err != nil || !slices.Equal(says, v.Verdict) {
 			t.Errorf("%s: the verdict is %q: %v", v.Name, says, err)
 		}
 	}

@@ -35,7 +35,6 @@ import (
 	"graven/audit/pack/page"
 	"graven/cosign/timestamps"
 	"graven/internal/format/errreason"
-	"graven/internal/service/eventlog"
 	"graven/proof/tsa"
 	"graven/record"
 	"graven/record/events"
@@ -161,10 +160,6 @@ func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink
 	if err := w.survey(); err != nil {
 		return nil, err
 	}
-	if s.Events != nil && s.Events.Dated() {
-		// Trouble with other hours does not prevent the package. Its verdict then says that they were not counted.
-		w.plan.Elsewhere, _ = eventlog.CensusOf(ctx).Elsewhere(ctx, v.View, s.Events)
-	}
 	return w, nil
 }
 
@@ -232,9 +227,6 @@ func (w *writer) writeContents(wanted *seqSet) error {
 		}
 	}
 	w.report.Complete, w.report.Notes = w.plan.Complete(), append(w.plan.Notes(w.report.Position), layout.LossNotes(w.report.Counts)...)
-	if w.plan.Elsewhere != nil {
-		w.report.Notes = append(w.report.Notes, layout.CensusNote(w.plan.Elsewhere))
-	}
 	if err := w.noteAbsentStream(); err != nil {
 		return err
 	}

@@ -114,7 +114,6 @@ func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Res
 			return nil, err
 		}
 	}
-	c.plan.Elsewhere = layout.FindCensus(c.report.Notes)
 	c.result.Report, c.result.Says = c.report, append(c.plan.Notes(c.report.Position), layout.LossNotes(c.report.Counts)...)
 	for _, note := range c.report.Notes {
 		if strings.HasPrefix(note, layout.NewOriginNote) {

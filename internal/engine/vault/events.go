@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/formatgate"
@@ -24,6 +25,7 @@ func (v *Vault) checkEvents(tx *Tx) error {
 		return nil
 	}
 	var stream, declared string // of the last op under the prefix of any stream
+	pointers := pointersOf(tx)
 	for i := range tx.ops {
 		op := &tx.ops[i]
 		if op.Space != record.SpaceUser && op.Space != record.SpaceHidden || !op.Kind.WritesKey() {
@@ -43,11 +45,13 @@ func (v *Vault) checkEvents(tx *Tx) error {
 		if declared == "" {
 			continue
 		}
-		check := v.checkBatch
+		var err error
 		if op.Space == record.SpaceHidden { // its key begins with that of the version
-			check = v.checkHiding
+			err = v.checkHiding(op)
+		} else {
+			err = v.checkBatch(tx, i, declared, pointers)
 		}
-		if err := check(tx, i, declared); err != nil {
+		if err != nil {
 			return &base.OpError{Op: i, Err: err}
 		}
 	}
@@ -55,8 +59,7 @@ func (v *Vault) checkEvents(tx *Tx) error {
 }
 
 // checkHiding refuses to delete a batch the way S3 deletes a version, after which pruning would destroy it.
-func (v *Vault) checkHiding(tx *Tx, i int, _ string) error {
-	op := &tx.ops[i]
+func (v *Vault) checkHiding(op *record.Op) error {
 	key, _ := retention.Scope{Kind: retention.OfVersion, Value: string(op.Key)}.VersionKey()
 	e, err := v.View().Get([]byte(key))
 	if errors.Is(err, base.ErrNotFound) {
@@ -72,24 +75,58 @@ func errEventsStay(key []byte) error {
 	return fmt.Errorf("%w: key %s belongs to the event stream %q, whose events cannot be deleted", base.ErrDenied, base.KeyText(key), events.StreamOf(key))
 }
 
-func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
+// streamHour is an hour of a stream, by its start in seconds.
+type streamHour struct {
+	stream string
+	start  int64
+}
+
+// pointersOf returns the spans of the valid pointers that a transaction puts.
+func pointersOf(tx *Tx) (spans map[streamHour][]events.Span) {
+	for i := range tx.ops {
+		op := &tx.ops[i]
+		if op.Type != events.PointerType || op.Kind != record.OpPut || op.Space != record.SpaceUser {
+			continue
+		}
+		if p, err := events.ParsePointer(op.Key, op.Type); err == nil {
+			if spans == nil {
+				spans = map[streamHour][]events.Span{}
+			}
+			at := streamHour{p.Stream, p.Hour.Unix()}
+			spans[at] = append(spans[at], p.Span)
+		}
+	}
+	return spans
+}
+
+func (v *Vault) checkBatch(tx *Tx, i int, declared string, pointers map[streamHour][]events.Span) error {
 	op, c := &tx.ops[i], tx.contents[i]
 	stream := events.StreamOf(op.Key)
 	b, err := events.ParseBatch(op.Key, op.Type)
+	isPointer := events.IsPointer(op.Key) && events.HasPointers(declared) && c.Size() == 0
+	if isPointer {
+		_, err = events.ParsePointer(op.Key, op.Type)
+	}
+	isPointed := func(s events.Span) bool { return s.Covers(b.Span()) }
 	switch _, once := v.View().Policy().WritesOnce(op.StoredKey()); {
 	case op.Kind == record.OpDelete:
 		return errEventsStay(op.Key)
 	case err != nil:
 		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "graven events add %[3]s FILE"`, base.ErrDenied, base.KeyText(op.Key), stream)
+	case isPointer && once:
+		return nil
 	case !b.Counted && needsNewerWriter(declared):
 		return fmt.Errorf("%w: the event stream %q has a zone, layout, year or list field; upgrade the program that adds events to 0.4.0", base.ErrUnsupported, stream)
 	case !fitsStream(&b, declared) || !once:
 		return fmt.Errorf("%w: the settings of the event stream %q have changed; file the events again", base.ErrConflict, stream)
 	case c.Size() > events.MaxBatch:
 		return &base.LimitError{Field: "batch of events", Value: c.Size(), Limit: events.MaxBatch}
+	case events.HasPointers(declared) && (!b.Counted || b.Doubtful() && !slices.ContainsFunc(pointers[streamHour{stream, b.Hour.Unix()}], isPointed)):
+		return fmt.Errorf("%w: stream %q: a search by dates would miss events with an uncertain time, because their batch has no pointer; "+
+			"upgrade the program that adds them to 0.6.0", base.ErrUnsupported, stream)
 	}
-	if b.Version == events.BatchVersion && !v.TakesNewestBatches() {
-		if err := v.replica.peers.Admit(formatgate.EventBatches3); err != nil { // another node may have known more
+	if b.Version > v.NewestBatches() {
+		if err := v.replica.peers.Admit(batchFeatures[b.Version]); err != nil { // another node may have known more
 			return fmt.Errorf("%w: file the events again: %v", base.ErrConflict, err)
 		}
 	}
@@ -99,7 +136,7 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 	}
 	subject := cmp.Or(cmp.Or(c.secret, &secret{}).subject, tx.DataSubject)
 	err = checkBatchEvents(&b, value, subject)
-	if err == nil && b.Doubted > 0 { // older programs must find their own counts too
+	if err == nil && b.Counted && b.Doubted > 0 { // older programs must find their own counts too
 		err = checkBatchEvents(new(b.WithoutDoubts()), value, subject)
 	}
 	if errors.Is(err, events.ErrSeveralSubjects) {
@@ -111,9 +148,15 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 	return nil
 }
 
-// TakesNewestBatches reports whether every replica is known to read batches of [events.BatchVersion].
-func (v *Vault) TakesNewestBatches() bool {
-	return v.replica.peers == nil || v.replica.peers.Have(formatgate.EventBatches3)
+var batchFeatures = map[int]*formatgate.Feature{events.BatchVersion: formatgate.EventBatches3, events.StoredTimes: formatgate.StoredTimes}
+
+// NewestBatches returns the newest version of batches that every replica is known to read.
+func (v *Vault) NewestBatches() int {
+	version := events.StoredTimes
+	for version > events.Version && v.replica.peers != nil && !v.replica.peers.Have(batchFeatures[version]) {
+		version--
+	}
+	return version
 }
 
 func checkBatchEvents(b *events.Batch, value []byte, subject string) error {
@@ -132,8 +175,8 @@ func checkBatchEvents(b *events.Batch, value []byte, subject string) error {
 }
 
 // fitsStream reports whether a stream with a declared media type takes a batch. Compression is up to the writer. So is version 1,
-// which the programs of 0.3.0 write, unless the stream says how to read its times. A stream of version 2 also takes
-// version 3.
+// which the programs of 0.3.0 write, unless the stream says how to read its times. Every stream takes the later
+// versions.
 func fitsStream(b *events.Batch, declared string) bool {
 	settings, rules, err := events.ParseRules(declared)
 	if err != nil || settings != b.Settings {
@@ -143,7 +186,7 @@ func fitsStream(b *events.Batch, declared string) bool {
 		return rules.Automatic()
 	}
 	own := b.Rules
-	own.Version, own.Compress = events.Version, rules.Compress
+	own.Version, own.Compress = rules.Version, rules.Compress
 	return own == rules
 }
 

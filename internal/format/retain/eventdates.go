@@ -25,17 +25,17 @@ func (r *Reader) batchOf(u *Use) (b events.Batch, is bool) {
 
 // notedDates returns the times of a batch that are known without its value.
 func notedDates(u *Use, b *events.Batch) []retention.Dates {
-	return []retention.Dates{b.Span(), retention.Instant(b.Arrived), retention.Instant(u.Time)}
+	return append([]retention.Dates{retention.Instant(b.Arrived), retention.Instant(u.Time)}, b.Span()...)
 }
 
 // eventDates returns all the times that a batch may have.
 func (r *Reader) eventDates(u *Use, b *events.Batch) (d ownDates) {
-	if d.times = notedDates(u, b); b.Span().IsZero() {
+	if d.times = notedDates(u, b); b.Version == events.StoredTimes || b.Span().Hull().IsZero() {
 		return d
 	}
 	value, unreadable := r.finder.Plaintext(*u)
 	if unreadable == nil {
-		var more []retention.Dates
+		var more events.Span
 		more, unreadable = b.UnnotedSpans(value)
 		d.times = append(d.times, more...)
 	}

@@ -59,6 +59,9 @@ func (t *Tally) add(step *Counts, u retain.Use, read bool) error {
 		if err == nil || errors.Is(err, events.ErrVersion) {
 			at, count.Uncounted = Place{"stream", stream}, 1
 		}
+		if op := u.Op; op.Type == events.PointerType && events.IsPointer(op.Key) {
+			at = Place{"stream", stream}
+		}
 		if err == nil && read {
 			count.Events, count.Uncounted = t.countEvents(&batch, u)
 		}

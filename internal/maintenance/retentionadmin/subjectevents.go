@@ -42,7 +42,8 @@ func (p *plan) earlierBatches(ctx context.Context, stream string, r *remains) (n
 		return 0, err
 	}
 	nameless, named := 0, false // the batches before the first with a subject, and whether there is one
-	for e, err := range p.view.List(ledger.Query{Prefix: []byte(events.KeyPrefix(stream))}) {
+	from, to := (&events.Query{Stream: stream}).Keys()
+	for e, err := range p.view.List(ledger.Query{From: from, To: to}) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return 0, err
 		}

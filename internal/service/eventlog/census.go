@@ -10,8 +10,7 @@ import (
 	"graven/record/events"
 )
 
-// Census knows the doubtful times and the last arrival of streams, in any number of vaults. It derives them from the ledger and
-// stores nothing. The work that one call spends on a stream's past is bounded, and the next call resumes it.
+// Census knows the last arrival of streams, in any number of vaults. It derives that from the ledger and stores nothing.
 //
 // The zero value is ready, and safe for concurrent use. Methods take a function such as [graven.Vault.View], which they call
 // under their lock, so that a stream's position never goes back.
@@ -22,12 +21,9 @@ type Census struct {
 type streamID struct{ origin, name string }
 
 type streamCensus struct {
-	counting sync.Mutex
-	hours    hourCounts // guarded by counting
-
-	watching sync.Mutex // separate, so that metrics do not wait for a count
-	seen     mark       // guarded by watching
-	arrival  time.Time  // guarded by watching: the last one up to seen
+	watching sync.Mutex
+	seen     mark      // guarded by watching
+	arrival  time.Time // guarded by watching: the last one up to seen
 }
 
 // mark is the position up to which a stream is known. The zero value knows nothing.
@@ -59,46 +55,6 @@ func (c *Census) of(w *graven.View, stream string) (*streamCensus, error) {
 	}
 	s, _ := c.streams.LoadOrStore(streamID{m.head.Origin, stream}, &streamCensus{})
 	return s.(*streamCensus), nil
-}
-
-type censusKey struct{}
-
-// WithCensus offers a long-lived census to the code that runs under a context.
-func WithCensus(ctx context.Context, c *Census) context.Context {
-	return context.WithValue(ctx, censusKey{}, c)
-}
-
-// CensusOf returns the census of [WithCensus], or a new one.
-func CensusOf(ctx context.Context) *Census {
-	if c, offered := ctx.Value(censusKey{}).(*Census); offered {
-		return c
-	}
-	return &Census{}
-}
-
-// Elsewhere counts the events of other hours that may belong to the hours of a query.
-func (c *Census) Elsewhere(ctx context.Context, newest func() *graven.View, q *events.Query) (*events.Elsewhere, error) {
-	if !q.Dated() {
-		return &events.Elsewhere{}, nil
-	}
-	return c.elsewhere(ctx, newest, q, newEffort())
-}
-
-func (c *Census) elsewhere(ctx context.Context, newest func() *graven.View, q *events.Query, left *effort) (*events.Elsewhere, error) {
-	s, err := c.of(newest(), q.Stream)
-	if err != nil {
-		return nil, err
-	}
-	if s == nil {
-		return &events.Elsewhere{}, nil
-	}
-	s.counting.Lock()
-	defer s.counting.Unlock()
-	w := newest()
-	if err := s.hours.update(ctx, w, q.Stream, left); err != nil {
-		return nil, err
-	}
-	return s.hours.outside(ctx, w, q, left)
 }
 
 // Activities adds their last arrivals to streams.

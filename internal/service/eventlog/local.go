@@ -27,7 +27,14 @@ func Local(w *graven.View) (eventsearch.Source, error) {
 }
 
 func (l *local) Prove(_ context.Context, kind string, s record.RangeSubject) (proof.Claim, error) {
-	subject := kind + ":" + s.Format()
+	return l.prove(kind + ":" + s.Format())
+}
+
+func (l *local) Declaration(_ context.Context, stream string) (proof.Claim, error) {
+	return l.prove(eventsearch.DeclarationSubject(stream))
+}
+
+func (l *local) prove(subject string) (proof.Claim, error) {
 	file, err := l.view.Prove(subject)
 	if err != nil {
 		return nil, err

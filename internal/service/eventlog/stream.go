@@ -32,6 +32,15 @@ func Find(v *graven.Vault, name string) (*events.Stream, error) {
 	return s, err
 }
 
+// Peek returns a stream without its class, or the one that [Open] would create.
+func Peek(v *graven.Vault, name string) (*events.Stream, error) {
+	s, err := declared(v, name)
+	if errors.Is(err, graven.ErrNotFound) {
+		return &events.Stream{Name: name, Rules: events.Rules{Version: events.Version}, Takes: v.NewestBatches(), Pointers: true}, nil
+	}
+	return s, err
+}
+
 func declared(v *graven.Vault, name string) (*events.Stream, error) {
 	if err := events.CheckName(name); err != nil {
 		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
@@ -45,11 +54,9 @@ func declared(v *graven.Vault, name string) (*events.Stream, error) {
 	if s.Settings, s.Rules, err = events.ParseRules(e.Type); err != nil {
 		return nil, fmt.Errorf("stream %q: %w: %w", name, graven.ErrUnsupported, err)
 	}
-	if s.Version > events.Version {
-		return nil, fmt.Errorf("stream %q: %w: a newer program has declared it", name, graven.ErrUnsupported)
-	}
-	if s.Version == events.Version && v.TakesNewestBatches() {
-		s.Takes = events.BatchVersion
+	s.Pointers, s.Version = s.Version == events.StoredTimes, min(s.Version, events.Version)
+	if takes := v.NewestBatches(); takes == events.StoredTimes || s.Version == events.Version && takes > s.Version {
+		s.Version, s.Takes = events.Version, takes // so a stream of version 1 gets today's rules too
 	}
 	if s.SubjectField != "" && checkFiling(v, name, "") != nil {
 		s.Unattributed = events.KeyPrefix(name)
@@ -112,14 +119,15 @@ type Change func(s *events.Stream, isNew bool)
 // Create is the [Change] that only gives a new stream the newest rules.
 func Create(s *events.Stream, isNew bool) {
 	if isNew {
-		s.Version = events.Version
+		s.Version, s.Pointers = events.Version, true
 	}
 }
 
 // Open returns a stream without its class. It declares a new or changed one, and makes its keys write-once. After a crash
 // between the two records, the vault takes no event until the next call has finished.
 //
-// While a member of a cluster runs 0.3.0, a stream that asks for nothing of version 2 gets version 1.
+// While a member of a cluster runs an earlier release, a new stream gets no pointers. With 0.3.0, one that asks for nothing
+// of version 2 gets version 1.
 func Open(ctx context.Context, v *graven.Vault, name string, change Change, by retention.Change) (*events.Stream, error) {
 	if err := lanes.RefuseDirectWrite(v); err != nil {
 		return nil, err
@@ -136,6 +144,9 @@ func Open(ctx context.Context, v *graven.Vault, name string, change Change, by r
 		}
 		target := *s
 		change(&target, isNew)
+		if isNew && target.Pointers {
+			target.Pointers = v.NewestBatches() == events.StoredTimes && isEmpty(v, name)
+		}
 		onlyNewer := s.Version != events.Version && target.Rules == events.Rules{Version: events.Version}
 		if onlyNewer && gated {
 			target.Rules = events.Rules{}
@@ -178,7 +189,7 @@ func declare(ctx context.Context, v *graven.Vault, s *events.Stream, by retentio
 		tx.ID = rand.Text() // a signature counts once, and the same settings may come again
 	}
 	tx.In(record.SpaceSystem)
-	options := graven.PutOptions{Type: s.MediaType(s.Settings)}
+	options := graven.PutOptions{Type: s.DeclaredType()}
 	if isNew {
 		if err := checkUnused(v, name); err != nil {
 			return err
@@ -191,6 +202,14 @@ func declare(ctx context.Context, v *graven.Vault, s *events.Stream, by retentio
 	return err
 }
 
+// isEmpty reports whether a stream is known to have no key. Batches can precede the declaration, as in a copy of their keys.
+func isEmpty(v *graven.Vault, name string) bool {
+	for range v.View().List(graven.Query{Prefix: []byte(events.KeyPrefix(name)), Deleted: true, Limit: 1}) {
+		return false
+	}
+	return true
+}
+
 // checkUnused refuses a new stream whose prefix has other data, or for which the policy has no room.
 func checkUnused(v *graven.Vault, name string) error {
 	prefix := events.KeyPrefix(name)
@@ -198,7 +217,7 @@ func checkUnused(v *graven.Vault, name string) error {
 		if err != nil {
 			return err
 		}
-		if _, err := events.ParseBatch(e.Key, e.Type); err != nil || e.N != 1 {
+		if _, err := events.ParseBatch(e.Key, e.Type); err != nil && e.Type != events.PointerType || e.N != 1 {
 			return fmt.Errorf("%w: the prefix %q of this stream has other data, such as the key %q; choose another name", graven.ErrDenied, prefix, e.Key)
 		}
 	}

@@ -1,4 +1,4 @@
 package signedwire
 
-// EventsHeader has the newest version of event streams whose declaration a client would sign. The clients of 0.3.0 do not send it.
+// EventsHeader has the newest version of event streams that a client knows, and whose declaration it would sign.
 const EventsHeader = "Graven-Events-Version"

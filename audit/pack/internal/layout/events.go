@@ -2,7 +2,6 @@ package layout
 
 import (
 	"context"
-	"fmt"
 	"io"
 
 	"graven/record"
@@ -11,27 +10,6 @@ import (
 
 // Matches is the file with the result of a search, in the order of the log. Only a package for a search has it.
 const Matches = "matches.jsonl"
-
-// censusNote carries the count of other hours. It is a note of the report, which verifiers of 0.3.0 accept and ignore.
-const censusNote = "The vault's own count of other hours: untimed %d, unsure %d, zoneless %d, unexamined %d."
-
-// CensusNote returns the note of a report for the count of other hours.
-func CensusNote(e *events.Elsewhere) string {
-	return fmt.Sprintf(censusNote, e.Untimed, e.Unsure, e.Zoneless, e.Unexamined)
-}
-
-// FindCensus returns the count in the first [CensusNote] of a report, or nil.
-func FindCensus(notes []string) *events.Elsewhere {
-	const limit = 1e15 // JavaScript reads these numbers exactly
-	for _, note := range notes {
-		var e events.Elsewhere
-		_, err := fmt.Sscanf(note, censusNote, &e.Untimed, &e.Unsure, &e.Zoneless, &e.Unexamined)
-		if err == nil && CensusNote(&e) == note && max(e.Untimed, e.Unsure, e.Zoneless, e.Unexamined) < limit {
-			return &e
-		}
-	}
-	return nil
-}
 
 // Searches reports whether an entry is a batch of the package's search.
 func (p *Plan) Searches(e *Entry) bool { return p.search != nil && e.Kind == KindKey }
@@ -54,10 +32,13 @@ func (p *Plan) Search(ctx context.Context, e *Entry, value []byte, matches io.Wr
 
 // addSearch selects the batches of a search's hours, with the locks and holds on their versions.
 func (p *Plan) addSearch(q *events.Query) (err error) {
-	if p.search, err = events.NewVerbatimSearch(*q); err != nil {
+	if p.search, err = events.NewVerbatimSearch(*q, true); err != nil {
 		return err
 	}
 	from, to := q.Keys()
+	if q.Before.IsZero() {
+		to = events.AllPointers(q.Stream).To
+	}
 	p.Ranges = append(p.Ranges, Range{record.SpaceUser, from, to})
 	ends := ChangeKeys(string(to))
 	for i, start := range ChangeKeys(string(from)) {

@@ -84,8 +84,6 @@ type Plan struct {
 	Named   Named
 	// Tally is what the search of a package for events has read so far.
 	Tally events.Tally
-	// Elsewhere is the vault's own count for a search with dates. It is nil if the package has none.
-	Elsewhere *events.Elsewhere
 
 	search    *events.Search // nil unless the package is for events
 	selection pack.Selection
@@ -305,7 +303,7 @@ func (p *Plan) Notes(position uint64) []string {
 	}
 	if s.Events != nil {
 		notes = append(notes, Matches+" has the result. The package also contains all other events of these hours.")
-		return slices.Concat(notes, p.search.Verdict(&p.Tally, position, p.Elsewhere), []string{"That the log's state follows from its records is its own claim; graven audit checks it."})
+		return slices.Concat(notes, p.search.Verdict(&p.Tally, position, events.Extent{}), []string{"That the log's state follows from its records is its own claim; graven audit checks it."})
 	}
 	if p.dated {
 		notes = append(notes, "A version outside the dates is listed in "+Omitted+" without its value, and does not count as missing. Tables have no CSV file.")

@@ -18,7 +18,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventfiling"
-	"graven/internal/util/platform"
 	"graven/record/events"
 )
 
@@ -39,6 +38,8 @@ func addCommand(a *cli.App) *cobra.Command {
 			"text. The input may also be a JSON array of objects, be UTF-16, or be compressed with gzip, zstd or bzip2.\n" +
 			"A list such as CloudTrail's Records becomes one event for each element; see --list-field of events set.\n" +
 			"Events from an open pipe are committed within a second. With --server, a pipe waits while the server is down.\n\n" +
+			"A file is refused before anything is stored if the date of an event would be a guess, as without a year. The\n" +
+			"message names the setting that settles it. From a pipe, such events are stored with all times they may have.\n\n" +
 			"With --follow, keep reading FILE, also after it is renamed or truncated by a rotation. The position is saved\n" +
 			"with each transaction, so the same command resumes after a crash, and reads the rotated files that it has\n" +
 			"missed. If FILE is a link, those include the dated or numbered files that it has passed.\n" +
@@ -71,12 +72,20 @@ func addCommand(a *cli.App) *cobra.Command {
 			}
 			ctx := cmd.Context()
 			s := &sink{app: a, patient: follow || pipes && target.Served(a), live: follow}
-			return s.with(ctx, name, func() (err error) {
-				if follow {
+			if follow {
+				s.origin = eventfiling.File
+				return s.with(ctx, name, func(*events.Stream) error { return nil }, func() error {
 					return followFile(ctx, s, logNames{path: files[0], rotatedDir: rotatedDir}, cursor)
-				}
-				err = checkSubjects(ctx, s.stream, files)
+				})
+			}
+			var surveys []*eventfiling.Survey
+			check := func(stream *events.Stream) (err error) {
+				surveys, err = surveyFiles(ctx, a, stream, files)
+				return err
+			}
+			return s.with(ctx, name, check, func() (err error) {
 				for i := 0; err == nil && i < len(files); i++ {
+					s.survey = surveys[i]
 					if err = addFile(ctx, s, files[i], pipes); err != nil && files[i] != "-" {
 						err = fmt.Errorf("%s: %w", files[i], err)
 					}
@@ -118,46 +127,6 @@ func checkFiles(a *cli.App, names []string) (pipes bool, err error) {
 		pipes = pipes || !regular
 	}
 	return pipes, nil
-}
-
-// checkSubjects refuses the regular files before anything is written, if the vault would refuse one of their events.
-func checkSubjects(ctx context.Context, stream *events.Stream, names []string) error {
-	for _, name := range names {
-		if info, err := os.Stat(name); stream.SubjectField == "" || name == "-" || err != nil || !info.Mode().IsRegular() {
-			continue
-		}
-		number := 0
-		err := readFile(name, func(plain io.Reader) error {
-			return eventfiling.SplitterFor(stream).Split(plain, func(line []byte) error {
-				number++
-				if err := eventlog.CheckSubject(line, stream.SubjectField); err != nil {
-					return fmt.Errorf("event %d: %w", number, err)
-				}
-				return ctx.Err()
-			})
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// readFile calls read with the decoded content of a regular file.
-func readFile(name string, read func(plain io.Reader) error) error {
-	f, err := platform.OpenShared(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	plain, err := eventlog.Decode(f)
-	if err == nil {
-		err = read(plain)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	return nil
 }
 
 // addFile commits the events of one input. Those before a read error or an interruption are committed too.

@@ -44,11 +44,8 @@ type feed struct {
 	reached   position
 	announced position // its events have left the process
 	started   bool     // the first view is searched
-	batches   uint64   // of the query's hours in the last view
-	inStream  uint64   // the batches of the whole stream in the first view
+	batches   uint64   // of the stream in the last view
 	full      bool     // the limit is reached
-	total     events.Tally
-	doubts    doubtLog
 }
 
 // run prints the matches after a record.
@@ -59,7 +56,6 @@ func (f *feed) run(ctx context.Context, after uint64) error {
 	f.reached.record, f.announced.record = after, after
 	f.patience = &patience{app: f.app, stop: ctx.Done()}
 	err := f.eachView(ctx, func(w target.View) error { return f.step(ctx, w) })
-	f.doubts.say(f.app)
 	if again := f.out.matches - f.announced.events; again > 0 {
 		f.app.Talk("note: resume with --after %d, which prints the last %s again", f.spell(f.announced.record), cli.CountOf(again, "event"))
 	} else if f.started || f.announced.record > after {
@@ -90,7 +86,7 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 		return cli.WithHint(fmt.Errorf("--after %d: %w: the newest record is %d", f.spell(f.reached.record), graven.ErrFuture, w.Seq()),
 			"The position belongs to another vault, or this copy lacks records.")
 	}
-	from, err := f.source(ctx, w)
+	from, err := f.source(w)
 	if err != nil {
 		return err
 	}
@@ -112,7 +108,7 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 		return unwritten
 	}
 	if err == nil {
-		f.judge(ctx, w, &tally, after)
+		f.judge(w, &tally, after)
 	}
 	f.announce(!f.started && err == nil)
 	f.started = f.started || err == nil
@@ -123,53 +119,57 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 	return err
 }
 
-func (f *feed) source(ctx context.Context, w target.View) (eventsearch.Source, error) {
+func (f *feed) source(w target.View) (eventsearch.Source, error) {
 	from, err := target.EventSource(w)
-	if err != nil {
-		return nil, err
-	}
-	if !f.follows {
-		f.inStream, err = f.requireEvents(ctx, from)
-		return from, err
-	}
-	from = patientSource{from, f.patience}
-	if f.started {
-		return from, nil
-	}
-	if f.inStream, err = f.countStream(ctx, from); err == nil && f.inStream == 0 { // a script may start before the stream's writer
-		f.app.Talk("note: stream %q does not exist, or has no events yet; waiting for its first event. %s", f.search.Stream, listAdvice)
+	if err == nil && f.follows {
+		from = patientSource{from, f.patience}
 	}
 	return from, err
 }
 
-// judge gives the verdict on the first view, and says what was not seen in a later one.
-func (f *feed) judge(ctx context.Context, w target.View, t *events.Tally, after uint64) {
-	f.total.Add(*t)
-	due := f.doubts.update(doubts{w.Seq(), f.total.Untimed, f.search.Doubts(&f.total, &events.Elsewhere{})})
-	if f.started {
-		if due {
-			f.doubts.say(f.app)
-		}
-		if t.Erased > 0 {
-			f.app.Talk("note: new batches that were already erased: %d", t.Erased)
-		}
-		return
-	}
-	if after > 0 {
+// judge gives the verdict on the first view, and says what was erased in a later one.
+func (f *feed) judge(w target.View, t *events.Tally, after uint64) {
+	switch {
+	case f.started && t.Erased > 0:
+		f.app.Talk("note: new batches that were already erased: %d", t.Erased)
+	case f.started:
+	case after > 0:
 		f.app.Talk("NOT SEARCHED: the events of records up to %d. The verdict is about the later ones.", after)
+		fallthrough
+	default:
+		f.say(w, t, false)
 	}
-	f.verdict(ctx, w, t)
-	f.sayOtherHours(f.inStream, f.batches)
-	f.doubts.said = f.doubts.now
+}
+
+// begin looks at the stream in the first view.
+func (f *feed) begin() error {
+	switch {
+	case f.started, f.batches > 0:
+	case f.follows: // a script may start before the stream's writer
+		f.app.Talk("note: stream %q does not exist, or has no events yet; waiting for its first event. %s", f.search.Stream, listAdvice)
+	default:
+		return f.noEvents()
+	}
+	return nil
 }
 
 func (f *feed) searchView(ctx context.Context, w target.View, from eventsearch.Source) (events.Tally, error) {
-	now, err := eventsearch.CountBatches(ctx, from, &f.search.Query)
+	now, err := eventsearch.CountBatches(ctx, from, f.search.Stream)
 	if err != nil {
 		return events.Tally{}, err
 	}
-	before, span := f.batches, eventsearch.Span{After: f.reached.record, Stop: ctx.Done()}
+	before, span := f.batches, eventsearch.Span{After: f.reached.record, Keys: eventsearch.AllHours(f.search.Stream), Stop: ctx.Done()}
 	f.batches = now
+	if err := f.begin(); err != nil {
+		return events.Tally{}, err
+	}
+	if !f.started && f.resumes {
+		ranges, err := eventsearch.Ranges(ctx, from, &f.search.Query)
+		if err != nil {
+			return events.Tally{}, err
+		}
+		span.Keys = events.KeyRange{From: ranges[0].From, To: ranges[len(ranges)-1].To}
+	}
 	switch {
 	case !f.started && !f.resumes:
 		tally, err := eventsearch.Search(ctx, from, f.search, f.out.print)
@@ -181,8 +181,7 @@ func (f *feed) searchView(ctx context.Context, w target.View, from eventsearch.S
 		span.Batches = now - before
 	case !f.started && now >= manyBatches && w.Seq()-span.After < now:
 		// Keys are ordered by hour, and a late batch may be under any. The number of new ones lets the list end early.
-		first, end := f.search.Keys()
-		count, known, err := target.CountWritten(w, span.After, []byte(events.KeyPrefix(f.search.Stream)), first, end)
+		count, known, err := target.CountWritten(w, span.After, []byte(events.KeyPrefix(f.search.Stream)), span.Keys.From, span.Keys.To)
 		if err != nil || known && count == 0 {
 			return events.Tally{}, err
 		}

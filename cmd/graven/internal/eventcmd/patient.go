@@ -81,6 +81,14 @@ func (s patientSource) Prove(ctx context.Context, kind string, keys record.Range
 	return claim, err
 }
 
+func (s patientSource) Declaration(ctx context.Context, stream string) (claim proof.Claim, err error) {
+	err = s.patience.do(ctx, func() error {
+		claim, err = s.from.Declaration(ctx, stream)
+		return err
+	})
+	return claim, err
+}
+
 func (s patientSource) Read(ctx context.Context, list []*proof.Present) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		rest := list

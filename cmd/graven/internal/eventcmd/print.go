@@ -40,16 +40,17 @@ type printer struct {
 	shape
 	app     *cli.App
 	listing *cli.Listing
+	dated   bool // so a CSV file has the column "possible"
 
-	matches, repeats uint64
-	last             events.Cursor       // of the match that has reached the limit
-	counts           *eventsearch.Counts // see counter
-	seen             map[[16]byte]bool
+	matches, possible, repeats uint64
+	last                       events.Cursor       // of the match that has reached the limit
+	counts                     *eventsearch.Counts // see counter
+	seen                       map[[16]byte]bool
 
 	unmet []string // the fields of the shape that no match has had
 }
 
-func newPrinter(a *cli.App, s shape) *printer {
+func newPrinter(a *cli.App, s shape, dated bool) *printer {
 	columns := []string{"time", "record", "event"}
 	switch {
 	case s.count:
@@ -59,7 +60,10 @@ func newPrinter(a *cli.App, s shape) *printer {
 	case len(s.fields) > 0:
 		columns = s.fields
 	}
-	p := &printer{shape: s, app: a, listing: a.Listing(columns...), seen: map[[16]byte]bool{}}
+	if dated && !s.count && s.countBy == "" {
+		columns = append(slices.Clip(columns), "possible")
+	}
+	p := &printer{shape: s, app: a, dated: dated, listing: a.Listing(columns...), seen: map[[16]byte]bool{}}
 	if s.countBy != "" {
 		p.listing.Titled("COUNT", s.countBy)
 	}
@@ -130,6 +134,9 @@ func (p *printer) print(m *eventsearch.Match) (err error) {
 		p.repeats++
 		return nil
 	}
+	if m.Possible {
+		p.possible++
+	}
 	switch p.matches++; {
 	case p.count:
 	case p.countBy != "":
@@ -137,11 +144,11 @@ func (p *printer) print(m *eventsearch.Match) (err error) {
 	case len(p.fields) > 0:
 		err = p.printFields(m)
 	case p.app.CSV():
-		err = p.listing.Row(m.Time.Format(time.RFC3339Nano), m.Seq, string(m.Line))
+		err = p.row(m, m.Time.Format(time.RFC3339Nano), m.Seq, string(m.Line))
 	case p.app.JSON() && !m.IsJSON():
-		err = p.line(appendString(nil, m.Line))
+		err = p.line(m, appendString(nil, m.Line))
 	default:
-		err = p.line(m.Line)
+		err = p.line(m, m.Line)
 	}
 	if err == nil && p.matches == p.limit {
 		p.last = m.Cursor()
@@ -163,8 +170,34 @@ func appendString(dst, text []byte) []byte {
 	return record.AppendString(dst, strings.ToValidUTF8(string(text), "\uFFFD"))
 }
 
-// line writes bytes as they are, except that they cannot control a terminal.
-func (p *printer) line(text []byte) error {
+func (p *printer) row(m *eventsearch.Match, cells ...any) error {
+	if p.dated {
+		cells = append(cells, m.Possible)
+	}
+	return p.listing.Row(cells...)
+}
+
+// markedPossible returns a JSON object with the mark of a possible match. A string becomes its member "line".
+func markedPossible(value []byte) []byte {
+	const mark = `{"@possible":true`
+	members, isObject := bytes.CutPrefix(bytes.TrimSpace(value), []byte("{"))
+	switch members = bytes.TrimSpace(members); {
+	case !isObject:
+		return slices.Concat([]byte(mark+`,"line":`), value, []byte("}"))
+	case members[0] == '}':
+		return []byte(mark + "}")
+	}
+	return slices.Concat([]byte(mark+","), members)
+}
+
+// line writes bytes as they are, except that they cannot control a terminal, and that JSON and a terminal mark a possible match.
+func (p *printer) line(m *eventsearch.Match, text []byte) error {
+	switch {
+	case m.Possible && p.app.JSON():
+		text = markedPossible(text)
+	case m.Possible && p.listing.Terminal:
+		text = append([]byte("? "), text...)
+	}
 	if p.listing.Terminal {
 		text = []byte(cli.EscapeText(string(text), "\t"))
 	}
@@ -186,7 +219,7 @@ func (p *printer) printFields(m *eventsearch.Match) error {
 				cells[i] = cli.CSVCell{Text: text, Kind: csvcell.Number}
 			}
 		}
-		return p.listing.Row(cells...)
+		return p.row(m, cells...)
 	}
 	var members [][]byte
 	for _, field := range p.fields {
@@ -194,7 +227,7 @@ func (p *printer) printFields(m *eventsearch.Match) error {
 			members = append(members, slices.Concat(appendString(nil, []byte(field)), []byte(":"), value))
 		}
 	}
-	return p.line(slices.Concat([]byte("{"), bytes.Join(members, []byte(",")), []byte("}")))
+	return p.line(m, slices.Concat([]byte("{"), bytes.Join(members, []byte(",")), []byte("}")))
 }
 
 // end prints the counts, the largest first.

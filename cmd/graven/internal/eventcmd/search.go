@@ -37,9 +37,11 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 		Use:   "search STREAM [--since T] [--until T] [--where FIELD=VALUE]... [--text TEXT]... [--newest] [--prove DIR]",
 		Short: "Search a stream by time, fields and text",
 		Long: "Print the matching events as they were stored, by hour and then by batch. The command verifies the list of\n" +
-			"the batches of those hours, hashes each batch and filters it itself, also with --server. So no match can be\n" +
-			"left out. The verdict goes to standard error, and names what the search could not see: events whose time is\n" +
-			"missing or guessed, and fields that no event has.\n\n" +
+			"the batches, hashes each batch and filters it itself, also with --server. So no match can be left out. The\n" +
+			"verdict goes to standard error.\n\n" +
+			"--since and --until select every event that may have happened then. An event whose time is uncertain, such\n" +
+			"as one without a zone, is a possible match if it may also be of other dates. The verdict counts those, and\n" +
+			"they are marked with ? on a terminal, with \"@possible\":true by -o json, and in a column by -o csv.\n\n" +
 			"All conditions must hold, and --or adds an alternative to the one before it. A dot in FIELD leads into an\n" +
 			"object, or is part of a name, and an array matches if one of its elements does. VALUE is compared with a\n" +
 			"string, or with a number, true, false or null as it is written. FIELD!=VALUE also selects events without the\n" +
@@ -51,8 +53,8 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 			"--follow waits while the server restarts. To feed another system, begin with --after 0. A line on standard\n" +
 			"error, \"position: record=R events=N\", says that the first N printed events are all matches up to record R.\n" +
 			"--after R resumes there.\n\n" +
-			"--prove writes a folder that graven verify and a browser check offline. It contains ALL events of those\n" +
-			"hours in clear text. With --server it requires the role audit.",
+			"--prove writes a folder that graven verify and a browser check offline. It contains ALL events that\n" +
+			"the search has read, in clear text. With --server it requires the role audit.",
 		Example: "  graven events search app --since 2h --where user.id=u-17 --text denied\n" +
 			"  graven events search app --where user=ann --or user=bob --newest --limit 20\n" +
 			"  graven events search app --since 2027-03-01 --until 2027-03-31 --count-by action\n" +
@@ -66,7 +68,7 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r := &searcher{app: a, search: search, out: newPrinter(a, o.shape), newest: o.newest}
+			r := &searcher{app: a, search: search, out: newPrinter(a, o.shape, search.Dated()), newest: o.newest}
 			if o.cursor != "" {
 				if r.after, err = events.ParseCursor(o.cursor, o.Stream); err != nil {
 					return cli.Usage("--cursor: %w", err)
@@ -166,26 +168,9 @@ type searcher struct {
 
 const listAdvice = "Run graven events list to see the streams."
 
-// countStream returns how many batches the whole stream has.
-func (r *searcher) countStream(ctx context.Context, from eventsearch.Source) (uint64, error) {
-	return eventsearch.CountBatches(ctx, from, &events.Query{Stream: r.search.Stream})
-}
-
-// requireEvents is [searcher.countStream], but refuses a stream without events, whose name is most likely mistyped.
-func (r *searcher) requireEvents(ctx context.Context, from eventsearch.Source) (uint64, error) {
-	n, err := r.countStream(ctx, from)
-	if err == nil && n == 0 {
-		return 0, cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, graven.ErrNotFound), listAdvice)
-	}
-	return n, err
-}
-
-// sayOtherHours names what was searched, if the dates leave out some of the stream's batches.
-func (r *searcher) sayOtherHours(all, searched uint64) {
-	if all > searched && r.after == nil {
-		dates := events.Query{Stream: r.search.Stream, From: r.search.From, Before: r.search.Before}
-		r.app.Talk("note: searched %s. The stream also has events in earlier or later hours, in %d of its %d batches; leave out --since and --until to search them too.", &dates, all-searched, all)
-	}
+// noEvents refuses a stream without events, whose name is most likely mistyped.
+func (r *searcher) noEvents() error {
+	return cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, graven.ErrNotFound), listAdvice)
 }
 
 // once searches the newest position. Unless prove is nil, it is called with that position before anything is printed.
@@ -196,7 +181,10 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 		if err != nil {
 			return err
 		}
-		batches, err := r.requireEvents(ctx, from)
+		batches, err := eventsearch.CountBatches(ctx, from, r.search.Stream)
+		if err == nil && batches == 0 {
+			err = r.noEvents()
+		}
 		if err == nil && prove != nil {
 			err = prove(w.Seq())
 		}
@@ -210,19 +198,13 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 			}
 			return err
 		})
-		switch {
-		case errors.Is(err, errEnough) && r.newest:
-			r.say(r.ofPage(r.search.VerdictOfNewest(&tally, r.out.matches, w.Seq()), w.Seq(), true))
-			if r.out.unique == "" { // the next page would not know the values of this one
-				r.app.Talk("cursor: %s", &r.out.last)
-			}
-		case errors.Is(err, errEnough):
-			r.app.Talk("note: stopped at the limit. These events are verified, but more may match.")
-		case err != nil:
+		limited := errors.Is(err, errEnough)
+		if err != nil && !limited {
 			return err
-		default:
-			r.verdict(ctx, w, &tally)
-			r.sayOtherHours(batches, tally.Batches+tally.Erased)
+		}
+		r.say(w, &tally, limited)
+		if limited && r.newest && r.out.unique == "" { // the next page would not know the values of this one
+			r.app.Talk("cursor: %s", &r.out.last)
 		}
 		return nil
 	}))
@@ -242,25 +224,12 @@ func (r *searcher) printMatches(ctx context.Context, from eventsearch.Source) (e
 	return eventsearch.Search(ctx, from, r.search, r.out.print)
 }
 
-func (r *searcher) verdict(ctx context.Context, w target.View, t *events.Tally) {
-	elsewhere, err := target.EventsElsewhere(ctx, w, &r.search.Query)
-	if err != nil { // the result is verified all the same
-		r.app.Talk("warning: the events of other hours could not be counted: %s", cli.OneLine(err.Error()))
+// say prints the verdict, and what may explain an unexpected result.
+func (r *searcher) say(w target.View, t *events.Tally, limited bool) {
+	if limited {
+		t.Matches, t.Possible = r.out.matches, r.out.possible
 	}
-	r.say(r.ofPage(r.search.Verdict(t, w.Seq(), elsewhere), w.Seq(), false))
-}
-
-// ofPage adapts a verdict if the search began at a cursor.
-func (r *searcher) ofPage(verdict []string, position uint64, limited bool) []string {
-	if r.after != nil {
-		verdict[0] = events.PageSentence(r.out.matches, position, limited)
-	}
-	return verdict
-}
-
-// say prints a verdict, and what may explain an unexpected result.
-func (r *searcher) say(verdict []string) {
-	for i, text := range verdict {
+	for i, text := range r.search.Verdict(t, w.Seq(), events.Extent{Newest: r.newest, Paged: r.after != nil, Limited: limited}) {
 		if i == 0 {
 			text = "verified: " + text
 		}

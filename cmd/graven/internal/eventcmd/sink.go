@@ -41,6 +41,9 @@ type sink struct {
 	live bool
 	// lead is [eventfiling.Filer.Lead] after the last transaction of the present input, and empty at its start.
 	lead string
+	// origin is that of the present input, and survey is nil unless that is a file which was examined.
+	origin eventfiling.Origin
+	survey *eventfiling.Survey
 
 	total  eventfiling.Counts
 	seq    uint64         // of the last transaction
@@ -50,14 +53,26 @@ type sink struct {
 // firstPause is the wait after a first temporary failure.
 const firstPause = 250 * time.Millisecond
 
-// with opens the ledger and a stream, and runs fn.
-func (s *sink) with(ctx context.Context, stream string, fn func() error) error {
+// with opens the ledger and a stream, and runs fn. Before that, check gets the stream, in a store even before it is created.
+func (s *sink) with(ctx context.Context, stream string, check func(*events.Stream) error, fn func() error) error {
 	for pause := firstPause; ; {
-		err := target.WithLedger(ctx, s.app, false, func(v target.Ledger) (err error) {
+		err := target.WithLedger(ctx, s.app, false, func(v target.Ledger) error {
 			s.ledger = v
+			peeked, err := target.PeekStream(v, stream)
+			if err == nil && peeked != nil {
+				err = check(peeked)
+			}
+			if err != nil {
+				return err
+			}
 			if s.stream, err = target.OpenStream(ctx, s.app, v, stream, nil); err != nil {
 				s.stream = nil
 				return err
+			}
+			if peeked == nil {
+				if err := check(s.stream); err != nil {
+					return err
+				}
 			}
 			return fn()
 		})
@@ -126,6 +141,9 @@ func (s *sink) try(ctx context.Context, l *lot, id, class string) error {
 		return err
 	}
 	f := eventfiling.NewFiler(s.stream, time.Now())
+	if f.Origin = s.origin; s.survey != nil {
+		s.survey.Settle(f)
+	}
 	if err := f.Continue(s.lead); err != nil {
 		return err
 	}

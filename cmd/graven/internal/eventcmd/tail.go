@@ -102,6 +102,9 @@ func (f *follower) read(ctx context.Context, l *logFile) error {
 		if text = text[whole:]; !ended {
 			continue
 		}
+		if l.Name() == f.path {
+			f.origin = eventfiling.Live // it has caught up
+		}
 		if last && l.Name() == f.path {
 			f.leave(l)
 		}

@@ -35,7 +35,10 @@ func OpenStream(ctx context.Context, a *cli.App, v Ledger, name string, set *eve
 	vault := v.(Stored).Vault
 	change := eventlog.Create
 	if set != nil {
-		change = func(s *events.Stream, _ bool) { s.Settings, s.Rules = set.Settings, set.Rules }
+		change = func(s *events.Stream, isNew bool) {
+			eventlog.Create(s, isNew)
+			s.Settings, s.Rules = set.Settings, set.Rules
+		}
 	}
 	s, err := eventlog.Open(ctx, vault, name, change, by)
 	if err != nil {
@@ -43,6 +46,15 @@ func OpenStream(ctx context.Context, a *cli.App, v Ledger, name string, set *eve
 	}
 	described := []events.Stream{*s}
 	return &described[0], eventlog.AddClasses(ctx, vault, described)
+}
+
+// PeekStream returns how the events of a store's stream would be filed, and writes nothing. It returns nil for a server's.
+func PeekStream(v Ledger, name string) (*events.Stream, error) {
+	stored, is := v.(Stored)
+	if !is {
+		return nil, nil
+	}
+	return eventlog.Peek(stored.Vault, name)
 }
 
 // EventSource returns a view, which must be the newest one of its ledger, for searching events.

@@ -101,6 +101,7 @@ func (c *Call) open(ctx context.Context, v Vault, fresh bool) (*events.Stream, *
 // commit files the events by some settings, and commits them.
 func (c *Call) commit(ctx context.Context, v Vault, s *events.Stream) (*events.Appended, *Failure) {
 	filer := eventfiling.NewFiler(s, c.Time)
+	filer.Origin = eventfiling.Program
 	sum := sha256.Sum256([]byte(c.ID))
 	filer.Tag = base32.StdEncoding.EncodeToString(sum[:])[:10]
 	for _, line := range Lines(s, c.Events, c.Time) {
@@ -158,6 +159,9 @@ func (c *Call) isStoredIn(ctx context.Context, v Vault, seq uint64) (bool, error
 	size := 0
 	for i := range ops {
 		op := &ops[i]
+		if op.Type == events.PointerType {
+			continue
+		}
 		b, err := events.ParseBatch(op.Key, op.Type)
 		isBatch := err == nil && op.Kind == record.OpPut && op.Space == record.SpaceUser && op.Size <= 2*events.MaxBatch
 		if !isBatch || b.Stream != c.Stream || size > events.MaxAppendBytes+len(c.Events)*maxStamp {
@@ -173,8 +177,11 @@ func (c *Call) isStoredIn(ctx context.Context, v Vault, seq uint64) (bool, error
 		if len(stored)+bytes.Count(value, []byte("\n")) > len(c.Events) {
 			return false, nil
 		}
-		first, size = b, size+len(value)
-		stored = append(stored, bytes.Split(value[:len(value)-1], []byte("\n"))...)
+		first = b
+		for line := range bytes.Lines(value) {
+			event := b.EventOf(line[:len(line)-1])
+			stored, size = append(stored, event), size+len(event)+1
+		}
 	}
 	slices.SortFunc(stored, bytes.Compare)
 	// A batch has the oldest version that reads it alike, which may not be the version that decided about a missing time.

@@ -130,17 +130,13 @@ func (e *Event) line(rules *events.Batch, scratch *events.Event) []byte {
 	return line
 }
 
-// otherTimes are the fields that date a line of a log, but in a program's value rather belong to the thing that it is about. The
-// Python and TypeScript clients have the same list; testdata/format/events/stamps.jsonl has cases.
-var otherTimes = strings.Fields("published created_at createdAt date Date CreationTime CreationDate createdDateTime date_create start_time StartUTC")
-
 // withoutOtherTimes ends an object. Of the members with one name, only the last can date an event.
-var withoutOtherTimes = []byte(`,"` + strings.Join(otherTimes, `":null,"`) + `":null}`)
+var withoutOtherTimes = []byte(`,"` + strings.Join(eventfiling.OtherTimes, `":null,"`) + `":null}`)
 
-// ownTime returns the time that a value needs as a stamp, if one of otherTimes has dated it: that of another field, or else that
-// of the call. A guess never becomes a stamp.
+// ownTime returns the time that a value needs as a stamp, if one of [eventfiling.OtherTimes] has dated it: that of another
+// field, or else that of the call. A guess never becomes a stamp.
 func ownTime(rules *events.Batch, read *events.Event, call time.Time) (at time.Time, misdated bool) {
-	if !slices.ContainsFunc(otherTimes, func(name string) bool { return bytes.Contains(read.Line, []byte(name)) }) {
+	if !slices.ContainsFunc(eventfiling.OtherTimes, func(name string) bool { return bytes.Contains(read.Line, []byte(name)) }) {
 		return call, false
 	}
 	var own events.Event

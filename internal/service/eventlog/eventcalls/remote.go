@@ -9,13 +9,16 @@ import (
 	"slices"
 	"sync"
 
+	"connectrpc.com/connect"
+
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/proof"
 	"graven/record"
 	"graven/record/events"
 	"graven/record/retention"
 )
 
-// Remote is the [graven/internal/service/eventlog/eventsearch.Source] of a server's vault at a record. Its functions are calls
+// Remote is the [eventsearch.Source] of a server's vault at a record. Its functions are calls
 // of a verifying client, whose package imports this one.
 type Remote struct {
 	At uint64
@@ -40,6 +43,15 @@ func (r *Remote) translated(err error) error {
 func (r *Remote) Prove(ctx context.Context, kind string, s record.RangeSubject) (proof.Claim, error) {
 	s.At = r.At
 	claim, _, err := r.Claim(ctx, kind+":"+s.Format(), false)
+	return claim, r.translated(err)
+}
+
+// Declaration returns no claim if the server refuses it, as one of 0.5.0 does for most callers. Its streams have no pointers.
+func (r *Remote) Declaration(ctx context.Context, stream string) (proof.Claim, error) {
+	claim, _, err := r.Claim(ctx, eventsearch.DeclarationSubject(stream), false)
+	if connect.CodeOf(err) == connect.CodePermissionDenied {
+		return nil, nil
+	}
 	return claim, r.translated(err)
 }
 

@@ -14,8 +14,6 @@ import (
 type Searched struct {
 	eventsearch.Source
 	Position uint64
-	// Elsewhere returns the vault's own count of other hours for a dated query.
-	Elsewhere func(context.Context, *events.Query) (*events.Elsewhere, error)
 }
 
 var errLimit = errors.New("the search has reached its limit")
@@ -26,14 +24,14 @@ func Search(ctx context.Context, from Searched, s *events.Search, o events.Searc
 	if err != nil {
 		return nil, err
 	}
-	batches, err := eventsearch.CountBatches(ctx, from, &events.Query{Stream: s.Stream})
+	batches, err := eventsearch.CountBatches(ctx, from, s.Stream)
 	if err != nil {
 		return nil, err
 	}
 	if batches == 0 {
 		return nil, fmt.Errorf("stream %q: %w", s.Stream, events.ErrNoEvents)
 	}
-	var delivered uint64
+	var delivered events.Tally
 	var last events.Cursor
 	deliver := func(m *eventsearch.Match) error {
 		if found != nil {
@@ -44,7 +42,7 @@ func Search(ctx context.Context, from Searched, s *events.Search, o events.Searc
 			}
 		}
 		last = m.Cursor()
-		if delivered++; delivered == o.Limit && !o.NewestFirst {
+		if delivered.Match(&m.Event); delivered.Matches == o.Limit && !o.NewestFirst {
 			return errLimit
 		}
 		return nil
@@ -58,26 +56,10 @@ func Search(ctx context.Context, from Searched, s *events.Search, o events.Searc
 	if err != nil && !errors.Is(err, errLimit) {
 		return nil, err
 	}
-	if s.Dated() {
-		r.Elsewhere, _ = from.Elsewhere(ctx, &s.Query) // the result is verified all the same, and its verdict says NOT COUNTED
-	}
-	r.Matches, r.Limited = delivered, o.Limit > 0 && delivered == o.Limit
-	switch {
-	case !r.Limited:
-		r.Verdict = s.Verdict(&r.Tally, r.Position, r.Elsewhere)
-	case o.NewestFirst:
-		r.Verdict = s.VerdictOfNewest(&r.Tally, delivered, r.Position)
+	r.Matches, r.Possible, r.Limited = delivered.Matches, delivered.Possible, o.Limit > 0 && delivered.Matches == o.Limit
+	r.Verdict = s.Verdict(&r.Tally, r.Position, events.Extent{Newest: o.NewestFirst, Paged: after != nil, Limited: r.Limited})
+	if r.Limited && o.NewestFirst {
 		r.NextCursor = last.String()
-	default:
-		r.Verdict = s.Verdict(&r.Tally, r.Position, r.Elsewhere)
-		limit := fmt.Sprintf("%d matches", delivered)
-		if delivered == 1 {
-			limit = "1 match"
-		}
-		r.Verdict[0] = fmt.Sprintf("The search stopped at its limit of %s. These events are verified up to record %d, but more may match.", limit, r.Position)
-	}
-	if after != nil {
-		r.Verdict[0] = events.PageSentence(delivered, r.Position, r.Limited)
 	}
 	return r, nil
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"graven/record/encryption"
 	"graven/record/events"
+	"graven/record/retention"
 )
 
 // batchSize keeps a batch within the default value limit, also when it is encrypted. A longer event is a batch of its own.
@@ -34,10 +36,12 @@ type Filer struct {
 	Expected int
 	// Tag tells the keys from those of other transactions with the same arrival. If it is empty, it is random.
 	Tag string
+	// Origin is that of the next events.
+	Origin Origin
 
 	stream       *events.Stream
 	rules        events.Batch // what all batches have in common, and the offset of the last local time
-	clock        localClock
+	chooser      chooser
 	lead         events.Lead // of the next line of the input
 	drafts       []*draft
 	open         map[place]*draft // the batch that takes further events
@@ -61,6 +65,11 @@ type draft struct {
 	needsRules bool
 	// revised is set if a rule of version 3 took part. The batch is then read again to find its version.
 	revised bool
+
+	timings []timing
+	// storesTimes is set if the rules would give some event another timing. The lines then take at most so many more bytes.
+	storesTimes bool
+	timeBytes   int
 }
 
 // NewFiler returns an empty filer for events that arrive at a time. The stream must have passed [CheckZone].
@@ -71,30 +80,44 @@ func NewFiler(s *events.Stream, arrived time.Time) *Filer {
 	zone, _ := LoadZone(s.Zone)
 	rules := readingRules(s)
 	rules.Arrived = arrived.UTC()
-	return &Filer{stream: s, rules: rules, clock: localClock{zone: zone}, open: map[place]*draft{}}
+	return &Filer{stream: s, rules: rules, chooser: chooser{clock: localClock{zone: zone}}, open: map[place]*draft{}}
 }
 
 // Next returns an empty filer for the rest of the same input.
 func (f *Filer) Next(arrived time.Time) *Filer {
 	next := NewFiler(f.stream, arrived)
-	next.lead, next.clock = f.lead, f.clock
+	next.lead, next.chooser, next.Origin = f.lead, f.chooser, f.Origin
 	return next
 }
 
 // Lead returns what the time of the input's next line can depend on, for [Filer.Continue].
 func (f *Filer) Lead() string {
-	if f.clock.last == 0 {
-		return f.lead.String()
+	text, own := f.lead.String(), f.chooser.lead
+	if last := f.chooser.clock.last; last != 0 {
+		text += fmt.Sprintf("@%d", last)
 	}
-	return fmt.Sprintf("%s@%d", f.lead, f.clock.last)
+	if own.known() && (len(own.others) > 0 || f.lead == events.Lead{}) {
+		text += "=" + strings.TrimSpace(string(events.AppendStored(nil, nil, own.at, own.others.Rounded(time.Second))))
+	}
+	return text
 }
 
 // Continue resumes the input whose filer has returned lead. With an empty lead, the next line begins a new input.
 func (f *Filer) Continue(lead string) error {
+	c := &f.chooser
+	c.lead, c.carried, c.resumed = timing{}, timing{}, true
+	lead, stored, hasTiming := strings.Cut(lead, "=")
 	lead, last, _ := strings.Cut(lead, "@")
 	var badLead, badTime error
 	f.lead, badLead = events.ParseLead(lead)
-	f.clock.last, badTime = strconv.ParseInt(cmp.Or(last, "0"), 10, 64)
+	c.clock.last, badTime = strconv.ParseInt(cmp.Or(last, "0"), 10, 64)
+	if hasTiming {
+		var e events.Event
+		(&events.Batch{Rules: events.Rules{Version: events.StoredTimes}}).Read(&e, []byte(stored+"\t."), events.Lead{})
+		if c.lead = (timing{e.Time, e.Others}); e.Line == nil {
+			badTime = fmt.Errorf("%.40q is not the span of a continued line", stored)
+		}
+	}
 	return errors.Join(badLead, badTime)
 }
 
@@ -105,28 +128,12 @@ func (f *Filer) Len() int { return len(f.drafts) }
 func (f *Filer) Add(line []byte) {
 	e, lead := &f.event, f.lead
 	f.read(line)
-	at := place{e.Time.Unix() / 3600, e.Subject(f.stream.SubjectField), f.rules.Offset, f.rules.Repeated}
-	list := doubtfulList(f.stream, e)
-	var rivals [2]string
-	if e.Assumed == events.TwoFields {
-		rivals[0], rivals[1] = e.Rivals()
-	}
-	f.Counts.Add(Counts{
-		Events: 1, Text: one(!e.IsJSON()), Untimed: one(e.Untimed), Zoneless: one(e.Zoneless && f.stream.Zone == ""),
-		Continued: one(e.Continued), Repeated: one(e.Zoneless && f.stream.Zone != ""),
-		Yearless: one(e.Assumed == events.YearOfArrival), YearSet: one(e.Assumed == events.YearOfStream),
-		MonthFirst: one(e.Assumed == events.MonthFirst), TwoTimes: one(e.Assumed == events.OneOfTwo),
-		Unattributed: one(at.subject == "" && f.stream.SubjectField != ""),
-		Cut:          one(len(line) == events.MaxEvent),
-		Lists:        one(list != ""), ListField: list, Wrappers: one(isRemainder(line)),
-		Replaced:   one(bytes.Contains(line, []byte(string(utf8.RuneError)))),
-		OtherZone:  one(e.Local && namesOtherZone(line, f.stream.Zone)),
-		UnreadZone: one(e.Assumed == events.UnreadZone), UnreadHalf: one(e.Assumed == events.UnreadHalf),
-		TwoFields: one(e.Assumed == events.TwoFields), rivals: rivals, Borrowed: one(e.Assumed == events.Borrowed),
-		Outdated: one(e.Assumed == events.Outdated), candidates: f.timeFields(),
-	})
+	t, byRules := f.timing(), ruled(e)
+	at := place{t.at.Unix() / 3600, e.Subject(f.stream.SubjectField), f.rules.Offset, f.rules.Repeated}
+	f.count(t, at.subject)
+	differs := !t.equals(byRules)
 	d := f.open[at]
-	if d == nil || !f.fits(d, lead) {
+	if d == nil || !f.fits(d, lead) || (differs || d.storesTimes) && len(d.lines)+d.timeBytes+len(line)+t.size() >= batchSize {
 		d = &draft{place: at, needsRules: f.rules.Compress || !f.rules.Automatic()}
 		if usesLead(e) || e.Untimed {
 			d.first = lead
@@ -141,6 +148,41 @@ func (f *Filer) Add(line []byte) {
 	d.next, d.needsRules = f.lead, d.needsRules || !e.SameInVersion1(f.rules.TimeField)
 	d.revised = d.revised || e.Revised()
 	d.guesses.Count(e)
+	d.timings, d.storesTimes, d.timeBytes = append(d.timings, t), d.storesTimes || differs, d.timeBytes+t.size()
+}
+
+// timing returns that of the last event, as far as its batch can store it.
+func (f *Filer) timing() timing {
+	f.chooser.origin = f.Origin
+	t := f.chooser.choose(&f.rules, &f.event)
+	hasRoom := len(f.event.Line)+t.size() < events.MaxBatch
+	if year := t.at.Year(); f.stream.Takes < events.StoredTimes || !hasRoom || year < 1970 || year > 2261 {
+		return ruled(&f.event)
+	}
+	return t
+}
+
+// count adds the last event to the counts.
+func (f *Filer) count(t timing, subject string) {
+	e := &f.event
+	list := doubtfulList(f.stream, e)
+	c := Counts{
+		Events: 1, Text: one(!e.IsJSON()), Unattributed: one(subject == "" && f.stream.SubjectField != ""),
+		Cut: one(len(e.Line) == events.MaxEvent), Lists: one(list != ""), ListField: list, Wrappers: one(isRemainder(e.Line)),
+		Replaced: one(bytes.Contains(e.Line, []byte(string(utf8.RuneError)))), candidates: f.timeFields(),
+	}
+	switch near := (events.Span{retention.Instant(t.at).Widened(delay)}); {
+	case near.Covers(t.others):
+	case e.Untimed && t.at.Equal(f.rules.Arrived):
+		c.Untimed = 1
+	case e.Assumed == events.YearOfArrival:
+		c.Yearless = 1
+	case f.stream.Zone == "" && t.equals(timing{t.at, events.Span{retention.Instant(t.at).Widened(events.MaxOffset)}}):
+		c.Zoneless = 1
+	default:
+		c.Unsure = 1
+	}
+	f.Counts.Add(c)
 }
 
 // read sets the event and the next lead. A local time is read again if the previous one had another offset.
@@ -150,7 +192,7 @@ func (f *Filer) read(line []byte) {
 	if !e.Local {
 		return
 	}
-	offset, repeated := f.clock.offsetOf(e.Time.Add(f.rules.Offset), f.rules.Arrived)
+	offset, repeated := f.chooser.clock.offsetOf(e.Time.Add(f.rules.Offset), f.rules.Arrived)
 	if offset != f.rules.Offset || repeated != f.rules.Repeated {
 		f.rules.Offset, f.rules.Repeated = offset, repeated
 		f.lead = f.rules.Read(e, line, lead)
@@ -172,18 +214,30 @@ func (f *Filer) fits(d *draft, lead events.Lead) bool {
 
 func usesLead(e *events.Event) bool { return e.Continued || e.Assumed == events.OneOfTwo }
 
-// Finish returns the batches. Without a Tag, they have new keys in each call.
+// Finish returns the batches, and then their pointers. Without a Tag, they have new keys in each call.
 func (f *Filer) Finish() []Batch {
 	batches, tag := make([]Batch, len(f.drafts)), cmp.Or(f.Tag, rand.Text()[:10])
+	pointed := map[int64]events.Span{}
 	for i, d := range f.drafts {
 		b, value := f.rules, d.lines
 		b.Hour, b.Offset, b.Repeated, b.Lead = time.Unix(d.hour*3600, 0), d.offset, d.repeated, d.first
-		d.label(&b)
+		if d.storesTimes {
+			value = d.withTimes(&b)
+		} else {
+			d.label(&b)
+		}
 		if b.Compress {
-			value, b.Compress = compress(d.lines)
+			value, b.Compress = compress(value)
+		}
+		if f.stream.Pointers && b.Doubtful() {
+			pointed[d.hour] = append(pointed[d.hour], b.Span()...).Rounded(time.Hour)
 		}
 		key := b.Key(fmt.Sprintf("%s%05d%s", tag, i, b.Notes()))
 		batches[i] = Batch{Key: key, Value: value, Type: b.MediaType(b.Settings), Subject: cmp.Or(d.subject, f.stream.Unattributed)}
+	}
+	for _, hour := range slices.Sorted(maps.Keys(pointed)) {
+		p := events.Pointer{Stream: f.stream.Name, Hour: time.Unix(hour*3600, 0), Arrived: f.rules.Arrived, Span: pointed[hour]}
+		batches = append(batches, Batch{Key: p.Key(tag), Value: []byte{}, Type: events.PointerType, Subject: f.stream.Unattributed})
 	}
 	return batches
 }

@@ -4,8 +4,10 @@ package eventfiling
 
 import (
 	"bytes"
+	"time"
 
 	"graven/record/events"
+	"graven/record/retention"
 )
 
 // readingRules returns how a filer reads the events of a stream. If the vault takes no batches of the newest version, the events
@@ -66,4 +68,20 @@ func countGuesses(b *events.Batch, lines []byte, each func(*events.Event)) (gues
 		each(&e)
 	}
 	return guesses
+}
+
+// withTimes returns the value of a batch that stores its times, and gives the batch that version and its span.
+func (d *draft) withTimes(b *events.Batch) []byte {
+	value, span := make([]byte, 0, len(d.lines)+d.timeBytes), events.Span{retention.Instant(b.Hour)}.Rounded(time.Hour)
+	number := 0
+	for line := range bytes.Lines(d.lines) {
+		t := d.timings[number]
+		number++
+		others := t.others.Rounded(time.Second)
+		if value = events.AppendStored(value, line[:len(line)-1], t.at, others); !span.Covers(others) {
+			span = append(span, others...).Rounded(time.Hour)
+		}
+	}
+	b.Version, b.Stored = events.StoredTimes, span
+	return value
 }

@@ -1,10 +1,6 @@
 package eventfiling
 
-import (
-	"bytes"
-
-	"graven/record/events"
-)
+import "graven/record/events"
 
 // Recount returns the counts of a batch that another program has filed, and that the stream has taken.
 func Recount(stream events.Stream, batch Batch) (Counts, error) {
@@ -12,17 +8,19 @@ func Recount(stream events.Stream, batch Batch) (Counts, error) {
 	if err != nil {
 		return Counts{}, err
 	}
-	lines, err := b.Lines(batch.Value)
-	if err != nil {
-		return Counts{}, err
-	}
 	b.List = stream.List // a batch of version 1 does not repeat it
 	stream.Settings, stream.Rules, stream.Takes = b.Settings, b.Rules, b.Version
 	stream.Version = min(b.Version, events.Version)
 	f := NewFiler(&stream, b.Arrived)
-	f.lead, f.Expected = b.Lead, len(lines)
-	for line := range bytes.Lines(lines) {
-		f.Add(line[:len(line)-1])
-	}
-	return f.Counts, nil
+	f.lead = b.Lead
+	err = b.Each(batch.Value, func(e *events.Event) error {
+		f.read(e.Line)
+		t := timing{e.Time, e.Others}
+		if b.Version != events.StoredTimes {
+			t = ruled(e)
+		}
+		f.count(t, e.Subject(stream.SubjectField))
+		return nil
+	})
+	return f.Counts, err
 }

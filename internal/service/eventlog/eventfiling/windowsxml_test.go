@@ -56,7 +56,7 @@ func TestWindowsEventsEqualThoseOfAParser(t *testing.T) {
 			}
 			got = append(got, e)
 		}
-		if f := fileInput(t, stream, input); !slices.Equal(got, expected.Event) || f.Untimed+f.Continued > 0 {
+		if f := fileInput(t, stream, input); !slices.Equal(got, expected.Event) || f.Untimed > 0 {
 			t.Fatalf("%q gives %q: %+v", input, got, f.Counts)
 		}
 	}

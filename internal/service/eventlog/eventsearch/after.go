@@ -16,7 +16,9 @@ import (
 // Span selects the batches that were written after a record.
 type Span struct {
 	After uint64
-	// Batches is their number by [CountBatches], or 0 if that is unknown. Then all keys of the query's hours are listed.
+	// Keys has all of them that the search needs.
+	Keys events.KeyRange
+	// Batches is their number in Keys, or 0 if that is unknown. Then all those keys are listed.
 	Batches uint64
 	// Stop ends the search between two records when it is closed. It may be nil.
 	Stop <-chan struct{}
@@ -25,7 +27,7 @@ type Span struct {
 // SearchAfter is [Search] for a span, by record and then by key. So a match shows that all those of earlier records were
 // delivered. If the search was stopped, next is the first record that it has left out, and otherwise 0.
 func SearchAfter(ctx context.Context, from Source, s *events.Search, span Span, found func(*Match) error) (tally events.Tally, next uint64, err error) {
-	parts, err := span.parts(ctx, from, rangeOf(&s.Query))
+	parts, err := span.parts(ctx, from, subjectOf(s.Stream, span.Keys))
 	if err != nil {
 		return tally, 0, err
 	}
@@ -33,6 +35,9 @@ func SearchAfter(ctx context.Context, from Source, s *events.Search, span Span, 
 		return func(yield func(*proof.Present, error) bool) {
 			var last uint64
 			for p, err := range span.merge(ctx, from, parts) {
+				if err == nil && !isNeeded(&s.Query, p) {
+					continue
+				}
 				if err == nil && p.Seq > last && span.stopped() {
 					next = p.Seq
 					return
@@ -71,7 +76,7 @@ func (s Span) parts(ctx context.Context, from Source, keys record.RangeSubject) 
 	keys.Limit = pageKeys
 	var seen uint64
 	room := 0 // for keys in the last part
-	for p, err := range batches(ctx, from, backwards) {
+	for p, err := range keysOf(ctx, from, backwards) {
 		if err != nil {
 			return nil, err
 		}
@@ -140,7 +145,7 @@ func (s Span) batchesOf(ctx context.Context, from Source, part spanPart) (list [
 	if part.batches != nil {
 		return part.batches, nil
 	}
-	for p, err := range batches(ctx, from, part.keys) {
+	for p, err := range keysOf(ctx, from, part.keys) {
 		if err != nil {
 			return nil, err
 		}

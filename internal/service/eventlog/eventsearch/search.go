@@ -14,6 +14,8 @@ import (
 type Source interface {
 	// Prove returns the claim of a list or a count; kind is one of these two words.
 	Prove(ctx context.Context, kind string, s record.RangeSubject) (proof.Claim, error)
+	// Declaration returns the claim of [DeclarationSubject], at this commit or a later one. It is nil if the caller may not see it.
+	Declaration(ctx context.Context, stream string) (proof.Claim, error)
 	// Read yields the plaintext of each listed value, in order. Its error matches [graven/record/retention.ErrErased] if a record has erased it.
 	Read(ctx context.Context, list []*proof.Present) iter.Seq2[[]byte, error]
 }
@@ -47,20 +49,23 @@ func (m *Match) clone() Match {
 
 const pageKeys = 1000
 
-func rangeOf(q *events.Query) record.RangeSubject {
-	from, to := q.Keys()
-	return record.RangeSubject{Space: record.SpaceUser, Prefix: []byte(events.KeyPrefix(q.Stream)), From: from, To: to}
+func subjectOf(stream string, keys events.KeyRange) record.RangeSubject {
+	return record.RangeSubject{Space: record.SpaceUser, Prefix: []byte(events.KeyPrefix(stream)), From: keys.From, To: keys.To}
 }
 
-// CountBatches returns how many batches the hours of a query have.
-func CountBatches(ctx context.Context, from Source, q *events.Query) (uint64, error) {
-	claim, err := from.Prove(ctx, "count", rangeOf(q))
+func count(ctx context.Context, from Source, stream string, keys events.KeyRange) (uint64, error) {
+	claim, err := from.Prove(ctx, "count", subjectOf(stream, keys))
 	counted, _ := claim.(proof.Counted)
 	return counted.Live, err
 }
 
-// batches yields the batches of a range, with at most s.Limit in its first request.
-func batches(ctx context.Context, from Source, s record.RangeSubject) iter.Seq2[*proof.Present, error] {
+// CountBatches returns how many batches a stream has.
+func CountBatches(ctx context.Context, from Source, stream string) (uint64, error) {
+	return count(ctx, from, stream, AllHours(stream))
+}
+
+// keysOf yields the batches or the pointers of a range, with at most s.Limit in its first request.
+func keysOf(ctx context.Context, from Source, s record.RangeSubject) iter.Seq2[*proof.Present, error] {
 	return func(yield func(*proof.Present, error) bool) {
 		for ; ; s.Limit = pageKeys {
 			claim, err := from.Prove(ctx, "list", s)
@@ -90,22 +95,22 @@ func batches(ctx context.Context, from Source, s record.RangeSubject) iter.Seq2[
 	}
 }
 
-// Search calls found with every match of the query's hours, by hour and then by arrival. It returns what it has read, also
+// Search calls found with every match, by hour and then by arrival. It returns what it has read, also
 // after an error. A stream that breaks the rules gives an error that matches [events.ErrMisfiled].
 func Search(ctx context.Context, from Source, s *events.Search, found func(*Match) error) (events.Tally, error) {
 	return scanAll(ctx, from, s, matchesFor(s, found))
 }
 
 func scanAll(ctx context.Context, from Source, s *events.Search, newResult func() result) (events.Tally, error) {
-	tally, err := scan(ctx, from, s, allBatches(from, s), newResult)
+	ranges, err := Ranges(ctx, from, &s.Query)
+	if err != nil {
+		return events.Tally{}, err
+	}
+	tally, err := scan(ctx, from, s, func(ctx context.Context) iter.Seq2[*proof.Present, error] {
+		return needed(ctx, from, &s.Query, ranges, pageKeys, false)
+	}, newResult)
 	if err == nil {
 		err = s.CheckMet(&tally)
 	}
 	return tally, err
-}
-
-func allBatches(from Source, s *events.Search) lister {
-	keys := rangeOf(&s.Query)
-	keys.Limit = pageKeys
-	return func(ctx context.Context) iter.Seq2[*proof.Present, error] { return batches(ctx, from, keys) }
 }
