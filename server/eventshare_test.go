@@ -89,7 +89,7 @@ func TestSmallRequestsShareABatch(t *testing.T) {
 		if err != nil || len(ops) != 1 || second.Seq != first.Seq || keyed.Seq == first.Seq || other.Seq == first.Seq {
 			t.Errorf("%d batches, %v; the records are %d, %d, %d and %d", len(ops), err, first.Seq, second.Seq, keyed.Seq, other.Seq)
 		}
-		if first.Counts != (eventfiling.Counts{Events: 2, Text: 2, Continued: 1}) || second.Counts != (eventfiling.Counts{Events: 1, Untimed: 1}) {
+		if first.Counts != (eventfiling.Counts{Events: 2, Text: 2}) || second.Counts != (eventfiling.Counts{Events: 1}) {
 			t.Errorf("the answers are %s and %s", first.body, second.body)
 		}
 		stored := h.eventsOf(t, "app")

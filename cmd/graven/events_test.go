@@ -163,7 +163,7 @@ func TestEventOutputs(t *testing.T) {
 		}
 	}
 	noted, _ := tryRun(t, s.store, "events", "search", "app", "--where", "ID=9")
-	wantParts(t, noted, `no event of these hours has the field "ID"`)
+	wantParts(t, noted, `No event that was read has the field "ID"`)
 	mustRun(t, s.store, "events", "add", "ids", s.write("ids", strings.Repeat(`{"id":null}`+"\n"+`{"id":""}`+"\n", 2)))
 	if got := mustRun(t, s.store, "events", "search", "ids", "--count", "--unique", "id"); got != "4\n" {
 		t.Errorf("%q events without an id are left", got)

@@ -162,7 +162,7 @@ func TestBatchesAreChecked(t *testing.T) {
 		{key, MediaType, strings.TrimSpace(event), ErrMisfiled},
 		{key, MediaType, "", ErrMisfiled},
 		{key, "application/json", event, ErrMisfiled},
-		{key, typePrefix + "4", event, ErrVersion},
+		{key, typePrefix + "5", event, ErrVersion},
 		{"events/app/2027-03-01T14/x", MediaType, event, ErrMisfiled},
 		{strings.Replace(key, "T14", "T4", 1), MediaType, event, ErrMisfiled},
 	} {

@@ -63,7 +63,7 @@ func (v batchVector) times(t *testing.T) (times []string) {
 			return nil
 		})
 	}
-	if errors.Is(err, ErrMisfiled) {
+	if errors.Is(err, ErrMisfiled) || errors.Is(err, ErrVersion) {
 		return nil
 	} else if err != nil {
 		t.Fatal(err)
@@ -93,6 +93,12 @@ func checkVectors(t *testing.T, version int) {
 			}
 		}
 	}
+	checkBatchVectors(t, version)
+}
+
+func TestVectorsOfVersion4(t *testing.T) { checkBatchVectors(t, StoredTimes) }
+
+func checkBatchVectors(t *testing.T, version int) {
 	for _, v := range vectorsOf[batchVector](t, fmt.Sprint("batches", version)) {
 		if correct := v.times(t) != nil; correct != v.Correct {
 			t.Errorf("%s: correct is %v", v.Name, correct)

@@ -90,7 +90,7 @@ func TestNoteOfFurtherDoubts(t *testing.T) {
 		if err != nil || b.Guesses.Unsure != unsure {
 			t.Errorf("%s has %d unsure events, expected %d: %v", notes, b.Guesses.Unsure, unsure, err)
 		}
-		if b.Doubted > 0 && b.Notes() != notes {
+		if b.Counted && b.Doubted > 0 && b.Notes() != notes {
 			t.Errorf("%s is spelt %s", notes, b.Notes())
 		}
 	}

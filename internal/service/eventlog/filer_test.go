@@ -90,6 +90,9 @@ func TestEveryOrderOfLinesIsFiledCorrectly(t *testing.T) {
 		f.setRules(rules)
 		for round := range 200 {
 			stream := *f.stream
+			if round%4 == 3 {
+				stream.Takes = events.BatchVersion
+			}
 			if round%3 == 1 {
 				stream.Takes = 0 // as a server of 0.4.0 describes it
 			}
@@ -113,20 +116,9 @@ func TestArrivalDecidesARepeatedTime(t *testing.T) {
 	for arrivalHour, expected := range []string{"/2026-10-25T00/", "/2026-10-25T01/", "/2026-10-25T00/"} {
 		filer := eventfiling.NewFiler(stream, time.Date(2026, 10, 25, arrivalHour, 31, 0, 0, time.UTC))
 		filer.Add([]byte("2026-10-25 02:30:00 ready"))
-		if key := string(filer.Finish()[0].Key); !strings.Contains(key, expected) || filer.Repeated != 1 {
-			t.Errorf("the key is %s with %d repeated times, expected %s with 1", key, filer.Repeated, expected)
+		if key := string(filer.Finish()[0].Key); !strings.Contains(key, expected) || filer.Unsure != 1 {
+			t.Errorf("the key is %s with %d unsure times, expected %s with 1", key, filer.Unsure, expected)
 		}
-	}
-}
-
-func TestAnotherZoneOfCEFGetsAWarning(t *testing.T) {
-	stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: "Europe/Berlin"}}
-	filer := eventfiling.NewFiler(stream, time.Date(2027, 1, 2, 0, 0, 0, 0, time.UTC))
-	for _, end := range []string{"Mar 02 2026 04:14:08 dtz=Asia/Tokyo", "Mar 02 2026 04:14:08 dtz=Europe/Berlin", "1772442845000 dtz=Asia/Tokyo"} {
-		filer.Add([]byte("CEF:0|Acme|Gate|1|7|Denied|5|rt=" + end))
-	}
-	if said := strings.Join(filer.Warnings(stream), "\n"); !strings.Contains(said, "1 of 3 events name another zone") {
-		t.Error(said)
 	}
 }
 
@@ -139,7 +131,7 @@ func TestAnotherInputContinuesNothing(t *testing.T) {
 	f.Must(filer.Continue(""))
 	filer.Add([]byte("second"))
 	f.Must(f.commit(filer.Finish()...))
-	if lines, tally, err := f.search(events.Query{From: now}); err != nil || len(lines) != 1 || tally.Untimed != 1 {
+	if lines, tally, err := f.search(events.Query{From: now}); err != nil || len(lines) != 2 || tally.Possible != 1 { // the first has no zone
 		t.Errorf("%q, %+v, %v", lines, tally, err)
 	}
 }
@@ -147,18 +139,21 @@ func TestAnotherInputContinuesNothing(t *testing.T) {
 func TestOldBatchesKeepTheirRules(t *testing.T) {
 	const access = `192.0.2.7 - - [02/Mar/2020:09:14:05 +0000] "GET /"`
 	f := newFixture(t)
-	f.setRules(events.Rules{})
+	_, err := eventlog.Open(t.Context(), f.Vault, "app", func(*events.Stream, bool) {}, retentiontest.By)
+	f.Must(err)
+	march := time.Date(2020, 3, 1, 0, 0, 0, 0, time.UTC)
 	early, late, refused := f.file(access), f.file(access), f.file(access)
 	f.Must(f.commit(early...))
 	f.setRules(events.Rules{Version: events.Version})
 	f.Must(f.commit(late...)) // as a client of 0.3.0 files it
 	f.Must(f.commit(f.file(access)...))
-	if _, tally, err := f.search(events.Query{}); err != nil || tally.Events != 3 || tally.Untimed != 2 {
+	if _, tally, err := f.search(events.Query{From: march, Before: march.AddDate(0, 1, 0)}); err != nil || tally.Matches != 3 || tally.Possible != 2 {
 		t.Errorf("%+v, %v", tally, err)
 	}
 	if tidy := f.file(event(1, "ann"))[0]; tidy.Type != events.MediaType {
 		t.Errorf("0.3.0 cannot search %s", tidy.Type)
 	}
+	f.stream.Takes = events.BatchVersion
 	hiding := f.file("text")[0]
 	hiding.Key = bytes.Replace(hiding.Key, []byte("_u1"), []byte("_u0"), 1)
 	if err := f.commit(hiding); !errors.Is(err, graven.ErrDenied) {
@@ -180,7 +175,7 @@ func TestGzipReadsCompressedBatches(t *testing.T) {
 	}
 	f := newFixture(t)
 	f.setRules(events.Rules{Version: events.Version, Compress: true})
-	for _, line := range []string{"short", strings.Repeat("far above the ratio ", 50_000)} {
+	for _, line := range []string{"2027-03-01T01:30:00Z a", event(1, strings.Repeat("far above the ratio ", 50_000))} {
 		b := f.file(line)[0]
 		f.Must(f.commit(b))
 		zcat := exec.CommandContext(t.Context(), "gzip", "-dc")

@@ -60,9 +60,9 @@ func TestAHoldKeepsEveryEventOfItsDates(t *testing.T) {
 		line := lineForms[i%len(lineForms)](at, at.AddDate(0, 3, 0))
 		filer := eventfiling.NewFiler(f.stream, march.From.AddDate(0, 6, 0))
 		filer.Add([]byte(line))
-		batch := filer.Finish()[0]
-		f.Must(f.commit(batch))
-		all = append(all, written{line, at, batch.Key, i%len(lineForms) == 0})
+		batches := filer.Finish()
+		f.Must(f.commit(batches...))
+		all = append(all, written{line, at, batches[0].Key, i%len(lineForms) == 0})
 	}
 	f.Must(f.holdOn("dates", "events/app/", march))
 	f.Must(f.holdOn("prefix", "events/app/2027-03", retention.Dates{}))

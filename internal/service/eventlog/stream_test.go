@@ -155,8 +155,8 @@ func TestASearchRefusesAStreamThatBreaksTheRules(t *testing.T) {
 		if _, _, err := f.search(events.Query{}); !errors.Is(err, events.ErrMisfiled) || !errors.Is(err, graven.ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if lines, _, err := f.search(events.Query{From: time.Date(2027, 3, 1, 3, 0, 0, 0, time.UTC)}); err != nil || len(lines) != 1 {
-			t.Errorf("%s: another hour gives %q, %v", name, lines, err)
+		if _, _, err := f.search(events.Query{From: time.Date(2027, 3, 1, 3, 0, 0, 0, time.UTC)}); !errors.Is(err, events.ErrMisfiled) {
+			t.Errorf("%s: a search of another hour, for which the key may have had a doubt: %v", name, err)
 		}
 	}
 }

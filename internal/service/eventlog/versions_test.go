@@ -25,41 +25,38 @@ func filed(stream *events.Stream, lines ...string) *eventfiling.Filer {
 func TestABatchHasTheLowestVersionWithItsTimes(t *testing.T) {
 	f := newFixture(t)
 	f.setRules(events.Rules{Version: events.Version})
-	ofOldServer, ofVersion1 := *f.stream, events.Stream{Name: "app"}
-	ofOldServer.Takes = 0
+	of5, of4, ofVersion1 := *f.stream, *f.stream, events.Stream{Name: "app"}
+	of5.Takes, of4.Takes = events.BatchVersion, 0 // as the servers of 0.5.0 and 0.4.0 describe it
 	for _, c := range []struct {
-		stream                              *events.Stream
-		line, version, hour, notes, warning string
+		stream                     *events.Stream
+		line, version, hour, notes string
 	}{
-		{f.stream, `{"@t":"2026-03-02T09:14:05Z","msg":"a"}`, "1", "03-02T09", "0_u0y0z0", ""},
-		{f.stream, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-03-02T09:14:05Z"}`, "1", "03-02T09", "0_u0y0z0", ""},
-		{f.stream, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-09-01T00:00:00Z"}`, "3", "03-02T09", "0_u0y0z0", ""},
-		{f.stream, twoTimes, "1", "03-02T09", "_d1_u0y0z0", `"time" and "eventTime"`},
-		{f.stream, "2026-03-02 09:14:05 GMT+0 a", "2", "03-02T09", "0_u0y0z0", ""},
-		{f.stream, "2026-03-02 17:14:05 GMT+8 a", "3", "03-02T09", "0_u0y0z0", ""},
-		{f.stream, "2026-03-02 09:14:05 GMT+25 a", "2", "03-02T09", "_d1_u0y0z0", "offset from UTC"},
-		{f.stream, "2026-03-02 9:14:05?PM a", "2", "03-02T09", "_d1_u0y0z1", "AM or PM"},
-		{&ofOldServer, "2026-03-02 17:14:05 GMT+8 a", "2", "03-02T17", "_d1_u0y0z0", "upgrade the server"},
-		{&ofVersion1, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-09-01T00:00:00Z"}`, "1", "09-01T00", "_d1_u0y0z0", "rules of 0.3.0"},
+		{f.stream, `{"@t":"2026-03-02T09:14:05Z","msg":"a"}`, "1", "03-02T09", "0_u0y0z0"},
+		{f.stream, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-03-02T09:14:05Z"}`, "1", "03-02T09", "0_u0y0z0"},
+		{f.stream, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-09-01T00:00:00Z"}`, "3", "03-02T09", "0_u0y0z0"},
+		{f.stream, "2026-03-02 09:14:05 GMT+0 a", "2", "03-02T09", "0_u0y0z0"},
+		{f.stream, "2026-03-02 09:14:05 a", "2", "03-02T09", "0_u0y0z1"},
+		{f.stream, "2026-03-02 17:14:05 GMT+8 a", "3", "03-02T09", "0_u0y0z0"},
+		{f.stream, twoTimes, "4", "03-02T09", "0_s-705:-705,0:0"},
+		{f.stream, "2026-03-02 09:14:05 GMT+25 a", "4", "03-02T09", "0_s-28:28"},
+		{f.stream, "no time", "4", "01-02T12", "0_s0:0"},
+		{&of5, twoTimes, "1", "03-02T09", "_d1_u0y0z0"},
+		{&of5, "2026-03-02 9:14:05?PM a", "2", "03-02T09", "_d1_u0y0z1"},
+		{&of4, "2026-03-02 17:14:05 GMT+8 a", "2", "03-02T17", "_d1_u0y0z0"},
+		{&ofVersion1, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-09-01T00:00:00Z"}`, "1", "09-01T00", "_d1_u0y0z0"},
 	} {
-		filer := filed(c.stream, c.line)
-		b, said := filer.Finish()[0], strings.Join(filer.Warnings(c.stream), "\n")
+		b := filed(c.stream, c.line).Finish()[0]
 		if !strings.HasSuffix(b.Type, ".v"+c.version) || !strings.Contains(string(b.Key), c.hour+"/") || !strings.HasSuffix(string(b.Key), c.notes) {
 			t.Errorf("%s has the key %s and the type %s, expected version %s, %s and %s", c.line, b.Key, b.Type, c.version, c.hour, c.notes)
 		}
-		if !strings.Contains(said, c.warning) || c.warning == "" && strings.Contains(said, "guess") {
-			t.Errorf("%s has the warnings %q, expected %q", c.line, said, c.warning)
-		}
 		f.Must(f.commit(b))
-	}
-	if _, tally, err := f.search(events.Query{}); err != nil || tally.Unsure != 5 {
-		t.Errorf("%+v, %v", tally, err)
 	}
 }
 
 func TestTheVaultChecksTheNoteOfDoubts(t *testing.T) {
 	f := newFixture(t)
 	f.setRules(events.Rules{Version: events.Version})
+	f.stream.Takes = events.BatchVersion
 	for _, c := range []struct{ version, notes string }{{"v1", "_d3_u0y0z0"}, {"v1", "_d1_u0y0z0"}, {"v2", "_d1_u0y1z0"}, {"v3", "_d2_u0y0z0"}, {"v3", "_u0y0z0"}} {
 		b := filed(f.stream, twoTimes, twoTimes).Finish()[0]
 		b.Key, b.Type = bytes.Replace(b.Key, []byte("_d2_u0y0z0"), []byte(c.notes), 1), strings.Replace(b.Type, "v1", c.version, 1)
@@ -75,18 +72,14 @@ func TestTheAdviceAboutDoubtsWorks(t *testing.T) {
 		line, advice, hour string
 		stream             events.Stream
 	}{
-		{twoTimes, "--time-field time", "03-02T09", events.Stream{Settings: events.Settings{TimeField: "time"}}},
+		{twoTimes, "--time-field", "03-02T09", events.Stream{Settings: events.Settings{TimeField: "time"}}},
 		{
-			`{"time":"2026-03-02 14:44:05 UTC+5.5"}`, "--time-layout '%F %T TEXT' --zone ZONE", "03-02T09",
+			`{"time":"2026-03-02 14:44:05 UTC+5.5"}`, "--time-layout or --zone", "03-02T09",
 			events.Stream{Rules: events.Rules{Layout: "%F %T UTC+5.5", Zone: "+05:30"}},
 		},
-		{`{"time":"2026-03-02 9:14:05?PM Z"}`, "--time-layout '%F %T?%p'", "03-02T21", events.Stream{Rules: events.Rules{Layout: "%F %T?%p"}}},
-		{
-			`{"time":"2026-03-02T09:14:05Z","observedTime":"2026-03-02T09:14:05Z","@borrowed":"observedTime"}`, "observedTime", "03-02T09",
-			events.Stream{Settings: events.Settings{TimeField: "observedTime"}},
-		},
+		{`{"time":"2026-03-02 9:14:05?PM Z"}`, "--time-layout", "03-02T21", events.Stream{Rules: events.Rules{Layout: "%F %T?%p"}}},
 	} {
-		plain := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version}, Takes: events.BatchVersion}
+		plain := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version}, Takes: events.StoredTimes}
 		if said := strings.Join(filed(plain, c.line).Warnings(plain), "\n"); !strings.Contains(said, c.advice) {
 			t.Errorf("%s has the warnings %q, expected %q", c.line, said, c.advice)
 		}

@@ -66,10 +66,16 @@ type draft struct {
 	// revised is set if a rule of version 3 took part. The batch is then read again to find its version.
 	revised bool
 
-	timings []timing
+	timings []timedLines
 	// storesTimes is set if the rules would give some event another timing. The lines then take at most so many more bytes.
 	storesTimes bool
 	timeBytes   int
+}
+
+// timedLines are neighbours with one timing, as the shortest events are.
+type timedLines struct {
+	timing
+	lines int
 }
 
 // NewFiler returns an empty filer for events that arrive at a time. The stream must have passed [CheckZone].
@@ -148,7 +154,12 @@ func (f *Filer) Add(line []byte) {
 	d.next, d.needsRules = f.lead, d.needsRules || !e.SameInVersion1(f.rules.TimeField)
 	d.revised = d.revised || e.Revised()
 	d.guesses.Count(e)
-	d.timings, d.storesTimes, d.timeBytes = append(d.timings, t), d.storesTimes || differs, d.timeBytes+t.size()
+	d.storesTimes, d.timeBytes = d.storesTimes || differs, d.timeBytes+t.size()
+	if last := len(d.timings) - 1; last >= 0 && d.timings[last].equals(t) {
+		d.timings[last].lines++
+	} else {
+		d.timings = append(d.timings, timedLines{t, 1})
+	}
 }
 
 // timing returns that of the last event, as far as its batch can store it.

@@ -73,13 +73,16 @@ func countGuesses(b *events.Batch, lines []byte, each func(*events.Event)) (gues
 // withTimes returns the value of a batch that stores its times, and gives the batch that version and its span.
 func (d *draft) withTimes(b *events.Batch) []byte {
 	value, span := make([]byte, 0, len(d.lines)+d.timeBytes), events.Span{retention.Instant(b.Hour)}.Rounded(time.Hour)
-	number := 0
-	for line := range bytes.Lines(d.lines) {
-		t := d.timings[number]
-		number++
+	rest := d.lines
+	for _, t := range d.timings {
 		others := t.others.Rounded(time.Second)
-		if value = events.AppendStored(value, line[:len(line)-1], t.at, others); !span.Covers(others) {
+		if !span.Covers(others) {
 			span = append(span, others...).Rounded(time.Hour)
+		}
+		for range t.lines {
+			var line []byte
+			line, rest, _ = bytes.Cut(rest, []byte("\n"))
+			value = events.AppendStored(value, line, t.at, others)
 		}
 	}
 	b.Version, b.Stored = events.StoredTimes, span

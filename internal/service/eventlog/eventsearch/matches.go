@@ -2,13 +2,14 @@ package eventsearch
 
 import (
 	"context"
+	"slices"
 
 	"graven/proof"
 	"graven/record/events"
 )
 
 // jobMatches is how many matches a job keeps. A match takes far more memory than the shortest event.
-const jobMatches = 16 << 10
+const jobMatches = 8 << 10
 
 // matchList is the [result] that passes each match to a function.
 type matchList struct {
@@ -33,6 +34,9 @@ func (l *matchList) take(ctx context.Context, by *Scanner, p *proof.Present, val
 	err := by.Scan(ctx, p.Key, p.Type, value, t, func(number int, e *events.Event) error {
 		crowded = crowded || len(l.matches) == jobMatches
 		if !crowded {
+			if len(l.matches) == cap(l.matches) { // append would grow it in many small steps
+				l.matches = slices.Grow(l.matches, len(l.matches))
+			}
 			m := newMatch(e, p, number)
 			l.matches = append(l.matches, m.clone())
 		}

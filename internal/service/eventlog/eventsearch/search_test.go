@@ -61,6 +61,8 @@ func (m *memory) Prove(_ context.Context, _ string, s record.RangeSubject) (proo
 	return page, nil
 }
 
+func (*memory) Declaration(context.Context, string) (proof.Claim, error) { return nil, nil }
+
 func (m *memory) Read(_ context.Context, list []*proof.Present) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for _, p := range list {
@@ -125,7 +127,7 @@ func savedSearch(t *testing.T, q events.Query) *events.Search {
 	t.Helper()
 	q.Stream = "app"
 	q.AddAlias("Records.user", "user")
-	s, err := events.NewVerbatimSearch(q)
+	s, err := events.NewVerbatimSearch(q, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,9 +161,8 @@ func compareFullSearches(t *testing.T, from *memory, q events.Query) {
 }
 
 func plainScan(from *memory, s *events.Search) (lines []string, tally events.Tally, _ error) {
-	first, _ := s.Keys()
 	for _, b := range from.batches {
-		if bytes.Compare(b.Key, first) < 0 {
+		if needs, _ := s.Needs(b.Key, b.Type); !needs {
 			continue
 		}
 		err := s.Scan(b.Key, b.Type, b.Value, &tally, func(e *events.Event) error { return linesTo(&lines)(&Match{Event: *e}) })
@@ -174,7 +175,7 @@ func plainScan(from *memory, s *events.Search) (lines []string, tally events.Tal
 
 func TestEveryFastSearchEqualsThePlainScan(t *testing.T) {
 	t.Parallel()
-	var skimmed, matched uint64
+	var passed, matched uint64
 	for seed := range uint64(60) {
 		g, from := eventgen.New(seed), &memory{}
 		var stored []eventgen.Event
@@ -188,11 +189,11 @@ func TestEveryFastSearchEqualsThePlainScan(t *testing.T) {
 		}
 		for range 25 {
 			tally := compareSearches(t, g, from, stored)
-			skimmed, matched = skimmed+tally.Undated, matched+min(tally.Matches, 1)
+			passed, matched = passed+tally.Events-tally.Matches, matched+min(tally.Matches, 1)
 		}
 	}
-	if skimmed < 10_000 || matched < 700 {
-		t.Errorf("only %d events were skimmed, and %d searches had a match", skimmed, matched)
+	if passed < 10_000 || matched < 700 {
+		t.Errorf("only %d events did not match, and %d searches had a match", passed, matched)
 	}
 }
 
@@ -221,11 +222,7 @@ func compareSearches(t *testing.T, g eventgen.Generator, from *memory, stored []
 	if err != nil || !slices.Equal(fast, plain) || !slices.Equal(slices.Sorted(slices.Values(fast)), slices.Sorted(slices.Values(known))) {
 		t.Fatalf("%s: %v\nfast:  %q\nplain: %q\nknown: %q", &q, err, fast, plain, known)
 	}
-	compared := tally
-	if compared.Undated > 0 && compared.Text <= plainTally.Text { // a broken object that cannot match may pass for JSON
-		compared.Undated, compared.Text = 0, plainTally.Text
-	}
-	if compared != plainTally || !slices.Equal(fastSearch.UnknownFields(), plainSearch.UnknownFields()) {
+	if tally != plainTally || !slices.Equal(fastSearch.UnknownFields(), plainSearch.UnknownFields()) {
 		t.Fatalf("%s counts %+v and misses %q, and the plain scan %+v and %q", &q, tally, fastSearch.UnknownFields(), plainTally, plainSearch.UnknownFields())
 	}
 
@@ -241,7 +238,7 @@ func compareSearches(t *testing.T, g eventgen.Generator, from *memory, stored []
 		plain = plain[:min(len(plain), int(options.Limit))]
 	}
 	var newest []string
-	if err := Sort(t.Context(), &provenReader{from: from, search: fastSearch}, options, linesTo(&newest)); err != nil || !slices.Equal(newest, plain) {
+	if err := Sort(t.Context(), &provenReader{from: from, search: fastSearch, ranges: []events.KeyRange{AllHours("app")}}, options, linesTo(&newest)); err != nil || !slices.Equal(newest, plain) {
 		t.Fatalf("%s with %+v: %v\nnewest: %q\nplain:  %q", &q, options, err, newest, plain)
 	}
 	return tally
@@ -272,7 +269,7 @@ func TestTheNewestCostTheSameInALongStream(t *testing.T) {
 	}
 }
 
-func TestAVerdictClaimsOnlyTheHoursThatItChecked(t *testing.T) {
+func TestASearchChecksTheHoursThatItReliesOn(t *testing.T) {
 	t.Parallel()
 	from := &memory{}
 	b := events.Batch{Stream: "app", Hour: firstHour, Arrived: firstHour}
@@ -283,31 +280,6 @@ func TestAVerdictClaimsOnlyTheHoursThatItChecked(t *testing.T) {
 	for _, q := range []events.Query{{}, {Where: []string{"user=eve"}}, {Where: []string{"user=ann"}, From: firstHour}, {Where: []string{"user!=eve"}}} {
 		if _, err := Search(t.Context(), from, newSearch(t, q), linesTo(new([]string))); !errors.Is(err, events.ErrMisfiled) {
 			t.Errorf("%s overlooks a misfiled event: %v", &q, err)
-		}
-	}
-	s := newSearch(t, events.Query{Where: []string{"user=ann"}})
-	tally, err := Search(t.Context(), from, s, linesTo(new([]string)))
-	if verdict := s.Verdict(&tally, 1, nil)[0]; err != nil || tally.Matches != 1 || strings.Contains(verdict, "only events of its hour") {
-		t.Errorf("the verdict is %q: %v", verdict, err)
-	}
-}
-
-func TestASkimNamesTheTextThatCouldHideAMatch(t *testing.T) {
-	t.Parallel()
-	const head = "2027-03-01T00:10:00Z failed for ann"
-	for expected, c := range map[string]struct {
-		q     events.Query
-		lines []string
-	}{
-		"not JSON objects: 2.":     {events.Query{Where: []string{"user=eve"}}, []string{head, "{'user': 'ann'}"}},
-		"not JSON objects: 1.":     {events.Query{Where: []string{"user=eve"}}, []string{`{"time":"2027-03-01T00:10:00Z","user":"eve",}`}},
-		"matched by themselves: 1": {events.Query{Text: []string{"ann", "Login.java"}}, []string{head, "\tat Login.java"}},
-	} {
-		from, s := &memory{}, savedSearch(t, c.q)
-		from.file(true, c.lines...)
-		tally, err := Search(t.Context(), from, s, linesTo(new([]string)))
-		if verdict := strings.Join(s.Verdict(&tally, 1, nil), " "); err != nil || !strings.Contains(verdict, expected) {
-			t.Errorf("the verdict on %q lacks %q: %s: %v", c.lines, expected, verdict, err)
 		}
 	}
 }

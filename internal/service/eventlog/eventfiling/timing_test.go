@@ -1,0 +1,86 @@
+package eventfiling
+
+import (
+	"testing"
+	"time"
+
+	"graven/record/events"
+	"graven/record/retention"
+)
+
+func TestTheSpanOfAnEvent(t *testing.T) {
+	const now, march, may = "2027-01-02T12:00:00Z", "2026-03-02T09:00:00Z", "2026-05-02T09:00:00Z"
+	for _, c := range []struct {
+		origin       Origin
+		zone         string
+		lines        []string // the last is examined
+		at           string
+		may, mustNot []string
+	}{
+		{Live, "", []string{"no time"}, now, nil, []string{march, "2027-01-02T11:59:59Z"}},
+		{File, "", []string{"no time"}, now, []string{march}, []string{"2027-01-02T12:00:01Z"}},
+		{Live, "", []string{`{"logged":"` + march + `"}`}, now, []string{march, may}, nil},
+		{Live, "", []string{"2026-03-02 09:00:00 a"}, march, []string{"2026-03-02T23:00:00Z", "2026-03-01T19:00:00Z"}, []string{"2026-03-02T23:00:01Z", "2026-03-01T18:59:59Z"}},
+		{Live, "Asia/Tokyo", []string{"2026-03-02 18:00:00 a"}, march, nil, []string{"2026-03-02T18:00:00Z"}},
+		{Live, "Europe/Berlin", []string{"CEF:0|A|B|1|7|C|5|rt=Mar 02 2026 10:00:00 dtz=Asia/Tokyo"}, march, []string{"2026-03-02T01:00:00Z"}, []string{may}},
+		{Live, "Europe/Berlin", []string{"CEF:0|A|B|1|7|C|5|rt=Mar 02 2026 10:00:00 dtz=Europe/Berlin"}, march, nil, []string{"2026-03-02T01:00:00Z"}},
+		{Live, "", []string{"02/03/2026 09:00:00 +0000 a"}, march, []string{"2026-02-03T09:00:00Z"}, []string{"2026-02-20T09:00:00Z"}},
+		{Live, "UTC", []string{"Mar  2 09:00:00 web1 a"}, march, []string{"2025-03-02T09:00:00Z", "2019-03-02T09:00:00Z"}, []string{may}},
+		{Live, "UTC", []string{"Mar  2 09:00:00 web1 a", "\tat Shop.pay"}, march, []string{"2025-03-02T09:00:00Z"}, []string{may}},
+		{Live, "", []string{`{"time":"` + may + `","log":"` + march + ` a"}`}, march, []string{may}, []string{"2026-04-02T09:00:00Z"}},
+		{Live, "", []string{`{"time":"` + may + `","log":"` + march + ` a"}`, `{"time":"` + may + `","log":"\tat Shop.pay"}`}, march, []string{may}, nil},
+		{Program, "", []string{`{"time":"` + may + `","message":"` + march + ` is the deadline"}`}, may, nil, []string{march}},
+		{Live, "", []string{`{"time":"` + may + `","created_at":"` + march + `"}`}, may, []string{march}, nil},
+		{Program, "", []string{`{"time":"` + may + `","created_at":"` + march + `"}`}, may, nil, []string{march}},
+		{Live, "", []string{`{"created_at":"` + march + `"}`}, march, []string{now}, []string{may}},
+		{Live, "", []string{"1970-01-01T00:00:09Z boot"}, "1970-01-01T00:00:09Z", []string{now}, []string{march}},
+	} {
+		stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: c.zone}, Takes: events.StoredTimes}
+		filer := NewFiler(stream, parseTime(t, now))
+		filer.Origin = c.origin
+		for _, line := range c.lines {
+			filer.Add([]byte(line))
+		}
+		line := c.lines[len(c.lines)-1]
+		e := storedEvent(t, filer, line)
+		if !e.Time.Equal(parseTime(t, c.at)) {
+			t.Errorf("%s is filed under %v, expected %s", line, e.Time, c.at)
+		}
+		for expected, times := range map[bool][]string{true: c.may, false: c.mustNot} {
+			for _, at := range times {
+				if touches, _ := e.Within(retention.Instant(parseTime(t, at))); touches != expected {
+					t.Errorf("%s may be of %s: %v", line, at, touches)
+				}
+			}
+		}
+	}
+}
+
+func parseTime(t *testing.T, text string) time.Time {
+	t.Helper()
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return at
+}
+
+// storedEvent reads a line as a verifier does.
+func storedEvent(t *testing.T, f *Filer, line string) (found events.Event) {
+	t.Helper()
+	for _, stored := range f.Finish() {
+		b, err := events.ParseBatch(stored.Key, stored.Type)
+		if err == nil {
+			err = b.Each(stored.Value, func(e *events.Event) error {
+				if string(e.Line) == line {
+					found = e.Clone()
+				}
+				return nil
+			})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return found
+}
