@@ -14,10 +14,9 @@ import (
 	"strings"
 	"unicode"
 
-	"connectrpc.com/connect"
-
 	"graven/audit/pack"
 	"graven/audit/pack/verify"
+	"graven/record/events"
 )
 
 // PackageRequest says which audit package a server should write.
@@ -73,14 +72,16 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	} else if s != "" {
 		headers = []string{"Graven-Data-Subject", s}
 	}
+	if r.Events != nil {
+		if s, err := events.NewSearch(*r.Events); err == nil { // the server reports a malformed one
+			r.Events = &s.Query // with the aliases that the package will have
+		}
+	}
 	if err := c.Update(ctx); err != nil { // it also follows a change of the log's key
 		return nil, err
 	}
 	verifier := c.memory.verifier.Load().AtLeast(c.memory.newest().Size)
 	files, err := c.downloadPackage(ctx, "/packages/"+url.PathEscape(c.vault)+"?"+r.query(), headers, unpack)
-	if r.Events != nil && r.Events.Extended() && r.Events.Check() == nil && connect.CodeOf(err) == connect.CodeInvalidArgument {
-		return nil, fmt.Errorf("%w: proving a search with alternatives, or by a wrapper's field, requires a server of release 0.5.0: %v", errors.ErrUnsupported, err)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +104,9 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	}
 	if r.OwnDates && !report.Selection.OwnDates {
 		return nil, fmt.Errorf("%w: the server has not selected by own dates, which requires release 0.5.0; upgrade the server", errors.ErrUnsupported)
+	}
+	if r.Events != nil && report.Version < 5 {
+		return nil, fmt.Errorf("%w: the server's proof of a search leaves out events whose time is uncertain; upgrade the server to 0.6.0", errors.ErrUnsupported)
 	}
 	got, _ := report.Selection.MarshalJSON() // it never fails
 	if want, _ := r.Selection.MarshalJSON(); !bytes.Equal(got, want) || report.Position != at {

@@ -34,6 +34,8 @@ type Counts struct {
 	Parts   uint64 `json:"parts"`             // of the trail
 	Omitted uint64 `json:"omitted,omitempty"` // ops that are listed as left out; since version 2
 	Lost    uint64 `json:"lost,omitempty"`    // entries whose data key is written off; since version 2
+	// Possible counts the matches of a search that may have happened outside its dates; since version 5.
+	Possible uint64 `json:"possible,omitempty"`
 }
 
 type count struct {
@@ -61,6 +63,9 @@ func (r *Report) fields() []count {
 	if r.Version > 1 && c.Lost > 0 {
 		fields = append(fields, count{"lost", &c.Lost})
 	}
+	if r.Version > 4 {
+		fields = append(fields, count{"possible", &c.Possible})
+	}
 	return fields
 }
 
@@ -79,7 +84,7 @@ type Report struct {
 	Counts
 	Notes   []string  // what is proven, in sentences
 	Sums    record.ID // of SHA256SUMS without its last line, which is that of the report
-	Version int       // of the format: 1 to 4. 0 means 1.
+	Version int       // of the format: 1 to 5. 0 means 1.
 }
 
 // Summary returns the text of the report without its last line, which depends on all files.
@@ -104,7 +109,7 @@ func (r *Report) Text() []byte { return fmt.Appendf(r.Summary(), "sums %v\n", r.
 func ParseReport(text []byte) (*Report, error) {
 	first, rest, _ := strings.Cut(string(text), "\n")
 	version, ok := strings.CutPrefix(first, "graven/audit-package/v")
-	if ok && !slices.Contains([]string{"1", "2", "3", "4"}, version) && isNumber(version) {
+	if ok && !slices.Contains([]string{"1", "2", "3", "4", "5"}, version) && isNumber(version) {
 		return nil, fmt.Errorf("%w: the package has version %s of its format; use a newer program", proof.ErrUnknownVersion, version)
 	}
 	if !record.IsAuditReport(text) {

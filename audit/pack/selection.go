@@ -35,7 +35,7 @@ type Selection struct {
 	OwnDates bool
 	// Pseudonym narrows the selection to the values of one data subject; see export.PseudonymOf. It excludes Hold.
 	Pseudonym string
-	// Events selects the batches of the hours of a search, and adds its result. It excludes all other fields but WithLog.
+	// Events selects the batches that a search reads, and adds its result. It excludes all other fields but WithLog.
 	Events *events.Query
 }
 

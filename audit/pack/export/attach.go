@@ -30,7 +30,7 @@ type attacher struct {
 // attach returns those ops, and adds their records to the package.
 func (w *writer) attach() (named layout.Named, err error) {
 	named = layout.Named{}
-	if err := layout.NeedsVersion4(w.report.Selection); err != nil && !w.options.allowsVersion4() {
+	if err := layout.NeedsVersion4(w.report.Selection); err != nil && !w.options.allowsVersion4() && w.plan.Version < 4 {
 		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
 	if !w.attaches() {

@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
+	"graven/internal/service/eventlog"
 	"graven/record"
 	"graven/record/events"
 	"graven/record/retention"
@@ -181,7 +182,7 @@ func (t *trail) search(e *layout.Entry) error {
 			return err
 		}
 	}
-	return t.searchBatch(e, text)
+	return eventlog.Classify(t.plan.Search(t.ctx, e, text, layout.Results{Matches: t.matches, Possible: t.possible}))
 }
 
 // addFiles adds the tasks that write the files of an entry.

@@ -56,7 +56,7 @@ func TestASearchIsProven(t *testing.T) {
 	expect(t, "the result", m.text(layout.Matches), eventAt(1, "ann")+eventAt(2, "ann")+eventAt(1, "ann"))
 	result, err := f.verify(m, verify.Options{})
 	f.Must(err)
-	if *result.Events != (events.Tally{Matches: 3, Events: 5, Batches: 3, Erased: 1}) || report.Version != 2 || !strings.Contains(strings.Join(result.Says, " "), "ERASED") {
+	if *result.Events != (events.Tally{Matches: 3, Events: 9, Batches: 5, Erased: 1}) || report.Version != 5 || !strings.Contains(strings.Join(result.Says, " "), "ERASED") {
 		t.Errorf("version %d has %+v, and says %q", report.Version, result.Events, result.Says)
 	}
 }
@@ -117,10 +117,11 @@ func TestAStreamThatBreaksTheRulesHasNoProof(t *testing.T) {
 		if _, err := Write(ctx, f.Vault, selection, memory{}, Options{}); (err == nil) != (words == "") {
 			t.Errorf("the writer gives %v, expected %q", err, words)
 		}
-		err := f.forge(selection, func(w *writer) { // the plan of the prefix has the same ranges, and searches nothing
-			var err error
-			w.plan, err = layout.NewPlan(2, prefix("events/app/"), w.basis)
+		err := f.forge(selection, func(w *writer) { // the plan of the prefix searches nothing
+			plan, err := layout.NewPlan(4, prefix("events/app/"), w.basis)
 			f.Must(err)
+			plan.Version, plan.Ranges = w.plan.Version, w.plan.Ranges
+			w.plan = plan
 		}, func(*seqSet) {})
 		if words == "" {
 			f.Must(err)

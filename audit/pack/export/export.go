@@ -37,7 +37,6 @@ import (
 	"graven/internal/format/errreason"
 	"graven/proof/tsa"
 	"graven/record"
-	"graven/record/events"
 )
 
 //go:embed README.txt
@@ -73,6 +72,7 @@ type Options struct {
 	PreferVersion2 bool
 	// PreferVersion3 is for a recipient that does not know version 4, as are the two above. A spreadsheet then reads negative
 	// numbers as text and some texts as numbers, and the names of files keep only ASCII letters and a few extensions.
+	// None of the three applies to a search of events, which always has version 5.
 	PreferVersion3 bool
 }
 
@@ -96,8 +96,6 @@ type writer struct {
 	bytes   int64
 	effort  effort
 	hasGzip bool // a value is a compressed batch of events
-
-	fullSearch *events.Search // nil unless the package is for a search; see [trail.searchBatch]
 
 	hasRespelled bool // a version is attached because its key looks like one of a hold
 }
@@ -124,7 +122,8 @@ func Write(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o 
 }
 
 func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o Options) (*writer, error) {
-	if err := s.Check(); err != nil {
+	s, err := asSearched(s)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
 	if o.View == nil {
@@ -138,11 +137,6 @@ func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink
 		return nil, err
 	}
 	w := &writer{ctx: ctx, sink: sink, options: o, view: view.In(record.SpaceUser), stamps: timestamps.NewReader(view)}
-	if s.Events != nil {
-		if w.fullSearch, err = events.NewSearch(*s.Events); err != nil {
-			return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
-		}
-	}
 	w.effort.report = o.Share
 	w.report = pack.Report{Checkpoint: view.Head(), Key: view.LogKey(), Created: o.Now.UTC(), Selection: s}
 	if w.log, err = newLogReader(w.view); err != nil {

@@ -74,6 +74,9 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 			return nil, err
 		}
 	}
+	if s.Events != nil {
+		return w.planSearch(basis)
+	}
 	w.plan, err = layout.NewPlan(2, s, basis)
 	return basis, err
 }
@@ -113,7 +116,7 @@ func (w *writer) appendVersions(basis layout.Basis, r layout.Range) (layout.Basi
 			}
 		}
 	}
-	slices.SortStableFunc(basis, func(a, b layout.Version) int { return cmp.Compare(a.Seq, b.Seq) })
+	basis.Sort()
 	return basis, nil
 }
 

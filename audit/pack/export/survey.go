@@ -73,6 +73,8 @@ func (w *writer) survey() (err error) {
 		return err
 	}
 	switch {
+	case w.report.Selection.Events != nil:
+		w.report.Version = layout.SearchVersion
 	case s.misspelled, layout.NeedsVersion4(w.report.Selection) != nil:
 		w.report.Version = 4
 	case s.moved:

@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
+	"graven/internal/service/eventlog"
 	"graven/record"
 )
 
@@ -29,6 +30,7 @@ type trail struct {
 	csv, jsonl    *file
 	omitted       *file    // nil in version 1
 	matches       *file    // nil unless the package is for a search
+	possible      *file    // nil before version 5
 	reads, writes *queue   // the second and the third stage
 	shown         []uint64 // the ops of the present record that the part must disclose
 	erasures      erasures
@@ -69,18 +71,22 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 			return nil, err
 		}
 	}
+	if w.plan.Version == layout.SearchVersion {
+		if t.possible, err = w.create(layout.Possible); err != nil {
+			return nil, err
+		}
+	}
 	if _, err := t.csv.Write(layout.Header(w.columns)); err != nil {
 		return nil, err
 	}
 	if err := t.walk(wanted); err != nil {
 		return nil, err
 	}
-	if w.fullSearch != nil {
-		if err := w.fullSearch.CheckMet(&w.plan.Tally); err != nil {
-			return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
-		}
+	if err := w.plan.CheckMet(); err != nil {
+		return nil, eventlog.Classify(err)
 	}
-	for _, f := range []*file{t.csv, t.jsonl, t.omitted, t.matches} {
+	w.report.Possible = w.plan.Tally.Possible
+	for _, f := range []*file{t.csv, t.jsonl, t.omitted, t.matches, t.possible} {
 		if f == nil {
 			continue
 		}

@@ -38,7 +38,7 @@ func writeVectors(t *testing.T) {
 		f.Must(os.CopyFS(filepath.Join(vectors, name), fstest.MapFS(m)))
 	}
 	f.Must(os.Mkdir(filepath.Join(vectors, "future"), 0o777))
-	f.Must(os.WriteFile(filepath.Join(vectors, "future", pack.ReportFile), []byte("graven/audit-package/v5\n"), 0o666))
+	f.Must(os.WriteFile(filepath.Join(vectors, "future", pack.ReportFile), []byte("graven/audit-package/v6\n"), 0o666))
 	f.Must(os.WriteFile(filepath.Join(vectors, "log.vkey"), []byte(f.Vault.VKeys()[0]), 0o666))
 }
 
@@ -68,7 +68,7 @@ func TestVectors(t *testing.T) {
 		}
 	}
 	if _, err := verify.Package(ctx, os.DirFS(filepath.Join(vectors, "future")), v, verify.Options{}); !errors.Is(err, proof.ErrUnknownVersion) {
-		t.Errorf("version 5 gives %v", err)
+		t.Errorf("version 6 gives %v", err)
 	}
 }
 

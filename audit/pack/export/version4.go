@@ -16,7 +16,9 @@ func (o *Options) allowsVersion4() bool {
 }
 
 // seeksVersion4 reports whether the survey still looks for a name or a cell that earlier versions get wrong.
-func (s *survey) seeksVersion4() bool { return !s.misspelled && s.options.allowsVersion4() }
+func (s *survey) seeksVersion4() bool {
+	return !s.misspelled && s.plan.Version < 4 && s.options.allowsVersion4()
+}
 
 // noteSpelling looks at the cells of an entry in trail.csv, and at the name of its file.
 func (s *survey) noteSpelling(r *layout.Record, op *record.Op, selected *layout.Selected) {

@@ -24,7 +24,8 @@ type trail struct {
 	columns    int                    // of csv
 	omitted    *lineFile              // nil in version 1
 	current    map[*layout.Table]bool // the tables that have a CSV file
-	matches    hash.Hash              // of what a search has found so far
+	// Of what a search has found so far.
+	matches, possible hash.Hash
 	// The next op that may come is op of record seq. op is 0 after the last op of a record.
 	seq, op uint64
 
@@ -46,7 +47,7 @@ type part struct {
 }
 
 func (c *checker) readTrail() (err error) {
-	t := &trail{checker: c, current: map[*layout.Table]bool{}, matches: sha256.New()}
+	t := &trail{checker: c, current: map[*layout.Table]bool{}, matches: sha256.New(), possible: sha256.New()}
 	for _, table := range c.plan.Tables {
 		t.current[table] = true
 	}
@@ -103,7 +104,7 @@ func (t *trail) search(e *entry, value []byte) error {
 	if !t.plan.Searches(e.Entry) {
 		return nil
 	}
-	err := t.plan.Search(t.ctx, e.Entry, value, t.matches)
+	err := t.plan.Search(t.ctx, e.Entry, value, layout.Results{Matches: t.matches, Possible: t.possible})
 	if ended := t.ctx.Err(); ended != nil {
 		return ended
 	}
@@ -120,11 +121,20 @@ func (t *trail) readMatches() error {
 	if t.report.Selection.Events == nil {
 		return nil
 	}
-	id, _, err := t.files.copy(layout.Matches, io.Discard)
-	if err == nil && id != record.ID(t.matches.Sum(nil)) {
-		return wrong(layout.Matches, "it is not the result of the search, which finds %d events in the batches", t.plan.Tally.Matches)
+	found := &t.plan.Tally
+	t.result.Events, t.counts.Possible = found, found.Possible
+	err := t.readResult(layout.Matches, t.matches, found.Matches-found.Possible)
+	if err != nil || t.plan.Version < layout.SearchVersion {
+		return err
 	}
-	t.result.Events = &t.plan.Tally
+	return t.readResult(layout.Possible, t.possible, found.Possible)
+}
+
+func (t *trail) readResult(name string, expected hash.Hash, lines uint64) error {
+	id, _, err := t.files.copy(name, io.Discard)
+	if err == nil && id != record.ID(expected.Sum(nil)) {
+		return wrong(name, "it is not the result of the search, which finds %d such events in the batches", lines)
+	}
 	return err
 }
 
@@ -240,8 +250,13 @@ func (t *trail) selectOp(p *part, r *layout.Record, op *layout.Op) (s layout.Sel
 	if r.Seq > t.report.Position {
 		return s, nil
 	}
-	if s, err = t.plan.Select(r, &op.Op, p.support); err != nil {
+	if s, err = t.plan.Select(r, &op.Op, p.support); errors.Is(err, events.ErrVersion) {
+		return s, fmt.Errorf("%w: %w", proof.ErrUnknownVersion, err)
+	} else if err != nil {
 		return s, wrong(p.name, "%v", err)
+	}
+	if t.plan.IsPointer(op.Space, op.Key) { // the basis has only some
+		delete(t.basis, basisKey(r.Seq, op.Line))
 	}
 	if s.First && t.report.Selection.Pseudonym != "" && !t.plan.Named[layout.DigestOf(op.StoredKey())] {
 		return s, wrong(layout.NamedFile, "it lacks the key of op %d of record %d", op.Number, r.Seq)

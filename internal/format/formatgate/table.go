@@ -118,6 +118,7 @@ var Table = []*Feature{
 
 	inPolicy("retention/3", V060, "the destruction of S3 headers and tags with their version"),
 	StoredTimes,
+	{Name: "package/5", Since: V060, Effect: Outside},
 }
 
 func inPolicy(name string, since Release, what string) *Feature {

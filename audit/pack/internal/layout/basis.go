@@ -2,14 +2,16 @@ package layout
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"graven/internal/format/retain"
 	"graven/record"
 )
 
-// Version is a version of a hold, a table's definition, a binding or a table's marker.
+// Version is a version of a hold, a table's definition, a binding, a table's marker, a stream's declaration or a pointer.
 type Version struct {
 	Seq   uint64
 	Op    record.Op
@@ -18,7 +20,8 @@ type Version struct {
 }
 
 // Basis is the entries of the kinds hold and table, by ascending record. They decide what else is selected, so a
-// verifier needs them before the trail. The trail then proves them. Version 2 adds the ops in [RuleRanges].
+// verifier needs them before the trail. The trail then proves them. Version 2 adds the ops in [RuleRanges], and
+// version 5 those in [DeclarationRange] and some pointers.
 type Basis []Version
 
 const basisHeader = "graven-basis 1\n"
@@ -26,6 +29,11 @@ const basisHeader = "graven-basis 1\n"
 // HasValue reports whether the basis has the version's value.
 func (v *Version) HasValue() bool {
 	return v.Op.HasValue() && (v.Op.Space == record.SpaceSQL || isFact(&v.Op, retain.BindPrefix))
+}
+
+// Sort puts the versions in the order of their records.
+func (b Basis) Sort() {
+	slices.SortStableFunc(b, func(x, y Version) int { return cmp.Compare(x.Seq, y.Seq) })
 }
 
 // Encode returns the file.

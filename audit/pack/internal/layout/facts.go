@@ -25,14 +25,14 @@ func isFact(op *record.Op, prefix string) bool {
 
 // IsRule reports whether an op belongs to the basis without being an entry.
 func (p *Plan) IsRule(op *record.Op) bool {
-	return p.Version > 1 && (isFact(op, retain.BindPrefix) || isFact(op, retain.TablePrefix))
+	return p.Version > 1 && (isFact(op, retain.BindPrefix) || isFact(op, retain.TablePrefix)) || p.isDeclaration(op)
 }
 
 // readRules reads the bindings, and the numbers of the tables that are held.
 func (p *Plan) readRules(basis Basis) (err error) {
 	log := basisLog{versions: map[string][]retain.Fact{}, values: map[record.ID][]byte{}}
 	for _, v := range slices.Backward(basis) {
-		if !p.IsRule(&v.Op) {
+		if !p.IsRule(&v.Op) || p.isDeclaration(&v.Op) {
 			continue
 		}
 		key := string(v.Op.Key)

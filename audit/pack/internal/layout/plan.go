@@ -73,6 +73,8 @@ type Plan struct {
 	Ranges []Range
 	// Definitions are those among them that hold the definitions of tables. They depend on the holds alone.
 	Definitions []Range
+	// Pointers are those among them that hold the pointers which a search lists.
+	Pointers []Range
 	// Tables are those that have a CSV file, by number.
 	Tables []*Table
 	// Scopes are those of the matter's holds at the position. Filters are the ones that select values and not keys.
@@ -148,10 +150,8 @@ func NewPlan(version int, s pack.Selection, basis Basis) (*Plan, error) {
 		}
 		p.Ranges = append(p.Ranges, RuleRanges()...)
 	}
-	if s.Events != nil {
-		if err := p.addSearch(s.Events); err != nil {
-			return nil, err
-		}
+	if err := p.addSearch(s.Events, basis); err != nil {
+		return nil, err
 	}
 	if p.all || tables || len(p.Filters) > 0 {
 		for _, name := range s.Tables {
@@ -271,12 +271,12 @@ func rowPrefix(key []byte) string {
 }
 
 // Retired reports whether no version of a key counts as the latest. That holds for a row under a number that no table
-// has at the position, and for bindings, markers, locks and S3 deletes.
+// has at the position, and for bindings, markers, locks, S3 deletes, and the declaration and pointers of a stream.
 func (p *Plan) Retired(space byte, key []byte) bool {
 	if space == record.SpaceSQL {
 		return p.retired[rowPrefix(key)]
 	}
-	return space != record.SpaceUser && !HoldRange(p.selection.Hold).Holds(space, key)
+	return space != record.SpaceUser && !HoldRange(p.selection.Hold).Holds(space, key) || p.IsPointer(space, key)
 }
 
 // Complete reports whether the proofs show that nothing is missing.
@@ -302,8 +302,7 @@ func (p *Plan) Notes(position uint64) []string {
 		"Every entry of the trail is in the log, and every file is the value that its record names.",
 	}
 	if s.Events != nil {
-		notes = append(notes, Matches+" has the result. The package also contains all other events of these hours.")
-		return slices.Concat(notes, p.search.Verdict(&p.Tally, position, events.Extent{}), []string{"That the log's state follows from its records is its own claim; graven audit checks it."})
+		return slices.Concat(notes, p.searchNotes(position), []string{"That the log's state follows from its records is its own claim; graven audit checks it."})
 	}
 	if p.dated {
 		notes = append(notes, "A version outside the dates is listed in "+Omitted+" without its value, and does not count as missing. Tables have no CSV file.")

@@ -73,6 +73,9 @@ func (p *Plan) Select(r *Record, op *record.Op, facts Facts) (s Selected, err er
 	if op.Kind == record.OpIf {
 		return s, nil
 	}
+	if op.Kind.WritesKey() && p.IsPointer(op.Space, op.Key) {
+		return s, p.checkPointer(op)
+	}
 	s.Tracked = p.Tracks(op)
 	s.Kind, s.Table = p.kindOf(op, s.Tracked)
 	if p.Version == 1 {
@@ -138,6 +141,9 @@ func (p *Plan) selectValue(r *Record, op *record.Op, s Selected, facts Facts) (S
 		return Selected{}, nil
 	}
 	filed, err := p.filing(r, op, s.Kind, facts)
+	if s.Kind == KindKey && p.skipsBatch(op) {
+		s.Omitted = OtherDate
+	}
 	if s.Class = filed.Class; err != nil || s.Kind == KindHold || s.Kind == KindTable || listed && !p.dated {
 		return s, err
 	}

@@ -33,6 +33,7 @@ export function showReport(source, result) {
   addTechnical("Counts", /** @type {const} */ (["entries", "keys", "values", "erased", "stamped", "tables", "rows"]).map((name) => `${name}: ${grouped(counts[name])}`).join(", "));
   add("Files", ...listed(["report.txt", "trail.csv", "trail.jsonl"].map((name) => source.link(name, name))));
   if (selection.events) add("Result of the search", source.link("matches.jsonl", "matches.jsonl"));
+  if (counts.possible > 0) add("Possible matches", `${grouped(counts.possible)}, whose time may be outside the dates, in `, source.link("possible.jsonl", "possible.jsonl"));
   if (counts.lost > 0) add("Lost values", grouped(counts.lost));
   if (counts.omitted > 0) add("Left out", `${grouped(counts.omitted)}, listed in `, source.link("omitted.jsonl", "omitted.jsonl"));
   if (result?.tables.length) {

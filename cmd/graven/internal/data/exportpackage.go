@@ -197,11 +197,16 @@ func ProveSearch(ctx context.Context, a *cli.App, dir string, s pack.Selection, 
 		return cli.Usage("%w", err)
 	}
 	r := &packageRequest{selection: s, at: strconv.FormatUint(at, 10), options: export.Options{Unsigned: unsigned}}
-	if _, err := createPackage(ctx, a, newFolder(dir), r, true); err != nil {
+	report, err := createPackage(ctx, a, newFolder(dir), r, true)
+	if err != nil {
 		return err
 	}
-	a.Talk("The proof is in %s. It contains all events of these hours, and the matches in matches.jsonl. Check it with: graven verify %s --vkey @FILE",
-		cli.OneLine(dir), cli.Quote(cli.OneLine(dir)))
+	result := "the matches in matches.jsonl"
+	if report.Possible > 0 {
+		result = fmt.Sprintf("the sure matches in matches.jsonl, with %d more possible in possible.jsonl", report.Possible)
+	}
+	a.Talk("The proof is in %s. It contains all events of the batches that were read, and %s. Check it with: graven verify %s --vkey @FILE",
+		cli.OneLine(dir), result, cli.Quote(cli.OneLine(dir)))
 	return nil
 }
 

@@ -101,6 +101,7 @@ func (s packageSummary) caveats() (caveats []string) {
 	r := s.Report
 	add(!s.Signed, "The report is not signed, so anyone may have chosen what the package contains.")
 	add(!r.Complete, "Not proven: that no record is missing. For that, ask for a package with the whole log.")
+	add(r.Possible > 0, "Not proven: that the "+groupedCount(r.Possible, "event")+" in possible.jsonl happened within the dates.")
 	add(r.Erased > 0, "Erased: the content of "+versionsOrNotes(r.Erased)+". The vault has recorded each erasure.")
 	add(r.Lost > 0, "Lost: the content of "+versionsOrNotes(r.Lost)+". The vault has recorded each loss.")
 	add(r.Omitted > 0, "Left out: "+groupedCount(r.Omitted, "change")+". The file omitted.jsonl lists each with the reason.")

@@ -159,6 +159,9 @@ func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) 
 		if r.Events != nil {
 			fmt.Fprintf(w, "matches    %d\n", r.Events.Matches)
 		}
+		if report.Possible > 0 {
+			fmt.Fprintf(w, "possible   %d of them, in possible.jsonl\n", report.Possible)
+		}
 		fmt.Fprintf(w, "contents   %s\n\n", cli.PackageCounts(report))
 		for _, line := range says {
 			fmt.Fprintln(w, cli.OneLine(line))
