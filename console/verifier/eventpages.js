@@ -1,15 +1,19 @@
 // Reads the batches of a search from a server, in pages. The console and the TypeScript client share it.
 import { bytesOf, need, rawOf, show } from "./bytes.js";
-import { MAX_BATCH } from "./eventbatch.js";
+import { MAX_BATCH, hourKeys, readBatch } from "./eventbatch.js";
 import { unpack } from "./eventgzip.js";
+import { Hours, hasPointers } from "./eventpointers.js";
 import { skim } from "./eventskim.js";
+import { ALL_TIMES, touches } from "./eventspans.js";
 import { leavesOf } from "./range.js";
 
+/** @import { Keys } from "./eventbatch.js" */
 /** @import { Match, Query, Search } from "./events.js" */
 /** @typedef {{ key: Uint8Array, seq: number, n: number, value: string, size: number, type?: string, enc?: string }} Entry of a proven list */
 /** @typedef {{ prefix: string, from: Uint8Array, to: Uint8Array, limit: number, reverse: boolean }} Range as subjects.list takes it */
 /**
  * @typedef {object} Source A vault at one commit. All that it returns is verified.
+ * @property {(key: string) => Promise<string>} declared the media type of a key in space 00, at this commit or a later one; "" if it is absent, or if the caller may not see it
  * @property {(range: Range) => Promise<{ entries: Entry[], more: boolean }>} list
  * @property {(range: Range, entries: Entry[]) => Promise<(Uint8Array | null)[]>} values the plaintext of a range's entries, or null where one is erased
  */
@@ -22,7 +26,7 @@ import { leavesOf } from "./range.js";
  * @property {boolean} endsHour no further batch has that hour
  * @property {boolean} last
  */
-/** @typedef {Omit<Step, "seq" | "key" | "matches"> & { entry: Entry }} Listed */
+/** @typedef {Omit<Step, "seq" | "key" | "matches"> & { entry: Entry, endsRun: boolean }} Listed endsRun says that other keys may lie between it and the next one */
 
 const ENCRYPTION_OVERHEAD = 72;
 const USUAL_BATCH = 256 << 10;
@@ -33,34 +37,83 @@ const PAGE_BYTES = 1 << 20;
 /** @param {Entry} entry */
 const hourOf = ({ key }) => rawOf(key).split("/")[2];
 
+/** @param {Entry} entry */
+const batchOf = (entry) => ({ ...entry, key: rawOf(entry.key) });
+
+/**
+ * Yields the batches or the pointers of a range. The first request asks for at most `limit` keys.
+ * @param {Source} source
+ * @param {Keys & { prefix: string, limit?: number, reverse?: boolean }} keys
+ */
+async function* entriesOf(source, { prefix, from, to, limit = PAGE_KEYS, reverse = false }) {
+  const range = { prefix, from: bytesOf(from), to: bytesOf(to), limit, reverse };
+  for (; ; range.limit = PAGE_KEYS) {
+    const { entries, more } = await source.list({ ...range });
+    need(leavesOf.get(entries).length === entries.length, "proof", "a batch of events of these hours was deleted");
+    yield* entries;
+    if (!more) return;
+    const { key } = entries[entries.length - 1];
+    if (reverse) range.to = key;
+    else range.from = Uint8Array.of(...key, 0);
+  }
+}
+
+/**
+ * Returns the ranges of keys that have every batch which a search needs, in order (§54.9).
+ * @param {Search} search
+ * @param {Source} source
+ */
+async function rangesOf(search, source) {
+  const { prefix, stream } = search;
+  if (!search.dated || !hasPointers(await source.declared(`events/${stream}`))) return [hourKeys(prefix, ALL_TIMES)];
+  const hours = new Hours(search);
+  const { done: hasNone } = await entriesOf(source, { prefix, from: `${prefix}~`, to: `events/${stream}0`, limit: 1 }).next();
+  for (const keys of hasNone ? [] : hours.pointerKeys()) {
+    for await (const entry of entriesOf(source, { prefix, ...keys })) hours.add(batchOf(entry));
+  }
+  return hours.keys();
+}
+
+/**
+ * Reports whether a search must read a batch, by its key.
+ * @param {Search} search
+ * @param {Entry} entry
+ */
+function isNeeded({ dated, dates }, entry) {
+  if (!dated) return true;
+  const { counted, span } = readBatch(batchOf(entry));
+  return !counted || touches(span, dates);
+}
+
 /**
  * @param {Search} search
  * @param {Source} source
  * @param {boolean} reverse
+ * @param {string} end no key is listed from this one on
  * @returns {AsyncGenerator<Listed>}
  */
-async function* listed({ keys }, source, reverse) {
-  const range = { prefix: keys.prefix, from: bytesOf(keys.from), to: bytesOf(keys.to), limit: reverse ? 64 : PAGE_KEYS, reverse };
+async function* listed(search, source, reverse, end) {
+  const ranges = (await rangesOf(search, source)).filter(({ from }) => from < end);
   let previous;
-  for (let more = true; more; range.limit = PAGE_KEYS) {
-    const page = await source.list({ ...range });
-    need(leavesOf.get(page.entries).length === page.entries.length, "proof", "a batch of events of these hours was deleted");
-    for (const entry of page.entries) {
+  for (const { from, to } of reverse ? ranges.reverse() : ranges) {
+    let skipped = true;
+    for await (const entry of entriesOf(source, { prefix: search.prefix, from, to: to < end ? to : end, limit: reverse ? 64 : PAGE_KEYS, reverse })) {
+      if (!isNeeded(search, entry)) {
+        skipped = true;
+        continue;
+      }
       need(entry.size <= MAX_BATCH + ENCRYPTION_OVERHEAD, "proof", `the key ${show(rawOf(entry.key))} is in the stream, but is too long for a batch of events`);
       const hour = hourOf(entry);
-      if (previous) yield { ...previous, endsHour: hour !== previous.hour, last: false };
-      previous = { entry, hour };
+      if (previous) yield { ...previous, endsHour: hour !== previous.hour, endsRun: skipped, last: false };
+      [previous, skipped] = [{ entry, hour }, false];
     }
-    more = page.more;
-    if (previous && reverse) range.to = previous.entry.key;
-    else if (previous) range.from = Uint8Array.of(...previous.entry.key, 0);
   }
-  if (previous) yield { ...previous, endsHour: true, last: true };
+  if (previous) yield { ...previous, endsHour: true, endsRun: true, last: true };
 }
 
 /**
- * Divides batches into requests. If the reader may stop early, a request goes beyond its first hour only as far as earlier
- * requests have gone together.
+ * Divides batches into requests for adjacent keys. If the reader may stop early, a request goes beyond its first hour only as far
+ * as earlier requests have gone together.
  * @param {AsyncIterable<Listed>} batches
  * @param {boolean} mayStop
  */
@@ -72,7 +125,7 @@ async function* pagesOf(batches, mayStop) {
     page.push(batch);
     bytes += batch.entry.size;
     const full = bytes >= PAGE_BYTES || page.length === PAGE_KEYS;
-    if (!full && !batch.last && !(mayStop && batch.endsHour && page.length >= before)) continue;
+    if (!full && !batch.endsRun && !(mayStop && batch.endsHour && page.length >= before)) continue;
     yield { page, full };
     [page, bytes, before] = [[], 0, before + page.length];
   }
@@ -82,42 +135,29 @@ async function* pagesOf(batches, mayStop) {
  * Yields the batches of a search in the order of their keys, or in the reverse order. It keeps the values of at most two requests.
  * @param {Search} search
  * @param {Source} source
- * @param {{ reverse: boolean, mayStop: boolean }} how
+ * @param {{ reverse: boolean, mayStop: boolean, end?: string }} how `end` is a key before which the search stays
  * @returns {AsyncGenerator<Step, void>}
  */
-export async function* stepsOf(search, source, { reverse, mayStop }) {
-  const pages = pagesOf(listed(search, source, reverse), mayStop);
+export async function* stepsOf(search, source, { reverse, mayStop, end = `${search.prefix}~` }) {
+  const pages = pagesOf(listed(search, source, reverse, end), mayStop);
   const space = new Uint8Array(USUAL_BATCH);
   const fetchNext = async () => {
     const { value: next } = await pages.next();
     if (!next) return null;
     const entries = next.page.map(({ entry }) => entry);
     const [low, high] = [entries[reverse ? entries.length - 1 : 0], entries[reverse ? 0 : entries.length - 1]];
-    const range = { prefix: search.keys.prefix, from: low.key, to: Uint8Array.of(...high.key, 0), limit: entries.length, reverse: false };
+    const range = { prefix: search.prefix, from: low.key, to: Uint8Array.of(...high.key, 0), limit: entries.length, reverse: false };
     return { ...next, values: await source.values(range, entries) };
   };
   for (let fetched = await fetchNext(); fetched; ) {
     const ahead = fetched.full ? fetchNext() : null;
     ahead?.catch(() => {}); // its failure counts only if the reader comes that far
     for (const [i, { entry, ...place }] of fetched.page.entries()) {
-      const [batch, value] = [{ ...entry, key: rawOf(entry.key) }, fetched.values[i]];
+      const [batch, value] = [batchOf(entry), fetched.values[i]];
       yield { ...place, seq: entry.seq, key: batch.key, matches: skim(search, batch, value && (await unpack(batch, value, space))) };
     }
     fetched = await (ahead ?? fetchNext());
   }
-}
-
-/**
- * Returns the part of a query that a search has read when a step has ended its hour.
- * @param {Query} query
- * @param {Pick<Step, "hour" | "last">} step
- * @param {boolean} reverse
- * @returns {Query}
- */
-export function partRead(query, { hour, last }, reverse) {
-  if (last) return query;
-  const bound = new Date(Date.parse(`${hour}:00:00Z`) + (reverse ? 0 : 3600e3)).toISOString().replace("Z", "000000Z");
-  return reverse ? { ...query, from: bound } : { ...query, before: bound };
 }
 
 /**

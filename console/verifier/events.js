@@ -1,6 +1,7 @@
 // Searches batches of events (§54). graven/record/events does the same. Keys, lines and values are raw.
 import { need, rawOf, show, textOf } from "./bytes.js";
-import { eventsOf, nanosOf, spellTime } from "./eventbatch.js";
+import { eventsOf, hourKeys, nanosOf } from "./eventbatch.js";
+import { OPEN, covers, datesAt, touches } from "./eventspans.js";
 import { quote } from "./json.js";
 
 /** @import { Batch } from "./eventbatch.js" */
@@ -11,8 +12,9 @@ import { quote } from "./json.js";
  */
 /** @typedef {{ name: string, alias: string, met: boolean }} Field that of a condition; met is set once an event has had it */
 /** @typedef {{ field?: Field, value: string, negated?: boolean }} Term a condition, or a text if it has no field */
-/** @typedef {{ line: string, time: bigint, event: EventLine }} Match its time is in nanoseconds since 1970 */
-/** @typedef {{ untimed: number, unsure: number, zoneless: number, unexamined: number }} Elsewhere the vault's own count of other hours */
+/** @typedef {{ line: string, time: bigint, possible: boolean, event: EventLine }} Match its time is in nanoseconds since 1970 */
+/** @typedef {{ event: EventLine, time: bigint, others: import("./eventspans.js").Span }} Dated an event with the times that it may have */
+/** @typedef {{ newest?: boolean, paged?: boolean, limited?: boolean }} Extent the matches came by descending time, follow a cursor, or ended at a limit */
 
 /**
  * Returns a sentence with its number in place of #, or nothing for 0.
@@ -28,17 +30,17 @@ function nameFields(fields) {
   return [...names, ...counted("# more", distinct.length - names.length)].join(" or ");
 }
 
-/** @param {Elsewhere | null} elsewhere */
-function otherHours(elsewhere) {
-  if (!elsewhere) return ["NOT COUNTED: events that are filed under other hours because their time was not read. A search without dates counts them."];
-  const says = [
-    counted("NOT SEEN: events without a time of their own, which arrived in other hours and may belong to these: #.", elsewhere.untimed),
-    counted("NOT SEEN: events with a guessed year or date, which are filed under other hours and may belong to these: #.", elsewhere.unsure),
-    counted("NOT SEEN: events without a known zone, which are filed under nearby hours and may belong to these: #.", elsewhere.zoneless),
-    counted("NOT COUNTED: batches of other hours that were not examined for missing or guessed times: #.", elsewhere.unexamined),
-  ].flat();
-  if (says.length > 0) says.push("The count of other hours is the vault's own, and may include erased events. A search without dates reads and verifies all hours.");
-  return says;
+/**
+ * @param {Extent} extent
+ * @param {Search["tally"]} tally
+ * @param {number} position
+ */
+function claimOf({ newest, paged, limited }, { matches, events }, position) {
+  const some = `${matches} of the matches up to record ${position}`;
+  if (paged) return `This page has the ${limited ? "next" : "last"} ${some}, and follows its cursor without a gap.`;
+  if (limited && newest) return `These are the newest ${some}, by the times under which they are filed. Older events may match too.`;
+  if (limited) return `These are the first ${some}. More events may match.`;
+  return `${matches} of the ${events} events that were read match, and no match is left out up to record ${position}.`;
 }
 
 const always = () => true;
@@ -53,20 +55,18 @@ const nameIn = (event, { name, alias }) => (alias && !event.some(name, always) ?
 /** @param {string} alias */
 const splitAlias = (alias) => /^([^=]+)=(.+)$/s.exec(alias)?.slice(1) ?? [];
 
-/** Applies a query to batches by the rules of a saved proof, and counts what it has read. eventterms.js has all other searches. */
+/** Applies a query to batches by the rules of a package before version 5, and counts what it has read. eventterms.js has all other searches. */
 export class Search {
-  tally = { matches: 0, events: 0, untimed: 0, batches: 0, erased: 0, unsure: 0, zoneless: 0, continued: 0, text: 0, undated: 0 };
+  tally = { matches: 0, possible: 0, events: 0, batches: 0, erased: 0 };
   /** @type {Field[]} */
   fields = [];
-  /** @type {bigint | null} */
-  #from;
-  /** @type {bigint | null} */
-  #before;
+  /** Whether it selects by an event's time alone. */
+  earlier = true;
 
   /** @param {Query} query */
   constructor({ stream, from, before, where = [], text = [], any = [], anyText = [], aliases = [] }) {
     need(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(stream), "format", `${show(stream)} is not the name of a stream`);
-    [this.#from, this.#before] = [from ? nanosOf(from) : null, before ? nanosOf(before) : null];
+    this.dates = { from: from ? nanosOf(from) : -OPEN, before: before ? nanosOf(before) : OPEN };
     need(!from || !before || from < before, "format", "the search ends before it begins");
     this.dated = Boolean(from || before);
     const others = aliases.map((alias) => splitAlias(rawOf(alias)));
@@ -84,14 +84,13 @@ export class Search {
       ...[...text.map((term) => [term]), ...anyText].map((group) => group.map((term) => ({ value: rawOf(term) }))),
     ];
     need(this.groups.every((group) => group.length > 0), "format", "a group of alternatives is empty");
-    this.countsText = this.fields.length > 0;
-    const prefix = `events/${stream}/`;
-    /** The range of keys that has every batch of the query's hours. */
-    this.keys = {
-      prefix,
-      from: from ? `${prefix}${from.slice(0, 13)}/` : prefix,
-      to: this.#before === null ? `events/${stream}0` : `${prefix}${spellTime(this.#before - 1n).slice(0, 13)}0`,
-    };
+    this.stream = stream;
+    this.prefix = `events/${stream}/`;
+  }
+
+  /** The range of keys that has every batch of the query's own hours. */
+  get keys() {
+    return hourKeys(this.prefix, this.dates, this.earlier ? `events/${this.stream}0` : undefined);
   }
 
   /**
@@ -103,55 +102,58 @@ export class Search {
   *scan(batch, lines) {
     const { tally } = this;
     tally[lines === null ? "erased" : "batches"]++;
-    for (const { event, time, untimed, unsure, zoneless, continued } of eventsOf(batch, lines)) {
+    for (const read of eventsOf(batch, lines)) {
       tally.events++;
-      if (untimed) tally.untimed++;
-      if (unsure) tally.unsure++;
-      if (zoneless) tally.zoneless++;
-      if (continued) tally.continued++;
-      if (this.countsText && !event.isJSON) tally.text++;
-      if (!this.selects(event, time)) continue;
+      const match = this.matchOf(read);
+      if (!match) continue;
       tally.matches++;
-      yield { line: event.line, time, event };
+      if (match.possible) tally.possible++;
+      yield match;
     }
   }
 
-  /** @param {bigint} time */
-  covers(time) {
-    return time >= (this.#from ?? time) && (this.#before === null || time < this.#before);
+  /**
+   * @param {Dated} read
+   * @returns {Match | null}
+   */
+  matchOf({ event, time, others }) {
+    const span = this.earlier ? [datesAt(time)] : [datesAt(time), ...others];
+    this.watch(event);
+    return touches(span, this.dates) && this.selects(event) ? { line: event.line, time, possible: !covers([this.dates], span), event } : null;
   }
 
   /**
+   * Notes the fields that an event has.
    * @param {EventLine} event
-   * @param {bigint} time
    */
-  selects(event, time) {
+  watch(event) {
     for (const field of this.fields) field.met ||= event.some(nameIn(event, field), always);
-    if (!this.covers(time)) return false;
+  }
+
+  /**
+   * Reports whether the terms hold for an event.
+   * @param {EventLine} event
+   */
+  selects(event) {
     const holds = (/** @type {Term} */ { field, value, negated }) => (field ? event.some(nameIn(event, field), (found) => found === value) !== negated : event.contains(value));
     return this.groups.every((group) => group.some(holds));
   }
 
   /**
-   * Says in sentences what a complete search up to a record proves, and what it could not see.
+   * Says in sentences what a search up to a record proves. The last one says what it does not prove.
    * @param {number} position
-   * @param {Elsewhere | null} [elsewhere] null if the vault gave no count
-   * @param {boolean} [partial] whether other hours were left unread
+   * @param {Extent} [extent]
+   * @param {Search["tally"]} [tally] it counts only the matches that were delivered
    */
-  proven(position, elsewhere = null, partial = this.dated) {
-    const { matches, events, erased, untimed, unsure, zoneless, continued, text, undated } = this.tally;
-    const unknown = this.fields.filter(({ met }) => events > 0 && !met).map(({ name }) => name);
+  verdict(position, extent = {}, tally = this.tally) {
+    const unknown = this.fields.filter(({ met }) => tally.events > 0 && !met).map(({ name }) => name);
     return [
-      `${matches} of the ${events} events that are filed under these hours up to record ${position} match, and no match is left out. ` +
-        `Each batch has the hash that the log names${undated > 0 ? ". The search has no dates, so it has checked the hour only of events that may match" : ", and holds only events of its hour"}.`,
-      counted("ERASED batches of these hours, which may have had matches: #. The log records each erasure.", erased),
-      counted("Events without a time of their own, which count at the time of their arrival: #.", untimed),
-      counted("Events whose year or date was guessed: #.", unsure),
-      counted("Events whose time has no known zone and was read as UTC, or occurs twice in its zone: #.", zoneless),
-      counted("Continuation lines, which take the time of an earlier line and are matched by themselves: #.", continued),
-      counted("NOT SEEN: the fields of lines that are not JSON objects: #. Search these lines by text.", text),
-      unknown.length > 0 ? `NOT SEEN: no event of these hours has the field ${nameFields(unknown)}. Check the spelling and the case.` : [],
-      partial ? otherHours(elsewhere) : [],
+      `${claimOf(extent, tally, position)} Each batch has the hash that the log names.`,
+      counted("POSSIBLE matches among them, whose time is uncertain and may be outside the dates: #.", tally.possible),
+      counted("ERASED batches, which may have had matches: #. The log records each erasure.", tally.erased),
+      unknown.length > 0 ? `No event that was read has the field ${nameFields(unknown)}. Check the spelling and the case.` : [],
+      this.earlier ? "This package is of a release before 0.6.0. It lacks events that match only by a guessed time, or by a field outside JSON." : [],
+      `NOT PROVEN: ${NOT_PROVEN}`,
     ].flat();
   }
 }

@@ -1,18 +1,16 @@
 // Finds the same events as Search.scan, in less time. Scanner in graven/record/events does the same.
 //
 // A search with dates relies on the hour of every line, and so checks each. A search without dates parses and dates only the lines
-// that have the bytes of its terms. It counts the others as undated, and takes the numbers of guessed times from the batch's key.
-// The other lines never become strings, which a browser is slow to free.
+// that have the bytes of its terms. The other lines never become strings, which a browser is slow to free.
 import { bytesOf, rawOf, textOf } from "./bytes.js";
-import { MAX_BATCH, readBatch } from "./eventbatch.js";
+import { MAX_BATCH, readBatch, readLine } from "./eventbatch.js";
 import { EventLine, unescaped } from "./eventlines.js";
 import { BEYOND_ASCII, watch } from "./eventterms.js";
-import { SECOND, readTime } from "./eventtimes.js";
 
 /** @import { Batch } from "./eventbatch.js" */
 /** @import { Field, Match, Search, Term } from "./events.js" */
 
-const [LINE_FEED, QUOTE, OPEN, CLOSE] = bytesOf('\n"{}');
+const [LINE_FEED, TAB, QUOTE, OPEN, CLOSE] = bytesOf('\n\t"{}');
 
 /**
  * Returns a test whether some bytes contain a raw text, by Horspool's algorithm.
@@ -75,23 +73,31 @@ function hasBraces(lines, start, end) {
 }
 
 /**
+ * Returns the event in a line. It is empty if a line of version 4 has none.
+ * @param {Uint8Array} line
+ * @param {boolean} stored whether times precede it
+ */
+const eventIn = (line, stored) => (stored ? line.subarray(line.indexOf(TAB) + 1 || line.length) : line);
+
+/**
  * Notes whether some line has a field, so that the verdict names the same unknown fields as after a plain scan.
  * @param {Field} field
  * @param {Uint8Array} lines
+ * @param {boolean} stored
  */
-function lookFor(field, lines) {
+function lookFor(field, lines, stored) {
   const longestPart = (/** @type {string} */ name) => ({ value: name.split(".").reduce((a, b) => (b.length > a.length ? b : a)) });
   const mayHave = sieveOf([[field.name, field.alias].filter(Boolean).map(longestPart)]) ?? (() => true);
   for (let at = mayHave(lines) ? 0 : lines.length; at < lines.length && !field.met; ) {
     const line = lines.subarray(at, lines.indexOf(LINE_FEED, at));
-    if (mayHave(line)) watch(new EventLine(rawOf(line)), field);
+    if (mayHave(line)) watch(new EventLine(rawOf(eventIn(line, stored))), field);
     at += line.length + 1;
   }
 }
 
 /**
- * Yields the matches among the lines that pass the sieve, and adds the batch to the tally. If it meets text, whose time can depend
- * on any earlier line, or anything wrong, it leaves the tally alone, and returns how many matches it has yielded.
+ * Yields the matches among the lines that pass the sieve, and adds the batch to the tally. If it meets text whose time can depend
+ * on an earlier line, or anything wrong, it leaves the tally alone, and returns how many matches it has yielded.
  * @param {Search} search
  * @param {ReturnType<typeof readBatch>} rules
  * @param {Uint8Array} lines
@@ -99,30 +105,25 @@ function lookFor(field, lines) {
  * @returns {Generator<Match & { number: number }, number | null>}
  */
 function* skimLines(search, rules, lines, passes) {
-  const mayMatch = passes(lines);
-  let [events, matches, undated] = [0, 0, 0];
+  const [mayMatch, stored] = [passes(lines), rules.version === 4];
+  let [events, matches] = [0, 0];
   for (let at = 0; at < lines.length; events++) {
     const [start, end] = [at, lines.indexOf(LINE_FEED, at)];
-    const isText = !hasBraces(lines, start, end);
     at = end + 1;
-    if (start === end || (isText && mayMatch)) return matches;
-    if (!mayMatch || !passes(lines.subarray(start, end))) {
-      undated++;
-      continue;
-    }
-    const event = new EventLine(rawOf(lines.subarray(start, end)));
-    const { time } = readTime(event, rules, null); // the time of an object does not depend on other lines
-    if (!event.isJSON || time < rules.hour || time >= rules.hour + 3600n * SECOND) return matches;
-    if (!search.selects(event, time)) continue;
+    if (stored ? eventIn(lines.subarray(start, end), true).length === 0 : start === end || (mayMatch && !hasBraces(lines, start, end))) return matches;
+    if (!mayMatch || !passes(eventIn(lines.subarray(start, end), stored))) continue;
+    const read = readLine(rawOf(lines.subarray(start, end)), rules, null); // the time of an object does not depend on other lines
+    if (!read || !(stored || read.event.isJSON)) return matches;
+    const match = search.matchOf(read);
+    if (!match) continue;
     matches++;
-    yield { line: event.line, time, event, number: events + 1 };
+    yield { ...match, number: events + 1 };
   }
-  for (const field of search.fields) if (!field.met) lookFor(field, lines);
+  for (const field of search.fields) if (!field.met) lookFor(field, lines, stored);
   const { tally } = search;
   tally.batches++;
   tally.events += events;
   tally.matches += matches;
-  tally.undated += undated;
   return null;
 }
 
@@ -135,15 +136,9 @@ function* skimLines(search, rules, lines, passes) {
  */
 export function* skim(search, batch, lines) {
   const [rules, passes] = [readBatch(batch), search.dated ? null : sieveOf(search.groups)];
-  const guesses = rules.counted && /_u(\d+)y(\d+)z(\d+)[^_]*$/.exec(batch.key);
-  const skims = passes && guesses && lines?.at(-1) === LINE_FEED && lines.length <= MAX_BATCH;
+  const skims = passes && lines?.at(-1) === LINE_FEED && lines.length <= MAX_BATCH;
   const before = search.tally.events;
   let yielded = skims ? yield* skimLines(search, rules, lines, passes) : 0;
-  if (yielded === null && guesses) {
-    search.tally.untimed += Number(guesses[1]);
-    search.tally.unsure += Number(guesses[2]) + rules.doubted;
-    search.tally.zoneless += Number(guesses[3]);
-  }
   if (yielded === null) return;
   for (const match of search.scan(batch, lines && rawOf(lines))) if (yielded-- <= 0) yield { ...match, number: search.tally.events - before };
 }

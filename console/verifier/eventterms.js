@@ -1,4 +1,4 @@
-// A search that reads more fields than that of a saved proof, and fails where a line does not tell (§54.4). term.go and
+// A search that reads more fields than that of an earlier package, and fails where a line does not tell (§54.4). term.go and
 // searchfields.go in graven/record/events do the same. Lines, names and values are raw.
 import { rawOf, show, textOf } from "./bytes.js";
 import { EventLine, endOfValue, unescaped } from "./eventlines.js";
@@ -155,7 +155,7 @@ export function watch(event, field) {
 }
 
 export class FullSearch extends Search {
-  countsText = false;
+  earlier = false;
   /** The conditions that look like expressions, and have held for no match yet. */
   #unmet = this.groups.flat().filter((term) => term.field && !term.negated && LIKE_EXPRESSION.test(spelt(term)));
 
@@ -166,13 +166,13 @@ export class FullSearch extends Search {
     if (wrong) throw new TypeError(`the condition ${show(wrong)} has blanks or quotation marks around its field or its value, or another operator; if the value itself has those, search for it as a text`);
   }
 
-  /**
-   * @param {EventLine} event
-   * @param {bigint} time
-   */
-  selects(event, time) {
+  /** @param {EventLine} event */
+  watch(event) {
     for (const field of this.fields) watch(event, field);
-    if (!this.covers(time)) return false;
+  }
+
+  /** @param {EventLine} event */
+  selects(event) {
     let doubt;
     for (const group of this.groups) {
       const outcomes = group.map((term) => judge(event, term));

@@ -18,7 +18,7 @@ const LATER_FIELDS = `CreationTime CreationDate TimeCreated.value TimeCreated Ti
   unixTime timeStamp TimeStamp TIMESTAMP dateTime DateTime Datetime Date _time occurred_at date_create When t`;
 const ALL_FIELDS = [...TIME_FIELDS, ...LATER_FIELDS.split(/\s+/)];
 const UTC_FIELDS = ["CreationTime", "UtcTime"];
-const RANKED_FIELDS = [...new Set(["@timestamp", "@t", ...ALL_FIELDS])];
+export const RANKED_FIELDS = [...new Set(["@timestamp", "@t", ...ALL_FIELDS])];
 const PLAIN_FIELDS = RANKED_FIELDS.slice(0, 9);
 const START_FIELDS = ["requestReceivedTimestamp", "start_time", "StartUTC", "EdgeStartTimestamp"];
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"graven/internal/testkit/tally"
+	"graven/record/retention"
 )
 
 // searchCase is a search with what package events makes of it. Lines and Verdict are nil if a batch is misfiled, or the search is undecided.
@@ -68,8 +69,26 @@ func (g searchGenerator) line(withText bool) string {
 	return fmt.Sprintf(`%s{%s%s"%s":%s}%s`, g.oneOf("", "", " "), g.oneOf("", "", "\t"), when, name, value, g.oneOf("", "", " \r"))
 }
 
+// storedBatch returns a batch of version 4. A few of its lines are misfiled or malformed.
+func (g searchGenerator) storedBatch(hour time.Time) batchVector {
+	var lines []byte
+	for range 1 + g.IntN(6) {
+		at := hour.Add(time.Duration(g.IntN(60))*time.Minute + time.Duration(g.IntN(3)-1)*time.Duration(g.IntN(2)))
+		ranges := g.oneOf("", "", ",0:0", ",-60:59", ",-50400:50400", ",:-86400,60:60", ",1800:3600")
+		if g.IntN(100) == 0 {
+			ranges = g.oneOf(",", ",:", ",1:0", ",-0:0", ",01:1", ",0:0,0:0,0:0,0:0,0:0", " ")
+		}
+		lines = fmt.Appendf(lines, "%d%s\t%s\n", at.UnixNano(), ranges, g.line(true))
+	}
+	b := Batch{Stream: "app", Hour: hour, Arrived: hour, Rules: Rules{Version: StoredTimes}}
+	return batchVector{Key: string(b.Key("A_s:14")), Type: b.MediaType(b.Settings), Value: lines}
+}
+
 func (g searchGenerator) batch() batchVector {
 	hour := time.Date(2027, 3, 1, 14, 0, 0, 0, time.UTC)
+	if g.IntN(4) == 0 {
+		return g.storedBatch(hour)
+	}
 	b := Batch{Stream: "app", Hour: hour, Arrived: hour.Add(time.Minute), Rules: Rules{Version: []int{0, Version, BatchVersion}[g.IntN(3)]}}
 	if b.Version < BatchVersion {
 		b.Doubted = uint64(g.IntN(2))
@@ -113,10 +132,17 @@ func (g searchGenerator) query() Query {
 			q.AnyText = append(q.AnyText, []string{text(), text()})
 		}
 	}
-	if g.IntN(8) == 0 {
-		q.From = time.Date(2027, 3, 1, 14, 30, 0, 0, time.UTC)
+	bound := func() time.Time {
+		hours := []time.Duration{0, 0, 0, 14, -14, -30}[g.IntN(6)] * time.Hour
+		return time.Date(2027, 3, 1, 14, g.IntN(60), 0, g.IntN(2), time.UTC).Add(hours)
 	}
-	if _, err := NewSearch(q); err != nil { // a text is empty, or a value blank
+	if g.IntN(5) == 0 {
+		q.From = bound()
+	}
+	if g.IntN(5) == 0 {
+		q.Before = bound()
+	}
+	if _, err := NewSearch(q); err != nil { // a text is empty, a value is blank, or the dates are reversed
 		return g.query()
 	}
 	return q
@@ -131,7 +157,7 @@ func (c *searchCase) run(t *testing.T) {
 	scanner, lines := search.NewScanner(new(gzip.Reader)), [][]byte{}
 	for _, b := range c.Batches {
 		err := scanner.Scan(t.Context(), []byte(b.Key), b.Type, b.Value, &c.Tally, func(_ int, e *Event) error {
-			lines = append(lines, fmt.Appendf(nil, "%d %s", e.Time.UnixNano(), e.Line))
+			lines = append(lines, fmt.Appendf(nil, "%d %t %s", e.Time.UnixNano(), e.Possible, e.Line))
 			return nil
 		})
 		if c.Undecided = errors.Is(err, ErrUndecided); c.Undecided || errors.Is(err, ErrMisfiled) {
@@ -148,7 +174,7 @@ func TestSearchesInJavaScript(t *testing.T) {
 	tally.FromCI(t)
 	g := searchGenerator{rand.New(rand.NewPCG(101, 1))}
 	var input bytes.Buffer
-	var skimmed, matched, misfiled, undecided int
+	var skimmed, matched, misfiled, undecided, possible int
 	const cases = 6000
 	for range cases {
 		c := searchCase{Query: g.query(), Batches: []batchVector{g.batch(), g.batch()}}
@@ -158,6 +184,7 @@ func TestSearchesInJavaScript(t *testing.T) {
 		}
 		skimmed += min(1, int(c.Tally.Events-c.Tally.Matches))
 		matched += min(1, int((c.Tally.Events-c.Tally.Matches)*c.Tally.Matches))
+		possible += min(1, int(c.Tally.Possible))
 		if c.Undecided {
 			undecided++
 		} else if c.Verdict == nil {
@@ -167,8 +194,44 @@ func TestSearchesInJavaScript(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if skimmed < cases/3 || matched < cases/10 || misfiled < 10 || undecided < 10 {
-		t.Errorf("too few cases test the fast search: %d were skimmed, %d of them with a match, %d were misfiled, and %d undecided", skimmed, matched, misfiled, undecided)
+	if skimmed < cases/3 || matched < cases/10 || misfiled < 10 || undecided < 10 || possible < 100 {
+		t.Errorf("too few cases test the fast search: %d were skimmed, %d of them with a match, %d were misfiled, %d undecided, and %d had a possible match",
+			skimmed, matched, misfiled, undecided, possible)
 	}
 	runNode(t, "testdata/searches.mjs", &input)
+}
+
+// TestSpansInJavaScript has JavaScript read the vectors of version 4 and of pointers, and compares the keys that both languages list.
+func TestSpansInJavaScript(t *testing.T) {
+	tally.FromCI(t)
+	random, hour := rand.New(rand.NewPCG(114, 2)), time.Date(2027, 3, 1, 14, 0, 0, 0, time.UTC)
+	near := func() time.Time { return hour.Add(time.Duration(random.IntN(200)-100) * 30 * time.Minute) }
+	edges := []time.Time{{}, {}, time.Date(1, 1, 2, 0, 0, 0, 0, time.UTC), time.Unix(-1, 0), time.Date(9999, 12, 31, 23, 30, 0, 0, time.UTC)}
+	bound := func() time.Time {
+		if i := random.IntN(4 * len(edges)); i < len(edges) {
+			return edges[i]
+		}
+		return near().Add(time.Duration(random.IntN(3) - 1))
+	}
+	var input bytes.Buffer
+	for range 3000 {
+		q := Query{Stream: "app", From: bound(), Before: bound()}
+		if q.Check() != nil {
+			continue
+		}
+		hours, pointers := NewHours(&q), []string{}
+		for range random.IntN(6) {
+			p := Pointer{Stream: "app", Hour: near().Truncate(time.Hour), Arrived: hour}
+			other := []retention.Dates{{}, {From: near()}, {Before: near()}, retention.Instant(near())}[random.IntN(4)]
+			p.Span = Span{hourAt(p.Hour), other}.Rounded(time.Hour)
+			if _, err := hours.Add(p.Key("A"), PointerType); err != nil {
+				t.Fatal(err)
+			}
+			pointers = append(pointers, string(p.Key("A")))
+		}
+		if err := json.NewEncoder(&input).Encode([]any{json.RawMessage(q.AppendJSON(nil)), pointers, q.PointerKeys(), hours.Keys()}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	runNode(t, "testdata/spans.mjs", &input)
 }

@@ -14,19 +14,6 @@ const filteredValue = ({ pseudonym }) =>
   pseudonym ? "value of the data subject is missing, and no other version of its key is unlisted." : "value under a hold on a class or a data subject is missing, and no later delete of its key.";
 
 /**
- * Returns the count of other hours that a report has for a search, or null.
- * @param {string[]} notes
- */
-function censusOf(notes) {
-  const n = "(0|[1-9]\\d{0,14})";
-  const form = new RegExp(`^The vault's own count of other hours: untimed ${n}, unsure ${n}, zoneless ${n}, unexamined ${n}\\.$`);
-  const found = notes.map((note) => form.exec(note)).find(Boolean);
-  if (!found) return null;
-  const [untimed, unsure, zoneless, unexamined] = found.slice(1).map(Number);
-  return { untimed, unsure, zoneless, unexamined };
-}
-
-/**
  * Tells whether the selection, or a hold of its matter, takes files by their own dates.
  * @type {(selection: Report["selection"], plan: Selector["plan"]) => boolean}
  */
@@ -40,7 +27,7 @@ export function doubts({ selection, position, notes }, { plan, unproven }, undec
   const hasAttachments = plan.version > 2 && Boolean(selection.hold);
   return [
     notes.some((note) => note.startsWith("NEW ORIGIN ")) && "The vault declares that it lost records and was recovered; see the details.",
-    ...(plan.search?.proven(position, censusOf(notes)).slice(1) ?? []),
+    ...(plan.search?.verdict(position).slice(1, -1) ?? []),
     plan.search && "Not proven: that every event reached the vault in time, or that what it says is true.",
     (plan.version === 1 || unproven || hasAttachments) && "Not proven: that the notes on the records, such as reasons, locks and tags, are complete.",
     goesByOwnDates(selection, plan) && "Not proven: the files' own dates, which are their writers' claims, or that every file with such a date is here.",
@@ -54,7 +41,7 @@ export function doubts({ selection, position, notes }, { plan, unproven }, undec
  * @param {Selector} selector
  * @param {boolean} signed
  */
-export function proven({ selection, position, counts, notes }, { plan, unproven, omitted }, signed) {
+export function proven({ selection, position, counts }, { plan, unproven, omitted }, signed) {
   const { filtered } = plan;
   const scopes = plan.scopes.slice(0, 5).map((scope) => JSON.stringify(keyText(scope))).join(", ") + (plan.scopes.length > 5 ? ` and ${plan.scopes.length - 5} more` : "");
   return [
@@ -62,7 +49,7 @@ export function proven({ selection, position, counts, notes }, { plan, unproven,
     `The key that you entered has signed the checkpoint${signed ? " and the report" : ""}. Every file has the SHA-256 that the report leads to, and none is missing or added.`,
     "Every entry of the trail is in the log, and every file is the value that its record names.",
     plan.search && "matches.jsonl has the result. The package also contains all other events of these hours.",
-    ...(plan.search?.proven(position, censusOf(notes)) ?? []),
+    ...(plan.search?.verdict(position).slice(0, -1) ?? []),
     plan.dated && "A version outside the dates is listed in omitted.jsonl without its value, and does not count as missing.",
     selection.hold && `The list of the matter's holds is complete. In force: ${scopes || "none"}.`,
     plan.ranges.some(({ low }) => low[0] === USER) &&

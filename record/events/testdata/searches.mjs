@@ -13,7 +13,7 @@ function run(query, batches, scan) {
   const search = new FullSearch(query);
   try {
     const matches = batches.flatMap(({ Key, Type, Value }) => [...scan(search, { key: Key, type: Type, n: 1 }, atob(Value))]);
-    return { lines: matches.map(({ time, line }) => `${time} ${line}`), tally: search.tally, verdict: search.proven(9), met: search.fields.map(({ met }) => met) };
+    return { lines: matches.map(({ time, possible, line }) => `${time} ${possible} ${line}`), tally: search.tally, verdict: search.verdict(9), met: search.fields.map(({ met }) => met) };
   } catch (error) {
     if (error instanceof ProofError) return null;
     if (error instanceof UndecidedError) return undefined;
@@ -38,10 +38,8 @@ for await (const text of createInterface(process.stdin)) {
     assert.equal(fast === undefined, go.Undecided);
     if (plain !== null) assert.equal(plain === undefined, go.Undecided);
     assert.deepEqual(fast?.lines ?? null, go.Lines && go.Lines.map(atob));
-    if (fast) assert.deepEqual([fast.tally, fast.verdict], [{ unsure: 0, zoneless: 0, continued: 0, text: 0, undated: 0, ...go.Tally }, go.Verdict.slice(0, -1)]);
-    // Only the plain scan finds a misfiled line that cannot match, and tells every text from an object.
-    const shared = ({ lines, met, tally }) => ({ lines, met, ...tally, continued: 0, text: 0, undated: 0 });
-    if (plain) assert.deepEqual(shared(fast), shared(plain));
+    if (fast) assert.deepEqual([fast.tally, fast.verdict], [go.Tally, go.Verdict]);
+    if (plain) assert.deepEqual(fast, plain); // only the plain scan finds a misfiled line that cannot match
   } catch (error) {
     console.log(JSON.stringify(query), go.Batches.map(({ Key, Type, Value }) => `${Key} ${Type}\n${atob(Value)}`).join(""), error.message);
     process.exitCode = 1;
