@@ -34,5 +34,5 @@ export type { Entry, Found } from "./read.js";
 export type { LogEntry } from "./session.js";
 export { MemoryStore, type Store } from "./store.js";
 export { type AppendOptions, type Condition, type DeleteOptions, type PutOptions, Transaction, type TransactionOptions } from "./transaction.js";
-export { type Bytes, type Checkpoint, type Elsewhere, type LogRecord, type Op, type Result, type Signature, type Tally, idOf, subjects } from "./verifier.js";
+export { type Bytes, type Checkpoint, type LogRecord, type Op, type Result, type Signature, type Tally, idOf, subjects } from "./verifier.js";
 export type { Deletion, Version } from "./version.js";

@@ -4,11 +4,11 @@ import { Download } from "./download.js";
 import { ConflictError, ErasedError, GravenError, UsedIdError, VerificationError, checked, hasCode, isAccessError, rethrowChecked } from "./errors.js";
 import { type Batch, fileEvents } from "./eventfiling.js";
 import { type AuditEvent, MAX_STAMP, type Pending, checkEvent, checkStream, encodeEvent, nowInNanos, stamped } from "./eventinput.js";
-import { type Stream, openStream, rulesOf } from "./eventstream.js";
+import { STORED_TIMES, type Stream, openStream, rulesOf } from "./eventstream.js";
 import { checkTime } from "./input.js";
 import type { Session } from "./session.js";
 import { Transaction } from "./transaction.js";
-import { type LogRecord, MAX_BATCH, OVERHEAD, nanosOf, rawOf, readBatch, show, unpack } from "./verifier.js";
+import { type LogRecord, MAX_BATCH, OVERHEAD, POINTER_TYPE, nanosOf, rawOf, readBatch, show, unpack } from "./verifier.js";
 import { storedOf } from "./version.js";
 import type { Signal } from "./waiting.js";
 
@@ -153,12 +153,14 @@ export class Appender {
     let room = call.events.reduce((sum, { line }) => sum + line.length + MAX_STAMP, 0);
     let [stored, rules] = ["", rulesOf(stream, call.time)];
     for (const [number, op] of (await this.#session.ops(record, signal)).entries()) {
+      if (op.type === POINTER_TYPE) continue;
       const [value, batch] = [storedOf(op), { key: rawOf(op.key ?? ""), type: String(op.type), n: 1 }];
       if (!value || op.space || !batch.key.startsWith(`events/${call.stream}/`) || value.size > MAX_BATCH + OVERHEAD) return false;
-      const { field, arrived } = checked(() => readBatch(batch));
-      const lines = await unpack(batch, await Download.ofOp(this.#session, record.seq, number, value).bytes(signal)).catch(rethrowChecked);
+      const { field, arrived, version } = checked(() => readBatch(batch));
+      const content = rawOf(await unpack(batch, await Download.ofOp(this.#session, record.seq, number, value).bytes(signal)).catch(rethrowChecked));
+      const lines = version === STORED_TIMES ? content.replace(/(?<![^\n])[^\t\n]*\t/g, "") : content;
       if ((room -= lines.length) < 0) return false;
-      [stored, rules] = [stored + rawOf(lines), { ...rules, field, arrived }];
+      [stored, rules] = [stored + lines, { ...rules, field, arrived }];
     }
     const own = call.events.map((event) => stamped(event, rules).line);
     return stored.split("\n").sort().join("\n") === ["", ...own.sort()].join("\n");

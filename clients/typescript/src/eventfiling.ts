@@ -3,18 +3,22 @@
 // because keys outlive an erasure.
 import { chunksOf, concat, utf8 } from "./bytes.js";
 import { type Pending, stamped } from "./eventinput.js";
-import { type Stream, rulesOf, typeOf } from "./eventstream.js";
+import { rounded, spellRanges } from "./eventranges.js";
+import { STORED_TIMES, type Stream, rulesOf, typeOf } from "./eventstream.js";
 import { subjectOf } from "./eventsubject.js";
+import { otherTimesOf, withOffset } from "./eventtiming.js";
 import { type Filed, warningsAbout } from "./eventwarnings.js";
 import { LocalClock } from "./eventzone.js";
-import { EventLine, type EventTime, MAX_BATCH, OVERHEAD, SHA256, type TimeRules, bytesOf, rawOf, readTime, spellTime, textOf } from "./verifier.js";
+import {
+  type EventTime, HOUR, MAX_BATCH, MAX_RANGES, OVERHEAD, POINTER_TYPE, SECOND, SHA256, type Span, type TimeRules,
+  bytesOf, covers, datesAt, othersOf, rawOf, reachOf, readBatch, readTime, spellTime, textOf,
+} from "./verifier.js";
 
 /** Keeps a batch within the default value limit, also when it is encrypted. A longer event is a batch of its own. */
 const BATCH_SIZE = (256 << 10) - OVERHEAD;
 /** The lines of a compressed batch are at most so many times longer than its value. */
 const MAX_RATIO = 32;
 const GZIP_HEADER = 10;
-const SECOND = 1_000_000_000n;
 
 export interface Batch {
   key: string;
@@ -26,23 +30,21 @@ export interface Batch {
 
 /** A batch that is being filled. */
 interface Draft {
-  /** As its key has it. */
-  hour: string;
+  /** Its start. */
+  hour: bigint;
   /** They have the offset of its local times. */
   rules: TimeRules;
   events: Filed[];
   size: number;
+  /** Whether the rules would give some event another span. The lines then take at most `timeBytes` more. */
+  storesTimes: boolean;
+  timeBytes: number;
   /** What a verifier of the batch would continue after its last line. */
   lead: EventTime["lead"];
 }
 
-/** Returns the rules with the offset that the stream's zone has for an event. Any offset suits a time that is not local. */
-function withOffset(event: EventLine, rules: TimeRules, clock: LocalClock): TimeRules {
-  const wall = readTime(event, { ...rules, offset: 0n, repeated: true }, null);
-  if (!wall.zoneless) return rules;
-  const { offset, repeated } = clock.offsetOf(Number(wall.time / SECOND), Number(rules.arrived / SECOND));
-  return { ...rules, offset: BigInt(offset) * SECOND, repeated };
-}
+/** Bounds the bytes that a line needs for its times. */
+const sizeOf = (others: Span): number => 20 + 24 * Math.min(others.length, MAX_RANGES);
 
 function draftsOf(events: Pending[], stream: Stream, arrived: bigint): Draft[] {
   const [clock, subjectField] = [stream.zone ? new LocalClock(stream.zone) : null, rawOf(stream.subject)];
@@ -51,19 +53,26 @@ function draftsOf(events: Pending[], stream: Stream, arrived: bigint): Draft[] {
   let rules = rulesOf(stream, arrived);
   for (const pending of events) {
     const event = stamped(pending, rules);
-    if (clock) rules = withOffset(event, rules, clock);
+    rules = withOffset(event, rules, clock);
     const [read, subject] = [readTime(event, rules, null), subjectField && subjectOf(event, subjectField)];
-    const place = [read.time / (3600n * SECOND), rules.offset, rules.repeated, subject].join();
+    const [ruled, own] = [othersOf(read), otherTimesOf(event, read, rules, clock)];
+    const others = stream.takes >= STORED_TIMES && event.line.length + sizeOf(own) < MAX_BATCH ? own : ruled;
+    const differs = !covers(ruled, others) || !covers(others, ruled);
+    const hour = read.time - (read.time % HOUR);
+    const place = [hour, rules.offset, rules.repeated, subject].join();
     let draft = open.get(place);
     // No event takes the time of the one before it, so a text that would is the first of another batch.
     let inDraft = draft?.lead && !event.isJSON ? readTime(event, rules, draft.lead) : read;
     const alike = inDraft.time === read.time && inDraft.unsure === read.unsure && !inDraft.continued;
-    if (!draft || !alike || draft.size + event.line.length >= BATCH_SIZE) {
-      [draft, inDraft] = [{ hour: spellTime(read.time).slice(0, 13), rules, events: [], size: 0, lead: null }, read];
+    const timeBytes = draft && (differs || draft.storesTimes) ? draft.timeBytes + sizeOf(others) : 0;
+    if (!draft || !alike || draft.size + event.line.length + timeBytes >= BATCH_SIZE) {
+      [draft, inDraft] = [{ hour, rules, events: [], size: 0, storesTimes: false, timeBytes: 0, lead: null }, read];
       open.set(place, draft);
       drafts.push(draft);
     }
-    draft.events.push({ event, read, subject });
+    draft.events.push({ event, read, others, subject });
+    draft.storesTimes ||= differs;
+    draft.timeBytes += sizeOf(others);
     draft.size += event.line.length + 1;
     draft.lead = inDraft.lead;
   }
@@ -98,6 +107,31 @@ function labelOf(draft: Draft, stream: Stream): { version: number; notes: string
   return { version, notes: [doubted > 0 && `_d${doubted}`, guesses, rules.offset && `o${rules.offset / SECOND}`, rules.repeated && "r"].filter(Boolean).join("") };
 }
 
+/** Returns the lines of a batch, its version and the notes of its key. */
+function contentOf(draft: Draft, stream: Stream): { lines: string[]; version: number; notes: string } {
+  if (!draft.storesTimes) return { lines: draft.events.map(({ event }) => `${event.line}\n`), ...labelOf(draft, stream) };
+  const lines = draft.events.map(({ event, read: { time }, others }) => `${time}${others.length > 0 ? "," : ""}${spellRanges(rounded(others, SECOND), time, SECOND)}\t${event.line}\n`);
+  const span = rounded([datesAt(draft.hour), ...draft.events.flatMap(({ others }) => rounded(others, SECOND))], HOUR);
+  return { lines, version: STORED_TIMES, notes: `_s${spellRanges(span, draft.hour, HOUR)}` };
+}
+
+const spellHour = (hour: bigint): string => spellTime(hour).slice(0, 13);
+
+/** Returns a pointer for each hour that has doubtful batches (§54.9). `name` is the arrival and the tag of their keys. */
+function pointersTo(batches: Batch[], stream: Stream, name: string): Batch[] {
+  const spans = new Map<bigint, Span>();
+  for (const { key, type } of batches) {
+    const { hour, span } = readBatch({ key, type, n: 1 });
+    if (!covers([datesAt(hour, HOUR)], span)) spans.set(hour, rounded([...(spans.get(hour) ?? []), ...span], HOUR));
+  }
+  return Array.from(spans, ([hour, span]) => ({
+    key: `events/${stream.name}/~${reachOf(hour, span)}/${spellHour(hour)}/${name}_s${spellRanges(span, hour, HOUR)}`,
+    value: new Uint8Array(),
+    type: POINTER_TYPE,
+    subject: stream.unattributed,
+  }));
+}
+
 /** Returns lines as gzip, or null if that would be too long for a batch. */
 async function compress(lines: Uint8Array): Promise<Uint8Array | null> {
   const parts = [];
@@ -115,20 +149,22 @@ function tagOf(id: string): string {
   return Array.from({ length: 10 }, (_, i) => "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"[Number((bits >> BigInt(59 - 5 * i)) & 31n)]).join("");
 }
 
+/** Returns the batches, and then their pointers. */
 export async function fileEvents(events: Pending[], stream: Stream, id: string, arrived: bigint): Promise<{ batches: Batch[]; warnings: string[] }> {
   const drafts = draftsOf(events, stream, arrived);
   const name = `${spellTime(arrived).replace(/[-:]/g, "")}-${tagOf(id)}`;
   const batches: Batch[] = [];
   for (const draft of drafts) {
-    const { version, notes } = labelOf(draft, stream);
-    const lines = bytesOf(draft.events.map(({ event }) => `${event.line}\n`).join(""));
+    const { version, notes, ...content } = contentOf(draft, stream);
+    const lines = bytesOf(content.lines.join(""));
     const packed = stream.compress ? await compress(lines) : null;
     batches.push({
-      key: `events/${stream.name}/${draft.hour}/${name}${String(batches.length).padStart(5, "0")}${notes}`,
+      key: `events/${stream.name}/${spellHour(draft.hour)}/${name}${String(batches.length).padStart(5, "0")}${notes}`,
       value: packed ?? lines,
       type: typeOf(stream, version, packed !== null),
       subject: textOf(draft.events[0].subject) || stream.unattributed,
     });
   }
-  return { batches, warnings: warningsAbout(drafts.flatMap((draft) => draft.events), stream) };
+  const pointers = stream.pointers ? pointersTo(batches, stream, name) : [];
+  return { batches: [...batches, ...pointers], warnings: warningsAbout(drafts.flatMap((draft) => draft.events), stream) };
 }

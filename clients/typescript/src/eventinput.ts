@@ -57,11 +57,11 @@ export function checkEvent(event: Pending): Pending {
 }
 
 /** These fields date a line of a log, but in a program's object they rather belong to the thing that it is about. */
-const OTHER_TIMES = "published created_at createdAt date Date CreationTime CreationDate createdDateTime date_create start_time StartUTC".split(" ");
+export const OTHER_TIMES = "published created_at createdAt date Date CreationTime CreationDate createdDateTime date_create start_time StartUTC".split(" ");
 /** It ends an object. Of the members with one name, only the last can date an event. */
 const WITHOUT_OTHER_TIMES = `${OTHER_TIMES.map((name) => `,"${name}":null`).join("")}}`;
 
-const has = (event: EventLine, field: string): boolean => event.some(field, () => true);
+export const has = (event: EventLine, field: string): boolean => event.some(field, () => true);
 
 /** Returns an object with a first member that has a time, unless it has that field. */
 function withTime(event: EventLine, field: string, at: bigint): EventLine {

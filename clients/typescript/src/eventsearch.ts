@@ -1,14 +1,13 @@
 // Searches a stream. The client reads and filters the batches itself, so the server cannot leave a match out, and learns only the hours.
 import { Download } from "./download.js";
-import { ErasedError, GravenError, NoEventsError, UndecidedError, checked, rethrowChecked } from "./errors.js";
+import { ErasedError, NoEventsError, UndecidedError, checked, hasCode, rethrowChecked } from "./errors.js";
 import { type Cursor, hourOf, parseCursor, precedes, spellCursor } from "./eventcursor.js";
 import { checkStream } from "./eventinput.js";
-import { describeStreams } from "./eventstream.js";
 import { checkInteger, checkText, checkTime } from "./input.js";
 import { ErasureClaim } from "./refusal.js";
 import type { Session } from "./session.js";
 import {
-  type BatchRange, type BatchSource, type Elsewhere, NOT_PROVEN, NewestFirst, type Query, Search, type StoredVersion, type Tally, Undecided,
+  type BatchRange, type BatchSource, NewestFirst, type Query, Search, type StoredVersion, type Tally, Undecided,
   bytesOf, detached, rawOf, spellTime, stepsOf, subjects, withAliases,
 } from "./verifier.js";
 import { type Version, valuesIn, versionOf } from "./version.js";
@@ -19,9 +18,9 @@ const AT_ONCE = 6; // requests for single values
 
 /** All parts must hold. Case counts. */
 export interface SearchEventsOptions {
-  /** The least time of an event. */
+  /** The start of the dates. An event matches if it may have happened within them. */
   from?: Date | string;
-  /** All events are earlier than this. */
+  /** The end of the dates, which is not one of them. */
   before?: Date | string;
   /** Conditions of the form FIELD=VALUE or FIELD!=VALUE. A dot in a field leads into an object. */
   where?: string[];
@@ -45,15 +44,17 @@ export interface EventMatch {
   line: Uint8Array;
   /** The same as text, in which bytes that are not UTF-8 are U+FFFD. */
   text: string;
-  /** The event's own time, or that of its arrival if it has none: RFC 3339 with nanoseconds. */
+  /** The time under which the event is filed, in RFC 3339 with nanoseconds. It is that of its arrival if it has none. */
   time: string;
+  /** Its time is uncertain, and may also be outside the dates of the search. */
+  possible: boolean;
   /** The record that wrote its batch. */
   seq: number;
 }
 
 /** What a search has verified. */
 export interface SearchResult {
-  /** What was read. If the search was `limited`, it is incomplete, and `matches` are those that were yielded. */
+  /** What was read. If the search was `limited`, it is incomplete, and `matches` and `possible` count what was yielded. */
   tally: Tally;
   /** The last record that the search covers. */
   position: number;
@@ -61,13 +62,11 @@ export interface SearchResult {
   limited: boolean;
   /** The `cursor` of the next page. It is null unless the search was `newestFirst` and `limited`. */
   nextCursor: string | null;
-  /** The vault's own count of events in other hours that may belong to those of a dated search, or null. */
-  elsewhere: Elsewhere | null;
-  /** Says in sentences what the search proves, what it could not see, and what it does not prove. */
+  /** Says in sentences what the search proves, and what it does not prove. */
   verdict: string[];
 }
 
-type Found = Cursor & { line: string; seq: number };
+type Found = Cursor & { line: string; possible: boolean; seq: number };
 
 function checkTerms(terms: string[], what: string, areConditions: boolean): string[] {
   if (!Array.isArray(terms)) throw new TypeError(`${what} must be a list of strings`);
@@ -105,6 +104,17 @@ class Source implements BatchSource {
     this.#session = session;
     this.#at = at;
     this.#signal = signal;
+  }
+
+  /** A server of 0.5.0 refuses this to most callers. Its streams have no pointers. */
+  async declared(key: string): Promise<string> {
+    try {
+      const { result } = await this.#session.prove<"present" | "absent">(subjects.key(key, { space: "00" }), { signal: this.#signal });
+      return result.version?.type ?? "";
+    } catch (error) {
+      if (hasCode(error, "permission_denied")) return "";
+      throw error;
+    }
   }
 
   async list(range: BatchRange) {
@@ -171,15 +181,16 @@ export class EventSearch implements AsyncIterable<EventMatch> {
     if (this.#started) throw new TypeError("a search can be iterated only once");
     this.#started = true;
     const search = this.#search;
-    const { result: whole } = await this.#session.prove<"count">(subjects.count({ prefix: search.keys.prefix }), { signal: this.#signal });
+    const { result: whole } = await this.#session.prove<"count">(subjects.count({ prefix: search.prefix }), { signal: this.#signal });
     const [position, decoder] = [whole.commit.seq, new TextDecoder("utf-8", { ignoreBOM: true })];
     const source = new Source(this.#session, position, this.#signal);
-    let matches = 0;
+    let [matches, possible] = [0, 0];
     let nextCursor: string | null = null;
     try {
       for await (const found of this.#found(search, source)) {
         const [line, { time, seq }] = [bytesOf(found.line), found];
-        yield { line, text: decoder.decode(line), time: spellTime(time), seq };
+        yield { line, text: decoder.decode(line), time: spellTime(time), possible: found.possible, seq };
+        if (found.possible) possible++;
         if (++matches < this.#limit) continue;
         if (this.#newestFirst) nextCursor = spellCursor(found);
         break;
@@ -190,60 +201,29 @@ export class EventSearch implements AsyncIterable<EventMatch> {
       rethrowChecked(error);
     }
     if (whole.count === 0) throw new NoEventsError(this.#query.stream); // after the list, which tells of deleted batches
-    const [limited, elsewhere] = [matches === this.#limit, search.dated ? await this.#elsewhere() : null];
-    const verdict = this.#verdict(search, position, limited, elsewhere, source.unprovenErasures);
-    if (this.#after) {
-      verdict[0] = `This page has the ${limited ? "next" : "last"} ${matches} of the matches up to record ${position}, by the hours under which events are filed, and follows its cursor without a gap. Each batch has the hash that the log names.`;
-    }
-    this.#result = { tally: { ...search.tally, matches }, position, limited, nextCursor, elsewhere, verdict };
+    const [limited, tally] = [matches === this.#limit, { ...search.tally, matches, possible }];
+    const verdict = search.verdict(position, { newest: this.#newestFirst, paged: this.#after !== null, limited }, tally);
+    if (source.unprovenErasures > 0) verdict.splice(-1, 0, `NOT VERIFIED: erasures that only the server claims, which trustErasures has accepted: ${source.unprovenErasures}.`);
+    this.#result = { tally, position, limited, nextCursor, verdict };
   }
 
   async *#found(search: Search, source: Source): AsyncGenerator<Found, void> {
-    const [after, { keys }] = [this.#after, search];
-    const end = after && `${hourOf(after, this.#query.stream)}0`;
-    if (end && end < keys.to) keys.to = end;
-    if (keys.to <= keys.from) return;
+    const after = this.#after;
+    const end = after ? `${hourOf(after, this.#query.stream)}0` : undefined;
     let [left, batches] = [this.#limit, 0];
     let hour = new NewestFirst<Found>(left, () => 1);
-    for await (const { matches, seq, key, endsHour } of stepsOf(search, source, { reverse: this.#newestFirst, mayStop: left < Infinity })) {
+    for await (const { matches, seq, key, endsHour } of stepsOf(search, source, { reverse: this.#newestFirst, mayStop: left < Infinity, end })) {
       this.#signal?.throwIfAborted();
-      for (const { line, time, number } of matches) {
+      for (const { line, time, possible, number } of matches) {
         if (after && !precedes(after, { time, key, number })) continue;
-        if (this.#newestFirst) hour.add({ line: detached(line), time, seq, key, number }, batches);
-        else yield { line, time, seq, key, number };
+        if (this.#newestFirst) hour.add({ line: detached(line), time, possible, seq, key, number }, batches);
+        else yield { line, time, possible, seq, key, number };
       }
       batches++;
       if (!endsHour) continue;
       const sorted = hour.sorted();
       yield* sorted;
       hour = new NewestFirst<Found>((left -= sorted.length), () => 1);
-    }
-  }
-
-  #verdict(search: Search, position: number, limited: boolean, elsewhere: Elsewhere | null, unproven: number): string[] {
-    const [complete, ...doubts] = search.proven(position, elsewhere);
-    const notProven = `NOT PROVEN: ${NOT_PROVEN}`;
-    if (unproven > 0) doubts.push(`NOT VERIFIED: erasures that only the server claims, which trustErasures has accepted: ${unproven}.`);
-    if (!limited) return [complete, ...doubts, notProven];
-    if (!this.#newestFirst) return [`The search stopped at its limit of ${this.#limit} ${this.#limit === 1 ? "match" : "matches"}. These events are verified up to record ${position}, but more may match.`, ...doubts, notProven];
-    return [
-      `${this.#limit === 1 ? "This is the newest match" : `These are the newest ${this.#limit} matches`} up to record ${position}, by the hours under which events are filed, and no newer match is left out. Each batch has the hash that the log names.`,
-      ...doubts,
-      "NOT SEARCHED: older events. More of them may match, and one whose time was guessed may be newer than it seems.",
-      notProven,
-    ];
-  }
-
-  /** Without this count the result is verified all the same, and its verdict says NOT COUNTED. */
-  async #elsewhere(): Promise<Elsewhere | null> {
-    const { stream, from, before } = this.#query;
-    try {
-      const answer = await describeStreams(this.#session.transport, this.#signal, { stream, from, before });
-      const [untimed, unsure, zoneless, unexamined] = ["untimed", "unsure", "zoneless", "unexamined"].map((name) => answer.message("elsewhere").integer(name));
-      return answer.has("elsewhere") ? { untimed, unsure, zoneless, unexamined } : null;
-    } catch (error) {
-      if (error instanceof GravenError) return null;
-      throw error;
     }
   }
 }

@@ -5,8 +5,10 @@ import type { Transport } from "./transport.js";
 import { type TimeRules, rawOf, show } from "./verifier.js";
 import type { Signal } from "./waiting.js";
 
-/** The newest versions of a stream's declaration and of a batch. */
+/** The version of a stream's rules, and the last version of a batch whose times follow from rules. */
 const [STREAM_VERSION, BATCH_VERSION] = [2, 3];
+/** The version of a batch that stores its times. */
+export const STORED_TIMES = 4;
 const MAX_DESCRIPTIONS = 16 << 20;
 
 /** The settings of a stream (docs/format.md §54). An empty one is not set. */
@@ -18,6 +20,8 @@ export interface Stream {
   version: number;
   /** The newest version of a batch that the vault takes. */
   takes: number;
+  /** Whether each doubtful batch needs a pointer. */
+  pointers: boolean;
   zone: string;
   layout: string;
   year: string;
@@ -29,25 +33,20 @@ export interface Stream {
 }
 
 export async function openStream(transport: Transport, name: string, signal: Signal): Promise<Stream> {
-  const said = Message.parse(await transport.load("POST", `/events/${transport.vault}/${name}`, MAX_DESCRIPTIONS, { signal })).message("stream");
+  const headers = { "Graven-Events-Version": String(STORED_TIMES) }; // otherwise a new stream gets no pointers
+  const said = Message.parse(await transport.load("POST", `/events/${transport.vault}/${name}`, MAX_DESCRIPTIONS, { headers, signal })).message("stream");
   const parameters = ["time", "subject", "zone", "layout", "year", "list"].map((setting) => said.text(setting));
   const [time, subject, zone, layout, year, list] = parameters;
   const version = said.integer("version") || 1;
   if (version > STREAM_VERSION) throw new UnsupportedError(`the stream ${show(name)} has version ${version}; upgrade this client`);
   if (said.text("name") !== name || parameters.some((text) => /["\\\p{Cs}]/u.test(text))) throw new VerificationError("proof", `the answer does not describe the stream ${show(name)}`);
-  const [takes, compress] = [said.integer("takes"), said.flag("compress")];
-  return { name, time, subject, version, takes, zone, layout, year, list, compress, class: said.text("class"), unattributed: said.text("unattributed") };
-}
-
-/** Returns what the server says about the streams that the caller may read. `census` asks for its count of other hours instead. */
-export async function describeStreams(transport: Transport, signal: Signal, census?: object): Promise<Message> {
-  const headers = census && { "Graven-Census": JSON.stringify(census) };
-  return Message.parse(await transport.load("GET", `/events/${transport.vault}`, MAX_DESCRIPTIONS, { headers, signal }));
+  const [takes, pointers, compress] = [said.integer("takes"), said.flag("pointers"), said.flag("compress")];
+  return { name, time, subject, version, takes, pointers, zone, layout, year, list, compress, class: said.text("class"), unattributed: said.text("unattributed") };
 }
 
 /**
- * Returns how a writer reads the times of events. If the vault takes no batches of the newest version, events get the times of the
- * stream's own version, and are unsure where the newest one differs.
+ * Returns how a writer reads the times of events. If the vault takes no batches of version 3, events get the times of the
+ * stream's own version, and are unsure where version 3 differs.
  */
 export function rulesOf(stream: Pick<Stream, "time" | "version" | "takes" | "zone" | "layout" | "year">, arrived: bigint): TimeRules {
   const newest = stream.version === STREAM_VERSION && stream.takes >= BATCH_VERSION;

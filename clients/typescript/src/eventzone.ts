@@ -25,8 +25,15 @@ export class LocalClock {
   readonly #offsetAt: (time: number) => number;
   #last = 0;
 
-  constructor(zone: string) {
-    this.#offsetAt = offsetsOf(zone);
+  constructor(zone: string | LocalClock) {
+    this.#offsetAt = typeof zone === "string" ? offsetsOf(zone) : zone.#offsetAt;
+  }
+
+  /** Returns a clock whose readings do not affect this one. */
+  clone(): LocalClock {
+    const clone = new LocalClock(this);
+    clone.#last = this.#last;
+    return clone;
   }
 
   /**

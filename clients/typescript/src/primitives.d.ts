@@ -25,7 +25,9 @@ export class SHA256 {
 // Events (docs/format.md §54). Their modules explain these. Keys, lines, fields and values are raw, and times are nanoseconds since 1970.
 
 export const MAX_BATCH: number;
-export const NOT_PROVEN: string;
+export const SECOND: bigint;
+export const HOUR: bigint;
+export const RANKED_FIELDS: string[];
 export function nanosOf(time: string): bigint;
 export function spellTime(nanos: bigint): string;
 export function detached(raw: string): string;
@@ -64,8 +66,25 @@ export interface EventTime extends Lead {
 
 export const END_OF_TIME: bigint;
 export function readTime(event: EventLine, rules: TimeRules, lead: Lead | null): EventTime;
-export function readBatch(batch: { key: string; type: string; n: number }): TimeRules;
+export function readBatch(batch: { key: string; type: string; n: number }): TimeRules & { hour: bigint; span: Span };
 export function unpack(batch: { key: string; type: string; n: number }, value: Uint8Array): Promise<Uint8Array>;
+
+interface Dates {
+  from: bigint;
+  before: bigint;
+}
+
+export type Span = Dates[];
+export const OPEN: bigint;
+export const ALL_TIMES: Dates;
+export const MAX_RANGES: number;
+export const POINTER_TYPE: string;
+export function datesAt(from: bigint, length?: bigint): Dates;
+export function widened(dates: Dates, margin: bigint): Dates;
+export function covers(outer: Span, inner: Span): boolean;
+export function merged(span: Span, unit: bigint): Span;
+export function othersOf(read: EventTime): Span;
+export function reachOf(hour: bigint, span: Span): string;
 
 export interface Query {
   stream: string;
@@ -81,33 +100,14 @@ export interface Query {
 /** What a search has read. */
 export interface Tally {
   matches: number;
-  /** In the hours that were read, without those of erased batches. */
+  /** Those among them that may also have happened outside the dates. */
+  possible: number;
+  /** In the batches that were read. */
   events: number;
   /** The batches that have these events. */
   batches: number;
   /** Other batches, which a record has shredded, disposed of or written off. */
   erased: number;
-  /** Events that have no time of their own. */
-  untimed: number;
-  /** Events whose year or date was guessed. */
-  unsure: number;
-  /** Events whose time was read as UTC for lack of a zone, or occurs twice in its zone. */
-  zoneless: number;
-  /** Lines that take the time of an earlier line. */
-  continued: number;
-  /** Always 0. Only the search of a saved proof counts the events that are not JSON objects. */
-  text: number;
-  /** Events that a search without dates has ruled out by their bytes. */
-  undated: number;
-}
-
-/** Events that are filed outside the hours of a search, and may yet have happened within them. */
-export interface Elsewhere {
-  untimed: number;
-  unsure: number;
-  zoneless: number;
-  /** Batches that may have more such events. */
-  unexamined: number;
 }
 
 export class Undecided extends Error {}
@@ -115,10 +115,9 @@ export class Undecided extends Error {}
 export class Search {
   constructor(query: Query);
   readonly tally: Tally;
-  readonly dated: boolean;
-  readonly keys: { prefix: string; from: string; to: string };
+  readonly prefix: string;
   checkMet(): void;
-  proven(position: number, elsewhere: Elsewhere | null): string[];
+  verdict(position: number, extent: { newest: boolean; paged: boolean; limited: boolean }, tally: Tally): string[];
 }
 
 export interface BatchRange {
@@ -130,6 +129,7 @@ export interface BatchRange {
 }
 
 export interface BatchSource {
+  declared(key: string): Promise<string>;
   list(range: BatchRange): Promise<{ entries: Version[]; more: boolean }>;
   values(range: BatchRange, entries: Version[]): Promise<(Uint8Array | null)[]>;
 }
@@ -138,8 +138,8 @@ export function withAliases(query: Query): Query;
 export function stepsOf(
   search: Search,
   source: BatchSource,
-  how: { reverse: boolean; mayStop: boolean },
-): AsyncGenerator<{ seq: number; key: string; matches: Iterable<{ line: string; time: bigint; number: number }>; endsHour: boolean }, void>;
+  how: { reverse: boolean; mayStop: boolean; end?: string },
+): AsyncGenerator<{ seq: number; key: string; matches: Iterable<{ line: string; time: bigint; possible: boolean; number: number }>; endsHour: boolean }, void>;
 
 export class NewestFirst<T extends { line: string; time: bigint }> {
   constructor(room: number, weigh: (match: T) => number);

@@ -3,10 +3,11 @@ export { bytesOf, hex, rawOf, show, textOf } from "../../../console/verifier/byt
 export { quote } from "../../../console/verifier/json.js";
 export { LOG, MLDSA, WITNESS, parseKey } from "../../../console/verifier/note.js";
 export { SHA256 } from "../../../console/verifier/third_party/noble.js";
-export { MAX_BATCH, nanosOf, readBatch, spellTime } from "../../../console/verifier/eventbatch.js";
+export { MAX_BATCH, nanosOf, othersOf, readBatch, spellTime } from "../../../console/verifier/eventbatch.js";
 export { unpack } from "../../../console/verifier/eventgzip.js";
 export { EventLine } from "../../../console/verifier/eventlines.js";
 export { NewestFirst, detached, stepsOf, withAliases } from "../../../console/verifier/eventpages.js";
-export { NOT_PROVEN } from "../../../console/verifier/events.js";
+export { POINTER_TYPE, reachOf } from "../../../console/verifier/eventpointers.js";
+export { ALL_TIMES, HOUR, MAX_RANGES, OPEN, covers, datesAt, merged, widened } from "../../../console/verifier/eventspans.js";
 export { FullSearch as Search, UndecidedError as Undecided } from "../../../console/verifier/eventterms.js";
-export { END_OF_TIME, readTime } from "../../../console/verifier/eventtimes.js";
+export { END_OF_TIME, RANKED_FIELDS, SECOND, readTime } from "../../../console/verifier/eventtimes.js";

@@ -8,5 +8,6 @@ export { within } from "../../../console/verifier/within.js";
 export { type Member, isMet, readPolicy } from "../../../console/verifier/policy.js";
 export { OVERHEAD, encrypt, hasWebCrypto } from "../../../console/verifier/encrypted.js";
 export { LOG, MLDSA, SHA256, WITNESS, bytesOf, hex, parseKey, quote, rawOf, show, textOf } from "./primitives.js";
-export { END_OF_TIME, EventLine, MAX_BATCH, NOT_PROVEN, NewestFirst, Search, Undecided, detached, nanosOf, readBatch, readTime, spellTime, stepsOf, unpack, withAliases } from "./primitives.js";
-export type { BatchRange, BatchSource, Elsewhere, EventTime, Query, Tally, TimeRules } from "./primitives.js";
+export { END_OF_TIME, EventLine, MAX_BATCH, NewestFirst, RANKED_FIELDS, Search, Undecided, detached, nanosOf, readBatch, readTime, spellTime, stepsOf, unpack, withAliases } from "./primitives.js";
+export { ALL_TIMES, HOUR, MAX_RANGES, OPEN, POINTER_TYPE, SECOND, covers, datesAt, merged, othersOf, reachOf, widened } from "./primitives.js";
+export type { BatchRange, BatchSource, EventTime, Query, Span, Tally, TimeRules } from "./primitives.js";

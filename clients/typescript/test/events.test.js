@@ -1,9 +1,8 @@
 // Appending and searching events. The graven command is the independent reader.
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { all, intercepting, newFolder, newStore, serve, served } from "./kit.js";
+import { all, intercepting, newStore, serve, served, token } from "./kit.js";
 import graven from "./package.js";
 
 const { NoEventsError, UndecidedError, UsedIdError, VerificationError } = graven;
@@ -12,7 +11,9 @@ const ledger = server?.client();
 
 const stored = async (stream, ...flags) => (await server.command("events", "search", stream, ...flags)).split("\n");
 const found = async (stream, options, client = ledger) => (await all(client.searchEvents(stream, options))).map(({ text }) => text);
-const batchesOf = (stream) => all(ledger.list({ prefix: `events/${stream}/` }));
+const keysOf = (stream) => all(ledger.list({ prefix: `events/${stream}/` }));
+const batchesOf = async (stream) => (await keysOf(stream)).filter(({ keyText }) => !keyText.includes("/~"));
+const post = async (stream, body) => assert.ok((await fetch(`${server.url}/events/main/${stream}`, { method: "POST", headers: { Authorization: `Bearer ${token}` }, body })).ok);
 const grant = async (name, role, stream) => ({ token: await server.command("grant", name, "--role", role, "--prefix", `events/${stream}/`) });
 
 test("objects and lines are stored with the role append alone", served, async () => {
@@ -22,7 +23,7 @@ test("objects and lines are stored with the role append alone", served, async ()
   const stamp = '"time":"2026-05-06T07:08:09.123456Z"';
   const expected = ['{"time":"2026-01-02T03:04:05Z","user":"bob"}', `{${stamp},"user":"ann"}`, `{${stamp}}`, '{"time":"soon"}', '{"user":"raw"}', "\ufffdA"];
   assert.deepEqual([await stored("app"), await found("app")], [expected, expected]);
-  assert.deepEqual(receipt.warnings.map((text) => text.split(" ", 7).join(" ")), ["3 of 6 events count at the"]);
+  assert.deepEqual(receipt.warnings, []);
   assert.equal((await ledger.authorship(receipt.seq)).actor, "app");
   await assert.rejects(writer.appendEvents("other", [{}]), { code: "permission_denied", unknown: false });
 
@@ -72,7 +73,6 @@ test("the pages of a growing stream have each event once", served, async () => {
     if (cursor) {
       assert.deepEqual(await stored("pages", "--where", "user=ann", "--newest", "--limit", "3", "--cursor", cursor), lines);
       assert.match(search.result.verdict[0], /follows its cursor without a gap/);
-      assert.equal(search.result.elsewhere === null, i % 2 === 0);
     }
     cursor = search.result.nextCursor ?? cursor;
     await add("ann", 14, 100 + i);
@@ -89,31 +89,92 @@ test("a condition matches, or it is an error", served, async () => {
   assert.throws(() => ledger.searchEvents("terms", { where: ["user = ann"] }), TypeError);
 });
 
-test("events are filed as the command files them", served, async () => {
+test("events are filed as the server files them", served, async () => {
   const cases = {
-    plain: [[], ['{"time":"2026-03-01T10:00:00Z"}', "2026-03-01T11:00:00 text", '{"CreationTime":"2026-03-01T12:00:00"}', "2026-03-01 13:14:00 GMT+8 short offset",
-      '{"time":"2026-03-01T15:00:00Z","ts":"2026-01-01T00:00:00Z"}', "03/01/2026 9:14:00 p.m. evening", '{"@t":"2026-03-02T01:00:00Z","Time":"2026-03-02T09:00:00Z"}']],
+    plain: [[], ['{"time":"2026-03-01T10:00:00Z"}', "2026-03-01T11:00:00 text", '{"UtcTime":"2026-03-01T12:00:00"}', "2026-03-01 13:14:00 GMT+8 short offset",
+      '{"time":"2026-03-01T15:00:00Z","ts":"2026-01-01T00:00:00Z"}', "03/21/2026 9:14:00 p.m. evening", '{"@t":"2026-03-02T01:00:00Z","Time":"2026-03-02T09:00:00Z"}']],
     zoned: [["--zone", "Europe/Berlin", "--compress"], ["2025-07-01 12:00:00 summer", "2025-10-26 02:50:00 first", "2025-10-26 02:10:00 second", "2026-01-01 12:00:00 winter",
       "2026-03-29 02:30:00 skipped", '{"time":"2026-04-01T00:00:00Z"}']],
     fixed: [["--zone", "-03:30", "--time-field", "é", "--time-layout", "%d|%m|%Y %T"], ['{"é":"01|02|2026 23:00:00"}']],
   };
-  const shape = async (stream) => (await batchesOf(stream)).map(({ keyText, type }) => [keyText.split("/")[2], keyText.replace(/^[^_]*/, ""), type]);
+  const shape = async (stream) => (await keysOf(stream)).map(({ keyText, type }) => [keyText.split("/").slice(2, -1), keyText.replace(/^[^_]*/, ""), type]);
   for (const [name, [flags, lines]] of Object.entries(cases)) {
-    const file = join(newFolder(), "log");
-    writeFileSync(file, lines.join("\n"));
     for (const stream of [name, `${name}-go`]) await server.command("events", "set", stream, ...(flags.length > 0 ? flags : ["--time-field", ""]));
-    await server.command("events", "add", `${name}-go`, file);
+    await post(`${name}-go`, lines.join("\n"));
     await ledger.appendEvents(name, lines);
     assert.deepEqual(await shape(name), await shape(`${name}-go`));
     assert.deepEqual(await stored(name), await stored(`${name}-go`));
   }
-  assert.deepEqual(new Set((await batchesOf("plain")).map(({ type }) => type.at(-1))), new Set("123"));
+  assert.deepEqual(new Set((await batchesOf("plain")).map(({ type }) => type.at(-1))), new Set("1234"));
 
   const { warnings } = await ledger.appendEvents("plain", ["Mar  1 10:00:00 no year"]);
-  assert.match(warnings.join("\n"), /without a zone.*\n1 of 1 events have a time that is a guess/);
+  assert.match(warnings.join("\n"), /^1 of 1 events are possible matches for more than one time/);
   const time = "2026-06-01T10:30:00Z";
   await ledger.appendEvents("lines", ["2026-06-01T10:00:00Z failed", "  at a frame"], { time });
   assert.deepEqual((await all(ledger.searchEvents("lines"))).map((match) => match.time.slice(11, 16)), ["10:00", "10:30"]);
+});
+
+/** Events that arrive at noon on 1 June 2026, each with the days on which a search must find it. A ? marks a possible match. */
+const uncertain = [
+  [{ n: 0, time: "2026-03-01T12:00:00Z" }, "03-01"],
+  [{ n: 1 }, "06-01"],
+  ["n=2 just happened", "06-01"],
+  [{ n: 3, time: "2026-03-01T12:00:00Z", created_at: "2026-01-05T12:00:00Z" }, "03-01"],
+  [{ n: 4, time: "2026-03-01T12:00:00Z", ts: "2026-01-05T12:00:00Z" }, "01-05? 03-01?"],
+  [{ n: 5, time: "2026-03-01T12:00:00" }, "02-28? 03-01? 03-02?"],
+  ["Mar  1 12:00:00 n=6", "01-05? 02-28? 03-01? 03-02? 06-01?"],
+  ["n=7 at 5.1.2026", "01-05? 02-28? 03-01? 03-02? 06-01?"],
+  [{ n: 8, time: "1980-01-01T00:00:00Z" }, "06-01?"],
+];
+const arrival = "2026-06-01T12:00:00Z";
+const numberOf = (text) => Number(/\bn"?[:=](\d)/.exec(text)[1]);
+const datesOf = (day) => ({ from: `2026-${day}T00:00:00Z`, before: new Date(Date.parse(`2026-${day}T00:00:00Z`) + 86_400_000).toISOString() });
+
+test("a search finds each event that may have its dates, with and without pointers", served, async () => {
+  await post("unpointed"); // as an earlier client creates a stream
+  for (const stream of ["pointed", "unpointed"]) {
+    const events = uncertain.map(([event]) => event);
+    const { id, seq } = await ledger.appendEvents(stream, events, { time: arrival });
+    assert.equal((await server.client().appendEvents(stream, events, { id })).seq, seq);
+    assert.equal((await keysOf(stream)).length > (await batchesOf(stream)).length, stream === "pointed");
+    const reader = server.client(await grant(stream, "read,prove", stream));
+    for (const day of ["01-05", "02-28", "03-01", "03-02", "06-01"]) {
+      const expected = uncertain.flatMap(([, days], n) => (days.includes(day) ? [[n, days.includes(`${day}?`)]] : []));
+      const dates = datesOf(day);
+      const search = reader.searchEvents(stream, dates);
+      const matches = await all(search);
+      assert.deepEqual(matches.map(({ text, possible }) => [numberOf(text), possible]).sort(), expected, `${stream} on ${day}`);
+      assert.deepEqual(matches.map(({ text }) => text), await stored(stream, "--since", dates.from, "--until", dates.before));
+      assert.match(search.result.verdict[1], new RegExp(`^POSSIBLE .*: ${expected.filter(([, possible]) => possible).length}\\.$`));
+
+      const paged = [];
+      for (let cursor = null, i = 0; i === 0 || (cursor && i < 10); i++) {
+        const page = reader.searchEvents(stream, { ...dates, newestFirst: true, limit: 2, cursor });
+        paged.push(...(await all(page)).map(({ text }) => text));
+        cursor = page.result.nextCursor;
+      }
+      assert.deepEqual(paged, await stored(stream, "--since", dates.from, "--until", dates.before, "--newest", "--limit", "10"));
+    }
+  }
+});
+
+test("a server that hides a pointer is caught, and one that refuses the declaration hides nothing", served, async () => {
+  await ledger.appendEvents("hidden", [uncertain[0][0], uncertain[7][0]], { time: arrival });
+  const proving = (change) => (url, options) => (url.endsWith("/Prove") ? change(Buffer.from(options.body).toString(), (body) => fetch(url, { ...options, body })) : fetch(url, options));
+  for (const [asked, other] of [[/(list:.*)~far\//, "$1~far/3"], ["00:events/hidden", "00:events/other"]]) {
+    const liar = server.client({ fetch: proving((body, send) => send(body.replace(asked, other))) });
+    await assert.rejects(found("hidden", datesOf("01-05"), liar), { name: "VerificationError", code: "subject" });
+  }
+  const refusing = server.client({ fetch: proving((body, send) => (body.includes("space:00:") ? Response.json({ code: "permission_denied" }, { status: 403 }) : send(body))) });
+  assert.deepEqual(await found("hidden", datesOf("01-05"), refusing), [uncertain[7][0]]);
+});
+
+test("a line without a time is uncertain only if something in it looks like one", served, async () => {
+  const vectors = vectorsOf("timelike");
+  await server.command("events", "set", "timelike", "--time-field", "at");
+  await ledger.appendEvents("timelike", vectors.map(({ line }) => JSON.stringify({ line: "" }).replace('""', line.startsWith("{") ? line : `"${line}"`)));
+  const lines = (await found("timelike", { before: "1999-01-01T00:00:00Z" })).map((text) => text.slice(8, -1).replace(/^"(.*)"$/, "$1"));
+  assert.deepEqual(lines, vectors.filter(({ timeLike }) => timeLike).map(({ line }) => line));
 });
 
 test("large, repetitive and many events fit the limits of batches", served, async () => {
@@ -197,8 +258,8 @@ test("a search finds what the command finds", served, async () => {
   const [from, before] = ["2026-01-02T00:10:00Z", "2026-01-03T00:00:00Z"];
   const dated = ledger.searchEvents("history", { from, before, where: ["user=u-1"], text: ["Get"] });
   assert.deepEqual((await all(dated)).map(({ text }) => text), await stored("history", "--since", from, "--until", before, "--where", "user=u-1"));
-  assert.deepEqual([dated.result.tally.events, dated.result.limited, dated.result.elsewhere.untimed], [72, false, 0]);
-  assert.match(dated.result.verdict[0], /^14 of the 72 events .* holds only events of its hour\.$/);
+  assert.deepEqual([dated.result.tally.events, dated.result.limited, dated.result.tally.possible], [72, false, 0]);
+  assert.match(dated.result.verdict[0], /^14 of the 72 events that were read match, and no match is left out/);
 
   const numbers = async (options) => (await found("history", options)).map((text) => JSON.parse(text).n);
   assert.deepEqual(await numbers({ any: [["n=7", "n=500"]] }), [7, 500]);
@@ -207,7 +268,7 @@ test("a search finds what the command finds", served, async () => {
   const limited = ledger.searchEvents("history", { limit: 2 });
   assert.throws(() => limited.result, TypeError);
   assert.equal((await all(limited)).length, 2);
-  assert.match(limited.result.verdict[0], /stopped at its limit of 2/);
+  assert.match(limited.result.verdict[0], /^These are the first 2 of the matches/);
   await assert.rejects(found("misspelt"), NoEventsError);
   for (const wrong of [{ where: ["user"] }, { where: "a=b" }, { any: ["a=b"] }, { any: [[]] }, { since: from }]) assert.throws(() => ledger.searchEvents("history", wrong), TypeError);
 });
@@ -218,7 +279,7 @@ test("a search for the newest reads only the hours that it needs", served, async
   const search = counting.searchEvents("history", { newestFirst: true, limit: 4 });
   assert.deepEqual((await all(search)).map(({ text }) => JSON.parse(text).n), [599, 598, 597, 596]);
   assert.deepEqual([values, search.result.limited], [6, true]);
-  assert.match(search.result.verdict.join("\n"), /^These are the newest 4 matches.*\nNOT SEARCHED: older events/);
+  assert.match(search.result.verdict.join("\n"), /^These are the newest 4 of the matches.*Older events may match too/);
   const every = await found("history", { newestFirst: true });
   assert.deepEqual(every.map((text) => JSON.parse(text).n), Array.from({ length: 600 }, (_, i) => 599 - i));
 });
@@ -226,7 +287,7 @@ test("a search for the newest reads only the hours that it needs", served, async
 test("a server that hides, swaps or withholds a batch is caught", served, async () => {
   const without = (values) => (answer) => ({ ...answer, values: answer.values && values(answer.values) });
   const single = (response) => (url, options) => (url.includes("/values/") ? response(url, options) : fetch(url, options));
-  const otherRange = (url, options) => fetch(url, url.endsWith("/Prove") ? { ...options, body: Buffer.from(options.body).toString().replace(/(list:.*)history0/, "$1history/2026-01-05") } : options);
+  const otherRange = (url, options) => fetch(url, url.endsWith("/Prove") ? { ...options, body: Buffer.from(options.body).toString().replace(/(list:.*)history\/~/, "$1history/2026-01-05") } : options);
   const forged = '{"time":"2026-01-09T07:00:00Z"}\n'.padStart(200);
   const lies = {
     subject: otherRange,

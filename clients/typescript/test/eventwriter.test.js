@@ -36,9 +36,9 @@ test("events are sent by size, by delay and on request", served, async () => {
   await bySize.flush();
   assert.deepEqual(await stored("sized"), upTo(25));
   assert.equal(new Set((await all(client.searchEvents("sized"))).map(({ seq }) => seq)).size, 3);
-  for (const line of ['{"n":25}', '{"n":26}']) await Promise.all([bySize.write(line), bySize.flush()]);
+  for (const line of ['{"n":25,"at":"9:14"}', '{"n":26,"at":"9:15"}']) await Promise.all([bySize.write(line), bySize.flush()]);
   await bySize.close();
-  assert.match(warnings.join("\n"), /^stream "sized": 1 of 1 events count at the time of their arrival[^\n]*$/);
+  assert.match(warnings.join("\n"), /^stream "sized": 1 of 1 events are possible matches for any dates[^\n]*$/);
 
   const byDelay = client.eventWriter("delayed", { whenFull: "block", maxDelay: 20 });
   await Promise.all([once(commits, "commit"), byDelay.write({ n: 0 }), byDelay.write({ n: 1 })]);
