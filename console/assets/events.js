@@ -1,22 +1,22 @@
 // A search of an event stream (docs/format.md §54), which this browser makes itself.
 import { bytesOf } from '../verifier/bytes.js';
 import { spellTime } from '../verifier/eventbatch.js';
-import { partRead, stepsOf, unwrapped, withAliases } from '../verifier/eventpages.js';
+import { stepsOf, unwrapped, withAliases } from '../verifier/eventpages.js';
 import { NOT_PROVEN, describeSearch } from '../verifier/events.js';
 import { FullSearch } from '../verifier/eventterms.js';
-import { ApiError, ask, asciiJSON } from './lib/api.js';
+import { ask, asciiJSON } from './lib/api.js';
 import { save } from './lib/download.js';
 import { prepareForm, queryOfForm } from './lib/eventform.js';
 import { Counts, Result } from './lib/eventresult.js';
 import { BatchSource } from './lib/eventsource.js';
-import { absentStream, describeDates, spanOf, unsearchedView, withDefaultDates } from './lib/eventspan.js';
+import { absentStream, describeDates, downTo, spanOf, unsearchedView, withDefaultDates } from './lib/eventspan.js';
 import { histogram } from './lib/histogram.js';
 import { button, growing, query, start } from './lib/page.js';
 import { $, fill, foreign, h, link, number, recordLink, table, time, visible, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
 /** @import { Step } from '../verifier/eventpages.js' */
-/** @import { Elsewhere, Query } from '../verifier/events.js' */
+/** @import { Query } from '../verifier/events.js' */
 /** @import { Found } from './lib/eventresult.js' */
 /** @import { Vault } from './lib/eventsource.js' */
 /** @import { Span } from './lib/eventspan.js' */
@@ -29,25 +29,13 @@ const drawEvery = 250; // milliseconds, while a search runs
 const textOfLine = (line) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytesOf(line));
 
 /**
- * Returns the server's count of the events in other hours that may belong to those of a query, or null.
- * @param {Vault} vault
- * @param {Query} asked
- * @returns {Promise<Elsewhere | null>}
- */
-async function saidElsewhere(vault, { stream, from, before }) {
-  const more = { 'Graven-Census': asciiJSON({ stream, from, before }) };
-  const answer = await ask('Count of other hours', null, `/events/${vault.name}`, undefined, { more }).catch((error) => (error instanceof ApiError ? null : Promise.reject(error)));
-  const said = (await answer?.json())?.elsewhere;
-  return ['untimed', 'unsure', 'zoneless', 'unexamined'].every((name) => Number.isSafeInteger(said?.[name])) ? said : null;
-}
-
-/**
  * A row as graven events search -o csv writes it. No cell is a formula.
  * @param {Found} match
+ * @param {boolean} dated whether it has the column "possible"
  */
-function csvRow({ line, time: nanos, seq }) {
+function csvRow({ line, time: nanos, possible, seq }, dated) {
   const cell = /^'*[=+\-@\t\r]/.test(line) ? `'${line}` : line;
-  return bytesOf(`${spellTime(nanos).replace(/\.?0*Z$/, 'Z')},${seq},${/[,"\r;\t]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell}\r\n`);
+  return bytesOf(`${spellTime(nanos).replace(/\.?0*Z$/, 'Z')},${seq},${/[,"\r;\t]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell}${dated ? `,${possible}` : ''}\r\n`);
 }
 
 /**
@@ -55,8 +43,9 @@ function csvRow({ line, time: nanos, seq }) {
  * @param {Query} asked
  * @param {number} at
  * @param {Found[] | null} found null if they are too many
+ * @param {boolean} dated whether the search that found them has dates
  */
-function downloads(vault, asked, at, found) {
+function downloads(vault, asked, at, found, dated) {
   const folder = `${asked.stream}-proof`;
   const path = `/packages/${vault.name}?${new URLSearchParams({ events: asciiJSON(asked), seq: String(at), zip: 'true', folder })}`;
   // Only alternatives and aliases need a version that older verifiers refuse.
@@ -64,7 +53,7 @@ function downloads(vault, asked, at, found) {
   return [
     h('p', { class: 'actions' },
       found && button('Save as JSON Lines', () => save(`${asked.stream}.jsonl`, found.map(({ line }) => bytesOf(`${line}\n`)))),
-      found && button('Save as CSV', () => save(`${asked.stream}.csv`, ['time,record,event\r\n', ...found.map(csvRow)])),
+      found && button('Save as CSV', () => save(`${asked.stream}.csv`, [`time,record,event${dated ? ',possible' : ''}\r\n`, ...found.map((match) => csvRow(match, dated))])),
       button('Save the proof', async () => save(`${folder}.zip`, [await (await ask('Proof of the search', null, path, undefined, { more })).blob()]))),
     h('p', { class: 'quiet' }, 'The proof contains all events of these hours, and requires the audit role. To check it, give the zip file as it is to ', link('verify', {}, 'Verify a file'), ' or to graven verify.'),
   ];
@@ -73,8 +62,11 @@ function downloads(vault, asked, at, found) {
 /** @param {string} raw */
 const eventText = (raw) => h('code', { class: 'event' }, h('bdi', { dir: 'ltr' }, visible(textOfLine(raw.slice(0, shownLength)) + (raw.length > shownLength ? '…' : ''))));
 
+/** @param {Found} match */
+const timeCell = ({ time: nanos, possible }) => h('span', {}, time(spellTime(nanos)), possible && [' ', h('mark', { class: 'possible', title: 'Its time is uncertain, and may be outside the dates.' }, 'possible match')]);
+
 /** @param {Found[]} found */
-const eventTable = (found) => table('Events', ['Time', 'Record', 'Event'], found.map(({ line, time: nanos, seq }) => [time(spellTime(nanos)), recordLink(seq), eventText(line.replace(/\r$/, ''))]));
+const eventTable = (found) => table('Events', ['Time', 'Record', 'Event'], found.map((match) => [timeCell(match), recordLink(match.seq), eventText(match.line.replace(/\r$/, ''))]));
 
 /** @param {number} n */
 const matches = (n) => `${number(n)} ${n === 1 ? 'match' : 'matches'}`;
@@ -99,8 +91,6 @@ class Run {
   #step = null;
   #ended = false;
   #shown = rowsAtOnce;
-  /** @type {Elsewhere | null} */
-  #elsewhere = null;
 
   /**
    * @param {Vault} vault
@@ -123,11 +113,6 @@ class Run {
     this.steps = stepsOf(this.search, this.source, { reverse: this.newestFirst, mayStop: this.mayStop });
   }
 
-  /** The part of the query that was read. */
-  get #read() {
-    return this.#step ? partRead(this.asked, this.#step, true) : this.asked;
-  }
-
   /** Reads until it has the rows to show, or to the end, and shows them. */
   async show() {
     const hasEnough = () => this.mayStop && this.#step?.endsHour && (this.result.found.length >= this.#shown || !this.result.complete);
@@ -140,7 +125,6 @@ class Run {
         draw();
       }
       if (this.#ended) this.search.checkMet();
-      this.#elsewhere = this.#read.from || this.#read.before ? await saidElsewhere(this.vault, this.#read) : null;
     }
     fill($('progress'));
     await this.#showVerdict();
@@ -164,21 +148,21 @@ class Run {
   async #showVerdict() {
     const { vault, at, search, source } = this;
     const { found, complete, seconds, counts } = this.result;
-    const read = this.#read;
-    const [first, ...more] = search.proven(at, this.#elsewhere, Boolean(read.from || read.before));
+    const saved = this.#step && !this.#ended ? downTo(this.asked, this.#step.hour) : this.asked;
+    const [first, ...more] = search.verdict(at, { newest: this.newestFirst, limited: !this.#ended }).slice(0, -1);
     const unsearched = unsearchedView(search, this.span, this.byDefault);
     const hasMore = found.length > this.#shown || (!this.#ended && complete);
     fill($('result'),
-      h('h2', {}, `${matches(search.tally.matches)} among `, foreign(describeSearch(read))),
-      h('p', { class: more.length > 0 || this.byDefault || !this.#ended ? 'doubt' : 'good', id: 'proven' }, '✓ ', describeDates(read, Boolean(unsearched) || !this.#ended), ' ', first, more.map((sentence) => ` ${sentence}`),
+      h('h2', {}, `${this.#ended ? '' : 'The newest '}${matches(search.tally.matches)} among `, foreign(describeSearch(this.asked))),
+      h('p', { class: more.length > 0 || this.byDefault || !this.#ended ? 'doubt' : 'good', id: 'proven' }, '✓ ', this.#ended && `${describeDates(this.asked)} `, first, more.map((sentence) => ` ${sentence}`),
         source.disposed && [' That the disposed blocks held these batches is ', word(), ' here; the saved proof shows it.']),
-      !this.#ended && h('p', { class: 'doubt', id: 'stopped' }, 'The search stopped there, because it had enough matches. Earlier hours may have more. ', complete && 'Select More below the events to read them.'),
+      !this.#ended && h('p', { class: 'doubt', id: 'stopped' }, 'The search stopped because it had enough matches. ', complete && 'Select More below the events to read earlier hours.'),
       unsearched,
       h('p', { class: 'quiet' }, `Not proven: ${NOT_PROVEN}`),
       seconds.size > 0 && histogram(seconds),
       counts && await countsView(counts),
       !complete && h('p', { class: 'problem' }, `Only the ${this.newestFirst ? 'newest' : 'first'} ${matches(found.length)} fit in this page. Narrow the search, save the proof, or use graven events search.`),
-      downloads(vault, read, at, complete ? found : null),
+      downloads(vault, saved, at, complete ? found : null, search.dated),
       h('div', { id: 'events' }, eventTable(found.slice(0, this.#shown)),
         hasMore && h('p', {}, button('More', () => this.#showMore()))));
   }

@@ -5,7 +5,7 @@ import { valuesOf } from '../../verifier/eventterms.js';
 
 /** @import { EventLine } from '../../verifier/eventlines.js' */
 /** @import { Step } from '../../verifier/eventpages.js' */
-/** @typedef {{ line: string, time: bigint, seq: number }} Found its line is raw */
+/** @typedef {{ line: string, time: bigint, possible: boolean, seq: number }} Found its line is raw */
 
 const keptBytes = 100e6; // of matches, and again of counted values
 const keptBesideCounts = 10e6; // of matches, because a count often matches the whole stream
@@ -72,11 +72,11 @@ export class Result {
 
   /** @param {Step} step */
   take({ matches, seq, endsHour }) {
-    for (const { line, time, event } of matches) {
+    for (const { line, time, possible, event } of matches) {
       this.#countAt(Number(time / 1_000_000_000n));
       this.counts?.add(event);
       if (!this.complete) continue;
-      const match = { line: detached(line), time, seq };
+      const match = { line: detached(line), time, possible, seq };
       if (this.#hour) this.#hour.add(match, this.#batches);
       else this.#keep(match);
     }

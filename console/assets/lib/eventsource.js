@@ -44,6 +44,15 @@ export class BatchSource {
     this.#at = at;
   }
 
+  /**
+   * A server of 0.5.0 refuses this to most callers. Its streams have no pointers.
+   * @param {string} key
+   */
+  async declared(key) {
+    const proven = await this.#vault.declaration(key).catch((/** @type {{ code?: string }} */ error) => (error.code === 'permission_denied' ? null : Promise.reject(error)));
+    return proven?.version?.type ?? '';
+  }
+
   /** @param {Range} range */
   list(range) {
     return this.#vault.list({ ...range, at: this.#at });

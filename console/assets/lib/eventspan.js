@@ -1,11 +1,12 @@
 // Which part of a stream a search covers, and links to the rest.
 import { rawOf } from '../../verifier/bytes.js';
-import { Search } from '../../verifier/events.js';
+import { hourKeys, nanosOf, spellTime } from '../../verifier/eventbatch.js';
+import { ALL_TIMES } from '../../verifier/eventspans.js';
 import { linkToSame } from './eventform.js';
 import { query } from './page.js';
 import { foreign, h, link, recordTime, utc } from './show.js';
 
-/** @import { Query } from '../../verifier/events.js' */
+/** @import { Query, Search } from '../../verifier/events.js' */
 /** @typedef {{ first: string, last: string }} Span the keys of a stream's oldest and newest batches, raw */
 
 const hourMs = 3600e3;
@@ -27,7 +28,8 @@ const formTime = (ms) => new Date(ms).toISOString().slice(0, 19);
  * @returns {Promise<Span | null>}
  */
 export async function spanOf(vault, stream, at) {
-  const { keys } = new Search({ stream });
+  const prefix = `events/${stream}/`;
+  const keys = { prefix, ...hourKeys(prefix, ALL_TIMES) };
   const [first, last] = await Promise.all([false, true].map(async (reverse) => (await vault.list({ ...keys, limit: 1, reverse, at })).entries[0]));
   return first && last ? { first: rawOf(first.key), last: rawOf(last.key) } : null;
 }
@@ -46,13 +48,20 @@ export function withDefaultDates(chosen, span) {
 }
 
 /**
+ * Returns a query whose matches include those that a search for the newest has found down to an hour.
  * @param {Query} asked
- * @param {boolean} hasOtherHours the stream has events outside the hours of the dates
+ * @param {string} hour such as 2027-03-01T14
+ * @returns {Query}
  */
-export function describeDates({ from, before }, hasOtherHours) {
+export function downTo(asked, hour) {
+  const from = spellTime(nanosOf(`${hour}:00:00`));
+  return from > (asked.from ?? '') && !(asked.before && from >= asked.before) ? { ...asked, from } : asked;
+}
+
+/** @param {Query} asked */
+export function describeDates({ from, before }) {
   if (!from && !before) return 'The whole stream was searched.';
-  const dates = [from && `from ${utc(from)} on`, before && `before ${utc(before)}`].filter(Boolean).join(' and ');
-  return hasOtherHours ? `Only the events ${dates} were searched.` : `The events ${dates} were searched, and the stream has none in other hours.`;
+  return `The search covers the events ${[from && `from ${utc(from)} on`, before && `before ${utc(before)}`].filter(Boolean).join(' and ')}.`;
 }
 
 /**
@@ -68,8 +77,8 @@ export function unsearchedView({ keys }, span, byDefault) {
   const widened = (/** @type {string | undefined} */ otherBound, /** @type {Record<string, string>} */ dates) => (otherBound ? dates : { from: '', before: '', all: '1' });
   return (earlier || later) && h('p', { class: 'doubt', id: 'unsearched' },
     byDefault && 'Without dates, a search for the oldest first covers the last 24 hours of the stream. ',
-    earlier && [`Earlier events exist, and were not searched. The first is filed under ${utc(hourOf(span.first))}. `, linkToSame(widened(query.before, { from: start }), 'Search the earlier events too'), '. '],
-    later && [`Later events exist, and were not searched. The last is filed under ${utc(hourOf(span.last))}. `, linkToSame(widened(query.from, { before: '' }), 'Search the later events too'), '.']);
+    earlier && [`Earlier events exist. The first is filed under ${utc(hourOf(span.first))}. `, linkToSame(widened(query.before, { from: start }), 'Search the earlier events too'), '. '],
+    later && [`Later events exist. The last is filed under ${utc(hourOf(span.last))}. `, linkToSame(widened(query.from, { before: '' }), 'Search the later events too'), '.']);
 }
 
 /**

@@ -171,6 +171,9 @@ class Vault {
     return this.#prove('Earlier version of a key', [formatKey(key), ...atFlag(at)], subjects.past(key, { at }));
   }
 
+  /** The key in space 00 that declares a stream of events. */
+  declaration(key) { return this.#proveSystem('Declaration of a stream', subjects.key(key, { space: '00' })); }
+
   /** A range of keys, as `subjects.list` takes it. With `values`, those of SQL are kept for sqlValue. */
   list(range, values = false) {
     const { space, prefix, from, to, limit, at } = range;
