@@ -107,7 +107,7 @@ var officeJobs = []job{
 	// Events, SQL and exports.
 	do(both, "events list").grows("it lists them", streams),
 	do(both, "events search small"),
-	do(both, datedSearch).after(datedSearch), // a server counts the guessed times of a stream once
+	do(both, datedSearch),
 	do(both, "events search app --limit 10"),
 	do(both, "events search app --newest --limit 20"),
 	do(both, "events search app --after {last}"),

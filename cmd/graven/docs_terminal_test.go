@@ -42,7 +42,6 @@ func TestDocsTerminalPages(t *testing.T) {
 		"operate/lost-keys":    5,
 		"build/events":         12,
 		"build/events-times":   6,
-		"build/events-verdict": 6,
 	} {
 		t.Run(pageName(page), func(t *testing.T) {
 			t.Parallel()
