@@ -23,7 +23,7 @@ class PageTest(EventTest):
             lines = [match.line.decode() for match in page]
             paged += [json.loads(line)["n"] for line in lines]
             result = page.result()
-            self.assertEqual((result.next_cursor is None, result.elsewhere), (i == 5, None))
+            self.assertEqual(result.next_cursor is None, i == 5)
             if cursor:  # the command takes the same text
                 flags = "--where", "user=ann", "--newest", "--limit", "3", "--cursor", cursor
                 self.assertEqual(self.store.run("events", "search", self.stream, *flags).split(), lines)

@@ -13,8 +13,12 @@ from graven.events.batches import Batch, Line
 from graven.events.binary import is_binary
 from graven.events.clocks import parse_calendar
 from graven.events.cursor import Cursor
-from graven.events.query import Elsewhere, Query, Tally
+from graven.events.pointers import Pointer
+from graven.events.query import Query
+from graven.events.spans import Dates, touches
 from graven.events.times import time_of_version1
+from graven.events.timing import TIME_LIKE
+from graven.events.verdict import Extent, Tally, verdict
 
 KEY = "events/app/2026-03-02T09/20270102T120000.000000000Z-A"
 TYPE = "application/vnd.graven.events.v"
@@ -80,28 +84,43 @@ class VectorTest(unittest.TestCase):
                 self.assertEqual([name for name in ("unsure", "zoneless", "continued") if getattr(dated, name)], flags)
 
     def test_batches(self):
-        for v in vectors("batches2") + vectors("batches3"):
+        for v in vectors("batches2") + vectors("batches3") + vectors("batches4"):
             try:
                 correct = any(
                     list(Batch.parse(v["key"].encode(), v["type"].encode()).events(base64.b64decode(v["value"])))
                 )
-            except MisfiledError:
+            except (MisfiledError, ProofError):
                 correct = False
             self.assertEqual(correct, v["correct"], v["name"])
 
+    def test_pointers(self):
+        day = Dates(nanos("2027-03-02T00:00:00Z"), nanos("2027-03-03T00:00:00Z"))
+        for v in vectors("pointers"):
+            try:
+                pointer = Pointer.parse(v["key"].encode(), v["type"].encode())
+            except MisfiledError:
+                self.assertFalse(v["valid"], v["name"])
+                continue
+            spelled = pointer.key("app", nanos("2027-03-01T14:30:00Z"), b"A").decode()
+            self.assertEqual((True, touches(pointer.span, day), spelled), (v["valid"], v["touches"], v["key"]))
+
+    def test_what_looks_like_a_time(self):
+        for v in vectors("timelike"):
+            self.assertEqual(bool(TIME_LIKE.search(v["line"].encode())), v["timeLike"], v)
+
     def test_a_later_version_accuses_nobody(self):
         with self.assertRaises(ProofError) as raised:
-            Batch.parse(KEY.encode(), f"{TYPE}4".encode())
+            Batch.parse(KEY.encode(), f"{TYPE}5".encode())
         self.assertFalse(raised.exception.shows_tampering)
 
     def test_verdicts(self):
         for v in vectors("verdicts"):
-            if v.get("saved"):  # only the verifier of a saved proof gives this verdict
+            if v.get("earlier"):  # only the verifier of a package gives this verdict
                 continue
             q, tally = v["query"], Tally()
             terms = (q.get(name, ()) for name in ("where", "text", "any", "anyText"))
             query = Query(q["stream"], nanos(q.get("from")), nanos(q.get("before")), *terms)
             if v.get("key"):
                 list(query.scan(v["key"].encode(), v["type"].encode(), v["value"].encode(), tally))
-            elsewhere = Elsewhere(**v["elsewhere"]) if "elsewhere" in v else None
-            self.assertEqual(query.verdict(tally, 9, elsewhere, False, False)[1:-1], v["doubts"], v["name"])
+            says = verdict(tally, 9, Extent(**v.get("extent", {})), query.unknown_fields())
+            self.assertEqual(says, v["verdict"], v["name"])

@@ -69,11 +69,11 @@ class WriterTest(EventTest):
 
     def test_batches_by_size_and_delay(self):
         for options in {"max_delay": 0.001}, {"batch_bytes": 100}:
-            self.writer(**options).write("x" * 100)
-            self.assertIn("time of their arrival", self.warnings.get(timeout=LIMIT))  # it comes after the commit
+            self.writer(**options).write("2026-03-01 12:00:00 " + "x" * 100)
+            self.assertIn("has no zone", self.warnings.get(timeout=LIMIT))  # it comes after the commit
 
     def test_threads_with_a_small_buffer(self):
-        writer, lines = self.writer(buffer_bytes=8000), [f"event {n}" for n in range(400)]
+        writer, lines = self.writer(buffer_bytes=8000), [f"2026-03-01 12:00:00 event {n}" for n in range(400)]
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(writer.write, lines))
         writer.close(LIMIT)

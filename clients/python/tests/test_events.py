@@ -65,11 +65,11 @@ class AppendTest(EventTest):
         self.assertRegex(self.run_program(program)[0], r"^export\n1 of the 1 events .* no match is left out")
 
     def test_lines_stay_and_values_get_a_time(self):
-        events = ["2025-01-01T00:00:00Z text", b"\tat x", {"a": "é\n"}, {}, {"ts": 1700000000}, {"time": "soon"}]
+        events = ["2025-01-01 00:00:00 text", b"\tat x", {"a": "é\n"}, {}, {"ts": 1700000000}, {"time": "soon"}]
         done = self.ledger.append_events(self.stream, events, time=NOON)
-        expected = ["2025-01-01T00:00:00Z text", "\tat x", f'{{"time":{STAMP},"a":"é\\n"}}', f'{{"time":{STAMP}}}']
+        expected = ["2025-01-01 00:00:00 text", "\tat x", f'{{"time":{STAMP},"a":"é\\n"}}', f'{{"time":{STAMP}}}']
         self.assertCountEqual(self.stored(), [*expected, '{"ts":1700000000}', '{"time":"soon"}'])
-        self.assertIn("2 of 6 events count at the time of their arrival", done.warnings[0])
+        self.assertIn("1 of 6 events are possible matches for 14 hours around their time", done.warnings[-1])
 
     def test_only_an_events_own_time_counts_as_given(self):
         text = (REPOSITORY / "testdata/format/events/stamps.jsonl").read_text()
@@ -144,15 +144,15 @@ class SearchTest(EventTest):
 
     def test_search(self):
         self.add_hours()
-        self.ledger.append_events(self.stream, ["untimed"], time=NOON - timedelta(2))
+        self.ledger.append_events(self.stream, [{"n": 6, "time": "2026-03-01 01:00:00"}])
         reader, hour = self.store.client(token=self.grant("read,prove")), timedelta(hours=1)
         for options, expected, saying in [
             ({"where": "user=u-1"}, [1, 4], "2 of the 7 events"),
             ({"where": "Records.user=u-1"}, [1, 4], "2 of the 7 events"),
             ({"any_where": [["user=u-1", "n=0"]], "text": "u-", "newest_first": True}, [4, 1, 0], "no match is left"),
-            ({"since": NOON + hour, "before": NOON + 2 * hour}, [3, 2], "other hours and may belong to these: 1."),
-            ({"newest_first": True, "limit": 3}, [5, 4, 3], "These are the newest 3 matches"),
-            ({"any_text": [["user", "other"]], "limit": 1}, [1], "stopped at its limit"),
+            ({"since": NOON + hour, "before": NOON + 2 * hour}, [6, 3, 2], "may be outside the dates: 1."),
+            ({"newest_first": True, "limit": 3}, [5, 4, 3], "These are the newest 3 of the matches"),
+            ({"any_text": [["user", "other"]], "limit": 1}, [1], "These are the first 1 of"),
             ({"where": ["usr=u-1"]}, [], 'has the field "usr"'),
         ]:
             search = reader.search_events(self.stream, **options)

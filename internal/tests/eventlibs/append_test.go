@@ -33,7 +33,7 @@ const stamp = `"2026-03-01T12:00:00.000000Z"`
 func TestLinesStayAndValuesGetATime(t *testing.T) {
 	both(t, func(t *testing.T, s *site, start func() calls) {
 		done, err := start().AppendEvents(t.Context(), "app", []any{
-			"2025-01-01T00:00:00Z text\r", []byte("\tat \xff"), `{"Records":[{"a":1}]}`,
+			"2025-01-01 00:00:00 text\r", []byte("\tat \xff"), `{"Records":[{"a":1}]}`,
 			object{"a": "<\n>"},
 			struct{}{},
 			object{"ts": 1700000000},
@@ -41,13 +41,13 @@ func TestLinesStayAndValuesGetATime(t *testing.T) {
 			json.RawMessage("{\n \"b\": 1}"),
 		}, events.AppendOptions{Time: noon})
 		must(t, err)
-		s.expect("2025-01-01T00:00:00Z text\r", "\tat \xff", `{"Records":[{"a":1}]}`,
+		s.expect("2025-01-01 00:00:00 text\r", "\tat \xff", `{"Records":[{"a":1}]}`,
 			`{"time":`+stamp+`,"a":"<\n>"}`, `{"time":`+stamp+`}`, `{"ts":1700000000}`, `{"time":"soon"}`, `{"time":`+stamp+`,"b":1}`)
-		if !strings.Contains(strings.Join(done.Warnings, "\n"), "3 of 8 events count at the time of their arrival") || done.Replayed || done.ID == "" {
+		if !strings.Contains(strings.Join(done.Warnings, "\n"), "1 of 8 events are possible matches for 14 hours") || done.Replayed || done.ID == "" {
 			t.Errorf("got %+v", done)
 		}
-		if ops, err := s.Vault.View().Ops(done.Seq); err != nil || len(ops) != 3 {
-			t.Errorf("record %d has %d ops, expected one for each hour: %v", done.Seq, len(ops), err)
+		if ops, err := s.Vault.View().Ops(done.Seq); err != nil || len(ops) != 4 {
+			t.Errorf("record %d has %d ops, expected one for each hour and a pointer: %v", done.Seq, len(ops), err)
 		}
 	})
 }

@@ -88,7 +88,7 @@ func Example() {
 	}
 	// Output:
 	// "export"
-	// 1 of the 1 events that are filed under these hours up to record 7 match, and no match is left out. Each batch has the hash that the log names, and holds only events of its hour.
+	// 1 of the 1 events that were read match, and no match is left out up to record 7. Each batch has the hash that the log names.
 	// "export"
 }
 

@@ -156,6 +156,9 @@ func stored(t testing.TB, v *graven.Vault) (lines []string) {
 	w := v.View()
 	for e, err := range w.List(graven.Query{Prefix: []byte("events/app/")}) {
 		must(t, err)
+		if e.Type == events.PointerType {
+			continue
+		}
 		text, err := retentiontest.Get(w, string(e.Key))
 		must(t, err)
 		if strings.HasSuffix(e.Type, "gzip=1") {
@@ -164,7 +167,12 @@ func stored(t testing.TB, v *graven.Vault) (lines []string) {
 			text, err = io.ReadAll(r)
 			must(t, err)
 		}
-		lines = append(lines, strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")...)
+		for line := range strings.Lines(string(text)) {
+			if strings.HasPrefix(e.Type, "application/vnd.graven.events.v4") {
+				_, line, _ = strings.Cut(line, "\t")
+			}
+			lines = append(lines, strings.TrimSuffix(line, "\n"))
+		}
 	}
 	return lines
 }

@@ -37,7 +37,7 @@ func TestPagesOfAGrowingStream(t *testing.T) {
 		for i := range 6 {
 			r := page(&paged)
 			verdict := strings.Join(r.Verdict, " ")
-			if (r.NextCursor == "") != (i == 5) || r.Elsewhere != nil || strings.Contains(verdict, "follows its cursor") != (i > 0) {
+			if (r.NextCursor == "") != (i == 5) || strings.Contains(verdict, "follows its cursor") != (i > 0) {
 				t.Fatalf("page %d: %+v", i, r)
 			}
 			if i < 5 {

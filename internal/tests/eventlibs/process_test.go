@@ -243,7 +243,7 @@ func TestAServerOfRelease040(t *testing.T) {
 	var newest *events.Match
 	q := events.Query{Stream: "app", From: noon, Where: []string{"n!=6"}}
 	r, err := c.SearchEvents(t.Context(), q, events.SearchOptions{NewestFirst: true, Limit: 1}, func(m *events.Match) error { newest = m; return nil })
-	if err != nil || r.Elsewhere == nil || string(newest.JSON("n")) != "7" {
+	if err != nil || !r.Limited || string(newest.JSON("n")) != "7" {
 		t.Fatalf("the search gave %+v, %v", r, err)
 	}
 	if a, err := c.Authorship(t.Context(), newest.Seq); err != nil || a.Actor == "" {

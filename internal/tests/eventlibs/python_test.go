@@ -71,10 +71,10 @@ func searchCase(t *testing.T, q events.Query, key []byte, mediaType string, valu
 	var read events.Tally
 	var want []string
 	err = s.Scan(key, mediaType, value, &read, func(e *events.Event) error {
-		want = append(want, fmt.Sprint(read.Events-1, e.Time.UnixNano(), e.Untimed, e.Unsure, e.Zoneless, e.Continued))
+		want = append(want, fmt.Sprint(read.Events-1, e.Time.UnixNano(), e.Untimed, e.Unsure, e.Zoneless, e.Continued, e.Possible))
 		return nil
 	})
-	if want = append(want, s.Verdict(&read, 9, nil)...); errors.Is(err, events.ErrMisfiled) {
+	if want = append(want, s.Verdict(&read, 9, events.Extent{})...); errors.Is(err, events.ErrMisfiled) {
 		want = []string{"misfiled"}
 	} else if errors.Is(err, events.ErrUndecided) {
 		want = []string{"undecided"}
@@ -98,8 +98,8 @@ func (n *notebook) Commit(_ context.Context, _, _ string, batches []eventfiling.
 	return &events.Appended{}, nil
 }
 
-// filingCase is the batches of a call.
-func filingCase(t *testing.T, s *events.Stream, lines []string, at time.Time) object {
+// filingCases are the batches of a call, and a search of each that stores its times.
+func filingCases(t *testing.T, random *rand.Rand, s *events.Stream, lines []string, at time.Time) (cases []object) {
 	call := eventcalls.Call{Stream: "app", ID: "é-1", Time: at}
 	for i, line := range lines {
 		e := eventcalls.Event{Text: []byte(line)}
@@ -114,13 +114,28 @@ func filingCase(t *testing.T, s *events.Stream, lines []string, at time.Time) ob
 	}
 	var want []string
 	for _, b := range n.batches {
-		batch, err := events.ParseBatch(b.Key, b.Type)
-		must(t, err)
-		text, err := batch.Lines(b.Value)
-		must(t, err)
+		var text []byte
+		if b.Type != events.PointerType {
+			batch, err := events.ParseBatch(b.Key, b.Type)
+			must(t, err)
+			text, err = batch.Lines(b.Value)
+			must(t, err)
+			if batch.Version == events.StoredTimes {
+				cases = append(cases, searchCase(t, datesNear(random, batch.Hour), b.Key, b.Type, b.Value))
+			}
+		}
 		want = append(want, fmt.Sprintf("%s %s %s %x", b.Key, b.Type, b.Subject, bytes.ReplaceAll(text, []byte("\n"), nil)))
 	}
-	return object{"stream": s, "events": call.Events, "id": call.ID, "nanos": at.UnixNano(), "want": want}
+	return append(cases, object{"stream": s, "events": call.Events, "id": call.ID, "nanos": at.UnixNano(), "want": want})
+}
+
+// datesNear returns a query whose dates are about as far from a time as the zones are.
+func datesNear(random *rand.Rand, at time.Time) events.Query {
+	from := at.Add(time.Duration(random.IntN(60)-40) * time.Hour).UTC()
+	if from.Unix() < 0 || from.Year() > 2260 {
+		return events.Query{}
+	}
+	return events.Query{From: from, Before: from.Add(time.Duration(1+random.IntN(60)) * time.Hour)}
 }
 
 // fieldCases search lines with escapes, repeated names, arrays and bytes that are not UTF-8.
@@ -179,7 +194,8 @@ func TestPythonAgreesWithGo(t *testing.T) {
 					line += "\nmore" // it shows the next lead
 				}
 				b.Hour = e.Time
-				cases = append(cases, searchCase(t, events.Query{}, b.Key(b.Notes()), b.MediaType(b.Settings), []byte(line+"\n")))
+				q := []events.Query{{}, datesNear(random, e.Time)}[random.IntN(2)]
+				cases = append(cases, searchCase(t, q, b.Key(b.Notes()), b.MediaType(b.Settings), []byte(line+"\n")))
 				b.Lead = next
 			}
 		}
@@ -190,17 +206,21 @@ func TestPythonAgreesWithGo(t *testing.T) {
 		} else if random.IntN(4) == 0 {
 			s.Zone = cmp.Or(s.Zone, "America/New_York")
 		}
-		cases = append(cases, filingCase(t, &s, all[:min(len(all), 60)], b.Arrived))
+		lines := all[:min(len(all), 60)]
+		cases = append(cases, filingCases(t, random, &s, lines, b.Arrived)...)
+		newer := s
+		newer.Version, newer.Takes, newer.Pointers = events.Version, events.StoredTimes, random.IntN(4) > 0
+		cases = append(cases, filingCases(t, random, &newer, lines, b.Arrived)...)
 	}
-	berlin := &events.Stream{Name: "app", Rules: events.Rules{Version: 2, Zone: "Europe/Berlin", Compress: true}, Takes: 3}
+	berlin := &events.Stream{Name: "app", Rules: events.Rules{Version: 2, Zone: "Europe/Berlin", Compress: true}, Takes: 4, Pointers: true}
 	changes := []string{"2026-03-29 02:30:00", "2026-03-29 03:00:00", "2026-10-25 02:30:00", "2026-10-25 02:50:00", "2026-10-25 03:00:00", strings.Repeat("x", 200_000), strings.Repeat("y", 100_000)}
-	cases = append(cases, filingCase(t, berlin, changes, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC)))
+	cases = append(cases, filingCases(t, random, berlin, changes, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC))...)
 	var numbers []string
 	for n := range strings.FieldsSeq(`18 18.0 1.80e1 180E-1 "18.0" 100 1e2 100.500 -0.0 -0 -2.50 5e-3 0e5 1e99 1e100 12345678901234567890123456789012345.10`) {
 		numbers = append(numbers, `{"a":`+n+`}`)
 	}
 	people := &events.Stream{Name: "app", Settings: events.Settings{SubjectField: "a"}, Rules: events.Rules{Version: 2}, Takes: 3}
-	cases = append(cases, filingCase(t, people, numbers, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC)))
+	cases = append(cases, filingCases(t, random, people, numbers, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC))...)
 
 	var in bytes.Buffer
 	for _, c := range cases {
@@ -213,12 +233,19 @@ func TestPythonAgreesWithGo(t *testing.T) {
 	must(t, err)
 }
 
-func TestPythonWithAServerOfRelease040(t *testing.T) {
+func TestPythonWithServersOfEarlierReleases(t *testing.T) {
 	tally.FromCI(t)
+	t.Parallel()
+	for _, release := range []string{"0.4.0", "0.5.0"} {
+		t.Run(release, func(t *testing.T) { testPythonWithRelease(t, release) })
+	}
+}
+
+func testPythonWithRelease(t *testing.T, release string) {
 	t.Parallel()
 	python := conformance.Python(t)
 	inputs.Tree(t, pythonClient)
-	program, err := proctest.BuildRelease(t.TempDir(), "0.4.0")
+	program, err := proctest.BuildRelease(t.TempDir(), release)
 	if errors.Is(err, proctest.ErrNoHistory) {
 		t.Skip(err)
 	}

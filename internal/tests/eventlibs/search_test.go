@@ -36,7 +36,7 @@ func TestSearch(t *testing.T) {
 	both(t, func(t *testing.T, s *site, start func() calls) {
 		to := start()
 		addHours(t, to)
-		_, err := to.AppendEvents(t.Context(), "app", []any{"untimed"}, events.AppendOptions{Time: noon.Add(-48 * time.Hour)})
+		_, err := to.AppendEvents(t.Context(), "app", []any{object{"n": 6, "time": "2026-03-01 01:00:00"}}, events.AppendOptions{})
 		must(t, err)
 		if _, remote := to.(*client.Client); remote {
 			to = s.dial(s.grant("events/app/", "read", "prove"))
@@ -48,9 +48,9 @@ func TestSearch(t *testing.T) {
 		}{
 			{events.Query{Where: []string{"user=u-1"}}, events.SearchOptions{}, "1 4", "2 of the 7 events"},
 			{events.Query{Any: [][]string{{"user=u-1", "n=0"}}, Text: []string{"u-"}}, events.SearchOptions{NewestFirst: true}, "4 1 0", "no match is left out"},
-			{events.Query{From: noon.Add(time.Hour), Before: noon.Add(2 * time.Hour)}, events.SearchOptions{}, "3 2", "arrived in other hours and may belong to these: 1."},
-			{events.Query{}, events.SearchOptions{NewestFirst: true, Limit: 3}, "5 4 3", "These are the newest 3 matches"},
-			{events.Query{Text: []string{"user"}}, events.SearchOptions{Limit: 1}, "1", "stopped at its limit"},
+			{events.Query{From: noon.Add(time.Hour), Before: noon.Add(2 * time.Hour)}, events.SearchOptions{}, "6 3 2", "may be outside the dates: 1."},
+			{events.Query{}, events.SearchOptions{NewestFirst: true, Limit: 3}, "5 4 3", "These are the newest 3 of the matches"},
+			{events.Query{Text: []string{"user"}}, events.SearchOptions{Limit: 1}, "1", "These are the first 1 of"},
 			{events.Query{Where: []string{"usr=u-1"}}, events.SearchOptions{}, "", `has the field "usr"`},
 		} {
 			var kept []*events.Match

@@ -25,24 +25,24 @@ func TestOnlyAnEventsOwnTimeCountsAsGiven(t *testing.T) {
 			must(t, json.Unmarshal(line, &v))
 			list, times[v.Stored] = append(list, v.Event), v.Time
 		}
-		check := func(stream string, unsure uint64, list ...any) {
+		check := func(stream string, list ...any) {
 			to := start()
 			_, err := to.AppendEvents(t.Context(), stream, list, events.AppendOptions{Time: noon})
 			must(t, err)
 			r, err := to.SearchEvents(t.Context(), events.Query{Stream: stream}, events.SearchOptions{}, func(m *events.Match) error {
-				if !m.Time.Equal(times[string(m.Line)]) {
-					t.Errorf("%s is filed under %s", m.Line, m.Time)
+				if !m.Time.Equal(times[string(m.Line)]) || m.Doubtful() {
+					t.Errorf("%s has the span %v", m.Line, m.Span())
 				}
 				return nil
 			})
-			if err != nil || r.Matches != uint64(len(list)) || r.Unsure != unsure {
+			if err != nil || r.Matches != uint64(len(list)) {
 				t.Errorf("found %+v, %v", r, err)
 			}
 		}
-		check("automatic", 1, list...) // the caller's own two times stay in doubt
+		check("automatic", list...)
 
 		s.set(func(stream *events.Stream) { stream.TimeField = "created_at" })
 		times[`{"created_at":"2020-01-01T00:00:00Z"}`] = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
-		check("app", 0, object{"created_at": "2020-01-01T00:00:00Z"})
+		check("app", object{"created_at": "2020-01-01T00:00:00Z"})
 	})
 }

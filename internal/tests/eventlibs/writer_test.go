@@ -50,7 +50,7 @@ func TestConcurrentWritersWithASmallBuffer(t *testing.T) {
 		for first := range 8 {
 			group.Go(func() {
 				for i := first; i < len(lines); i += 8 {
-					lines[i] = fmt.Sprint("event ", i)
+					lines[i] = fmt.Sprint("2026-03-01 12:00:00 event ", i)
 					if err := w.Write(t.Context(), lines[i]); err != nil {
 						t.Error(err)
 					}
@@ -64,7 +64,7 @@ func TestConcurrentWritersWithASmallBuffer(t *testing.T) {
 		s.expect(lines...)
 		must(t, w.Close(t.Context()))
 		if len(r.warnings) != 1 {
-			t.Errorf("got %d warnings, expected one for missing times", len(r.warnings))
+			t.Errorf("got %d warnings, expected one for missing zones", len(r.warnings))
 		}
 		if err := w.Write(t.Context(), "late"); !errors.Is(err, events.ErrWriterClosed) {
 			t.Errorf("after Close: %v", err)
@@ -246,7 +246,7 @@ func TestAnAttributeDoesNotDateARecord(t *testing.T) {
 		}
 		must(t, w.Close(t.Context()))
 		r, err := to.SearchEvents(t.Context(), events.Query{Stream: "app", From: noon, Before: noon.Add(time.Second)}, events.SearchOptions{}, nil)
-		if err != nil || r.Matches != 4 || r.Unsure > 0 {
+		if err != nil || r.Matches != 4 || r.Possible > 0 {
 			t.Errorf("found %+v, %v in %q", r, err, stored(t, s.Vault))
 		}
 	})

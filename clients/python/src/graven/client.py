@@ -274,6 +274,7 @@ class Client:
     ) -> EventSearch:
         """Iterate over the events that match, by hour and then by arrival. It is proven that none is left out.
 
+        An event whose time is uncertain matches if it may have happened within the dates, and is then `possible`.
         Each of `where` is FIELD=VALUE or FIELD!=VALUE, and each of `text` must occur in the line. `any_where` and
         `any_text` have groups of alternatives, one of each must hold. The iterator's `result()` has the verdict. A
         stream without events raises NoEventsError, and a line that may or may not match UndecidedError.

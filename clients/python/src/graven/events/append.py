@@ -21,9 +21,10 @@ from ..session import Session
 from ..transaction import Tx
 from ..verify import Version
 from ..verify.reader import to_bytes
-from .batches import MAX_BATCH, Batch, media_type, parse_rules
+from .batches import MAX_BATCH, STORED_TIMES, Batch, media_type, parse_rules
 from .encoding import MAX_BYTES, MAX_STAMP, Event
 from .filing import Filed, Stream, file_events
+from .pointers import POINTER_TYPE
 from .times import Rules
 
 _REMEMBERED_CALLS, _REMEMBERED_STREAMS = 4096, 1024
@@ -37,7 +38,7 @@ _OPEN_CODES = "unavailable", "deadline_exceeded", "canceled", "internal", "unkno
 class Appended:
     """It is proven that record `seq` has the events. `replayed` says that an earlier call with this `id` stored them.
 
-    `warnings` say where a time was missing or guessed, and what else was not filed as you may expect.
+    `warnings` say which events have an uncertain time, and what else was not filed as you may expect.
     """
 
     seq: int
@@ -76,7 +77,7 @@ def _parse_stream(name: str, said: Message) -> Stream:
         retention_class = Tx(retention_class=said.text("class")).retention_class
     except ValueError as error:
         raise VerificationError(f"the stream {name!r} has no valid class: {error}") from None
-    return Stream(name, rules, said.number("takes"), retention_class, said.text("unattributed"))
+    return Stream(name, rules, said.number("takes"), retention_class, said.text("unattributed"), said.flag("pointers"))
 
 
 def _is_denied(error: GravenError) -> bool:
@@ -112,7 +113,8 @@ class Appender:
             return known[0]
         transport = self._session.transport
         self._session.trust.check_write()  # creating a stream is a write
-        answer = transport.fetch("POST", f"/events/{transport.vault}/{name}", 1 << 20)
+        headers = {"Graven-Events-Version": str(STORED_TIMES)}  # a new stream then requires pointers
+        answer = transport.fetch("POST", f"/events/{transport.vault}/{name}", 1 << 20, headers=headers)
         stream = _parse_stream(name, Message.parse(answer).message("stream"))
         if len(self._streams) >= _REMEMBERED_STREAMS:
             self._streams.clear()
@@ -197,12 +199,14 @@ class Appender:
         stored: list[bytes] = []
         batch, room = None, MAX_BYTES + MAX_STAMP * len(call.events)
         for number, op in enumerate(self._session.ops(record)):
+            if op.type == POINTER_TYPE:
+                continue
             ours = op.kind == "put" and op.key.startswith(f"events/{call.stream}/".encode())
             if not ours or op.size > 2 * MAX_BATCH or room < 0 or len(stored) > len(call.events):
                 return False
             batch = Batch.parse(op.key, to_bytes(op.type))
             value = b"".join(Download(self._session, Version(seq, op), number).parts())
-            lines = list(islice(batch.lines(value), len(call.events) + 1))
+            lines = [line.text for line, _ in islice(batch.events(value), len(call.events) + 1)]
             stored += lines
             room -= sum(map(len, lines))
         stored.sort()

@@ -1,4 +1,4 @@
-"""The keys, media types and values of batches of versions 1 to 3 (§54.1, §54.5 and §54.7)."""
+"""The keys, media types and values of batches of versions 1 to 4 (§54.1, §54.5, §54.7 and §54.8)."""
 
 from __future__ import annotations
 
@@ -11,26 +11,28 @@ from typing import NamedTuple
 
 from ..errors import MisfiledError, ProofError
 from ..verify.reader import show
-from .clocks import END, HOUR, SECOND, civil, to_datetime
+from .clocks import END, HOUR, SECOND, to_datetime
 from .fields import parse_object
+from .keys import parse_hour_key
+from .spans import IN_SECONDS, Dates, Span, covers, guessed, hour_at, instant, parse_note
 from .times import TEXT_BYTES, Moment, Reading, Rules, can_continue, is_indented, time_of_version1
 
 MAX_BATCH = 1 << 24
 MAX_RATIO = 32  # of the lines of a compressed batch to its value
+STORED_TIMES = 4  # the version of a batch that stores the times which its writer chose
 
 _TYPE = b"application/vnd.graven.events.v"
 _PARAMETERS = b"time", b"subject", b"zone", b"layout", b"year", b"list"
 _KNOWN_TYPE = re.compile(
-    re.escape(_TYPE) + b"([123])" + b"".join(b'(?:; %s="([^"]+)")?' % name for name in _PARAMETERS) + b"(; gzip=1)?"
+    re.escape(_TYPE) + b"([1-4])" + b"".join(b'(?:; %s="([^"]+)")?' % name for name in _PARAMETERS) + b"(; gzip=1)?"
 )
-_LATER_TYPE = re.compile(re.escape(_TYPE) + rb"(?:[4-9]|[1-9]\d+)(?:;|\Z)")
+_LATER_TYPE = re.compile(re.escape(_TYPE) + rb"(?:[5-9]|[1-9]\d+)(?:;|\Z)")
 _YEAR = re.compile(rb"(?:(?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?)?")
-_KEY = re.compile(
-    rb"events/[^/]+/(\d{4})-(\d\d)-(\d\d)T(\d\d)/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)([0-5]\d)\.(\d{9})Z-(.*)", re.DOTALL
-)
+_KEY = re.compile(rb"events/[^/]+/(.*)", re.DOTALL)
 _NOTES = re.compile(
-    rb"(?:_d([1-9]\d{0,7}))?_u\d{1,8}y\d{1,8}z\d{1,8}(?:o(-?\d{1,5}))?(r?)(?:c(0|[1-9]\d{0,18})(y?)(z?))?\Z"
+    rb"(?:_d([1-9]\d{0,7}))?_u(\d{1,8})y(\d{1,8})z(\d{1,8})(?:o(-?\d{1,5}))?(r?)(?:c(0|[1-9]\d{0,18})(y?)(z?))?\Z"
 )
+_STORED = re.compile(rb"(0|[1-9]\d{0,18})(?:,([^\t]*))?\t")
 _HAS_CLOCK = re.compile(rb"\d:\d\d:\d\d")
 
 
@@ -42,15 +44,15 @@ def check_stream(stream: str) -> str:
     return stream
 
 
-def hour_prefix(stream: str, nanos: int) -> bytes:
-    """Return what the keys of an hour's batches begin with, up to their last slash."""
-    return f"events/{stream}/{to_datetime(nanos).isoformat()[:13]}".encode()
-
-
 def media_type(rules: Rules) -> bytes:
     texts = rules.time, rules.subject, rules.zone, rules.layout, rules.year, rules.list
     parameters = b"".join(b'; %s="%s"' % (_PARAMETERS[i], text) for i, text in enumerate(texts) if text)
     return b"%s%d%s%s" % (_TYPE, rules.version, parameters, b"; gzip=1" if rules.gzip else b"")
+
+
+def check_not_later(kind: bytes) -> None:
+    if _LATER_TYPE.match(kind):
+        raise ProofError(f"a newer program has written a batch of events of the type {show(kind)}", "version")
 
 
 def parse_rules(text: bytes) -> Rules:
@@ -58,8 +60,7 @@ def parse_rules(text: bytes) -> Rules:
         version, time, subject, zone, layout, year, wrapper, gzip = found.groups(b"")
         if _YEAR.fullmatch(year) and (version != b"1" or not any((zone, layout, year, wrapper, gzip))):
             return Rules(int(version), time, subject, zone, layout, year, wrapper, bool(gzip))
-    if _LATER_TYPE.match(text):
-        raise ProofError(f"a newer program has written a batch of events of the type {show(text)}", "version")
+    check_not_later(text)
     raise MisfiledError(f"a key of the stream is not a batch of events, because its type is {show(text)}")
 
 
@@ -81,6 +82,16 @@ class Dated(NamedTuple):
     continued: bool = False
     local: bool = False  # it was read with the offset of its batch
     assumed: str = ""
+    others: Span = ()  # the further times that its writer has stored
+
+    @property
+    def doubtful(self) -> bool:
+        return self.untimed or self.unsure or self.zoneless or bool(self.others)
+
+    @property
+    def span(self) -> Span:
+        """All times that the event may have."""
+        return guessed(instant(self.nanos), self.untimed or self.unsure, self.zoneless), *self.others
 
 
 @dataclass
@@ -94,21 +105,35 @@ class Batch:
     repeated: bool = False
     doubted: bool = False
     lead: Dated | None = None
+    span: Span = (Dates(),)  # without notes, only the events tell their times
 
     @classmethod
     def parse(cls, key: bytes, kind: bytes) -> Batch:
         rules, found = parse_rules(kind), _KEY.fullmatch(key)
-        n = [int(digits) for digits in found.groups()[:11]] if found else [0] * 11
-        hour, arrived = civil(n[0], n[1], n[2], n[3], 0, 0), civil(n[4], n[5], n[6], n[7], n[8], n[9])
-        if not found or hour is None or arrived is None:
+        parts = parse_hour_key(found[1]) if found else None
+        if not parts:
             raise MisfiledError(f"the key {show(key)} is not that of a batch of events")
-        batch, notes = cls(rules, arrived + n[10], hour), _NOTES.search(found[12])
-        if notes and abs(int(notes[2] or 0)) <= 14 * 3600 and int(notes[4] or 0) < END:
-            batch.doubted, batch.offset, batch.repeated = bool(notes[1]), int(notes[2] or 0) * SECOND, bool(notes[3])
-            batch.lead = Dated(int(notes[4]), unsure=bool(notes[5]), zoneless=bool(notes[6])) if notes[4] else None
-        elif rules.version > 1:
-            raise MisfiledError(f"the key {show(key)} lacks the notes of a batch of version {rules.version}")
+        batch = cls(rules, parts.arrived, parts.hour)
+        if not batch._parse_notes(parts.suffix):
+            if rules.version > 1:
+                raise MisfiledError(f"the key {show(key)} lacks the notes of a batch of version {rules.version}")
+            batch.doubted = True  # its writer knew none of the doubts of version 3
         return batch
+
+    def _parse_notes(self, suffix: bytes) -> bool:
+        if self.rules.version == STORED_TIMES:
+            self.span = parse_note(suffix, self.hour) or ()
+            return bool(self.span)
+        notes = _NOTES.search(suffix)
+        if not notes:
+            return False
+        doubts, untimed, unsure, zoneless, offset, repeated, lead, lead_unsure, lead_zoneless = notes.groups(b"")
+        if abs(int(offset or 0)) > 14 * 3600 or int(lead or 0) >= END:
+            return False
+        self.doubted, self.offset, self.repeated = bool(doubts), int(offset or 0) * SECOND, bool(repeated)
+        self.lead = Dated(int(lead), unsure=bool(lead_unsure), zoneless=bool(lead_zoneless)) if lead else None
+        self.span = [guessed(hour_at(self.hour), self.doubted or int(untimed) + int(unsure) > 0, int(zoneless) > 0)]
+        return True
 
     def lines(self, value: bytes) -> Iterator[bytes]:
         text = _gunzip(value) if self.rules.gzip else value
@@ -120,16 +145,28 @@ class Batch:
         """Yield the events of the batch's value, and raise MisfiledError at one that does not belong there."""
         lead = self.lead
         for number, text in enumerate(self.lines(value), 1):
-            if not text:
+            if self.rules.version == STORED_TIMES:
+                line, dated = self._read_stored(number, text)
+            else:
+                line = Line(text)
+                dated, lead = self.read(line, lead)
+            if not line.text:
                 raise MisfiledError(f"line {number} is empty")
-            line = Line(text)
-            dated, lead = self.read(line, lead)
             if not self.hour <= dated.nanos < self.hour + HOUR:
                 raise MisfiledError(f"line {number} belongs to the hour {to_datetime(dated.nanos).isoformat()[:13]}")
             yield line, dated
 
+    def _read_stored(self, number: int, text: bytes) -> tuple[Line, Dated]:
+        times = _STORED.match(text)
+        others = IN_SECONDS.parse(times[2], int(times[1])) if times and times[2] is not None else ()
+        if not times or others is None:
+            raise MisfiledError(f"line {number} has malformed times")
+        if not covers(self.span, others):
+            raise MisfiledError(f"line {number} may have a time that the key leaves out")
+        return Line(text[times.end() :]), Dated(int(times[1]), others=others)
+
     def read(self, line: Line, lead: Dated | None) -> tuple[Dated, Dated | None]:
-        """Return the time of a line, and the lead of the next one."""
+        """Return the time of a line by the rules of versions 1 to 3, and the lead of the next one."""
         version = self.rules.version
         lead = lead if version > 1 else None
         dated, following = self._read(line, version, lead)

@@ -7,8 +7,9 @@ import hashlib
 import struct
 from typing import NamedTuple
 
-from .batches import MAX_BATCH, hour_prefix
+from .batches import MAX_BATCH
 from .clocks import END
+from .keys import spell_hour, stream_prefix
 
 _HEAD, _VERSION, _SUM = struct.Struct(">BQI"), 1, 4
 
@@ -35,8 +36,8 @@ class Cursor(NamedTuple):
         cursor = cls(nanos, data[_HEAD.size : -_SUM], number)
         if cursor.spell() != text or not cursor.key or nanos >= END or not 0 < number <= MAX_BATCH:
             raise malformed
-        if not cursor.key.startswith(f"events/{stream}/".encode()):
+        if not cursor.key.startswith(stream_prefix(stream)):
             raise ValueError(f"invalid cursor: it belongs to another stream than {stream!r}")
-        if not cursor.key.startswith(hour_prefix(stream, nanos) + b"/"):
+        if not cursor.key.startswith(stream_prefix(stream) + spell_hour(nanos) + b"/"):
             raise malformed
         return cursor

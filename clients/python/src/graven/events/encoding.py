@@ -16,10 +16,10 @@ MAX_EVENTS, MAX_BYTES = 50_000, 16 << 20  # of one call, with a line feed after 
 MAX_STAMP = 256  # bytes that a time adds
 
 # These fields date a line of a log, but in a program's value they rather belong to the thing that it is about.
-_OTHER_TIMES = b"""published created_at createdAt date Date CreationTime CreationDate createdDateTime date_create
+OTHER_TIMES = b"""published created_at createdAt date Date CreationTime CreationDate createdDateTime date_create
     start_time StartUTC""".split()
 # It ends an object. Of the members with one name, only the last can date an event.
-_WITHOUT_OTHER_TIMES = b"".join(b',"%s":null' % name for name in _OTHER_TIMES) + b"}"
+_WITHOUT_OTHER_TIMES = b"".join(b',"%s":null' % name for name in OTHER_TIMES) + b"}"
 
 
 class Event(NamedTuple):
@@ -50,7 +50,7 @@ class Event(NamedTuple):
         timed = not dated.untimed and (self.kind == "value" or dated.nanos == at)
         field = batch.rules.time or (b"time" if self.kind == "value" else b"@timestamp")  # that one precedes all others
         misdated = False
-        if self.kind == "value" and timed and not batch.rules.time and any(has(line.members, f) for f in _OTHER_TIMES):
+        if self.kind == "value" and timed and not batch.rules.time and any(has(line.members, f) for f in OTHER_TIMES):
             own = batch.read(Line(self.text[:-1] + _WITHOUT_OTHER_TIMES), None)[0]
             misdated = own.untimed or own.nanos != dated.nanos and not (own.unsure or own.zoneless or own.local)
             timed, at = not misdated, at if own.untimed else own.nanos

@@ -68,6 +68,11 @@ class _Fields:
 _VERSION_1, _VERSION_2, _VERSION_3 = map(_Fields, (_FIRST_FIELDS, _FIRST_FIELDS + _LATER_FIELDS, _RANKED_FIELDS))
 
 
+def known_fields(members: dict[bytes, bytes]) -> list[bytes]:
+    """Return those fields of an object in which a stream without a time field looks for the time."""
+    return _VERSION_3.of(members)
+
+
 class Rules(NamedTuple):
     """What the media type of a batch says."""
 
@@ -203,7 +208,7 @@ class Reading:
             self._named = True
             self._field(members, field)
         elif self._version3:
-            self._ranked(members)
+            self.ranked(members)
         else:
             any(self._known_field(members, name) for name in _VERSION_2.of(members))
         if self._version3 and field in (b"", b"time") and b"@borrowed" in members:
@@ -232,7 +237,7 @@ class Reading:
             return self._offer(Moment(nanos), True)
         return self._header(text) is not None
 
-    def _ranked(self, members: dict[bytes, bytes] | None) -> bytes:
+    def ranked(self, members: dict[bytes, bytes] | None) -> bytes:
         """Offer the known fields, and compare the first plausible time with its rivals. Return its field."""
         fields = iter(_VERSION_3.of(members))
         chosen = next((field for field in fields if self._known_field(members, field)), b"")
@@ -248,7 +253,7 @@ class Reading:
     def _in_plain_field(self, members: dict[bytes, bytes] | None) -> Moment | None:
         """Return the time of an object, unless its field, like created_at, may be that of something else."""
         other = self._another()
-        return other.moment if other._ranked(members) in _RANKED_FIELDS[:9] else None
+        return other.moment if other.ranked(members) in _RANKED_FIELDS[:9] else None
 
     def _in_body(self, value: bytes) -> Moment | None:
         text = content(value)
