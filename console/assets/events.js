@@ -48,14 +48,12 @@ function csvRow({ line, time: nanos, possible, seq }, dated) {
 function downloads(vault, asked, at, found, dated) {
   const folder = `${asked.stream}-proof`;
   const path = `/packages/${vault.name}?${new URLSearchParams({ events: asciiJSON(asked), seq: String(at), zip: 'true', folder })}`;
-  // Only alternatives and aliases need a version that older verifiers refuse.
-  const more = asked.any || asked.anyText || asked.aliases ? { Prefer: 'graven-package-2, graven-package-3, graven-package-4' } : {};
   return [
     h('p', { class: 'actions' },
       found && button('Save as JSON Lines', () => save(`${asked.stream}.jsonl`, found.map(({ line }) => bytesOf(`${line}\n`)))),
       found && button('Save as CSV', () => save(`${asked.stream}.csv`, [`time,record,event${dated ? ',possible' : ''}\r\n`, ...found.map((match) => csvRow(match, dated))])),
-      button('Save the proof', async () => save(`${folder}.zip`, [await (await ask('Proof of the search', null, path, undefined, { more })).blob()]))),
-    h('p', { class: 'quiet' }, 'The proof contains all events of these hours, and requires the audit role. To check it, give the zip file as it is to ', link('verify', {}, 'Verify a file'), ' or to graven verify.'),
+      button('Save the proof', async () => save(`${folder}.zip`, [await (await ask('Proof of the search', null, path)).blob()]))),
+    h('p', { class: 'quiet' }, 'The proof also contains the other events of the batches that may have these dates, and requires the audit role. To check it, give the zip file as it is to ', link('verify', {}, 'Verify a file'), ' or to graven verify.'),
   ];
 }
 

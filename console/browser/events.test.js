@@ -19,7 +19,7 @@ graven('events set people --class people --subject-field user');
 graven('events add people -', lines.slice(0, 14).join('\n'));
 graven('shred --data-subject u-3');
 graven('events set mixed --compress');
-graven('events add mixed -', '2021-03-01T10:00:00Z text\n{"user":"u-3"}');
+graven('events add mixed -', '2021-03-01T10:00:00Z user=u-3\n{"user":"u-3","at":"1.3.2021"}\n{"user":"u-3"}');
 // Nobody has declared this stream, so the vault takes a misfiled event.
 graven('put events/forged/2027-03-01T05/20270301T050000.000000000Z-A - --type application/vnd.graven.events.v1', `${lines[0]}\n`);
 // One event a day in January, and seven on one day in March.
@@ -36,7 +36,7 @@ graven('vault create watched');
 graven('--vault watched events add app -', lines.slice(0, 14).join('\n'));
 graven('--vault watched policy set --reads strict');
 const expected = graven('events search app --where user=u-3');
-const expectedCSV = graven('events search app --where user=u-3 -o csv');
+const expectedCSV = graven('events search app --since 2027-03-01T00:00:00Z --where user=u-3 -o csv');
 const server = await serve('audit');
 const secure = { site: server.url.replace('127.0.0.1', 'localhost') }; // only there does the browser offer WebCrypto
 const search = 'events?vault=main&stream=app&from=2027-03-01T00:00&where=user%3Du-3';
@@ -55,14 +55,24 @@ const tamperWithValues = (page, change) => page.route('**/graven.v1.LedgerServic
 });
 
 story('events are searched, shown as text and saved with their proof', async ({ page, resume, visit, text, calm, picture }) => {
+  const saved = async (name) => {
+    const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name }).click()]);
+    return download.path();
+  };
   await resume(secure, vkey);
   await visit('events?vault=main');
   await page.getByRole('link', { name: 'people' }).click();
   await page.locator('#proven').waitFor();
-  assert.match(await text('#proven'), /12 of the 12 events.*ERASED batches of these hours, which may have had matches: 1\./);
+  assert.match(await text('#proven'), /12 of the 12 events.*ERASED batches, which may have had matches: 1\./);
 
   await visit('events?vault=main&stream=mixed&before=2021-04-01T00:00&where=user%3Du-3');
-  assert.match(await text('#proven.doubt'), /has the field "user".*arrived in other hours and may belong to these: 1\./);
+  assert.match(await text('#proven.doubt'), /2 of the \d events.*POSSIBLE matches among them.*: 1\./);
+  assert.deepEqual(await page.locator('tr:has(.possible) .event').allTextContents(), ['{"user":"u-3","at":"1.3.2021"}']);
+  await assertUsableAt(page, 'events', 380);
+  const mixed = 'events search mixed --until 2021-04-01T00:00:00Z --where user=u-3';
+  assert.equal(readFileSync(await saved('Save as CSV'), 'utf8'), `${graven(`${mixed} -o csv`)}\r\n`);
+  sh(`python3 -m zipfile -e ${await saved('Save the proof')} .`);
+  assert.equal(readFileSync('mixed-proof/possible.jsonl', 'utf8'), '{"user":"u-3","at":"1.3.2021"}\n');
 
   await visit(search);
   assert.match(await text('#proven.good'), /86 of the 600 events/);
@@ -73,10 +83,6 @@ story('events are searched, shown as text and saved with their proof', async ({ 
   for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
   await picture('events');
 
-  const saved = async (name) => {
-    const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name }).click()]);
-    return download.path();
-  };
   assert.equal(readFileSync(await saved('Save as JSON Lines'), 'utf8'), `${expected}\n`);
   assert.equal(readFileSync(await saved('Save as CSV'), 'utf8'), `${expectedCSV}\r\n`);
   sh(`python3 -m zipfile -e ${await saved('Save the proof')} unpacked; mv unpacked/*-proof search`);
@@ -104,14 +110,14 @@ story('a search says which events it left out, and offers them', async ({ page, 
   };
   await resume(secure, vkey);
   await visit('events?vault=main&stream=sparse&where=user%3Dann');
-  assert.match(await text('#proven.doubt'), /Only the events from 2026-02-28 07:00:00 UTC on were searched\. 7 of the 7 events/);
+  assert.match(await text('#proven.doubt'), /covers the events from 2026-02-28 07:00:00 UTC on\. 7 of the 7 events/);
   assert.match(await text('#unsearched'), /last 24 hours.*Earlier events exist.*2026-01-01 00:00:00 UTC/);
   for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
   await follow('Search the earlier events too', '50 of the 50 events');
   assert.deepEqual([await page.locator('#proven.good').count(), await page.locator('#unsearched').count(), await page.inputValue('[name=where]')], [1, 0, 'user=ann']);
 
   await visit('events?vault=main&stream=sparse&before=2026-01-11T00:00');
-  assert.match(await text('#proven'), /Only the events before 2026-01-11 00:00:00 UTC were searched\. 10 of the 10 events/);
+  assert.match(await text('#proven'), /covers the events before 2026-01-11 00:00:00 UTC\. 10 of the 10 events/);
   assert.match(await text('#unsearched'), /^Later events exist.*2026-03-01 06:00:00 UTC/);
   await follow('Search the later events too', '50 of the 50 events');
 
@@ -136,14 +142,14 @@ story('the newest events come first, from only the hours that they need', async 
   await resume(secure, vkey);
   await visit(newest);
   assert.deepEqual(await shownNumbers(page), descending(899, 50));
-  assert.match(await text('#proven.doubt'), /Only the events from 2026-01-12 19:00:00 UTC on were searched\. 51 of the 51 events/);
-  assert.match(await text('#stopped'), /Earlier hours may have more/);
+  assert.match(await text('#proven.doubt'), /These are the newest 51 of the matches.*Older events may match too/);
+  assert.match(await text('#stopped'), /Select More/);
   assert.ok(batches >= 51 && batches <= 102, `${batches} batches were fetched`);
   for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
   await picture('events-newest');
   await press('More');
   assert.deepEqual(await shownNumbers(page), descending(899, 100));
-  assert.match(await text('#proven.doubt'), /from 2026-01-12 02:00:00 UTC on were searched\. 102 of the 102 events/);
+  assert.match(await text('#proven.doubt'), /These are the newest 102 of the matches/);
 
   await page.fill('[name=from]', '2026-01-13T00:00');
   await page.getByRole('button', { name: 'Search all time' }).click();
@@ -168,7 +174,7 @@ story('a search takes alternatives and both spellings of a field, and counts by 
   await page.getByRole('button', { name: 'or another text' }).click();
   await page.keyboard.type(':500,');
   await page.keyboard.press('Enter');
-  await page.locator('#proven.good', { hasText: /whole stream was searched\. 2 of the 900 events.*checked the hour only of events that may match/ }).waitFor();
+  await page.locator('#proven.good', { hasText: /whole stream was searched\. 2 of the 900 events/ }).waitFor();
   assert.deepEqual(await shownNumbers(page), [500, 7]);
   assert.deepEqual(await page.locator('[name=where-or]').evaluateAll((all) => all.map(({ value }) => value)), ['records.n=500', 'n=800']);
   for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
@@ -199,6 +205,8 @@ story('a grant with a prefix can search its stream', async ({ page, resume, visi
   await resume(server, vkey, prefixToken);
   await visit(`${newest}&where=Records.n%3D7`);
   assert.deepEqual(await shownNumbers(page), [7]);
+  await visit(`${newest}&before=2026-01-01T01:00`);
+  assert.deepEqual(await shownNumbers(page), [2, 1, 0]);
 });
 
 story('a vault that records its reads records those of a search', async ({ resume, visit, text }) => {
@@ -243,7 +251,7 @@ story('a changed, withheld or misfiled event turns the page red', async ({ page,
     await noVerdict();
     await page.unrouteAll();
 
-    const hidden = (subject) => subject.replace('"to":"events/app0"', '"to":"events/app/2027-03-02T10"');
+    const hidden = (subject) => subject.replace('"to":"events/app/~"', '"to":"events/app/2027-03-02T10"');
     await tamperWith(server)(page, 'Prove', (answer, { subject }, ask) => (/"limit":(1000|64)/.test(subject) ? ask({ subject: hidden(subject) }) : answer));
     await visit(path, () => red('the proof is about'));
     await noVerdict();

@@ -154,17 +154,9 @@ export function watch(event, field) {
   field.met ||= valuesOf(event, field).length > 0;
 }
 
-export class FullSearch extends Search {
+/** Repeats the search of a package of version 5. It takes each condition as it is written. */
+export class VerbatimSearch extends Search {
   earlier = false;
-  /** The conditions that look like expressions, and have held for no match yet. */
-  #unmet = this.groups.flat().filter((term) => term.field && !term.negated && LIKE_EXPRESSION.test(spelt(term)));
-
-  /** @param {Query} query */
-  constructor(query) {
-    super(query);
-    const wrong = [...(query.where ?? []), ...(query.any ?? []).flat()].find((condition) => MALFORMED.test(condition));
-    if (wrong) throw new TypeError(`the condition ${show(wrong)} has blanks or quotation marks around its field or its value, or another operator; if the value itself has those, search for it as a text`);
-  }
 
   /** @param {EventLine} event */
   watch(event) {
@@ -181,6 +173,25 @@ export class FullSearch extends Search {
       doubt ??= group[outcomes.indexOf(UNDECIDED)];
     }
     if (doubt) throw new UndecidedError(`a line may match ${show(spelt(doubt))}, but is not UTF-8, or has the value outside the fields of JSON and logfmt; search for a part of the value in ASCII as a text`);
+    return true;
+  }
+}
+
+/** A new search, which also refuses the conditions that its user has probably meant otherwise. */
+export class FullSearch extends VerbatimSearch {
+  /** The conditions that look like expressions, and have held for no match yet. */
+  #unmet = this.groups.flat().filter((term) => term.field && !term.negated && LIKE_EXPRESSION.test(spelt(term)));
+
+  /** @param {Query} query */
+  constructor(query) {
+    super(query);
+    const wrong = [...(query.where ?? []), ...(query.any ?? []).flat()].find((condition) => MALFORMED.test(condition));
+    if (wrong) throw new TypeError(`the condition ${show(wrong)} has blanks or quotation marks around its field or its value, or another operator; if the value itself has those, search for it as a text`);
+  }
+
+  /** @param {EventLine} event */
+  selects(event) {
+    if (!super.selects(event)) return false;
     this.#unmet = this.#unmet.filter((term) => judge(event, term) !== HOLDS);
     return true;
   }

@@ -2,6 +2,7 @@
 import { NOT_PROVEN } from "../events.js";
 import { keyText } from "./csv.js";
 import { USER } from "./ranges.js";
+import { SEARCH_VERSION } from "./search.js";
 import { describe } from "./verdict.js";
 
 /** @import { Report, Selection } from "./types.js" */
@@ -27,7 +28,7 @@ export function doubts({ selection, position, notes }, { plan, unproven }, undec
   const hasAttachments = plan.version > 2 && Boolean(selection.hold);
   return [
     notes.some((note) => note.startsWith("NEW ORIGIN ")) && "The vault declares that it lost records and was recovered; see the details.",
-    ...(plan.search?.verdict(position).slice(1, -1) ?? []),
+    ...(plan.search?.proven(position).slice(1) ?? []),
     plan.search && "Not proven: that every event reached the vault in time, or that what it says is true.",
     (plan.version === 1 || unproven || hasAttachments) && "Not proven: that the notes on the records, such as reasons, locks and tags, are complete.",
     goesByOwnDates(selection, plan) && "Not proven: the files' own dates, which are their writers' claims, or that every file with such a date is here.",
@@ -48,8 +49,9 @@ export function proven({ selection, position, counts }, { plan, unproven, omitte
     `The package contains ${describe(selection)}, up to record ${position}. Compare that with what you asked for.`,
     `The key that you entered has signed the checkpoint${signed ? " and the report" : ""}. Every file has the SHA-256 that the report leads to, and none is missing or added.`,
     "Every entry of the trail is in the log, and every file is the value that its record names.",
-    plan.search && "matches.jsonl has the result. The package also contains all other events of these hours.",
-    ...(plan.search?.verdict(position).slice(0, -1) ?? []),
+    plan.search && plan.version < SEARCH_VERSION && "matches.jsonl has the result. The package also contains all other events of these hours.",
+    plan.version === SEARCH_VERSION && "matches.jsonl has the sure matches, and possible.jsonl the possible ones. The package also contains all other events of the batches that were read.",
+    ...(plan.search?.proven(position) ?? []),
     plan.dated && "A version outside the dates is listed in omitted.jsonl without its value, and does not count as missing.",
     selection.hold && `The list of the matter's holds is complete. In force: ${scopes || "none"}.`,
     plan.ranges.some(({ low }) => low[0] === USER) &&

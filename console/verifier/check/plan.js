@@ -1,8 +1,8 @@
 // What a selection selects, given its basis (§31.3).
 import { need, orNull, rawOf, show, textOf } from "../bytes.js";
-import { Search } from "../events.js";
 import { spell } from "../table.js";
 import { BINDINGS, CHANGES, SQL, SYSTEM, TABLE_MARKERS, USER, contains, covers, keyRange, outermost, prefixRange } from "./ranges.js";
+import { SEARCH_VERSION, SavedSearch } from "./search.js";
 import { push } from "./support.js";
 import { readDefinition, rowPrefix } from "./tables.js";
 
@@ -81,6 +81,8 @@ export class Plan {
     this.selection = selection;
     this.#prefix = prefix;
     this.#matter = `${SYSTEM}retention/hold/${rawOf(hold)}/`;
+    need(events || version !== SEARCH_VERSION, "format", "version 5 of the format is only for a search of events");
+    this.search = events && new SavedSearch(version, events, basis);
     this.scopes = scopesOf(basis.filter(({ op }) => !this.isRule(op)));
     this.dated = Boolean(from || before) || this.scopes.some((scope) => scope.startsWith("dates:"));
     const holdsTables = this.scopes.some((scope) => splitScope(scope)[0].startsWith("table:"));
@@ -89,7 +91,6 @@ export class Plan {
     need(!(hold && pseudonym), "format", "a package is for a matter or for a data subject, not for both");
     need(!events || (version > 1 && !(prefix || tables.length > 0 || hold || pseudonym || this.dated)), "format", "a package for a search of events cannot select anything else");
     need(version > 3 || !(events?.any || events?.anyText || events?.aliases), "format", "a search with alternatives or aliases requires version 4 of the format");
-    this.search = events && new Search(events);
     for (const scope of pseudonym ? [`pseudonym:${pseudonym}`] : !hold || this.scopes.includes("prefix:") ? ["prefix:"] : this.scopes) push(this.holds, ...splitScope(scope));
     this.#readRules(basis);
     this.open = this.holds.has("prefix:");
@@ -101,8 +102,7 @@ export class Plan {
     const [keys, within] = [[...this.holds.keys()].flatMap(rangesOfScope), prefixRange(USER + prefix)];
     let ranges = this.narrowed && !prefix ? [] : keys.flatMap((range) => (covers(within, range) ? [range] : covers(range, within) ? [within] : []));
     if (version > 1) ranges = ranges.concat(ranges.flatMap(changeRanges), [BINDINGS, TABLE_MARKERS].map(prefixRange));
-    const batches = this.search?.keys;
-    if (batches) ranges.push(...[USER, ...Object.values(CHANGES)].map((place) => ({ low: place + batches.from, high: place + batches.to })));
+    ranges = ranges.concat(this.search?.ranges ?? []);
     if (hold) ranges.push(prefixRange(this.#matter));
     if (this.open || holdsTables || this.filtered) {
       ranges.push(...(this.narrowed ? tables.map((name) => keyRange(`${SQL}/table ${spell("text", name)} `)) : [prefixRange(`${SQL}/table `)]));
@@ -121,12 +121,12 @@ export class Plan {
    * @param {Op} op
    */
   isRule(op) {
-    return this.version > 1 && op.n > 0 && (op.stored.startsWith(BINDINGS) || op.stored.startsWith(TABLE_MARKERS));
+    return this.version > 1 && op.n > 0 && (op.stored.startsWith(BINDINGS) || op.stored.startsWith(TABLE_MARKERS) || op.stored === this.search?.declaration);
   }
 
   /** @param {Version[]} basis */
   #readRules(basis) {
-    for (const { seq, op, value } of basis.filter(({ op }) => this.isRule(op))) {
+    for (const { seq, op, value } of basis.filter(({ op }) => this.isRule(op) && op.stored !== this.search?.declaration)) {
       const [, name, number] = /^retention\/table\/(.+)\/(\d+)$/s.exec(op.key) ?? [];
       if (name) push(this.#marked, rowPrefix(Number(number)), `table:${name}`);
       else push(this.#bindings, op.stored.slice(BINDINGS.length), { seq, class: value && orNull(() => JSON.parse(textOf(value)).binding.class) });
@@ -170,11 +170,20 @@ export class Plan {
   }
 
   /**
-   * Reports whether no version of a key counts as the latest (§31.5, §31.9).
+   * Reports whether no version of a key counts as the latest (§31.5, §31.9, §31.13).
    * @param {string} stored
    */
   isRetired(stored) {
+    if (this.search?.isPointer(stored)) return true;
     return stored[0] === SQL ? this.#retired.has(prefixOf(stored)) : stored[0] !== USER && !stored.startsWith(this.#matter);
+  }
+
+  /**
+   * Reports whether an op writes a key in the ranges of a search's pointers.
+   * @param {Op} op
+   */
+  isPointer(op) {
+    return op.n > 0 && Boolean(this.search?.isPointer(op.stored));
   }
 
   /**

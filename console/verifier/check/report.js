@@ -7,7 +7,7 @@ import { showsTampering } from "./errors.js";
 /** @import { Counts, Gap, Report } from "./types.js" */
 
 /** @type {(keyof Counts)[]} */
-export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts", "omitted", "lost"];
+export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts", "omitted", "lost", "possible"];
 const terms = array(sized(1, 1024));
 const selection = object({
   "prefix?": key, "tables?": sorted(sized(1, 255)), "hold?": sized(1, 128), "pseudonym?": matching(/^[0-9a-f]{32}$/), "from?": time, "before?": time, "ownDates?": yes,
@@ -25,7 +25,7 @@ const selection = object({
 export function readSummary(r) {
   r.expect(textOf(r.raw) !== null && r.skip("graven/audit-package/v"), "the report of an audit package");
   const version = parse(integer, r.until("\n"));
-  need(version >= 1 && version <= 4, "version", `the package has version ${version} of its format, which this page cannot tell from a forgery; use a page from a newer program`);
+  need(version >= 1 && version <= 5, "version", `the package has version ${version} of its format, which this page cannot tell from a forgery; use a page from a newer program`);
   const number = (/** @type {string} */ name) => parse(integer, r.line(name));
   const moment = (/** @type {string} */ name) => parse(time, `"${r.line(name)}"`);
   const report = {
@@ -43,6 +43,7 @@ export function readSummary(r) {
   };
   r.expect(report.complete || r.skip("complete false\n"), 'a line "complete"');
   const absent = version === 1 ? ["omitted", "lost"] : /\nomitted \d+\nlost [1-9]/.test(r.raw) ? [] : ["lost"];
+  if (version < 5) absent.push("possible");
   const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, absent.includes(name) ? 0 : number(name)])));
   return { ...report, counts, notes: r.lines("note").map(textOf), summary: textOf(r.raw.slice(0, r.at)) };
 }

@@ -68,6 +68,10 @@ export class Selector {
    */
   select(tx, op, support) {
     if (op.op === "if") return null;
+    if (this.plan.isPointer(op)) {
+      this.plan.search?.checkPointer(op);
+      return null;
+    }
     const tracked = this.plan.tracks(op);
     const own = { kind: "", tracked, ...this.plan.kindOf(op, tracked) };
     if (this.plan.version === 1) return this.#value(tx, op, own, support);
@@ -131,6 +135,7 @@ export class Selector {
     if (!kind || (!listed && !plan.filtered)) return null;
     const filed = this.#filing(tx, op, kind, support);
     selected.class = filed.class;
+    if (kind === "key" && plan.search?.skips(op)) return { ...selected, omitted: OTHER_DATE };
     if (kind === "hold" || kind === "table" || (listed && !plan.dated)) return selected;
     const places = op.stored?.[0] === USER ? [`key:${op.key}`, `version:${hashedName(op)}`, ...prefixScopes(op.key)] : ["prefix:", ...plan.tableScopes(op.stored ?? "")];
     const held = this.#datesOf([`class:${filed.class ?? ""}`, `pseudonym:${filed.pseudonym ?? ""}`, ...places]);

@@ -7,6 +7,7 @@ import { excerpt, inFile, within, wrong } from "./errors.js";
 import { padded, pageFile, valueFile } from "./names.js";
 import { openPart } from "./part.js";
 import { Remarks, explains } from "./remarks.js";
+import { SEARCH_VERSION } from "./search.js";
 import { Support, dataKeyOf } from "./support.js";
 import { expectRow, rowText } from "./tables.js";
 import { readPlaintext, readStamps, readStored } from "./values.js";
@@ -22,7 +23,7 @@ import { readPlaintext, readStamps, readStored } from "./values.js";
 /** @typedef {{ files: Files, report: Report, plan: Plan, selector: Selector, versions: Versions, rows: Tally, counts: Counts, checkTokens: (name: string, chains: Chain[]) => unknown }} State */
 
 export const BASIS = "proofs/basis.txt";
-export const MATCHES = "matches.jsonl";
+const [MATCHES, POSSIBLE] = ["matches.jsonl", "possible.jsonl"];
 const MAX_ROW = 256 << 20; // the vault reads no larger value at once
 
 /** @param {unknown} value */
@@ -33,6 +34,7 @@ class Trail {
   #next = { seq: 0, op: 0 };
   /** Of what a search has found so far. */
   #matches = new SHA256();
+  #possible = new SHA256();
   /** @type {Result["pages"]} */
   pages = [];
   /** The number of entries whose member `row` was taken as given. */
@@ -85,6 +87,7 @@ class Trail {
         const selected = counted ? within(name, () => selector.select(record, op, support)) : null;
         const inBasis = selected?.kind === "hold" || selected?.kind === "table" || (counted && plan.isRule(op));
         if (inBasis && !this.basis.delete(`${record.seq} ${op.line}`)) throw wrong(BASIS, `it lacks op ${op.number} of record ${record.seq}`);
+        if (counted && plan.isPointer(op)) this.basis.delete(`${record.seq} ${op.line}`); // it has only some
         const entry = selected ? await this.#readEntry(record, op, selected, support) : null;
         if (entry?.line) lines.push(entry.line.slice(0, -1) + ",\n");
         if (plan.tracks(op)) versions.disclose(record.seq, op, entry?.latest === true);
@@ -148,7 +151,7 @@ class Trail {
     }
     if (search) batch = await linesOfBatch(op, batch).catch((error) => Promise.reject(inFile(entry.file ?? file.name, error)));
     within(entry.file ?? file.name, () => {
-      for (const match of search?.scan(op, batch) ?? []) this.#matches.update(bytesOf(`${match.line}\n`));
+      for (const match of search?.scan(op, batch) ?? []) (match.possible ? this.#possible : this.#matches).update(bytesOf(`${match.line}\n`));
     });
 
     const { csv, jsonl } = linesOf(entry, this.width, plan.version);
@@ -190,14 +193,27 @@ class Trail {
     return { members, doc };
   }
 
+  /**
+   * @param {string} name
+   * @param {SHA256} found
+   * @param {number} lines
+   */
+  async #readResult(name, found, lines) {
+    const { files } = this.state;
+    if ((await files.finish(await files.open(name))) !== hex(rawOf(found.digest()))) throw wrong(name, `it is not the result of the search, which finds ${lines} such events in the batches`);
+  }
+
   async end() {
-    const { files, report, plan, versions } = this.state;
+    const { files, report, plan, versions, counts } = this.state;
     for (const stream of [this.csv, this.jsonl].concat(this.omitted ?? [])) {
       stream.compare(await stream.line(), "");
       await files.finish(stream);
     }
-    if (plan.search && (await files.finish(await files.open(MATCHES))) !== hex(rawOf(this.#matches.digest()))) {
-      throw wrong(MATCHES, `it is not the result of the search, which finds ${plan.search.tally.matches} events in the batches`);
+    if (plan.search) {
+      const { matches, possible } = plan.search.tally;
+      await this.#readResult(MATCHES, this.#matches, matches - possible);
+      if (plan.version >= SEARCH_VERSION) await this.#readResult(POSSIBLE, this.#possible, possible);
+      counts.possible = possible;
     }
     if (plan.wholeLog && this.#next.seq !== report.commit + 1) {
       throw wrong(this.jsonl.name, `the trail is incomplete: the proofs end before record ${this.#next.seq}, expected every record up to ${report.commit}`);

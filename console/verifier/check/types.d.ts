@@ -43,7 +43,7 @@ export interface Selection {
   log?: true;
 }
 
-export type Counts = Record<"entries" | "keys" | "values" | "erased" | "stamped" | "tables" | "rows" | "roots" | "lists" | "parts" | "omitted" | "lost", number>;
+export type Counts = Record<"entries" | "keys" | "values" | "erased" | "stamped" | "tables" | "rows" | "roots" | "lists" | "parts" | "omitted" | "lost" | "possible", number>;
 
 /** A report without its last line. */
 export interface Report {
