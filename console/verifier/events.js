@@ -6,6 +6,7 @@ import { quote } from "./json.js";
 
 /** @import { Batch } from "./eventbatch.js" */
 /** @import { EventLine } from "./eventlines.js" */
+/** @import { Span } from "./eventspans.js" */
 /**
  * @typedef {{ stream: string, from?: string, before?: string, where?: string[], text?: string[], any?: string[][], anyText?: string[][], aliases?: string[] }} Query
  *   its times are as §2 spells them
@@ -13,7 +14,7 @@ import { quote } from "./json.js";
 /** @typedef {{ name: string, alias: string, met: boolean }} Field that of a condition; met is set once an event has had it */
 /** @typedef {{ field?: Field, value: string, negated?: boolean }} Term a condition, or a text if it has no field */
 /** @typedef {{ line: string, time: bigint, possible: boolean, event: EventLine }} Match its time is in nanoseconds since 1970 */
-/** @typedef {{ event: EventLine, time: bigint, others: import("./eventspans.js").Span }} Dated an event with the times that it may have */
+/** @typedef {{ event: EventLine, time: bigint, others: Span }} Dated an event with the times that it may have */
 /** @typedef {{ newest?: boolean, paged?: boolean, limited?: boolean }} Extent the matches came by descending time, follow a cursor, or ended at a limit */
 
 /**
