@@ -110,8 +110,13 @@ func TestNoLineContinuesAnotherRequestOrMessage(t *testing.T) {
 		}
 		h.finish()
 		for _, a := range answers {
-			if a.Untimed != 1 {
+			if a.status != http.StatusOK {
 				t.Errorf("the answer is %s", a.body)
+			}
+		}
+		for e, err := range h.vault.View().List(graven.Query{Prefix: []byte("events/app/1999")}) {
+			if lines, _, unread := h.vault.View().Read(e.Key); err != nil || unread != nil || strings.Contains(string(lines), indented) {
+				t.Errorf("1999 has %q: %v, %v", lines, err, unread)
 			}
 		}
 	})
@@ -179,9 +184,9 @@ func TestWarningsReachTheSenderTheLogAndTheMetrics(t *testing.T) {
 			if key == "" {
 				time.Sleep(10 * time.Minute)
 			}
-			body := strings.NewReader(`{"resourceLogs":[{"scopeLogs":[{"logRecords":[{},{}]}]}]}`)
+			body := strings.NewReader(`{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"stringValue":"at 9:00"}},{"body":{"stringValue":"at 9:01"}}]}]}]}`)
 			_, said := r.do(t, http.MethodPost, "/events/main/app/v1/logs", body, "Content-Type", "application/json", "Idempotency-Key", key)
-			if !strings.HasPrefix(said, `{"partialSuccess":{"errorMessage":"2 of 2 events count at the time of their arrival`) {
+			if !strings.HasPrefix(said, `{"partialSuccess":{"errorMessage":"2 of 2 events are possible matches`) {
 				t.Errorf("the answer is %s", said)
 			}
 		}

@@ -155,7 +155,7 @@ func TestEventOutputs(t *testing.T) {
 		"--fields user.id,tags -n 1 -o csv":     "user.id,tags\r\n'=ann,\"x, y\"\r\n",
 		"--text plain -o json":                  `"2027-03-01T12:00:00Z plain"` + "\n",
 		"--text plain -o csv":                   "time,record,event\r\n2027-03-01T12:00:00Z,6,2027-03-01T12:00:00Z plain\r\n",
-		"--to 2027-02-28 -o csv":                "time,record,event\r\n",
+		"--to 2027-02-28 -o csv":                "time,record,event,possible\r\n",
 		"--from 2027-03-01 --where tags!=y -n1": b + "\n",
 	} {
 		if got := mustRun(t, s.store, append([]string{"events", "search", "app"}, strings.Fields(flags)...)...); got != expected {

@@ -44,9 +44,7 @@ func TestAlternativesAndNewestFirst(t *testing.T) {
 			}
 		}
 		said, _ := tryRun(t, s.store, search("--newest -n 2 --where user!=x --or usr=x")...)
-		wantParts(t, said, "verified: These are the newest 2 matches", "NOT SEARCHED: older events", `has the field "usr"`)
-		said, _ = tryRun(t, s.store, search("--newest -n 1")...)
-		wantParts(t, said, "verified: This is the newest match up to record")
+		wantParts(t, said, "verified: These are the newest 2 of the matches", "Older events may match too", `has the field "usr"`)
 		proof := filepath.Join(t.TempDir(), "proof")
 		mustRun(t, s.store, search("--where user=bob --or user=eve --prove "+proof)...)
 		wantParts(t, mustRun(t, s.store, "verify", proof, "--vkey", s.vkey), "matches    2\n", `("user=bob" or "user=eve")`)
@@ -84,7 +82,7 @@ func TestTheFieldsOfAWrapperStillMatch(t *testing.T) {
 		} {
 			args := slices.Concat([]string{"events", "search"}, strings.Fields(flags), place)
 			var out, said strings.Builder
-			if code := runOnStore(t, s.store, args, &out, &said); code != 0 || out.String() != expected+"\n" || strings.Contains(said.String(), "NOT SEEN") {
+			if code := runOnStore(t, s.store, args, &out, &said); code != 0 || out.String() != expected+"\n" {
 				t.Errorf("%s gives exit code %d and %q, expected %q: %s", flags, code, &out, expected, &said)
 			}
 		}

@@ -72,37 +72,17 @@ func numbersAfter(pattern, text string) (numbers []int) {
 	return numbers
 }
 
-// checkAgainstTruth requires that a verdict counts each event on which a result and a plain filter differ, under its cause.
-func checkAgainstTruth(t *testing.T, log []trueEvent, found []int, verdict string, selects func(trueEvent) bool) {
+// checkAgainstTruth requires every event that really matches, and of those with a whole time no other.
+func checkAgainstTruth(t *testing.T, log []trueEvent, found []int, selects func(trueEvent) bool) {
 	t.Helper()
-	differ, all := map[string]int{}, map[string]int{}
 	for i, e := range log {
-		all[e.lacks]++
-		if selects(e) == slices.Contains(found, i) {
-			continue
-		}
-		switch {
-		case e.lacks != "":
-			differ[e.lacks]++
-		default:
-			t.Errorf("the search is wrong about %s", e.line)
-		}
-	}
-	for cause, words := range map[string]string{"time": "time of their own", "year": "year", "zone": "zone"} {
-		counted := 0
-		for _, n := range numbersAfter(words+`[^:\n]*: `, verdict) {
-			counted += n
-		}
-		if counted < differ[cause] {
-			t.Errorf("%d events differ for lack of %s, but the verdict is:\n%s", differ[cause], cause, verdict)
-		}
-		if anyHour := cause == "time" || cause == "year"; anyHour && counted != all[cause] {
-			t.Errorf("%d events lack the %s, but the verdict is:\n%s", all[cause], cause, verdict)
+		if has := slices.Contains(found, i); has != selects(e) && (!has || e.lacks == "") {
+			t.Errorf("%s of %v is found: %v", e.line, e.at, has)
 		}
 	}
 }
 
-func TestMixedLogsAreFoundOrCounted(t *testing.T) {
+func TestEveryWayOfSearchingFindsTheSame(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	s, random, start := newEventStore(t), rand.New(rand.NewPCG(3, 7)), time.Date(2021, 3, 1, 0, 0, 0, 0, time.UTC)
@@ -110,7 +90,7 @@ func TestMixedLogsAreFoundOrCounted(t *testing.T) {
 	for _, e := range log {
 		s.write("input", e.line+"\n")
 	}
-	s.said(nil, "events", "set", "app", "--compress")
+	s.said(nil, "events", "set", "app", "--compress", "--year", "2021")
 	s.said(nil, "events", "add", "app", s.path("input"))
 	places, rounds := [][]string{nil, s.serve()}, 4
 	if os.Getenv("GRAVEN_RELEASE") != "" {
@@ -120,7 +100,7 @@ func TestMixedLogsAreFoundOrCounted(t *testing.T) {
 	for round := range rounds {
 		from := start.Add(time.Duration(random.IntN(60*3600)) * time.Second)
 		to := from.Add(time.Duration(3600+random.IntN(12*3600)) * time.Second)
-		c := []struct{ flag, sql string }{{"--text=ann", "line LIKE '%ann%'"}, {"--where=user=ann", "event ->> 'user' = 'ann'"}}[round%2]
+		c := []struct{ flag, sql string }{{"--text=ann", "line LIKE '%ann%'"}, {"--where=user=ann", `line LIKE '{%' AND event ->> 'user' = 'ann'`}}[round%2]
 		place, proof, since, until := places[round/2%2], s.path(fmt.Sprint("proof", round)), from.Format(time.RFC3339), to.Format(time.RFC3339)
 		search, onlyJSON := []string{"events", "search", "app", c.flag}, round%2 == 1
 		if onlyJSON { // other lines have the user outside any field
@@ -135,13 +115,14 @@ func TestMixedLogsAreFoundOrCounted(t *testing.T) {
 		selects := func(e trueEvent) bool {
 			return (!onlyJSON || e.line[0] == '{') && e.user == "ann" && !e.at.Before(from) && !e.at.After(to)
 		}
-		checkAgainstTruth(t, log, found, verdict, selects)
+		checkAgainstTruth(t, log, found, selects)
 
-		rows, notice := s.said(place, "sql", "-o", "csv", fmt.Sprintf("SELECT line FROM graven.events WHERE stream = 'app' AND time BETWEEN '%s' AND '%s' AND %s", since, until, c.sql))
-		checkAgainstTruth(t, log, found, notice, selects)
-		saved, err := os.ReadFile(proof + "/matches.jsonl")
+		rows, _ := s.said(place, "sql", "-o", "csv", fmt.Sprintf("SELECT line FROM graven.events WHERE stream = 'app' AND latest >= '%s' AND earliest <= '%s' AND %s", since, until, c.sql))
+		sure, err := os.ReadFile(proof + "/matches.jsonl")
 		s.must(err)
-		if !slices.Equal(numbersAfter("id-", rows), found) || sortedLines(string(saved)) != sortedLines(lines) {
+		possible, err := os.ReadFile(proof + "/possible.jsonl")
+		s.must(err)
+		if saved := string(sure) + string(possible); !slices.Equal(numbersAfter("id-", rows), found) || sortedLines(saved) != sortedLines(lines) {
 			t.Errorf("the command finds\n%sSQL\n%sand the proof\n%s", lines, rows, saved)
 		}
 		wantParts(t, mustRun(t, s.store, "verify", proof, "--vkey", s.vkey), strings.Split(verdict, "\n")...)
@@ -168,22 +149,17 @@ func TestMixedLogsAreFoundOrCounted(t *testing.T) {
 	})
 }
 
-func TestOnlyDoubtfulStreamsGetWarnings(t *testing.T) {
+func TestOnlyDoubtfulMatchesAreMarked(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	s := newEventStore(t)
 	s.said(nil, "events", "add", "tidy", s.write("input", `{"time":"2021-03-01T10:00:00Z","user":"ann"}`+"\n"+`{"time":"2021-04-01T10:00:00Z"}`+"\n"))
 	s.said(nil, "events", "add", "mixed", s.write("input", `{"user":"ann"}`+"\n"))
 	check := func(place []string) {
-		for _, command := range []string{
-			"events|search|STREAM|--until|2021-03-31|--where|user=ann",
-			"sql|SELECT event FROM graven.events WHERE stream = 'STREAM' AND time < '2021-04-01'",
-		} {
-			_, said := s.said(place, strings.Split(strings.ReplaceAll(command, "STREAM", "mixed"), "|")...)
-			wantParts(t, said, "without a time of their own")
-			_, said = s.said(place, strings.Split(strings.ReplaceAll(command, "STREAM", "tidy"), "|")...)
-			if regexp.MustCompile(`NOT (SEEN|COUNTED)|without a time|not examined`).MatchString(said) {
-				t.Errorf("%s says of a tidy stream: %s", command, said)
+		for stream, possible := range map[string]bool{"tidy": false, "mixed": true} {
+			out, said := s.said(place, "events", "search", stream, "--until", "2021-03-31", "--where", "user=ann", "-o", "json")
+			if strings.Contains(said, "POSSIBLE") != possible || strings.Contains(out, `"@possible":true`) != possible || !strings.Contains(out, "ann") {
+				t.Errorf("the search of %s prints %s%s", stream, out, said)
 			}
 		}
 		_, said := s.said(place, "events", "search", "tidy", "--fields", "user,usr")

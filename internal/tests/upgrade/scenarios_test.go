@@ -258,7 +258,7 @@ var scenarios = map[string]scenario{
 	"member-releases/1": {store: "cluster status", use: "cluster status prints='release node-c, 0.'", needsCluster: true},
 	"events/2": {
 		store: "events set app --compress\nevents add app one",
-		use:   "put events/app/a two exit=4\nevents search app prints='first value'",
+		use:   "put events/app/a two exit=4\nevents search app prints='first value'", superseded: true,
 	},
 	"oidc-grants/1": {
 		store: "grant staff --role audit --oidc-group 'https://login.example g-17'",
