@@ -21,8 +21,8 @@ type leftOut struct {
 	gone    map[fate]*goneRows
 	altered altered
 	changes eventChanges
-	scans   eventScans // only of graven.events
-	notText notText    // only of graven.keys
+	absent  absentStreams // only of graven.events
+	notText notText       // only of graven.keys
 }
 
 // goneRows are the rows of a table with one fate.
@@ -78,7 +78,7 @@ func (s *Session) tellErased() {
 	for _, table := range slices.Sorted(maps.Keys(s.erased)) {
 		s.erased[table].altered.tell(s)
 		s.erased[table].changes.tell(s)
-		s.erased[table].scans.tell(s)
+		s.erased[table].absent.tell(s)
 		s.erased[table].notText.tell(s)
 		for _, f := range slices.Sorted(maps.Keys(s.erased[table].gone)) {
 			s.tell(s.erased[table].gone[f].notice(table, f))

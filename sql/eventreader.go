@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"slices"
 
 	"graven"
@@ -14,6 +15,7 @@ import (
 	"graven/record/events"
 	"graven/sql/engine"
 	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
 )
 
 // eventReader reads the batches of one scan of graven.events. It works in the statement's goroutine, within its memory.
@@ -21,19 +23,18 @@ type eventReader struct {
 	session *Session
 	reader  *tables.Reader
 	stream  any // its name, or nil for all streams
-	hours   events.Query
+	bounds  eventBounds
 	filter  events.Filter
 
 	view    tables.View
 	scanner *eventsearch.Scanner
-	scans   map[string]*eventScan // by stream; nil if the statement has scanned it before
 }
 
 // each calls found with the events, by stream and key or by descending time.
 func (r *eventReader) each(newestFirst bool, found func(*eventsearch.Match) error) error {
-	r.view, r.scans = r.reader.View.In(record.SpaceUser), map[string]*eventScan{}
-	if r.stream == nil && r.reader.Watched {
-		r.reader.Users = append(r.reader.Users, tables.Span{From: []byte(events.Prefix), To: []byte("events0")})
+	r.view = r.reader.View.In(record.SpaceUser)
+	if r.stream == nil {
+		r.watch(events.KeyRange{From: []byte(events.Prefix), To: []byte("events0")})
 	}
 	r.scanner = eventsearch.NewScanner(r.filter)
 	defer r.scanner.Close()
@@ -89,61 +90,72 @@ func streamNames(w tables.View, stream any) iter.Seq2[string, error] {
 	}
 }
 
-// batches yields those of one stream in the reader's hours.
+// batches yields those of one stream that can have an event within the reader's bounds.
 func (r *eventReader) batches(stream string, reverse bool) iter.Seq2[*graven.Entry, error] {
 	return func(yield func(*graven.Entry, error) bool) {
-		q := r.hours
-		q.Stream = stream
-		from, to := q.Keys()
-		if r.reader.Watched {
-			r.reader.Users = append(r.reader.Users, tables.Span{From: from, To: to})
-		}
-		if string(from) >= string(to) {
+		ranges, err := r.ranges(stream)
+		if err != nil {
+			yield(nil, err)
 			return
 		}
-		r.scans[stream] = beginEventScan(r.session, &q)
-		empty := true
-		for e, err := range r.view.List(graven.Query{From: from, To: to, Deleted: true, Reverse: reverse}) {
-			isStream := true
-			empty = false
-			if err == nil {
-				isStream, err = r.check(&e)
-			}
-			if err == nil && !isStream || !yield(&e, err) || err != nil {
-				return
+		if reverse {
+			slices.Reverse(ranges)
+		}
+		dates, empty := queryOf(stream, r.bounds.touched).Dates(), true
+		for _, keys := range ranges {
+			for e, err := range r.view.List(graven.Query{From: keys.From, To: keys.To, Deleted: true, Reverse: reverse}) {
+				var b *events.Batch
+				if empty = false; err == nil {
+					b, err = r.batchOf(&e)
+				}
+				switch {
+				case err != nil:
+					yield(nil, err)
+					return
+				case b == nil, mayTouch(b, dates) && !yield(&e, nil):
+					return
+				}
 			}
 		}
-		if scan := r.scans[stream]; scan != nil && empty {
-			scan.absent = r.isAbsent(stream)
+		if empty && r.isEmpty(eventsearch.AllHours(stream)) {
+			r.session.leftOutOf(eventsTable).absent.add(stream)
 		}
 	}
 }
 
-// isAbsent reports whether a stream is known to have no batch in any hour.
-func (r *eventReader) isAbsent(stream string) bool {
-	for range r.view.List(graven.Query{Prefix: []byte(events.KeyPrefix(stream)), Deleted: true, Limit: 1}) {
-		return false
-	}
-	return true
-}
-
-// check returns an error unless an entry is a batch, or its prefix is not that of a stream. Other data may use the prefix.
-func (r *eventReader) check(e *graven.Entry) (isStream bool, err error) {
-	_, err = events.ParseBatch(e.Key, e.Type)
+// batchOf returns the batch of an entry, or nil if its prefix is not that of a stream. Other data may use the prefix.
+func (r *eventReader) batchOf(e *graven.Entry) (*events.Batch, error) {
+	b, err := events.ParseBatch(e.Key, e.Type)
 	if errors.Is(err, events.ErrMisfiled) {
 		if isStream, err := hasBatches(r.view, e.Key); err != nil || !isStream {
-			return false, err
+			return nil, err
 		}
 	}
-	return true, cmp.Or(events.CheckVersion(e.Key, e.N, e.Live), err)
+	return &b, cmp.Or(events.CheckVersion(e.Key, e.N, e.Live), err, r.session.ctx.Err())
+}
+
+// absentStreams are those without events that a statement has named. Their names may be mistyped.
+type absentStreams map[string]bool
+
+func (a *absentStreams) add(stream string) {
+	if *a == nil {
+		*a = absentStreams{}
+	}
+	(*a)[stream] = true
+}
+
+func (a absentStreams) tell(s *Session) {
+	for _, stream := range slices.Sorted(maps.Keys(a)) {
+		s.tell("NOTICE", sqlstate.New(sqlstate.Success, "the stream %q does not exist, or has no events", stream))
+	}
 }
 
 // hasBatches reports whether the prefix of a key that is not a batch belongs to a stream: whether it once was a batch, or the first
 // or the last key there is one.
 func hasBatches(w tables.View, key []byte) (bool, error) {
-	prefix := []byte(events.KeyPrefix(events.StreamOf(key)))
+	all := eventsearch.AllHours(events.StreamOf(key))
 	for _, versions := range []iter.Seq2[graven.Entry, error]{
-		w.History(key), w.List(graven.Query{Prefix: prefix, Limit: 1}), w.List(graven.Query{Prefix: prefix, Limit: 1, Reverse: true}),
+		w.History(key), w.List(graven.Query{From: all.From, To: all.To, Limit: 1}), w.List(graven.Query{From: all.From, To: all.To, Limit: 1, Reverse: true}),
 	} {
 		for e, err := range versions {
 			if _, notBatch := events.ParseBatch(e.Key, e.Type); err != nil || notBatch == nil {
@@ -201,10 +213,10 @@ func (r *eventReader) Backwards(context.Context) iter.Seq2[*graven.Entry, error]
 }
 
 // Scan implements [eventsearch.Reader].
-func (r *eventReader) Scan(ctx context.Context, list iter.Seq2[*graven.Entry, error], again bool, found func(*graven.Entry, *eventsearch.Match) error) error {
+func (r *eventReader) Scan(ctx context.Context, list iter.Seq2[*graven.Entry, error], _ bool, found func(*graven.Entry, *eventsearch.Match) error) error {
 	for e, err := range list {
 		if err == nil {
-			err = r.scanBatch(ctx, e, again, found)
+			err = r.scanBatch(ctx, e, found)
 		}
 		if err != nil {
 			return err
@@ -213,7 +225,7 @@ func (r *eventReader) Scan(ctx context.Context, list iter.Seq2[*graven.Entry, er
 	return nil
 }
 
-func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, again bool, found func(*graven.Entry, *eventsearch.Match) error) error {
+func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, found func(*graven.Entry, *eventsearch.Match) error) error {
 	release, err := takeMemory(&r.session.db.engine.Memory, batchMemory(e))
 	if err != nil {
 		return err
@@ -229,6 +241,9 @@ func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, again bool
 	}
 	m := eventsearch.Match{Seq: e.Seq, Key: e.Key}
 	return r.scanner.Scan(ctx, e.Key, e.Type, value, &events.Tally{}, func(number int, event *events.Event) error {
+		if err := r.bounds.check(e.Key, number, event); err != nil {
+			return err
+		}
 		m.Event, m.Number = *event, number
 		return found(e, &m)
 	})

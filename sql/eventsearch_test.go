@@ -78,8 +78,9 @@ func TestFastSearchesOfEventsEqualThePlainScan(t *testing.T) {
 	switches := &fastpath.Switches{}
 	k.db.fast = switches
 	matched := 0
-	for range 500 {
+	for range 600 {
 		where := " WHERE " + eventCondition(g, 1) + g.Pick("", "", " AND stream = 'a'", " AND stream IN ('a', 'b')", " AND time >= '2027-03-01 01:20Z'")
+		where += g.Pick("", " AND event IS NOT NULL AND earliest = latest") // many others are refused
 		query := g.Pick(
 			"SELECT batch, number, event->'user', event #>> '{tags,0}' FROM graven.events"+where+" ORDER BY 1, 2",
 			"SELECT event->>'user', count(*) FROM graven.events"+where+" GROUP BY 1 ORDER BY 1",
@@ -88,14 +89,23 @@ func TestFastSearchesOfEventsEqualThePlainScan(t *testing.T) {
 			"SELECT batch, number FROM (VALUES (1), (2)) v (n) JOIN graven.events ON number = n"+where+" ORDER BY 1, 2",
 			fmt.Sprintf("SELECT time FROM graven.events%s ORDER BY time DESC LIMIT %d OFFSET %d", g.Pick(where, ""), 1+g.IntN(90), g.IntN(3)))
 		var answers [2][]string
+		var refused [2]bool
 		for i := range answers {
 			for _, p := range paths {
 				switches.Off[p] = i == 0
 			}
-			answers[i] = k.must(query)
+			rows, _, err := run(k.Session, query)
+			if refused[i] = sqlstate.Of(err) == sqlstate.DataException; err != nil && !refused[i] {
+				t.Fatalf("%s\n%v", query, err)
+			} else if !refused[i] {
+				answers[i] = rows
+			}
 		}
-		if !slices.Equal(answers[0], answers[1]) {
-			t.Fatalf("%s\nplain: %q\nfast:  %q", query, answers[0], answers[1])
+		if refused[0] && !refused[1] && strings.Contains(query, "LIMIT") { // the newest events need no older line
+			continue
+		}
+		if !slices.Equal(answers[0], answers[1]) || refused[0] != refused[1] {
+			t.Fatalf("%s\nplain: %q\nfast:  %q\nrefused: %v", query, answers[0], answers[1], refused)
 		}
 		matched += min(len(answers[0]), 1)
 	}
@@ -132,26 +142,6 @@ func TestTheNewestEventsNeedOnlyTheirHours(t *testing.T) {
 	k.wants("9\n8\n7", `SELECT event ->> 'n' FROM graven.events ORDER BY time DESC LIMIT 3`)
 	k.wants("8", `SELECT event ->> 'n' FROM graven.events WHERE stream = $1 ORDER BY time DESC LIMIT $2`, "a", "1")
 	k.fails(sqlstate.DataCorrupted, `SELECT time FROM graven.events ORDER BY time DESC LIMIT 10`)
-}
-
-func TestRuledOutEventsKeepTheirNotice(t *testing.T) {
-	t.Parallel()
-	k := newKit(t)
-	k.fileEvents("app", `{"user":"ann"}`)
-	k.fileEvents("app", "2027-03-01T01:00:00Z login of bob", `{"time":"2027-03-01T01:00:00Z"}`)
-	for query, expected := range map[string][]string{
-		`SELECT line FROM graven.events WHERE event ->> 'user' = 'eve'`:         {"time of their arrival: 1.", "not JSON objects: 1."},
-		`SELECT line FROM graven.events WHERE event ->> 'user' = 'bob'`:         {"time of their arrival: 1.", "not JSON objects: 1."},
-		`SELECT line FROM graven.events WHERE event ->> 'user' = 'ann' LIMIT 1`: {"time of their arrival: 1."},
-		`SELECT line FROM graven.events WHERE line LIKE '%bob%'`:                {"time of their arrival: 1."},
-	} {
-		var said string
-		k.Notify = func(_ string, e *sqlstate.Error) { said += e.Message }
-		k.must(query)
-		if strings.Count(said, ": 1.") != len(expected) || slices.ContainsFunc(expected, func(text string) bool { return !strings.Contains(said, text) }) {
-			t.Errorf("%s\nsays %q, expected %q", query, said, expected)
-		}
-	}
 }
 
 func TestAMistypedStreamGetsANotice(t *testing.T) {

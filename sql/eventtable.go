@@ -8,7 +8,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"time"
+	"unicode/utf8"
 
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventsearch"
@@ -30,12 +30,14 @@ var eventTable = &ledgerTable{need: ToRead, columns: []Column{
 	{Name: "batch", Type: types.Of(types.Text)},
 	{Name: "number", Type: types.Of(types.Int8)},
 	{Name: "line_bytes", Type: types.Of(types.Bytea)},
+	{Name: "earliest", Type: types.Of(types.TimestampTZ)},
+	{Name: "latest", Type: types.Of(types.TimestampTZ)},
 }}
 
 // eventsTable stands for graven.events among the names of tables, none of which has a zero byte.
 const eventsTable = "\x00events"
 
-// The places of its columns. Only the engine has the last one, see [bind.EventTable].
+// The places of its columns. Only the engine has the last three, see [bind.EventTable].
 const (
 	eventTime = iota
 	eventStream
@@ -45,20 +47,43 @@ const (
 	eventBatch
 	eventNumber
 	eventBytes
+	eventEarliest
+	eventLatest
+	eventSpan
+	eventUnread
 	eventNeedles
 )
 
-const needlesName = "needles"
+const spanName, unreadName, needlesName = "span", "unread", "needles"
 
 // describeEvents marks a relation as graven.events.
 func describeEvents(r *bind.Relation) *bind.EventTable {
 	relation, _, _ := strings.Cut(r.Columns[eventTime].Text, ".")
-	r.Events = &bind.EventTable{Event: r.Columns[eventObject], Line: r.Columns[eventLine], Needles: relation + "." + needlesName}
+	c, bytea := r.Columns, types.Of(types.Bytea)
+	r.Events = &bind.EventTable{
+		Time: c[eventTime], Earliest: c[eventEarliest], Latest: c[eventLatest], Event: c[eventObject], Line: c[eventLine], Batch: c[eventBatch], Number: c[eventNumber],
+		Span: r.EngineColumn(relation+"."+spanName, bytea), Unread: r.EngineColumn(relation+"."+unreadName, bytea), Needles: relation + "." + needlesName,
+	}
 	return r.Events
 }
 
-// eventPlan returns the words of a plan that only graven.events knows.
+// eventTimeColumns are those that a plan can bound.
+var eventTimeColumns = map[string]int{"time": eventTime, "earliest": eventEarliest, "latest": eventLatest}
+
+// eventPlan returns the words stream, needles and back, and bounds such as latest>=.
 func (s *ledgerSource) eventPlan(c *engine.Choice, q engine.Question) (plan []string) {
+	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == eventStream && l.Op == "=" }); i >= 0 {
+		plan, c.Uses, c.Rows = append(plan, "stream"), append(c.Uses, i), c.Rows/4
+	}
+	sides := map[byte]bool{}
+	for i, l := range q.Limits {
+		if isTime := l.Column == eventTime || l.Column == eventEarliest || l.Column == eventLatest; isTime && strings.ContainsAny(l.Op, "<=>") {
+			plan, c.Uses = append(plan, eventTable.columns[l.Column].Name+l.Op), append(c.Uses, i)
+			if !sides[l.Op[0]] {
+				sides[l.Op[0]], c.Rows = true, max(c.Rows/16, 1)
+			}
+		}
+	}
 	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == eventNeedles }); i >= 0 {
 		plan, c.Uses, c.Rows = append(plan, "needles"), append(c.Uses, i), max(c.Rows/2, 1)
 	}
@@ -69,27 +94,27 @@ func (s *ledgerSource) eventPlan(c *engine.Choice, q engine.Question) (plan []st
 	return plan
 }
 
-// eventLimits has the engine's values for a plan. Those that the plan lacks are nil.
-type eventLimits struct {
-	stream, from, to, needles any
-	newestFirst               bool
-}
-
 var errNoMoreRows = errors.New("the reader takes no more rows")
 
-// scanEvents returns the events of the hours between two times, and may leave out those without the needles.
-func (s *ledgerSource) scanEvents(r *tables.Reader, l eventLimits) (engine.Cursor, error) {
-	hours := events.Query{From: eventBound(l.from, 0), Before: eventBound(l.to, time.Microsecond)}
-	filter := events.Filter{Caseless: s.events.Caseless, Dated: hours.Dated()}
-	if text, is := l.needles.(string); is {
-		if err := json.Unmarshal([]byte(text), &filter.Needles); err != nil {
-			return nil, err
+// scanEvents returns the events of the batches within a plan's bounds, and may leave out those without the needles.
+func (s *ledgerSource) scanEvents(plan []string, args []driver.Value) (engine.Cursor, error) {
+	reader := &eventReader{session: s.session, reader: s.session.readers[s.slot], bounds: noEventBounds()}
+	for i, value := range args {
+		column := strings.TrimRight(plan[i], "<=>")
+		if micros, is := value.(int64); is && column != plan[i] {
+			reader.bounds.add(eventTimeColumns[column], plan[i][len(column):], micros)
+		} else if column == "stream" {
+			reader.stream = value
+		} else if text, is := value.(string); is && column == "needles" {
+			if err := json.Unmarshal([]byte(text), &reader.filter.Needles); err != nil {
+				return nil, err
+			}
 		}
 	}
-	reader := &eventReader{session: s.session, reader: r, stream: l.stream, hours: hours, filter: filter}
+	reader.filter.Caseless, reader.filter.Dated = s.events.Caseless, reader.bounds != noEventBounds()
 	c := &eventCursor{reader: reader, members: s.events.Members}
 	c.next, c.stop = iter.Pull2(func(yield func(*eventsearch.Match, error) bool) {
-		err := reader.each(l.newestFirst, func(m *eventsearch.Match) error {
+		err := reader.each(slices.Contains(plan, "back"), func(m *eventsearch.Match) error {
 			if !yield(m, nil) {
 				return errNoMoreRows
 			}
@@ -100,16 +125,6 @@ func (s *ledgerSource) scanEvents(r *tables.Reader, l eventLimits) (engine.Curso
 		}
 	})
 	return c, nil
-}
-
-// eventBound returns the time of an engine's value, moved into the years that events can have.
-func eventBound(value any, later time.Duration) time.Time {
-	micros, is := value.(int64)
-	if !is {
-		return time.Time{}
-	}
-	first, last := types.Moment(time.Unix(0, 0)), types.Moment(time.Date(2262, 1, 1, 0, 0, 0, 0, time.UTC))
-	return time.UnixMicro(min(max(micros, first), last) - first).Add(later)
 }
 
 type eventCursor struct {
@@ -137,7 +152,9 @@ func (c *eventCursor) Next() (there bool, err error) {
 func (c *eventCursor) Column(i int) (driver.Value, error) {
 	switch m := c.row; i {
 	case eventTime:
-		return types.Moment(m.Time.Truncate(time.Microsecond)), nil
+		return momentOf(m.Time), nil
+	case eventEarliest, eventLatest:
+		return endOf(&m.Event, i), nil
 	case eventStream:
 		return events.StreamOf(m.Key), nil
 	case eventObject:
@@ -152,8 +169,30 @@ func (c *eventCursor) Column(i int) (driver.Value, error) {
 		return int64(m.Number), nil
 	case eventBytes:
 		return slices.Clone(m.Line), nil
+	case eventSpan:
+		if m.Doubtful() {
+			return bind.EncodeSpan(m.Span()), nil
+		}
+	case eventUnread:
+		if !m.IsJSON() || !utf8.Valid(m.Line) {
+			return slices.Clone(m.Line), nil
+		}
+	case eventNeedles:
+		return []byte{0}, nil // the engine puts bytes after all texts
 	}
-	return []byte{0}, nil // the engine puts bytes after all texts
+	return nil, nil
+}
+
+// endOf returns the column earliest or latest.
+func endOf(e *events.Event, column int) int64 {
+	if !e.Doubtful() {
+		return momentOf(e.Time)
+	}
+	earliest, latest := bind.SpanEnds(e.Span().Hull())
+	if column == eventEarliest {
+		return earliest
+	}
+	return latest
 }
 
 func (c *eventCursor) object() (_ driver.Value, err error) {

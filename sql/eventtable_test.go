@@ -30,20 +30,35 @@ func TestEventsTable(t *testing.T) {
 	k.putEvents("app-2", 2, events.MediaType, "other\n")
 	k.putEvents("calendar", 2, "text/plain", "no stream")
 	k.wants("app|5\napp-2|1", `SELECT stream, count(*) FROM graven.events GROUP BY 1 ORDER BY 1`)
-	k.wants(`1|ann|t`+"\n"+`2|\N|t`+"\n"+`3|\N|t`+"\n"+`4|\N|t`, `SELECT number, event #>> '{user,id}', line IS NOT NULL FROM graven.events WHERE time < '2027-03-01 02:00Z' ORDER BY 1`)
+	k.wants(`1|ann|t`+"\n"+`2|\N|t`+"\n"+`3|\N|t`+"\n"+`4|\N|t`, `SELECT number, event #>> '{user,id}', line IS NOT NULL FROM graven.events WHERE stream = 'app' AND time < '2027-03-01 02:00Z' ORDER BY 1`)
 	k.wants("bob", `SELECT event -> 'user' ->> 'id' FROM graven.events WHERE event @> '{"user":{"id":"bob"}}'`)
-	k.wants("1", `SELECT count(*) FROM graven.events WHERE time = '2027-03-01 01:59:59.999999Z'`)
+	k.wants("1", `SELECT count(*) FROM graven.events WHERE time = '2027-03-01 01:59:59.999999Z' AND earliest = latest`)
 	k.wants("6", `SELECT count(*) FROM graven.events WHERE time BETWEEN '-infinity' AND 'infinity'`)
 	k.wants("6", `SELECT count(*) FROM graven.events WHERE stream = 'app' OR time = '2027-03-01 02:00Z'`)
 	k.wants("0", `SELECT count(*) FROM graven.events WHERE time > '2028-01-01' AND time < '2027-01-01' OR stream = 'a/b'`)
 
-	// A query fails if it reads one of these batches, so the others show which hours they have read.
+	// A batch without notes may have events of any time, so a query with dates reads it.
 	k.putEvents("app", 0, events.MediaType, `{"time":"2027-03-01T02:00:00Z"}`+"\n")
-	k.putEvents("app", 3, "text/plain", "no batch")
-	k.fails(sqlstate.DataCorrupted, `SELECT count(*) FROM graven.events WHERE time < '2027-03-01 02:00Z'`)
-	k.fails(sqlstate.DataCorrupted, `SELECT count(*) FROM graven.events WHERE time > '2027-03-01 02:00Z'`)
+	k.fails(sqlstate.DataCorrupted, `SELECT count(*) FROM graven.events WHERE latest > '2027-03-01 02:00Z'`)
 	k.wants("1", `SELECT count(*) FROM graven.events WHERE stream = 'app-2'`)
-	k.wants("6", `SELECT count(*) FROM graven.events WHERE time >= '2027-03-01 01:00Z' AND time < '2027-03-01 03:00Z'`)
+}
+
+func TestAQueryReadsOnlyTheBatchesOfItsTimes(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	for hour := range 4 { // a query fails if it reads the first or the last
+		filed := []int{2, 1, 2, 0}[hour]
+		tx, b := &graven.Tx{}, events.Batch{Stream: "app", Hour: eventHour(hour), Arrived: firstEventHour}
+		tx.Put(b.Key("A"+b.Notes()), graven.Bytes(fmt.Appendf(nil, "2027-03-01T0%d:00:00Z\n", filed)), graven.PutOptions{Type: events.MediaType})
+		if _, err := k.vault.Commit(t.Context(), tx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	k.fails(sqlstate.DataCorrupted, `SELECT count(*) FROM graven.events WHERE time < '2027-03-01 02:00Z'`)
+	k.fails(sqlstate.DataCorrupted, `SELECT count(*) FROM graven.events WHERE time BETWEEN '2027-03-01 01:00Z' AND '2027-03-01 03:00Z'`)
+	k.wants("2", `SELECT count(*) FROM graven.events WHERE time >= '2027-03-01 01:00Z' AND time < '2027-03-01 03:00Z'`)
+	k.wants("2", `SELECT count(*) FROM graven.events WHERE latest >= '2027-03-01 01:00Z' AND earliest < '2027-03-01 03:00Z'`)
+	k.wants("2", `SELECT count(*) FROM graven.events WHERE earliest >= '2027-03-01 01:00Z' AND latest < '2027-03-01 03:00Z'`)
 	k.wants("1", `SELECT count(*) FROM graven.events WHERE stream = $1 AND time BETWEEN $2 AND $2::timestamptz + interval '59 min'`, "app", "2027-03-01 02:00Z")
 }
 

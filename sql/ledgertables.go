@@ -6,7 +6,6 @@ import (
 	"database/sql/driver"
 	"hash/maphash"
 	"iter"
-	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -125,14 +124,22 @@ func notSearchable(column string, key []byte) error {
 	return err
 }
 
-// Choose implements [engine.Table]. The plan is made of the words group, needles, from, to, below, one and back, and of
-// limits such as time>=.
+// Choose implements [engine.Table].
 func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
-	c := engine.Choice{Rows: guess}
-	var plan []string
-	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == 1 && l.Op == "=" }); i >= 0 && s.events != nil {
-		plan, c.Uses, c.Rows = append(plan, "group"), append(c.Uses, i), c.Rows/4
+	c, planOf := engine.Choice{Rows: guess}, s.plan
+	if s.events != nil {
+		planOf = s.eventPlan
 	}
+	plan := planOf(&c, q)
+	if plan != nil && !s.session.db.fast.Take(fastpath.LedgerSearch) {
+		plan, c = nil, engine.Choice{Rows: guess}
+	}
+	c.Plan, c.Cost = strings.Join(plan, " "), 4*float64(c.Rows)
+	return c
+}
+
+// plan returns the words from, to, one, actor and back, and limits such as time>=.
+func (s *ledgerSource) plan(c *engine.Choice, q engine.Question) (plan []string) {
 	for _, x := range []struct {
 		word string
 		ops  []string
@@ -141,20 +148,15 @@ func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 		if i < 0 {
 			continue
 		}
-		if q.Limits[i].Op == "<" && s.events != nil { // the start of an hour must not cost that hour
-			x.word = "below"
-		}
 		plan, c.Uses, c.Rows = append(plan, x.word), append(c.Uses, i), c.Rows/16
 		if x.word == "one" {
-			if s.events == nil {
-				c.Rows = 1
-			}
+			c.Rows = 1
 			break
 		}
 	}
 	if s.table.timed && !slices.Contains(plan, "one") {
-		plan = append(plan, s.timeLimits(&c, q)...)
-		plan = append(plan, s.actorLimit(&c, q)...)
+		plan = append(plan, s.timeLimits(c, q)...)
+		plan = append(plan, s.actorLimit(c, q)...)
 	}
 	number := s.table.columns[0].Type.IsInteger() // a key that is no text is NULL, and stands where it stands
 	if len(q.Order) == 1 && q.Order[0].Column == 0 && number {
@@ -162,14 +164,7 @@ func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 			plan = append(plan, "back")
 		}
 	}
-	if s.events != nil {
-		plan = append(plan, s.eventPlan(&c, q)...)
-	}
-	if plan != nil && !s.session.db.fast.Take(fastpath.LedgerSearch) {
-		plan, c = nil, engine.Choice{Rows: guess}
-	}
-	c.Plan, c.Cost = strings.Join(plan, " "), 4*float64(c.Rows)
-	return c
+	return plan
 }
 
 // Scan implements [engine.Table].
@@ -177,7 +172,13 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 	if err := s.session.allowed(s.table.need); err != nil {
 		return nil, err
 	}
-	var group, needles, actor, from, to any
+	if slices.ContainsFunc(args, func(v driver.Value) bool { return v == nil }) { // nothing is equal to NULL, or less or greater
+		return &ledgerCursor{next: func() ([]cell, error, bool) { return nil, nil, false }, stop: func() {}}, nil
+	}
+	if s.events != nil {
+		return s.scanEvents(strings.Fields(plan), args)
+	}
+	var actor, from, to any
 	var times []positionBound
 	reverse := false
 	for _, word := range strings.Fields(plan) {
@@ -186,18 +187,12 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 			continue
 		}
 		v := args[0]
-		if args = args[1:]; v == nil { // nothing is equal to NULL, or less or greater
-			return &ledgerCursor{next: func() ([]cell, error, bool) { return nil, nil, false }, stop: func() {}}, nil
-		}
+		args = args[1:]
 		if column, op := splitPosition(word); column == "time" {
 			times = append(times, positionBound{column, op, v})
 			continue
 		}
 		switch word {
-		case "group":
-			group = v
-		case "needles":
-			needles = v
 		case "actor":
 			actor = v
 		case "from":
@@ -205,9 +200,6 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 		case "one":
 			from, to = v, v
 		default:
-			if n, is := v.(int64); is && word == "below" && n > math.MinInt64 {
-				v = n - 1
-			}
 			to = v
 		}
 	}
@@ -217,9 +209,6 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 		if from, to, err = withinTimes(r.View, from, to, times); err != nil {
 			return nil, err
 		}
-	}
-	if s.events != nil {
-		return s.scanEvents(r, eventLimits{stream: group, from: from, to: to, needles: needles, newestFirst: reverse})
 	}
 	c := &ledgerCursor{source: s}
 	if name, byActor := actor.(string); byActor {
@@ -297,7 +286,8 @@ func (b *planner) shownTable(source *ledgerSource) (text string, columns []*bind
 		}
 	}
 	if t == eventTable {
-		names = append(names, needlesName)
+		columns[eventEarliest].Hidden, columns[eventLatest].Hidden = true, true // SELECT * keeps the columns of earlier releases
+		names = append(names, spanName, unreadName, needlesName)
 	}
 	text, err = b.readAt(source, source.slot, strings.Join(names, ","), kinds)
 	return text, columns, err

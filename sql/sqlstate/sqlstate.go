@@ -82,6 +82,7 @@ const (
 	Warning               = "01000" // of a write with less protection
 	FeatureNotSupported   = "0A000"
 	CardinalityViolation  = "21000"
+	DataException         = "22000"
 	StringTooLong         = "22001"
 	OutOfRange            = "22003"
 	BadDatetime           = "22007"

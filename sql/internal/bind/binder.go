@@ -422,6 +422,10 @@ func (b *Binder) is(x *syntax.Is, s *Scope) (*Node, error) {
 }
 
 func (b *Binder) between(x *syntax.Between, s *Scope) (*Node, error) {
+	return b.Expr(comparisonsOf(x), s)
+}
+
+func comparisonsOf(x *syntax.Between) syntax.Expr {
 	compare := func(op string, l, r syntax.Expr) syntax.Expr { return &syntax.Binary{Op: op, L: l, R: r, At: x.At} }
 	inside := compare("and", compare(">=", x.X, x.Low), compare("<=", x.X, x.High))
 	if x.Symmetric {
@@ -430,7 +434,7 @@ func (b *Binder) between(x *syntax.Between, s *Scope) (*Node, error) {
 	if x.Not {
 		inside = &syntax.Unary{Op: "not", X: inside, At: x.At}
 	}
-	return b.Expr(inside, s)
+	return inside
 }
 
 func (b *Binder) arrayQuery(x *syntax.ArrayQuery, s *Scope) (*Node, error) {

@@ -16,15 +16,22 @@ import (
 
 // EventTable is a relation that is graven.events. The binder fills in what the table may rely on.
 type EventTable struct {
-	Event, Line *Attribute
+	Time, Earliest, Latest, Event, Line, Batch, Number *Attribute
+	// Only the engine has the next three columns. Span is the result of [EncodeSpan], or NULL if the event's time is certain. Unread
+	// is the bytes of the line, or NULL if that is a JSON object in UTF-8.
+	Span, Unread *Attribute
 	// Needles is the column that takes a bound: the JSON of [needle.Groups]. Its value must be greater than every text, so that
 	// the comparison holds whether or not the table has used it.
 	Needles string
 
-	ByFields bool     // some needles come from conditions on Event
-	Caseless bool     // and some from ILIKE
+	Caseless bool     // some needles come from ILIKE
 	Limited  bool     // the SELECT has a LIMIT
 	Members  []string // unless it is nil, the SELECT reads only these members of Event
+}
+
+// EngineColumn returns a column of a relation that no query can name.
+func (r *Relation) EngineColumn(text string, t types.Type) *Attribute {
+	return &Attribute{Typ: t, Text: text, of: r, Hidden: true}
 }
 
 // needles computes the needles of a condition from the values of its nodes.
@@ -33,10 +40,9 @@ type needles func(values []any) needle.Groups
 // needleFinder looks at the conditions on one relation.
 type needleFinder struct {
 	*Binder
-	table    *EventTable
-	scope    *Scope
-	values   []*Node
-	byFields bool
+	table  *EventTable
+	scope  *Scope
+	values []*Node
 }
 
 // eventConditions returns conditions for the engine, each beginning with AND, that pass needles to graven.events.
@@ -54,7 +60,7 @@ func (b *Binder) eventConditions(where syntax.Expr, s *Scope) (text string) {
 			text, err := json.Marshal(find(values))
 			return string(text), err
 		}, f.values...)
-		bound.Lenient, r.Events.ByFields = true, f.byFields
+		bound.Lenient = true
 		text += " AND " + r.Events.Needles + " >= " + b.Emit(bound)
 	}
 	return text
@@ -133,7 +139,7 @@ func (f *needleFinder) comparison(op string, part, value syntax.Expr) needles {
 	if n == nil {
 		return nil
 	}
-	f.values, f.byFields = append(f.values, n), f.byFields || !f.isColumn(part, f.table.Line)
+	f.values = append(f.values, n)
 	at := len(f.values) - 1
 	return func(values []any) needle.Groups { return needlesOfValue(values[at], of) }
 }
@@ -153,17 +159,21 @@ func needlesOfValue(value any, of func(string) needle.Groups) needle.Groups {
 	return nil
 }
 
-// settled returns an expression as a value of a type, or nil if it has another type or needs the engine.
-func (f *needleFinder) settled(x syntax.Expr, t types.Type) *Node {
-	needsRows := false
+// readsRows reports whether an expression has a column or a query.
+func readsRows(x syntax.Expr) (reads bool) {
 	syntax.Walk(x, func(x any) bool {
 		switch x.(type) {
 		case *syntax.Query, *syntax.Column:
-			needsRows = true
+			reads = true
 		}
-		return !needsRows
+		return !reads
 	})
-	if needsRows {
+	return reads
+}
+
+// settled returns an expression as a value of a type, or nil if it has another type or needs the engine.
+func (f *needleFinder) settled(x syntax.Expr, t types.Type) *Node {
+	if readsRows(x) {
 		return nil
 	}
 	n, err := f.Expr(x, f.scope)

@@ -290,7 +290,7 @@ func (b *Binder) alias(j *syntax.Join, s *Scope) error {
 // joinCondition checks ON; with USING and NATURAL it merges the columns of that name.
 func (b *Binder) joinCondition(j *syntax.Join, l, r, both *Scope) (conditions []*Node, err error) {
 	if j.On != nil {
-		n, err := b.Condition(j.On, both, "JOIN conditions")
+		n, err := b.guardedCondition(j.On, both, "JOIN conditions")
 		if err != nil {
 			return nil, err
 		}

@@ -115,7 +115,7 @@ func (b *Binder) Where(x syntax.Expr, s *Scope) (string, error) {
 	if x == nil {
 		return "", nil
 	}
-	n, err := b.Condition(x, s, "WHERE")
+	n, err := b.guardedCondition(x, s, "WHERE")
 	if err != nil {
 		return "", err
 	}

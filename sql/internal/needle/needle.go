@@ -102,21 +102,30 @@ func FieldContains(text string) (groups Groups) {
 }
 
 // Document is for a part of the column event, if it equals or contains a jsonb value.
-func Document(text string) (groups Groups) {
+func Document(text string) Groups { return ofDocument(text, number) }
+
+// ofDocument returns the needles of the strings and numbers in a JSON text. It takes those of the names only if there are no others,
+// because a line that is not JSON may have a value without its name.
+func ofDocument(text string, ofNumber func(string) Groups) Groups {
+	var names, values Groups
 	tokens := json.NewDecoder(strings.NewReader(text))
 	tokens.UseNumber()
-	for {
-		token, err := tokens.Token()
-		if err != nil { // the end of the text
-			return All(groups)
-		}
+	for token, err := tokens.Token(); err == nil; token, err = tokens.Token() {
 		switch token := token.(type) {
 		case string:
-			groups = append(groups, Line(token)...)
+			if strings.HasPrefix(strings.TrimLeft(text[tokens.InputOffset():], " \t\r\n"), ":") {
+				names = append(names, Line(token)...)
+			} else {
+				values = append(values, Line(token)...)
+			}
 		case json.Number:
-			groups = append(groups, number(string(token))...)
+			values = append(values, ofNumber(string(token))...)
 		}
 	}
+	if len(values) == 0 {
+		return All(names)
+	}
+	return All(values)
 }
 
 // Like is for a text that matches a pattern of LIKE, whose escape character is the backslash. contains is [Line] or [FieldContains].
