@@ -17,9 +17,14 @@ import (
 	"graven/server"
 )
 
-func (r *running) eventsOf(t *testing.T, stream string) (lines string) {
+func (r *running) eventsOf(t *testing.T, stream string) string {
 	t.Helper()
-	search, _ := format.NewSearch(format.Query{Stream: stream})
+	return r.matchesOf(t, format.Query{Stream: stream})
+}
+
+func (r *running) matchesOf(t *testing.T, q format.Query) (lines string) {
+	t.Helper()
+	search, _ := format.NewSearch(q)
 	from, err := eventlog.Local(r.vault.View())
 	if err == nil {
 		_, err = eventsearch.Search(t.Context(), from, search, func(m *eventsearch.Match) error {

@@ -114,10 +114,8 @@ func TestNoLineContinuesAnotherRequestOrMessage(t *testing.T) {
 				t.Errorf("the answer is %s", a.body)
 			}
 		}
-		for e, err := range h.vault.View().List(graven.Query{Prefix: []byte("events/app/1999")}) {
-			if lines, _, unread := h.vault.View().Read(e.Key); err != nil || unread != nil || strings.Contains(string(lines), indented) {
-				t.Errorf("1999 has %q: %v, %v", lines, err, unread)
-			}
+		if of1999 := h.matchesOf(t, format.Query{Stream: "app", Before: time.Date(1999, 4, 1, 0, 0, 0, 0, time.UTC)}); of1999 != strings.Repeat(timed, 3) {
+			t.Errorf("the events of 1999 are %q", of1999)
 		}
 	})
 }

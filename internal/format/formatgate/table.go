@@ -22,9 +22,9 @@ var (
 	// EventBatches3 has the mark of a stream that takes such batches, because finding one would take a list of all batches.
 	EventBatches3 = marked("events/3", V050, Limits, "batches of events of version 3",
 		&Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.v2", Unsure: true})
-	// StoredTimes has the mark of a stream with pointers. An earlier stream may have such batches too.
-	StoredTimes = marked("events/4", V060, Stops, "events with stored times, and streams with pointers",
-		&Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.v4"})
+	// StoredTimes has such a mark too. Every stream takes these batches.
+	StoredTimes = marked("event-times/1", V060, Limits, "batches of events with stored times",
+		&Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.", Unsure: true})
 )
 
 // LaterSQL is any version of SQL tables that this program does not know.
@@ -117,6 +117,7 @@ var Table = []*Feature{
 	{Name: "derived-files/2", Since: V050, Effect: Ignored},
 
 	inPolicy("retention/3", V060, "the destruction of S3 headers and tags with their version"),
+	marked("events/4", V060, Stops, "event streams with pointers", &Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.v4"}),
 	StoredTimes,
 	{Name: "package/5", Since: V060, Effect: Outside},
 }

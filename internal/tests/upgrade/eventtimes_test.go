@@ -12,12 +12,6 @@ func TestRelease040UsesAStreamWithNewerBatches(t *testing.T) {
 	s := newShell(t, "main")
 	old := s.as(formatgate.V040)
 	old.run(newStore + "\nevents set app")
-	s.run(`
-		events add app two-times
-		events search app --prove doubted prints='was guessed: 1'`)
-	old.run(`
-		verify doubted --vkey @vkey
-		events search app prints=eventTime`)
 	s.run("events add app short-offset\nevents search app --since 2026-03-02T09:00:00Z --until 2026-03-02T10:00:00Z prints=GMT+8")
 	old.run(`
 		events list prints=app
@@ -30,7 +24,7 @@ func TestRelease040UsesAStreamWithNewerBatches(t *testing.T) {
 func TestOnlyUpgradedServersGetBatchesOfVersion3(t *testing.T) {
 	tally.FromRelease(t)
 	for release, script := range map[formatgate.Release]string{
-		formatgate.V040: "events add app short-offset prints='upgrade the server'\nevents search app --since 2026-03-02T17:00:00Z prints='was guessed: 1'",
+		formatgate.V040: "events add app short-offset prints='possible matches'\nevents search app --until 2026-03-02T10:00:00Z prints=POSSIBLE",
 		current:         "events add app short-offset\nevents search app --until 2026-03-02T10:00:00Z prints=GMT+8",
 	} {
 		t.Run(string(release), func(t *testing.T) {

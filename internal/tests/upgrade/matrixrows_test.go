@@ -203,8 +203,8 @@ var matrix = map[string]matrixRow{
 		},
 	},
 	"events/2": {
-		cells: ruleOfPolicy, leftOut: "the vault policy", script: "events search app --prove search", files: "search",
-		forgeries: []forgery{breach("", "events/app/"), editedEvidence("search", "first value", "FIRST VALUE")},
+		cells: everyReader, released: "05c13234/fourth", record: "events.v2", files: "package-local",
+		forgeries: []forgery{editedEvidence("package-local", "in winter", "IN WINTER")},
 	},
 	"oidc-grants/1":     ordinaryKeys,
 	"member-releases/1": {cells: noReader, isOutsideTheLog: true, released: "05c13234/fourth/cluster", store: "a", script: "rm a/cluster"},
@@ -216,7 +216,18 @@ var matrix = map[string]matrixRow{
 		cells: everyReader, script: "events search app --prove search", record: "events.v3", files: "search",
 		forgeries: []forgery{editedEvidence("search", "GMT+8", "GMT+9")},
 	},
-	"event-doubts/1": {cells: everyReader, record: "_d1_u0y0z0", files: "search", forgeries: []forgery{editedEvidence("search", "eventTime", "eventName")}},
+	"event-doubts/1": {
+		cells: everyReader, script: "events search app --prove search", record: "_d1_u0y0z0", files: "search",
+		forgeries: []forgery{editedEvidence("search", "eventTime", "eventName")},
+	},
+	"events/4": {
+		cells: ruleOfPolicy, leftOut: "the vault policy", script: "events search app --since 2026-03-02T20:00:00Z --prove search", files: "search",
+		forgeries: []forgery{breach("", "events/app/"), editedEvidence("search", "ready", "READY")},
+	},
+	"event-times/1": {
+		cells: everyReader, script: "events search app --prove search", record: "events.v4", files: "search",
+		forgeries: []forgery{editedEvidence("search", "first value", "FIRST VALUE")},
+	},
 	"retention/2": { // each of its facts, and a package that selects by own dates
 		cells: ruleOfReplay, leftOut: "destroyed versions", record: "retention/destroy/", keys: "secret kept",
 		script: `

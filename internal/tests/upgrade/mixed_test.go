@@ -82,7 +82,7 @@ func (m mixed) test(s shell, f *formatgate.Feature, sc scenario) {
 	// A leader of 0.1.0 takes no change of the policy, whatever is in it.
 	policyFrozen := m.old.release == formatgate.V010 && strings.Contains(sc.store, "policy set") && m.leaderAt(t, m.entry) == m.old
 	switch refused := err != nil; {
-	case !m.stops(cause) && !policyFrozen:
+	case (!m.stops(cause) || cause == f && sc.fallsBack) && !policyFrozen:
 		must(t, err)
 		s.at(m.entry).run(sc.use)
 	case !refused:

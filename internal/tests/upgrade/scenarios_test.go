@@ -23,8 +23,11 @@ type scenario struct {
 	imported bool
 	// onlyNewInCluster says that all releases have the feature in a single store, and needsCluster that none has.
 	onlyNewInCluster, needsCluster bool
-	// superseded says that this release stores the feature only in a cluster with an older member.
-	superseded bool
+	// beginsIn is a release that runs the script store first, because this one creates its format only in a cluster with an
+	// older member.
+	beginsIn formatgate.Release
+	// fallsBack says that a cluster with an older member stores an earlier format instead.
+	fallsBack bool
 	// These are the reasons why the scenario does not run at all, or not in a cluster.
 	untested, noCluster string
 }
@@ -177,7 +180,7 @@ var scenarios = map[string]scenario{
 	},
 	"events/1": {
 		store: "events add app one", use: "put events/app/a two exit=4\nevents search app prints='first value'",
-		superseded: true,
+		beginsIn: formatgate.V030,
 	},
 	"ingest/2": {untested: needsASource},
 	"pss-stamps/1": {
@@ -258,7 +261,7 @@ var scenarios = map[string]scenario{
 	"member-releases/1": {store: "cluster status", use: "cluster status prints='release node-c, 0.'", needsCluster: true},
 	"events/2": {
 		store: "events set app --compress\nevents add app one",
-		use:   "put events/app/a two exit=4\nevents search app prints='first value'", superseded: true,
+		use:   "put events/app/a two exit=4\nevents search app prints='first value'", beginsIn: formatgate.V040,
 	},
 	"oidc-grants/1": {
 		store: "grant staff --role audit --oidc-group 'https://login.example g-17'",
@@ -293,12 +296,19 @@ var scenarios = map[string]scenario{
 		use: `sql "SELECT upper(name) FROM t WHERE lower(name) = lower('MÜLLER')" prints=MÜLLER`,
 	},
 	"events/3": {
-		prepare: "events set app", needs: "events/2", store: "events add app short-offset", use: "events search app prints=GMT+8",
+		needs: "events/2", store: "events set app --compress\nevents add app short-offset", use: "events search app prints=GMT+8", beginsIn: formatgate.V050,
 	},
-	"event-doubts/1": {
-		prepare: "events set app", needs: "events/2", trace: "_d1_u0y0z0",
-		store: "events add app two-times prints='5 minutes apart'\nevents search app --prove search prints='was guessed: 1'",
-		use:   "events search app prints=eventTime\nverify search --vkey @vkey\nevents add app two-times",
+	"event-doubts/1": { // this release files such a batch only for a server or a node of 0.5.0
+		store: "put events/app/2026-03-02T09/20260302T091405.000000000Z-A_d1_u0y0z0 two-times --type application/vnd.graven.events.v1",
+		use:   "events search app --prove search prints=eventTime\nverify search --vkey @vkey", trace: "_d1_u0y0z0",
+	},
+	"events/4": {
+		needs: "events/1", store: "events set app\nevents add app zoneless", fallsBack: true,
+		use: "events add app zoneless\nevents search app --since 2026-03-02T20:00:00Z prints=ready",
+	},
+	"event-times/1": {
+		needs: "events/2", store: "events set app --compress\nevents add app one", use: "events search app prints='first value'",
+		beginsIn: formatgate.V050,
 	},
 	"package/4": {
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",

@@ -86,8 +86,8 @@ func TestFeaturesInAStore(t *testing.T) {
 		}
 		s := newShell(t, "main", append([]string{"ARCHIVE=s3://main/" + nameOf(f)}, env...)...)
 		s.run(newStoreInC)
-		if sc.superseded {
-			s.as(f.Since).run(sc.store)
+		if sc.beginsIn != "" {
+			s.as(sc.beginsIn).run(sc.store)
 		}
 		oldest := s.runWatched(sc.prepare + "\n" + sc.store)
 		if sc.trace != "" && len(s.filesWith(".", sc.trace)) == 0 {
