@@ -246,6 +246,9 @@ func (c *chooser) ofObject(rules *events.Batch, e *events.Event) timing {
 	for _, field := range events.Carriers {
 		for line := range e.ValuesSeq(field) {
 			t = c.withCarried(rules, t, field, line, before)
+			if e.Assumed == events.Borrowed && !c.carried.known() && timeLike.Match(line) {
+				t.allow(allTimes)
+			}
 		}
 	}
 	return t
