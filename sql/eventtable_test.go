@@ -35,7 +35,7 @@ func TestEventsTable(t *testing.T) {
 	k.wants("1", `SELECT count(*) FROM graven.events WHERE time = '2027-03-01 01:59:59.999999Z' AND earliest = latest`)
 	k.wants("6", `SELECT count(*) FROM graven.events WHERE time BETWEEN '-infinity' AND 'infinity'`)
 	k.wants("6", `SELECT count(*) FROM graven.events WHERE stream = 'app' OR time = '2027-03-01 02:00Z'`)
-	k.wants("0", `SELECT count(*) FROM graven.events WHERE time > '2028-01-01' AND time < '2027-01-01' OR stream = 'a/b'`)
+	k.wants("0", `SELECT count(*) FROM graven.events WHERE time > '2028-01-01' AND time < '2027-01-01' AND earliest = latest OR stream = 'a/b'`)
 
 	// A batch without notes may have events of any time, so a query with dates reads it.
 	k.putEvents("app", 0, events.MediaType, `{"time":"2027-03-01T02:00:00Z"}`+"\n")

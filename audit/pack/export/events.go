@@ -23,6 +23,19 @@ func asSearched(s pack.Selection) (pack.Selection, error) {
 	return s, s.Check()
 }
 
+// checkEventDates refuses a selection of keys that names dates of events, and would lack some of them.
+func (w *writer) checkEventDates() error {
+	s := w.report.Selection
+	x := eventlog.KeyExport{Prefix: s.Prefix, Dates: s.Dates}
+	if !w.attaches() {
+		x.Timely = func(e *graven.Entry) (bool, error) {
+			r, err := w.log.record(e.Seq)
+			return err == nil && s.Dates.Contains(r.Parsed.Time), err
+		}
+	}
+	return x.CheckEvents(w.then.List)
+}
+
 // planSearch adds the stream's declaration to the basis, and then one pointer for each other hour that the search must list.
 func (w *writer) planSearch(basis layout.Basis) (_ layout.Basis, err error) {
 	s := w.report.Selection

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -157,6 +158,38 @@ func TestAMatterHasTheEventsThatItsHoldKeeps(t *testing.T) {
 				}
 			}
 			expect(t, fmt.Sprint(scope, selection), strings.Join(suffixes, " "), "untimed zoneless within")
+		}
+	}
+}
+
+func TestAPrefixOfHoursHasTheirEventsOrIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.putSpan("sure", 30, false)
+	f.putSpan("zones", 60, false, hours(48, 73)) // on 3 March, and perhaps in the first hour of the next day
+	f.put("events/calendar/2027-03-04/x", "no batch")
+	day := func(n int) retention.Dates { return hours(24*n-24, 24*n) }
+	for _, c := range []struct {
+		selection pack.Selection
+		values    uint64
+		instead   string
+	}{
+		{prefix("events/app/2027-03"), 2, ""},
+		{prefix("events/app/2027-03-02"), 1, ""},
+		{prefix("events/app/2027-03-03"), 1, ""},
+		{prefix("events/app/2027-03-04"), 0, "graven events search app --since 2027-03-04T00:00:00Z --until 2027-03-04T23:59:59.999999999Z"},
+		{prefix("events/app/2027-03-04T01"), 0, ""},
+		{prefix("events/calendar/2027-03-04"), 1, ""},
+		{pack.Selection{Prefix: []byte("events/app/2027-03-04"), Dates: retention.Dates{From: hourOf(73)}, OwnDates: true}, 0, ""},
+		{pack.Selection{Prefix: []byte("events/app/2027-03"), Dates: day(4), OwnDates: true}, 1, ""},
+		{pack.Selection{Prefix: []byte("events/app/"), Dates: day(4), OwnDates: true}, 1, ""},
+		{pack.Selection{Prefix: []byte("events/app/"), Dates: day(4)}, 0, "--since 2027-03-04T00:00:00Z"}, // they were written later
+		{pack.Selection{Prefix: []byte("events/app/"), Dates: retention.Dates{From: march}}, 2, ""},
+	} {
+		report, err := Write(ctx, f.Vault, c.selection, memory{}, Options{})
+		if c.instead != "" && (!errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), c.instead)) {
+			t.Errorf("%v gives %v, expected a refusal with %q", c.selection, err, c.instead)
+		} else if c.instead == "" && (err != nil || report.Values != c.values) {
+			t.Errorf("%v gives %+v and %v, expected %d values", c.selection, report, err, c.values)
 		}
 	}
 }

@@ -103,7 +103,8 @@ type writer struct {
 // Write writes the audit package of a selection to a sink, and returns its report. After an error the caller must
 // discard what the sink has.
 //
-// These errors come before the first file: [graven.ErrInvalid] for a malformed selection, [graven.ErrNotFound] for a
+// These errors come before the first file: [graven.ErrInvalid] for a malformed selection, or for a prefix such as
+// events/app/2027-03 if batches of other hours may have events of those dates, [graven.ErrNotFound] for a
 // table that never existed or a matter without holds, [graven.ErrFuture] for a position, and [ErrNoSigningKey]. A value
 // that is damaged, or whose data key is missing, ends the package with its error. Erased and written-off values do not.
 func Write(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o Options) (*pack.Report, error) {
@@ -143,6 +144,9 @@ func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink
 		return nil, err
 	}
 	if err := w.findPosition(); err != nil {
+		return nil, err
+	}
+	if err := w.checkEventDates(); err != nil {
 		return nil, err
 	}
 	if w.basis, err = w.makePlan(); err != nil {

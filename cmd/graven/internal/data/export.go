@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/eventlog"
 )
 
 func exportCommand(a *cli.App) *cobra.Command {
@@ -43,6 +44,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"and counted, but are no error. All other keys are still exported.\n\n" +
 			"Notes say what else the vault has, such as appended values and tables. --until exports the state at\n" +
 			"that time, and --since leaves out the keys whose value is older.\n\n" +
+			"An export of events by date, as with --prefix events/app/2027-03, is refused if it would leave out\n" +
+			"events that may have those dates. \"graven events search\" finds them all.\n\n" +
 			"--tlog writes the log's checkpoint, tiles and entries in the C2SP tlog-tiles layout, so that any\n" +
 			"tlog client can read the log and verify its signature. A later export resumes from the checkpoint\n" +
 			"file in DIR, or writes everything again if that file is missing.\n\n" +
@@ -93,6 +96,10 @@ func exportCommand(a *cli.App) *cobra.Command {
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(v target.Ledger, w target.View) error {
 				from, err := sourceDuring(treeSource{w, v}, audit.dates)
 				if err != nil {
+					return err
+				}
+				timely := func(e *graven.Entry) (bool, error) { return e.Seq >= from.first && e.Seq <= from.Seq(), nil }
+				if err := (eventlog.KeyExport{Prefix: start, Dates: audit.dates, Timely: timely}).CheckEvents(w.List); err != nil {
 					return err
 				}
 				prefixes, err := spellingsOf(from.View, prefix, start)
