@@ -142,7 +142,7 @@ func (s *Server) dataRoutes() []routes.Route {
 			Takes: []string{
 				"query prefix: select the keys that begin with it", "query table: select the SQL table with this exact name; may be repeated",
 				"query hold: keep only what the legal holds of this matter cover", "query seq: the newest record that counts",
-				"query events: a search as JSON, {stream, from, before, where, text}; select the events of its hours, and add its result",
+				"query events: a search as JSON, {stream, from, before, where, text}; select the batches that it reads, and add its result",
 				"query log: true, to add all records of the log", "query unsigned: true, for a report without a signature, as from a mirror",
 				"query from: keep only what was written at this RFC 3339 time or later", "query before: keep only what was written before this time",
 				"query own-dates: true, to keep also the files whose own date is within those times; it requires version 4 of the format",
