@@ -6,6 +6,7 @@ package sql
 import (
 	"cmp"
 	"errors"
+	"strings"
 	"time"
 
 	"graven"
@@ -20,6 +21,7 @@ import (
 
 // eventBounds are the comparisons of time, earliest and latest that the engine has passed to a scan.
 type eventBounds struct {
+	all     []eventBound
 	filed   bind.Times // the time of each row is among them
 	touched bind.Times // the ends of each row's span do not rule them out
 	// guarded are the bounds on time that the binder has not seen, because they are those of an outer query. The scan fails at an
@@ -27,11 +29,18 @@ type eventBounds struct {
 	guarded bind.Times
 }
 
+type eventBound struct {
+	column int
+	op     string
+	value  int64
+}
+
 func noEventBounds() eventBounds {
-	return eventBounds{bind.AllTimes(), bind.AllTimes(), bind.AllTimes()}
+	return eventBounds{filed: bind.AllTimes(), touched: bind.AllTimes(), guarded: bind.AllTimes()}
 }
 
 func (b *eventBounds) add(column int, op string, value int64) {
+	b.all = append(b.all, eventBound{column, op, value})
 	switch isLower, isUpper := op[0] == '>', op[0] == '<'; {
 	case column == eventTime && op != "=":
 		b.guarded.Narrow(op, value)
@@ -41,6 +50,16 @@ func (b *eventBounds) add(column int, op string, value int64) {
 	default:
 		b.touched.Narrow(op, value)
 	}
+}
+
+// admit reports whether an event meets all the bounds.
+func (b *eventBounds) admit(e *events.Event) bool {
+	for _, bound := range b.all {
+		if strings.IndexByte(bound.op, "<=>"[1+cmp.Compare(timeColumn(e, bound.column), bound.value)]) < 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // check refuses an event that only the guarded bounds leave out.

@@ -241,8 +241,8 @@ func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, found func
 	}
 	m := eventsearch.Match{Seq: e.Seq, Key: e.Key}
 	return r.scanner.Scan(ctx, e.Key, e.Type, value, &events.Tally{}, func(number int, event *events.Event) error {
-		if err := r.bounds.check(e.Key, number, event); err != nil {
-			return err
+		if !r.bounds.admit(event) {
+			return r.bounds.check(e.Key, number, event)
 		}
 		m.Event, m.Number = *event, number
 		return found(e, &m)

@@ -4,6 +4,7 @@ import (
 	"database/sql/driver"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"iter"
 	"slices"
@@ -72,21 +73,26 @@ var eventTimeColumns = map[string]int{"time": eventTime, "earliest": eventEarlie
 
 // eventPlan returns the words stream, needles and back, and bounds such as latest>=.
 func (s *ledgerSource) eventPlan(c *engine.Choice, q engine.Question) (plan []string) {
-	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == eventStream && l.Op == "=" }); i >= 0 {
-		plan, c.Uses, c.Rows = append(plan, "stream"), append(c.Uses, i), c.Rows/4
-	}
 	sides := map[byte]bool{}
-	for i, l := range q.Limits {
-		if isTime := l.Column == eventTime || l.Column == eventEarliest || l.Column == eventLatest; isTime && strings.ContainsAny(l.Op, "<=>") {
-			plan, c.Uses = append(plan, eventTable.columns[l.Column].Name+l.Op), append(c.Uses, i)
+	for _, column := range []int{eventEarliest, eventLatest, eventTime} {
+		for i, l := range q.Limits {
+			if l.Column != column || !strings.ContainsAny(l.Op, "<=>") {
+				continue
+			}
+			plan, c.Uses = append(plan, eventTable.columns[column].Name+l.Op), append(c.Uses, i)
 			if !sides[l.Op[0]] {
 				sides[l.Op[0]], c.Rows = true, max(c.Rows/16, 1)
 			}
 		}
 	}
+	exact := len(c.Uses) // the scan tests these, which costs less than giving the engine their columns
+	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == eventStream && l.Op == "=" }); i >= 0 {
+		plan, c.Uses, c.Rows = append(plan, "stream"), append(c.Uses, i), max(c.Rows/4, 1)
+	}
 	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == eventNeedles }); i >= 0 {
 		plan, c.Uses, c.Rows = append(plan, "needles"), append(c.Uses, i), max(c.Rows/2, 1)
 	}
+	c.Exact, c.Inexact = exact > 0, len(c.Uses)-exact
 	newestFirst := slices.Equal(q.Order, []engine.Order{{Column: eventTime, Desc: true}})
 	if newestFirst && s.events.Limited && s.session.db.fast.Take(fastpath.EventsNewestFirst) {
 		plan, c.Ordered = append(plan, "back"), true
@@ -101,7 +107,11 @@ func (s *ledgerSource) scanEvents(plan []string, args []driver.Value) (engine.Cu
 	reader := &eventReader{session: s.session, reader: s.session.readers[s.slot], bounds: noEventBounds()}
 	for i, value := range args {
 		column := strings.TrimRight(plan[i], "<=>")
-		if micros, is := value.(int64); is && column != plan[i] {
+		if column != plan[i] {
+			micros, is := value.(int64)
+			if !is {
+				return nil, fmt.Errorf("the bound %s of graven.events has the type %T", plan[i], value)
+			}
 			reader.bounds.add(eventTimeColumns[column], plan[i][len(column):], micros)
 		} else if column == "stream" {
 			reader.stream = value
@@ -111,7 +121,7 @@ func (s *ledgerSource) scanEvents(plan []string, args []driver.Value) (engine.Cu
 			}
 		}
 	}
-	reader.filter.Caseless, reader.filter.Dated = s.events.Caseless, reader.bounds != noEventBounds()
+	reader.filter.Caseless, reader.filter.Dated = s.events.Caseless, len(reader.bounds.all) > 0
 	c := &eventCursor{reader: reader, members: s.events.Members}
 	c.next, c.stop = iter.Pull2(func(yield func(*eventsearch.Match, error) bool) {
 		err := reader.each(slices.Contains(plan, "back"), func(m *eventsearch.Match) error {
@@ -151,10 +161,8 @@ func (c *eventCursor) Next() (there bool, err error) {
 // Column implements [engine.Cursor].
 func (c *eventCursor) Column(i int) (driver.Value, error) {
 	switch m := c.row; i {
-	case eventTime:
-		return momentOf(m.Time), nil
-	case eventEarliest, eventLatest:
-		return endOf(&m.Event, i), nil
+	case eventTime, eventEarliest, eventLatest:
+		return timeColumn(&m.Event, i), nil
 	case eventStream:
 		return events.StreamOf(m.Key), nil
 	case eventObject:
@@ -183,9 +191,9 @@ func (c *eventCursor) Column(i int) (driver.Value, error) {
 	return nil, nil
 }
 
-// endOf returns the column earliest or latest.
-func endOf(e *events.Event, column int) int64 {
-	if !e.Doubtful() {
+// timeColumn returns the column time, earliest or latest.
+func timeColumn(e *events.Event, column int) int64 {
+	if column == eventTime || !e.Doubtful() {
 		return momentOf(e.Time)
 	}
 	earliest, latest := bind.SpanEnds(e.Span().Hull())

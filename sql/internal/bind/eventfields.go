@@ -107,5 +107,5 @@ func unreadLine(batch string, number int64, line []byte) error {
 }
 
 func eventPlace(batch string, number int64) string {
-	return fmt.Sprintf("It is event %d of the batch %.200q.", number, batch)
+	return fmt.Sprintf("It is event %d of the batch %.200q", number, batch)
 }
