@@ -263,7 +263,8 @@ var matrix = map[string]matrixRow{
 		replacesScenario: true, script: blocksAndMemo + scenarios["derived-files/1"].store,
 		forgeries: []forgery{editedOnDisk("meta/host/catalogue", "blocks/1", "blocks/9"), editedOnDisk("meta/host/memo", `"now"`, `"NOW"`)},
 	},
-	"sql/4": {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", "unicode-15.0", "unicode-16.0")}},
+	"sql/4":     {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", "unicode-15.0", "unicode-16.0")}},
+	"package/5": {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "eventTime", "eventName")}},
 	"package/4": {
 		cells: packages, isOutsideTheLog: true, files: "file",
 		forgeries: []forgery{editedEvidence("file", "-4.00", "-9.00"), editedEvidence("file", "first value", "FIRST VALUE")},

@@ -314,6 +314,10 @@ var scenarios = map[string]scenario{
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
 		store:   "export file --audit-package prints='Graven 0.5.0 or later'", use: verifyFile,
 	},
+	"package/5": {
+		prepare: "put events/app/2026-03-02T09/20260302T091405.000000000Z-A two-times --type application/vnd.graven.events.v1",
+		store:   "events search app --since 2026-04-01 --prove file prints='1 more possible'", use: verifyFile,
+	},
 	"derived-files/2": { // with a run that has ended
 		store: blocksAndMemo + "sql 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 17000)'",
 		needs: "retention/1", use: "get a prints='first value'", trace: "meta/host/catalogue",
