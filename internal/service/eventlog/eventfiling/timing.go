@@ -203,6 +203,7 @@ func (c *chooser) continued(rules *events.Batch, e *events.Event) timing {
 	if c.resumed && c.origin != File && !isBlank(e.Line[0]) { // after a pause, it may as well be an event of its own
 		t.add(arrivalBeside(rules, t))
 	}
+	t.add(timing{t.at, mentionedDates(e.Line)})
 	return t
 }
 
@@ -290,8 +291,14 @@ func (c *chooser) withCarried(rules *events.Batch, outer timing, field string, l
 			own = timing{outer.at, events.Span{allTimes}}
 		}
 	}
-	if !own.known() && (field == "log" || isBlank(line[0])) {
+	hasOwn := own.known()
+	if !hasOwn && (field == "log" && line[0] != '{' || isBlank(line[0])) { // Filebeat describes the file in an object of that name
 		own = previous
+	}
+	if !hasOwn && field != "msg" { // loggers use that name, and shippers hardly do
+		if dates := mentionedDates(line); dates != nil {
+			own.add(timing{outer.at, dates})
+		}
 	}
 	isLive := len(own.others) > 0 && outer.at.Sub(own.at) < events.MaxOffset+delay // the reading then knows the zone better
 	if c.carried = own; !own.known() || field == "msg" || isLive || !own.at.Before(outer.at) {
