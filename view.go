@@ -203,6 +203,10 @@ func (v *Value) Size() uint64 { return (*ledger.Value)(v).Size() }
 // must check the plaintext against a proof. It discloses this value only, but shredding cannot take it back.
 func (v *Value) Key() *encryption.ValueKey { return (*ledger.Value)(v).Key() }
 
+// Sealed returns a shared batch of events with its lines still encrypted, and so with the length that its record implies. Any other
+// value is returned as it is.
+func (v *Value) Sealed() *Value { return (*Value)((*ledger.Value)(v).Sealed()) }
+
 // Bytes returns the whole value, which must not be changed. Above 256 MiB the error is a [*LimitError]; use
 // [Value.WriteTo] for large values.
 func (v *Value) Bytes() ([]byte, error) {

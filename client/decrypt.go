@@ -13,6 +13,7 @@ import (
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/events"
 	"graven/server/ledgerpb"
 )
 
@@ -38,6 +39,9 @@ func KeyOf(value io.Reader) *encryption.ValueKey {
 	if s, ok := value.(*stream); ok && errors.Is(s.err, io.EOF) {
 		return s.key
 	}
+	if b, ok := value.(*openedBatch); ok {
+		return b.key
+	}
 	return nil
 }
 
@@ -47,7 +51,7 @@ func parseKey(text, enc string) (*encryption.ValueKey, error) {
 		return nil, fmt.Errorf("client: %w; a newer release may be able to read it", err)
 	}
 	key, err := encryption.ParseValueKey(text)
-	if err != nil || key.KeyID.Name() != enc {
+	if err != nil || key.KeyID.Name() != enc || key.HasLines() {
 		return nil, lie(fmt.Errorf("%w: the value is encrypted with %s, but the server gave no such key", proof.ErrValue, enc))
 	}
 	return &key, nil
@@ -77,8 +81,9 @@ func (h *encryptingHash) Write(p []byte) (int, error) {
 }
 
 // provenValues returns the plaintexts in an answer by the ids of their stored forms. Ciphertext cannot pass as the
-// plaintext of an encrypted value, nor can a value in clear text be replaced by what it would decrypt to.
-func provenValues(versions []proof.Version, a *ledgerpb.ProveResponse) (map[record.ID][]byte, error) {
+// plaintext of an encrypted value, nor can a value in clear text be replaced by what it would decrypt to. It also returns the
+// keys of the shared batches.
+func (c *Client) provenValues(ctx context.Context, versions []proof.Version, a *ledgerpb.ProveResponse) (map[record.ID][]byte, map[record.ID]*encryption.ValueKey, error) {
 	enc := map[record.ID]string{}
 	for _, v := range versions {
 		if v.Enc != "" {
@@ -91,16 +96,20 @@ func provenValues(versions []proof.Version, a *ledgerpb.ProveResponse) (map[reco
 			values[id] = v
 		}
 	}
+	shared := map[record.ID]*encryption.ValueKey{}
 	for _, v := range a.Decrypted {
 		key, err := encryption.ParseValueKey(v.ValueKey)
 		if err != nil {
-			return nil, lie(err)
+			return nil, nil, lie(err)
 		}
 		if id := record.IDOf(key.Encrypt(v.Value)); enc[id] != "" { // a list between two commits may have values that its proof lacks
 			values[id] = append([]byte{}, v.Value...) // not nil, which would mean that it was left out
+			if key.HasLines() {
+				shared[id] = &key
+			}
 		}
 	}
-	return values, nil
+	return values, shared, c.checkErasedLines(ctx, shared, a.Erasures)
 }
 
 // versionsOf returns the versions that a proof shows.
@@ -129,6 +138,14 @@ func (c *Client) findErased(ctx context.Context, key []byte, at record.Moment) (
 // withContent reads the value of a version that came without it.
 func (c *Client) withContent(ctx context.Context, key []byte, f *Found) (_ *Found, err error) {
 	value := c.valueStream(ctx, key, f.Version)
+	if f.Enc != "" && events.IsShared(f.Type) {
+		opened := c.openShared(ctx, key, value)
+		if f.Content, err = io.ReadAll(opened); err != nil {
+			return nil, fmt.Errorf("key %q: %w", key, err)
+		}
+		f.Key = opened.key
+		return f, nil
+	}
 	defer value.Close()
 	if f.Content, err = value.readWhole(key); err != nil {
 		return nil, err

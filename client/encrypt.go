@@ -11,6 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/server/ledgerpb"
@@ -127,7 +128,9 @@ func (c *Client) storedOps(ctx context.Context, t *Tx, seq uint64, encrypted []*
 		if chunks, err := record.ParseID(m.Chunks); err == nil {
 			op.Chunks = &chunks
 		}
-		if op.Value, err = t.contents[i].encryptedID(ctx, &key); err != nil {
+		if key.HasLines() {
+			err = t.contents[i].describeShared(op, &key)
+		} else if op.Value, err = t.contents[i].encryptedID(ctx, &key); err != nil {
 			err = c.compareStored(ctx, seq, m, op, t.contents[i].id, err)
 		}
 		if err != nil {
@@ -135,7 +138,7 @@ func (c *Client) storedOps(ctx context.Context, t *Tx, seq uint64, encrypted []*
 		}
 	}
 	for i, v := range t.contents {
-		if secret := t.DataSubject != "" || v.subject != "" || v.key != nil && !v.provisional; secret && ops[i].HasValue() && ops[i].Enc == "" {
+		if secret := t.DataSubject != "" || retain.IsShared(&ops[i]) || v.subject != "" || v.key != nil && !v.provisional; secret && ops[i].HasValue() && ops[i].Enc == "" {
 			return nil, lie(fmt.Errorf("op %d of record %d is not encrypted", i, seq))
 		}
 	}

@@ -35,12 +35,12 @@ func (c *Client) checkEvidence(ctx context.Context, claim *retention.ErasedError
 		}
 		claims = append(claims, r.Claim())
 	}
-	var fact record.Op
+	fact := factOf(claims[0])
 	switch p := claims[0].(type) {
 	case proof.Present:
-		fact, claim.Seq, claim.Time = record.Op{Kind: record.OpPut, Space: p.Space, Key: p.Key, Value: p.Value}, p.Seq, time.Time{}
+		claim.Seq, claim.Time = p.Seq, time.Time{}
 	case proof.OpProven:
-		fact, claim.Seq, claim.Time = p.Op, p.Seq, p.Record.Time
+		claim.Seq, claim.Time = p.Seq, p.Record.Time
 	}
 	if fact.Kind != record.OpPut || fact.Space != record.SpaceSystem {
 		return lie(errNotRecorded)

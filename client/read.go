@@ -12,9 +12,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven/internal/service/paging"
+	"graven/internal/service/signedwire"
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/events"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
@@ -38,6 +40,8 @@ type Proof struct {
 	// Values are those of the keys that it is about, by their hashes, if they were asked for and
 	// an answer held them. An encrypted one is its plaintext, under the hash of its ciphertext. For others see [Client.ValueOf].
 	Values map[record.ID][]byte
+
+	keys map[record.ID]*encryption.ValueKey // of the shared batches among Values
 }
 
 // Version is the newest version of the key that the proof is about; its N is 0 if there is none,
@@ -91,7 +95,7 @@ func (c *Client) Prove(ctx context.Context, subject string, o ProveOptions) (*Pr
 		return nil, err
 	}
 	p := &Proof{Result: r, File: []byte(answer.Proof)}
-	if p.Values, err = provenValues(versionsOf(r), answer); err != nil {
+	if p.Values, p.keys, err = c.provenValues(ctx, versionsOf(r), answer); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -105,6 +109,9 @@ func (c *Client) prove(ctx context.Context, subject string, o ProveOptions, limi
 		return nil, nil, err
 	}
 	request := connect.NewRequest(&ledgerpb.ProveRequest{Vault: c.vault, Subject: subject, KnownSize: known, Cosigned: o.Cosigned || o.Witnesses != nil, Values: o.Values})
+	if o.Values {
+		request.Header().Set(signedwire.EventsHeader, fmt.Sprint(events.StoredTimes))
+	}
 	if o.Uncompressed {
 		request.Header().Set(uncompressedHeader, "true")
 	}
@@ -246,7 +253,7 @@ func (c *Client) find(ctx context.Context, key []byte, at record.Moment, without
 		return nil, fmt.Errorf("key %q: %w", key, ErrNotFound)
 	case withoutValue:
 		return f, nil
-	case f.Size > maxContent:
+	case f.Size > maxContent, events.IsShared(f.Type):
 		return c.withContent(ctx, key, f)
 	}
 	f.Content = a.Msg.Value

@@ -11,9 +11,11 @@ import (
 	"net/url"
 	"strings"
 
+	"graven/internal/format/retain"
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/events"
 )
 
 // Value reads the value of a version of a key, of any size. It is hashed on the way, and the
@@ -21,8 +23,11 @@ import (
 // what has come. A reading that was cut off goes on where it was.
 //
 // If v.Enc says that the value is encrypted, it yields the plaintext, which is [encryption.Overhead] bytes shorter than
-// v.Size. For an erased value the error is a [*retention.ErasedError], and without its key it is [retention.ErrNoKey].
+// v.Size, except for a shared batch of events. For an erased value the error is a [*retention.ErasedError], and without its key it is [retention.ErrNoKey].
 func (c *Client) Value(ctx context.Context, key []byte, v proof.Version) io.ReadCloser {
+	if v.Enc != "" && events.IsShared(v.Type) {
+		return c.openShared(ctx, key, c.valueStream(ctx, key, v))
+	}
 	return c.valueStream(ctx, key, v)
 }
 
@@ -37,6 +42,9 @@ func (c *Client) valueStream(ctx context.Context, key []byte, v proof.Version) *
 
 // ValueOf reads the value that an op of a record carries, as [Client.Value] does.
 func (c *Client) ValueOf(ctx context.Context, seq uint64, number int, op *record.Op) io.ReadCloser {
+	if op.Enc != "" && retain.IsShared(op) {
+		return c.openShared(ctx, op.Key, c.opStream(ctx, seq, number, op))
+	}
 	return c.opStream(ctx, seq, number, op)
 }
 

@@ -108,7 +108,7 @@ func (c *Client) historyPage(ctx context.Context, subject string, length uint64,
 	for i := range page {
 		versions[i] = page[i].Version
 	}
-	contents, err := provenValues(versions, answer)
+	contents, _, err := c.provenValues(ctx, versions, answer)
 	for i := range page {
 		if content, sent := contents[page[i].Value]; sent && page[i].Live {
 			page[i].Content = append([]byte{}, content...)

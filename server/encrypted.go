@@ -34,11 +34,13 @@ func isFact(space byte, key []byte) bool {
 	return space == record.SpaceSystem && (bytes.HasPrefix(key, []byte(retain.Prefix)) || bytes.HasPrefix(key, []byte(ending.Prefix)))
 }
 
-// readValue returns the plaintext of an entry, and the text of its key if it is encrypted.
-func readValue(w *graven.View, e graven.Entry) (plain []byte, key string, err error) {
-	value, err := w.Value(e)
-	if err != nil {
-		return nil, "", err
+// sealed leaves the lines of a shared batch encrypted, for an answer that has no room for their keys and their erasures.
+func sealed(value *graven.Value, err error) (*graven.Value, error) { return value.Sealed(), err }
+
+// readValue returns a plaintext, and the text of its key if it is encrypted.
+func readValue(value *graven.Value, failed error) (plain []byte, key string, err error) {
+	if failed != nil {
+		return nil, "", failed
 	}
 	if k := value.Key(); k != nil {
 		key = k.Text()

@@ -18,6 +18,7 @@ import (
 	"graven"
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/record/retention"
 	"graven/state"
 )
@@ -29,7 +30,7 @@ const (
 )
 
 // anonymousKey matches keys of the system space, and their prefixes, that name no user's key, table, matter or actor.
-var anonymousKey = regexp.MustCompile(`^((retention/)?\w*$|retention/write-|retention/(shred|lost|dispose|key|subject)/|timestamp/|grant/token)`)
+var anonymousKey = regexp.MustCompile(`^((retention/)?\w*$|retention/write-|retention/(shred|shared|lost|dispose|key|subject)/|timestamp/|grant/token)`)
 
 // erasureError adds fields to the refusal of an erased value.
 type erasureError struct {
@@ -83,6 +84,25 @@ func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Ent
 	return &erasureError{cause, fields}
 }
 
+// erasedLines returns the proofs that the data keys of a shared batch's sealed lines are gone, unless they are proven already.
+func (p erasureProver) erasedLines(key *encryption.ValueKey, proven map[encryption.KeyID]bool) (proofs []string) {
+	for line := range key.Lines() {
+		if !line.Sealed || proven[line.DataKey] {
+			continue
+		}
+		proven[line.DataKey] = true
+		for _, loss := range retain.Losses {
+			erased := &retention.ErasedError{DataKey: line.DataKey.String(), Lost: loss}
+			fact, err := p.view.In(record.SpaceSystem).Get([]byte(retain.GoneKey(loss, erased.DataKey)))
+			if erased.Seq = fact.Seq; err == nil {
+				proofs = append(proofs, p.shred(erased))
+				break
+			}
+		}
+	}
+	return slices.DeleteFunc(proofs, func(file string) bool { return file == "" })
+}
+
 // disposalsOf yields the disposals of a record that can be read, with their keys.
 func disposalsOf(ctx context.Context, w *graven.View, seq uint64) iter.Seq2[retain.Disposal, []byte] {
 	return func(yield func(retain.Disposal, []byte) bool) {
@@ -94,7 +114,7 @@ func disposalsOf(ctx context.Context, w *graven.View, seq uint64) iter.Seq2[reta
 			if fact.Seq != seq {
 				continue
 			}
-			value, _, _ := readValue(facts, fact)
+			value, _, _ := readValue(facts.Value(fact))
 			if d, err := retain.ParseDisposal(value); err == nil && !yield(d, fact.Key) {
 				return
 			}

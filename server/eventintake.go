@@ -355,6 +355,9 @@ func (in *intake) earlier(id string, batches []eventfiling.Batch) (seq uint64, f
 		if err != nil {
 			return 0, false, err
 		}
+		if events.IsShared(ops[i].Type) && bytes.Contains(append([]byte("\n"), text...), []byte("\n\n")) { // likewise
+			return seq, true, nil
+		}
 		difference += sum(ops[i].Type, text)
 	}
 	for _, b := range batches {

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/server/ledgerpb"
 )
 
@@ -52,20 +53,21 @@ func entriesOf(w *graven.View, subject string, pageLength int) (_ *graven.View, 
 	}, nil
 }
 
-// valuesOf reads the values of the keys that a subject is about, as many as an answer holds. Clients match values by
+// addValues reads the values of the keys that a subject is about, as many as an answer holds. Clients match values by
 // their hashes, so bytes are left out if any of their versions here is erased. A request for one value alone says why.
-func valuesOf(w *graven.View, subject string, pageLength int, mayErase bool) (values [][]byte, decrypted []*ledgerpb.DecryptedValue, err error) {
-	w, entries, err := entriesOf(w, subject, pageLength)
+// opens says that the client can verify the plaintext of a shared batch.
+func addValues(out *ledgerpb.ProveResponse, p erasureProver, subject string, mayErase, opens bool) error {
+	w, entries, err := entriesOf(p.view, subject, len(out.Versions))
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	size, has, erased := uint64(0), map[record.ID]bool{}, map[record.ID]bool{}
+	size, has, erased, proven := uint64(0), map[record.ID]bool{}, map[record.ID]bool{}, map[encryption.KeyID]bool{}
 	for e, err := range entries {
 		if errors.Is(err, graven.ErrNotFound) {
 			break
 		}
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
 		if mayErase && has[e.Value] && isGone(w, e) {
 			erased[e.Value] = true
@@ -74,18 +76,27 @@ func valuesOf(w *graven.View, subject string, pageLength int, mayErase bool) (va
 			continue
 		}
 		has[e.Value], size = true, size+e.Size
-		switch b, key, err := readValue(w, e); {
+		value, err := w.Value(e)
+		if !opens {
+			value = value.Sealed()
+		}
+		if err == nil && value.Key() != nil {
+			for _, file := range p.erasedLines(value.Key(), proven) {
+				out.Erasures, size = append(out.Erasures, file), size+uint64(len(file))
+			}
+		}
+		switch b, key, err := readValue(value, err); {
 		case errors.Is(err, graven.ErrErased), errors.Is(err, graven.ErrNoKey):
 		case err != nil:
-			return nil, nil, err
+			return err
 		case key != "":
-			decrypted = append(decrypted, &ledgerpb.DecryptedValue{Value: b, ValueKey: key})
+			out.Decrypted = append(out.Decrypted, &ledgerpb.DecryptedValue{Value: b, ValueKey: key})
 		default:
-			values = append(values, b)
+			out.Values = append(out.Values, b)
 		}
 	}
 	if len(erased) > 0 {
-		values = slices.DeleteFunc(values, func(b []byte) bool { return erased[record.IDOf(b)] })
+		out.Values = slices.DeleteFunc(out.Values, func(b []byte) bool { return erased[record.IDOf(b)] })
 	}
-	return values, decrypted, nil
+	return nil
 }

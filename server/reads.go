@@ -18,6 +18,7 @@ import (
 	"graven/internal/service/eventlog/eventsearch"
 	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
+	"graven/internal/service/signedwire"
 	"graven/proof"
 	"graven/record"
 	"graven/record/events"
@@ -149,7 +150,7 @@ func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest
 	if !withValue {
 		return connect.NewResponse(out), nil
 	}
-	out.Value, out.ValueKey, err = readValue(w, e)
+	out.Value, out.ValueKey, err = readValue(sealed(w.Value(e)))
 	if !r.Msg.Prove {
 		out.ValueKey = ""
 	} else if out.ValueKey != "" && isOldCall(ctx) {
@@ -383,7 +384,15 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 		if _, err := l.vault(ctx, r.Msg.Vault, read, prefix); err != nil {
 			return nil, err
 		}
-		out.Values, out.Decrypted, err = valuesOf(w, r.Msg.Subject, len(out.Versions), retains(v))
+		d, err := l.s.desk(ctx, r.Msg.Vault)
+		if err != nil {
+			return nil, err
+		}
+		granted, _ := d.ScopeOf(prove, prefix)
+		err = addValues(out, erasureProver{ctx, w, granted}, r.Msg.Subject, retains(v), r.Header().Get(signedwire.EventsHeader) != "")
+		if err != nil {
+			return nil, err
+		}
 	}
 	if err == nil && retentionwire.WantsNotes(r.Header()) {
 		out.Notes, err = notesOf(w, r.Msg.Subject, len(out.Versions))

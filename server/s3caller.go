@@ -77,7 +77,7 @@ func (c *s3Caller) Commit(v *graven.Vault, tx *graven.Tx) (*graven.Receipt, erro
 func (c *s3Caller) Show(e reads.Event, items *reads.Items) error { return c.body.record(e, items) }
 
 func (c *s3Caller) Value(v *graven.Vault, e graven.Entry) (s3.Value, error) {
-	value := &valueReader{s: c.gate.s, ctx: c.context(), open: func() (*graven.Value, error) { return v.View().Value(e) }, memory: int64(e.Size)}
+	value := &valueReader{s: c.gate.s, ctx: c.context(), open: func() (*graven.Value, error) { return sealed(v.View().Value(e)) }, memory: int64(e.Size)}
 	if e.Chunks != nil {
 		value.memory = min(value.memory, maxChunk)
 	}

@@ -101,7 +101,7 @@ func (s *Server) getValue(w http.ResponseWriter, r *http.Request) {
 		if stored {
 			return v.View().StoredValue(e)
 		}
-		return v.View().Value(e)
+		return sealed(v.View().Value(e))
 	})
 }
 
@@ -257,7 +257,7 @@ func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *graven.Vault
 		if stored {
 			return v.View().StoredValueAt(seq, &op)
 		}
-		return v.View().ValueAt(seq, &op)
+		return sealed(v.View().ValueAt(seq, &op))
 	}
 	state := conditional.State{ETag: etag(op.Value), OnlyChange: func() bool { return true }}
 	if state.Modified, err = timeOfRecord(v, seq); err == nil && !op.HasValue() {

@@ -127,20 +127,26 @@ type ValueKey struct {
 	KeyID  KeyID
 	Salt   [16]byte
 	Secret [32]byte
+
+	lines string // see [ValueKey.Lines]
 }
 
-// Text returns the key id, the salt and the secret in base64.
+// Text returns the key id, the salt, the secret and the keys of any lines in base64.
 func (k *ValueKey) Text() string {
-	return base64.StdEncoding.EncodeToString(bytes.Join([][]byte{k.KeyID[:], k.Salt[:], k.Secret[:]}, nil))
+	return base64.StdEncoding.EncodeToString(bytes.Join([][]byte{k.KeyID[:], k.Salt[:], k.Secret[:], []byte(k.lines)}, nil))
 }
 
 // ParseValueKey reads what [ValueKey.Text] writes.
 func ParseValueKey(text string) (ValueKey, error) {
 	b, err := base64.StdEncoding.Strict().DecodeString(text)
-	if err != nil || len(b) != 64 {
+	if err != nil || len(b) < 64 {
 		return ValueKey{}, fmt.Errorf("%w: a value key must be 64 bytes in base64", ErrFormat)
 	}
-	return ValueKey{KeyID: KeyID(b), Salt: [16]byte(b[16:]), Secret: [32]byte(b[32:])}, nil
+	k := ValueKey{KeyID: KeyID(b), Salt: [16]byte(b[16:]), Secret: [32]byte(b[32:]), lines: string(b[64:])}
+	if err := k.checkLines(); err != nil {
+		return ValueKey{}, err
+	}
+	return k, nil
 }
 
 // AppendHeader appends the [Overhead] bytes with which the stored value begins.
@@ -149,13 +155,22 @@ func (k *ValueKey) AppendHeader(dst []byte) []byte {
 	return append(append(append(append(dst, magic...), k.KeyID[:]...), k.Salt[:]...), commitment[:]...)
 }
 
-// Encrypt returns the stored form of a plaintext.
+// Encrypt returns the stored form of a plaintext. It returns nil if the key has other lines than the plaintext.
 func (k *ValueKey) Encrypt(plain []byte) []byte {
-	stored := make([]byte, Overhead+len(plain))
-	copy(stored[Overhead:], plain)
-	k.CryptInPlace(stored)
-	k.AppendHeader(stored[:0])
-	return stored
+	if k.HasLines() {
+		if plain = k.seal(plain); plain == nil {
+			return nil
+		}
+	}
+	return k.appendEncrypted(make([]byte, 0, Overhead+len(plain)), plain)
+}
+
+func (k *ValueKey) appendEncrypted(dst, plain []byte) []byte {
+	start := len(dst)
+	dst = append(append(dst, make([]byte, Overhead)...), plain...)
+	k.CryptInPlace(dst[start:])
+	k.AppendHeader(dst[start:start])
+	return dst
 }
 
 // shortValue is the length up to which setting up [cipher.NewCTR] costs more than its speed saves.
@@ -198,8 +213,19 @@ func (k *ValueKey) Decrypt(stored []byte) ([]byte, error) {
 
 // Encrypter returns the stored form of the plaintext that r yields.
 func (k *ValueKey) Encrypter(r io.Reader) io.Reader {
+	if k.HasLines() {
+		plain, err := io.ReadAll(io.LimitReader(r, 1<<24+1)) // no more can fit
+		if err != nil {
+			return failingReader{err}
+		}
+		return bytes.NewReader(k.Encrypt(plain))
+	}
 	return io.MultiReader(bytes.NewReader(k.AppendHeader(nil)), cipher.StreamReader{S: k.Stream(0), R: r})
 }
+
+type failingReader struct{ err error }
+
+func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
 // Decrypter reads the header of a stored value from r, and returns the plaintext of the rest. The error is
 // [ErrWrongKey], or that of r.

@@ -96,7 +96,9 @@ func (b *Batch) eachLine(lines []byte, fn func(number int, e *Event) error) erro
 	var e Event
 	number, lead := 0, b.Lead
 	for line := range bytes.Lines(lines) {
-		number++
+		if number++; b.isErased(line) {
+			continue
+		}
 		lead = b.Read(&e, line[:len(line)-1], lead)
 		if err := b.checkFiled(number, &e); err != nil {
 			return err
@@ -106,6 +108,21 @@ func (b *Batch) eachLine(lines []byte, fn func(number int, e *Event) error) erro
 		}
 	}
 	return nil
+}
+
+func (b *Batch) isErased(line []byte) bool { return b.Shared && len(line) == 1 }
+
+// countErased counts the erased events in the result of [Batch.Lines].
+func (b *Batch) countErased(lines []byte) (n uint64) {
+	if !b.Shared {
+		return 0
+	}
+	for line := range bytes.Lines(lines) {
+		if b.isErased(line) {
+			n++
+		}
+	}
+	return n
 }
 
 func (b *Batch) checkFiled(number int, e *Event) error {

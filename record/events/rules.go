@@ -18,6 +18,9 @@ const (
 	StoredTimes = 4
 )
 
+// MaxType is the greatest length of a media type in bytes.
+const MaxType = 255
+
 // Rules are what version 2 of the format adds to a stream's [Settings]. The zero value means version 1.
 type Rules struct {
 	// Version is 0 or [Version], or in a media type also a later one. The other fields require that it is not 0.
@@ -33,14 +36,15 @@ type Rules struct {
 	List string `json:"list,omitempty"`
 	// Compress says that values are gzip.
 	Compress bool `json:"compress,omitempty"`
+	// Shared says that a batch has the events of several data subjects, each encrypted by itself. No stream has it.
+	Shared bool `json:"-"`
 }
 
 var yearSyntax = regexp.MustCompile(`^(?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?$`)
 
 // Validate returns an error unless a stream can have these rules with these settings. It does not look up the zone.
 func (r Rules) Validate(s Settings) error {
-	const maxType = 255
-	if r.Version != Version && r != (Rules{}) {
+	if r.Version != Version && r != (Rules{}) || r.Shared {
 		return fmt.Errorf("version %d of the rules for events: expected %d", r.Version, Version)
 	}
 	err := errors.Join(s.Check(), checkParameter("zone", r.Zone), checkParameter("layout", r.Layout), checkParameter("field", r.List))
@@ -50,7 +54,7 @@ func (r Rules) Validate(s Settings) error {
 	if r.Year != "" && !yearSyntax.MatchString(r.Year) {
 		return fmt.Errorf("year %.20q: expected a year from 1970 to 2199, or the first of twelve months, as in 2019-07", r.Year)
 	}
-	if excess := len(r.MediaType(s)) - maxType; excess > 0 {
+	if excess := len(r.MediaType(s)) - MaxType; excess > 0 {
 		return fmt.Errorf("the settings of the stream are together %d bytes too long", excess)
 	}
 	_, noDay := time.Parse(time.DateOnly, r.Year)
@@ -60,7 +64,19 @@ func (r Rules) Validate(s Settings) error {
 // Automatic reports whether the rules say nothing about how times are written.
 func (r Rules) Automatic() bool { return r.Zone == "" && r.Layout == "" && r.Year == "" }
 
-const gzipParameter = "; gzip=1"
+const (
+	gzipParameter   = "; gzip=1"
+	sharedParameter = "; shared=1"
+)
+
+// IsShared reports whether a media type is that of a shared batch. In its plaintext, an erased event is an empty line.
+func IsShared(mediaType string) bool {
+	if !strings.HasSuffix(mediaType, sharedParameter) {
+		return false
+	}
+	_, r, _ := ParseRules(mediaType) // another type is not
+	return r.Shared
+}
 
 type parameter struct {
 	opening string
@@ -97,6 +113,9 @@ func (r Rules) MediaType(s Settings) string {
 	if r.Compress {
 		text += gzipParameter
 	}
+	if r.Shared {
+		text += sharedParameter
+	}
 	return text
 }
 
@@ -119,6 +138,9 @@ func ParseRules(mediaType string) (s Settings, r Rules, err error) {
 		}
 	}
 	rest, r.Compress = strings.CutPrefix(rest, gzipParameter)
+	if r.Version == StoredTimes && !r.Compress && s.SubjectField != "" {
+		rest, r.Shared = strings.CutSuffix(rest, sharedParameter)
+	}
 	fitsVersion := r.Version >= Version || r == Rules{}
 	validYear := r.Year == "" || yearSyntax.MatchString(r.Year)
 	switch {

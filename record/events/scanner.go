@@ -61,14 +61,15 @@ func (c *Scanner) Scan(ctx context.Context, key []byte, mediaType string, value 
 	if err != nil {
 		return withKey(key, err)
 	}
+	t.Erased += b.countErased(lines)
 	s, delivered := c.search, 0
 	if !s.checksAll && len(s.sieve.groups) > 0 {
-		skimmed, err := c.skim(ctx, &b, lines, match)
+		skimmed, done, err := c.skim(ctx, &b, lines, match)
 		if !errors.Is(err, errNeedsLead) {
 			t.Add(skimmed)
 			return withKey(key, err)
 		}
-		delivered = int(skimmed.Events)
+		delivered = done
 	}
 	return withKey(key, s.scanLines(ctx, &b, lines, t, func(number int, e *Event) error {
 		if number <= delivered || c.filters && !s.sieve.passes(e.Line, &c.scratch) {
@@ -81,33 +82,36 @@ func (c *Scanner) Scan(ctx context.Context, key []byte, mediaType string, value 
 // errNeedsLead means that a batch with a possible match has text. The time of a text can depend on any line before it.
 var errNeedsLead = errors.New("the batch needs the plain scan")
 
-// skim delivers the matches among the lines that pass the sieve. After an error, the tally is that of the earlier lines.
-func (c *Scanner) skim(ctx context.Context, b *Batch, lines []byte, match func(int, *Event) error) (t Tally, _ error) {
+// skim delivers the matches among the lines that pass the sieve. After an error, it has done only the earlier lines.
+func (c *Scanner) skim(ctx context.Context, b *Batch, lines []byte, match func(int, *Event) error) (t Tally, done int, _ error) {
 	s, e := c.search, &c.event
 	mayMatch := s.sieve.passes(lines, &c.scratch)
 	for line := range bytes.Lines(lines) {
+		if b.isErased(line) {
+			done++
+			continue
+		}
 		line = line[:len(line)-1]
 		switch event := b.EventOf(line); {
 		case len(event) == 0, mayMatch && b.Version != StoredTimes && !hasBraces(line):
-			return t, errNeedsLead
+			return t, done, errNeedsLead
 		case mayMatch && s.sieve.passes(event, &c.scratch):
-			if err := c.examine(ctx, b, line, &t, match); err != nil {
-				return t, err
+			if err := c.examine(ctx, b, done+1, line, &t, match); err != nil {
+				return t, done, err
 			}
 		}
-		t.Events++
+		t.Events, done = t.Events+1, done+1
 	}
 	for _, f := range s.watched {
 		if !f.met.Load() {
 			c.lookFor(ctx, f, b, lines, e)
 		}
 	}
-	return t, ctx.Err()
+	return t, done, ctx.Err()
 }
 
-// examine takes the line after those of the tally.
-func (c *Scanner) examine(ctx context.Context, b *Batch, line []byte, t *Tally, match func(int, *Event) error) error {
-	e, number := &c.event, int(t.Events)+1
+func (c *Scanner) examine(ctx context.Context, b *Batch, number int, line []byte, t *Tally, match func(int, *Event) error) error {
+	e := &c.event
 	b.Read(e, line, Lead{}) // the time of an object does not depend on other lines
 	if b.Version != StoredTimes && !e.IsJSON() {
 		return errNeedsLead

@@ -170,6 +170,7 @@ func (s *Search) ScanContext(ctx context.Context, key []byte, mediaType string, 
 	t.Batches++
 	lines, err := b.Lines(value)
 	if err == nil {
+		t.Erased += b.countErased(lines)
 		err = s.scanLines(ctx, &b, lines, t, func(_ int, e *Event) error { return match(e) })
 	}
 	return withKey(key, err)

@@ -63,7 +63,7 @@ func StreamOf(key []byte) string {
 type Settings struct {
 	// TimeField has the time of an event. If it is empty, the first of [TimeFields] that has a time counts.
 	TimeField string `json:"time,omitempty"`
-	// SubjectField has the person whom an event is about. Each batch then has the events of one person.
+	// SubjectField has the person whom an event is about. Each person's events can then be erased alone.
 	SubjectField string `json:"subject,omitempty"`
 }
 
@@ -102,6 +102,8 @@ type Stream struct {
 	Takes int `json:"takes,omitempty"`
 	// Pointers is set if each doubtful batch needs a [Pointer]. The streams of releases before 0.6.0 have none.
 	Pointers bool `json:"pointers,omitempty"`
+	// Shares is set if the vault takes shared batches for the stream; see [IsShared].
+	Shares bool `json:"shares,omitempty"`
 }
 
 // DeclaredType returns the media type of the stream's declaration.

@@ -14,7 +14,7 @@ type Tally struct {
 	Possible uint64 `json:"possible"` // those among them that may also have happened outside the dates
 	Events   uint64 `json:"events"`   // in the batches that were read
 	Batches  uint64 `json:"batches"`  // that have these events
-	Erased   uint64 `json:"erased"`   // other batches, which a record has shredded, disposed of or written off
+	Erased   uint64 `json:"erased"`   // other batches, and events of shared ones, which a record has shredded, disposed of or written off
 }
 
 // Match adds an event that a search has selected.

@@ -3071,7 +3071,10 @@ type ProveResponse struct {
 	// the key at that moment, and these are the proofs of the ops that wrote its newest versions up
 	// to then: at most N, 1,000, or about 3 MiB. `values` and `notes` are about the same versions.
 	// The next page is the history as of the record before the last one here.
-	Versions      []string `protobuf:"bytes,6,rep,name=versions,proto3" json:"versions,omitempty"`
+	Versions []string `protobuf:"bytes,6,rep,name=versions,proto3" json:"versions,omitempty"`
+	// With the header "Graven-Events-Version: 4", `decrypted` has the plaintext of a shared batch of
+	// events. These are then the proofs of the facts that have erased the data keys of its empty lines.
+	Erasures      []string `protobuf:"bytes,7,rep,name=erasures,proto3" json:"erasures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3144,6 +3147,13 @@ func (x *ProveResponse) GetNotes() []*VersionNote {
 func (x *ProveResponse) GetVersions() []string {
 	if x != nil {
 		return x.Versions
+	}
+	return nil
+}
+
+func (x *ProveResponse) GetErasures() []string {
+	if x != nil {
+		return x.Erasures
 	}
 	return nil
 }
@@ -8259,14 +8269,15 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"known_size\x18\x03 \x01(\x04R\tknownSize\x12\x1a\n" +
 	"\bcosigned\x18\x04 \x01(\bR\bcosigned\x12\x16\n" +
-	"\x06values\x18\x05 \x01(\bR\x06values\"\xe2\x01\n" +
+	"\x06values\x18\x05 \x01(\bR\x06values\"\xfe\x01\n" +
 	"\rProveResponse\x12\x14\n" +
 	"\x05proof\x18\x01 \x01(\tR\x05proof\x12 \n" +
 	"\vconsistency\x18\x02 \x01(\tR\vconsistency\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\fR\x06values\x127\n" +
 	"\tdecrypted\x18\x04 \x03(\v2\x19.graven.v1.DecryptedValueR\tdecrypted\x12,\n" +
 	"\x05notes\x18\x05 \x03(\v2\x16.graven.v1.VersionNoteR\x05notes\x12\x1a\n" +
-	"\bversions\x18\x06 \x03(\tR\bversions\"C\n" +
+	"\bversions\x18\x06 \x03(\tR\bversions\x12\x1a\n" +
+	"\berasures\x18\a \x03(\tR\berasures\"C\n" +
 	"\x0eDecryptedValue\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\fR\x05value\x12\x1b\n" +
 	"\tvalue_key\x18\x02 \x01(\tR\bvalueKey\"L\n" +

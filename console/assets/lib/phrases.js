@@ -14,6 +14,7 @@ export const spaces = {"00":[
   {"key":"grant/(.+)","put":"set the rights of the credential {1}","delete":"revoked the credential {1}","topic":"grant"},
   {"key":"retention/key/.+","put":"registered an encryption key|registered {n} encryption keys","topic":"marker","routine":true},
   {"key":"retention/key/.+","delete":"retired an encryption key|retired {n} encryption keys","with":"shred"},
+  {"key":"retention/shared/.+","put":"listed the encryption keys of a batch of events","with":"marker","routine":true},
   {"key":"retention/subject/.+","put":"listed encryption keys by data subject","with":"marker","routine":true},
   {"key":"retention/shred/.+","put":"erased data by shredding an encryption key|erased data by shredding {n} encryption keys","topic":"shred"},
   {"key":"retention/erasure","put":"wrote a note on an erasure","with":"shred","note":true},

@@ -8,6 +8,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/events"
 )
 
 const (
@@ -52,7 +53,11 @@ func (q *decryptQueue) flush() error {
 	if len(q.values) == 0 {
 		return nil
 	}
-	q.loadKeys()
+	ids := make([]encryption.KeyID, len(q.values))
+	for i, v := range q.values {
+		ids[i] = v.key
+	}
+	q.view.loadKeys(ids)
 	for _, v := range q.values {
 		plain, err := q.decrypt(v)
 		if err == nil {
@@ -68,7 +73,7 @@ func (q *decryptQueue) flush() error {
 
 func (q *decryptQueue) decrypt(v queuedValue) ([]byte, error) {
 	data := q.view.ledger.DataKeys.Cached(v.key)
-	if data == nil {
+	if data == nil || events.IsShared(q.entries[v.entry].Type) {
 		return q.view.valueBytes(q.entries[v.entry])
 	}
 	key := data.Derive(*encryption.SaltOf(v.stored))
@@ -76,22 +81,22 @@ func (q *decryptQueue) decrypt(v queuedValue) ([]byte, error) {
 }
 
 // loadKeys leaves every problem to [View.Value].
-func (q *decryptQueue) loadKeys() {
-	ring := q.view.ledger.DataKeys
+func (w *View) loadKeys(ids []encryption.KeyID) {
+	ring := w.ledger.DataKeys
 	var files []datakeys.BatchID
 	needed := map[datakeys.BatchID][]encryption.KeyID{}
-	for _, v := range q.values {
-		file := datakeys.BatchOf(v.key)
-		if ring.Cached(v.key) != nil || slices.Contains(needed[file], v.key) {
+	for _, id := range ids {
+		file := datakeys.BatchOf(id)
+		if ring.Cached(id) != nil || slices.Contains(needed[file], id) {
 			continue
 		}
 		if needed[file] == nil {
 			files = append(files, file)
 		}
-		needed[file] = append(needed[file], v.key)
+		needed[file] = append(needed[file], id)
 	}
 	for _, file := range files {
-		if ids := needed[file]; len(ids) > 1 && ring.Preload(file, q.view.keysInUse(file, ids)) != nil {
+		if ids := needed[file]; len(ids) > 1 && ring.Preload(file, w.keysInUse(file, ids)) != nil {
 			return
 		}
 	}

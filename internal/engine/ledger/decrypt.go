@@ -21,7 +21,10 @@ func (w *View) Value(e Entry) (*Value, error) {
 	if err != nil || !w.mayEncrypt() {
 		return v, w.shreddedFirst(err, func() (string, error) { return w.encryptionOf(&e) })
 	}
-	if err := w.decrypt(v); err != nil {
+	if err = w.decrypt(v); err == nil {
+		v, err = w.openLines(v, e.Type)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("key %s: %w", base.KeyText(e.Key), err)
 	}
 	return v, nil
@@ -49,7 +52,7 @@ func (w *View) decrypted(op *record.Op, open func(*record.Op) (*Value, error)) (
 	if v.dataKey == nil || v.dataKey.ID.Name() != op.Enc {
 		return nil, fmt.Errorf("%w: value %v is not encrypted with %s, as its record says", base.ErrDamaged, op.Value, op.Enc)
 	}
-	return v, nil
+	return w.openLines(v, op.Type)
 }
 
 // mayEncrypt reports whether the vault can have encrypted values. A policy of an unknown version may allow them.
@@ -104,7 +107,7 @@ func (w *View) decrypt(v *Value) error {
 // Key returns the key of an encrypted value, or nil.
 func (v *Value) Key() *encryption.ValueKey {
 	if v.dataKey == nil {
-		return nil
+		return v.lineKeys
 	}
 	return new(v.dataKey.Derive(*v.salt))
 }

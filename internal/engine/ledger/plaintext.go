@@ -45,7 +45,7 @@ func (w *View) HasRequest(seq uint64, class string, ops []record.Op, plain func(
 
 // hasPlaintext reports whether an encrypted value is p, and belongs to the same data subject.
 func (w *View) hasPlaintext(stored *record.Op, p Plaintext) (bool, error) {
-	if stored.Size != p.Size+encryption.Overhead {
+	if stored.Size != p.Size+encryption.Overhead && !retain.IsShared(stored) {
 		return false, nil
 	}
 	value, err := w.ValueOf(stored)
@@ -57,7 +57,7 @@ func (w *View) hasPlaintext(stored *record.Op, p Plaintext) (bool, error) {
 		return false, err
 	}
 	b, _, err := retain.MarkerOf(w.Facts(), value.Key().KeyID)
-	if err != nil || p.Subject == "" {
+	if err != nil || p.Subject == "" || retain.IsShared(stored) {
 		return p.Inherited || b.Pseudonym == retain.NoSubject, err
 	}
 	pseudonym, err := w.ledger.DataKeys.Pseudonym(p.Subject)

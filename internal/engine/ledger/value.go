@@ -25,6 +25,10 @@ type Value struct {
 	// dataKey and salt are set if the value is encrypted. size and whole are then those of its plaintext.
 	dataKey *encryption.DataKey
 	salt    *[16]byte
+
+	// These are set instead for the plaintext of a shared batch.
+	sealed   *Value
+	lineKeys *encryption.ValueKey
 }
 
 // StoredValue opens the value of an entry as it is stored, which for an encrypted value is its ciphertext.

@@ -128,6 +128,10 @@ func (e *encrypter) run(ctx context.Context) (err error) {
 		c := e.plain.contents[i]
 		switch encrypts := e.classes.Encrypts(f.class); {
 		case c.bytes == nil && c.upload == nil:
+		case retain.IsShared(&e.plain.ops[i]) && encrypts:
+			err = e.encryptShared(ctx, i, f)
+		case retain.IsShared(&e.plain.ops[i]):
+			err = errNotEncrypted(f.class)
 		case encrypts && c.upload != nil && c.stagedKey() == nil:
 			err = fmt.Errorf("%w: the value was staged in clear text, but class %q is encrypted; stage it again for that class", base.ErrInvalid, f.class)
 		case encrypts:
@@ -182,8 +186,8 @@ func (e *encrypter) place(ctx context.Context, i int, decrypt bool) error {
 	return err
 }
 
-// encrypt replaces the value of an op with its ciphertext.
-func (e *encrypter) encrypt(ctx context.Context, i int, f filing) (err error) {
+// encrypt replaces the value of an op with its ciphertext. lines are the data keys of a shared batch's events.
+func (e *encrypter) encrypt(ctx context.Context, i int, f filing, lines ...*encryption.DataKey) (err error) {
 	b := retain.DataKey{Class: f.class}
 	if b.Pseudonym, err = e.pseudonym(f); err != nil {
 		return err
@@ -200,9 +204,11 @@ func (e *encrypter) encrypt(ctx context.Context, i int, f filing) (err error) {
 		if err != nil {
 			return err
 		}
-		if b.ID = data.ID; c.size+encryption.Overhead <= l.Genesis.ValueLimit {
-			c = Bytes(key.Encrypt(c.bytes))
-		} else if c, err = e.vault.stage(ctx, key.Encrypter(bytes.NewReader(c.bytes)), l.ClassName(e.tx.Class)); err != nil {
+		key = key.WithLines(lines)
+		stored := key.Encrypt(c.bytes)
+		if b.ID = data.ID; uint64(len(stored)) <= l.Genesis.ValueLimit {
+			c = Bytes(stored)
+		} else if c, err = e.vault.stage(ctx, bytes.NewReader(stored), l.ClassName(e.tx.Class)); err != nil {
 			return err
 		} else {
 			e.staged = append(e.staged, c)

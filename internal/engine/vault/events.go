@@ -119,6 +119,8 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string, pointers map[streamHo
 		return fmt.Errorf("%w: the event stream %q has a zone, layout, year or list field; upgrade the program that adds events to 0.4.0", base.ErrUnsupported, stream)
 	case !fitsStream(&b, declared) || !once:
 		return fmt.Errorf("%w: the settings of the event stream %q have changed; file the events again", base.ErrConflict, stream)
+	case b.Shared && !v.SharesBatches():
+		return errNoSharing
 	case c.Size() > events.MaxBatch:
 		return &base.LimitError{Field: "batch of events", Value: c.Size(), Limit: events.MaxBatch}
 	case events.HasPointers(declared) && (!b.Counted || b.Doubtful() && !slices.ContainsFunc(pointers[streamHour{stream, b.Hour.Unix()}], isPointed)):
@@ -163,7 +165,7 @@ func checkBatchEvents(b *events.Batch, value []byte, subject string) error {
 	var guesses events.Guesses
 	err := b.Each(value, func(e *events.Event) error {
 		guesses.Count(e)
-		if own := e.Subject(b.SubjectField); own != "" && !subjects.Same(own, subject) {
+		if own := e.Subject(b.SubjectField); own != "" && !b.Shared && !subjects.Same(own, subject) {
 			return fmt.Errorf("%w: an event is about another data subject than its batch", events.ErrMisfiled)
 		}
 		return e.CheckSubject(b.SubjectField)
@@ -186,7 +188,7 @@ func fitsStream(b *events.Batch, declared string) bool {
 		return rules.Automatic()
 	}
 	own := b.Rules
-	own.Version, own.Compress = rules.Version, rules.Compress
+	own.Version, own.Compress, own.Shared = rules.Version, rules.Compress, false
 	return own == rules
 }
 

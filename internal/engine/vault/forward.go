@@ -35,6 +35,7 @@ type forwarded struct {
 
 	Retention bool             `json:"retention,omitempty"`
 	DataKeys  []retain.DataKey `json:"bindings,omitempty"`
+	Shared    []sharedBatch    `json:"shared,omitempty"`
 	Fence     string           `json:"fence,omitempty"`
 	NoMoves   bool             `json:"noMoves,omitempty"`
 	Inherited inheritance      `json:"inherited,omitzero"`
@@ -43,7 +44,7 @@ type forwarded struct {
 // forward lets the leader commit a request, and waits until this replica has it. unanswered says that this
 // call has already made an attempt, so a record that exists may be its own.
 func (rep *replication) forward(ctx context.Context, r *Request, unanswered bool) (*Receipt, error) {
-	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys, Fence: r.fence, NoMoves: r.noMoves, Inherited: r.inherited}
+	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys, Shared: r.shared, Fence: r.fence, NoMoves: r.noMoves, Inherited: r.inherited}
 	var blocks []record.Block
 	for i := range r.Ops {
 		if r.absentOK[i] {
@@ -145,7 +146,7 @@ func (r *replication) unforward(text []byte, head *forwarded) (*Tx, error) {
 	if err := json.Unmarshal(first, head); err != nil {
 		return nil, err
 	}
-	tx := &Tx{Actor: head.Actor, ID: head.ID, Class: head.Class, retention: head.Retention, dataKeys: head.DataKeys}
+	tx := &Tx{Actor: head.Actor, ID: head.ID, Class: head.Class, retention: head.Retention, dataKeys: head.DataKeys, shared: head.Shared}
 	if head.Sig != nil {
 		tx.Sign = func(record.VaultID, record.ID) (record.Sig, error) { return *head.Sig, nil }
 	}

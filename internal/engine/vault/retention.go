@@ -1,8 +1,10 @@
 package vault
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -151,18 +153,21 @@ func (c *committer) allowClasses(g *group, feature string, next, known *ledger.R
 
 // markUses writes the markers that a request's data keys and tables need, directly before its record.
 func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err error) {
-	if len(r.tableMarkers) == 0 && (len(r.dataKeys) == 0 || len(r.dataKeys) == 1 && !wide && r.dataKeys[0] == g.marked && c.ledger.Tip.Next <= g.markedAt+retain.Window) {
+	if len(r.tableMarkers)+len(r.shared) == 0 && (len(r.dataKeys) == 0 || len(r.dataKeys) == 1 && !wide && r.dataKeys[0] == g.marked && c.ledger.Tip.Next <= g.markedAt+retain.Window) {
 		return false, nil // a shred begins its group, so that marker is still live
 	}
 	keys, err := retain.Unmarked(c.ledger.FactsBefore(c.ledger.Tip.Next), r.dataKeys, wide, c.ledger.Tip.Time)
 	marksOne := len(r.dataKeys) == 1 && len(keys) > 0
-	if keys = append(keys, r.tableMarkers...); err != nil || len(keys) == 0 {
+	facts, unshared := c.sharedFacts(r)
+	for _, key := range append(keys, r.tableMarkers...) {
+		facts[key] = nil
+	}
+	if err = cmp.Or(err, unshared); err != nil || len(facts) == 0 {
 		return false, refusedByRule(err)
 	}
-	slices.Sort(keys)
 	tx := ownTx()
-	for _, key := range keys {
-		tx.Put([]byte(key), Bytes(nil), PutOptions{})
+	for _, key := range slices.Sorted(maps.Keys(facts)) {
+		tx.Put([]byte(key), Bytes(facts[key]), PutOptions{})
 	}
 	if err = c.sequenceOwn(g, tx); err == nil && marksOne {
 		g.marked, g.markedAt = r.dataKeys[0], c.ledger.Tip.Next-1

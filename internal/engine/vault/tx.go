@@ -146,6 +146,7 @@ type Tx struct {
 	encrypts  bool             // a value asks for encryption
 	own       bool             // the vault's own bookkeeping, which the committer writes
 	dataKeys  []retain.DataKey // the data keys of the ops, each once
+	shared    []sharedBatch
 
 	ops      []record.Op
 	contents contents // of ops[i]; the zero Content for deletes and conditions
@@ -280,6 +281,7 @@ type Request struct {
 
 	own, retention bool // as in its Tx
 	dataKeys       []retain.DataKey
+	shared         []sharedBatch
 	inherited      inheritance
 
 	tableMarkers []string        // that must precede it; set by the committer
@@ -331,7 +333,7 @@ func (v *Vault) Encode(tx *Tx) (*Request, error) {
 	r := &Request{
 		actor: tx.Actor, id: tx.ID, class: tx.Class,
 		Ops: tx.ops, Contents: tx.contents, absentOK: tx.absentOK,
-		own: tx.own, retention: tx.retention, dataKeys: tx.dataKeys,
+		own: tx.own, retention: tx.retention, dataKeys: tx.dataKeys, shared: tx.shared,
 		Done: make(chan requestDone, 1),
 	}
 	if r.class == v.ledger.Genesis.Class {

@@ -135,6 +135,7 @@ var systemRules = []rule{
 
 	{Key: `retention/key/.+`, Put: "registered an encryption key|registered {n} encryption keys", Topic: "marker", Routine: true},
 	{Key: `retention/key/.+`, Delete: "retired an encryption key|retired {n} encryption keys", With: "shred"},
+	{Key: `retention/shared/.+`, Put: "listed the encryption keys of a batch of events", With: "marker", Routine: true},
 	{Key: `retention/subject/.+`, Put: "listed encryption keys by data subject", With: "marker", Routine: true},
 	{Key: `retention/shred/.+`, Put: "erased data by shredding an encryption key|erased data by shredding {n} encryption keys", Topic: "shred"},
 	{Key: `retention/erasure`, Put: "wrote a note on an erasure", With: "shred", Note: true},

@@ -58,15 +58,16 @@ func HasFacts(ops []record.Op) bool {
 	return false
 }
 
-// IsBookkeeping reports whether an op is one that only the vault itself writes: a marker, the list of a subject's keys,
-// or an observation of the clock.
+// IsBookkeeping reports whether an op is one that only the vault itself writes: a marker, the list of a subject's keys
+// or of a shared batch's, or an observation of the clock.
 func IsBookkeeping(op *record.Op) bool {
 	if !IsFact(op) {
 		return false
 	}
 	key := string(op.Key)
+	under := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
 	return key == ClockBehindKey ||
-		op.Kind == record.OpPut && (key == ClockJumpKey || strings.HasPrefix(key, MarkerPrefix) || strings.HasPrefix(key, SubjectPrefix) || strings.HasPrefix(key, TablePrefix))
+		op.Kind == record.OpPut && (key == ClockJumpKey || under(MarkerPrefix) || under(SubjectPrefix) || under(SharedPrefix) || under(TablePrefix))
 }
 
 // OnlyBookkeeping reports whether a transaction has nothing else. The policy allows it whoever may write.
@@ -200,7 +201,7 @@ func ReadsBack(lines []byte) bool {
 	}
 	const fact = `"space":"00","key":"` + Prefix
 	for _, rest, found := bytes.Cut(lines, []byte(fact)); found; _, rest, found = bytes.Cut(rest, []byte(fact)) {
-		if !bytes.HasPrefix(rest, []byte("key/")) && !bytes.HasPrefix(rest, []byte("subject/")) {
+		if !bytes.HasPrefix(rest, []byte("key/")) && !bytes.HasPrefix(rest, []byte("subject/")) && !bytes.HasPrefix(rest, []byte("shared/")) {
 			return true
 		}
 	}

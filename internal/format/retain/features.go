@@ -28,7 +28,7 @@ const (
 	// RecordsFeature adds the destruction of single versions, reopenings, periods from a record's own date, and the
 	// disposal of expired clear text in an open class.
 	RecordsFeature = "retention/2"
-	// MetadataFeature adds the destruction of a version's S3 headers and tags with it.
+	// MetadataFeature adds the destruction of a version's S3 headers and tags with it, and shared batches of events.
 	MetadataFeature = "retention/3"
 )
 
@@ -70,7 +70,7 @@ func FeatureFor(ops []record.Op) string {
 	for i := range ops {
 		switch op := &ops[i]; {
 		case !IsFact(op):
-		case bytes.HasPrefix(op.Key, []byte(DestroyMetadataPrefix)):
+		case bytes.HasPrefix(op.Key, []byte(DestroyMetadataPrefix)), bytes.HasPrefix(op.Key, []byte(SharedPrefix)):
 			return MetadataFeature
 		case string(op.Key) == RecordsKey, bytes.HasPrefix(op.Key, []byte(DestroyPrefix)), bytes.HasPrefix(op.Key, []byte(ReopenPrefix)):
 			records = true

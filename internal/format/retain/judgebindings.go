@@ -136,7 +136,7 @@ func (s Classes) judgeBound(tx *Tx, op *record.Op, b *retention.Binding, key Dat
 		return refuse("is not encrypted")
 	case op.Enc != "" && key.Class != b.Class:
 		return refuse(fmt.Sprintf("is encrypted for class %q", key.Class))
-	case b.NeedsSubject() && key.Pseudonym == NoSubject:
+	case b.NeedsSubject() && key.Pseudonym == NoSubject && (b.SubjectSegment != 0 || !IsShared(op)): // its events have theirs
 		return refuse("has no data subject")
 	case b.SubjectSegment == 0 || !IsUsers(op) || op.Kind == record.OpAppend:
 		return nil

@@ -19,11 +19,11 @@ type factJudge struct {
 	log           Log
 	tx            *Tx
 	before, after Classes
-	encrypted     bool                     // the transaction has encrypted values
-	written       map[string]record.OpKind // its facts
-	listed        map[DataKey]bool         // the data keys that it lists under their subjects
-	marked        map[encryption.KeyID]bool
-	reader        *Reader // made when it is needed
+	encrypted     bool                         // the transaction has encrypted values
+	written       map[string]record.OpKind     // its facts
+	listed        map[DataKey]bool             // the data keys that it lists under their subjects
+	marked        map[encryption.KeyID]DataKey // those that have got their first marker
+	reader        *Reader                      // made when it is needed
 }
 
 // change is one op on a fact.
@@ -35,7 +35,7 @@ type change struct {
 }
 
 func (j *factJudge) run() (Classes, error) {
-	j.listed, j.marked = map[DataKey]bool{}, map[encryption.KeyID]bool{}
+	j.listed, j.marked = map[DataKey]bool{}, map[encryption.KeyID]DataKey{}
 	for i := range j.tx.Ops {
 		if op := &j.tx.Ops[i]; IsFact(op) {
 			j.written[string(op.Key)] = op.Kind
@@ -91,6 +91,8 @@ func (j *factJudge) judge(c change) error {
 		return c.malformed("it cannot be deleted")
 	case under(SubjectPrefix):
 		return j.listing(c)
+	case under(SharedPrefix):
+		return j.shared(c)
 	case under(TablePrefix):
 		return j.tableMarker(c)
 	case under(ShredPrefix):
@@ -310,14 +312,14 @@ func (j *factJudge) marker(c change) error {
 	switch class := j.before.Get(b.Class); {
 	case err != nil:
 		return err
-	case earlier.Seq != 0 || j.marked[b.ID] || pseudonyms.Value == record.IDOf(reserved):
+	case earlier.Seq != 0 || j.marked[b.ID] != DataKey{} || pseudonyms.Value == record.IDOf(reserved):
 		return c.malformed("the data key is taken")
 	case class == nil || !class.Encrypt:
 		return c.malformed("its class is not encrypted")
 	case !j.listed[b]:
 		return c.malformed("the data key is not listed under its subject")
 	}
-	j.marked[b.ID] = true
+	j.marked[b.ID] = b
 	return nil
 }
 

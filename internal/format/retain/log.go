@@ -83,20 +83,31 @@ type Use struct {
 	Op        *record.Op
 	Class     string
 	Pseudonym string // empty or [NoSubject] if it has none
+	Share     Share
 }
 
-// Uses yields the values under a data key, from the newest record to the oldest.
+// Uses yields the values under a data key and its shares of batches, from the newest record to the oldest.
 func Uses(log Log, b DataKey) iter.Seq2[Use, error] {
 	name := b.ID.Name()
 	named, wide := []byte(`"enc":"`+name+`"`), []byte(`,"wide":{`) // a record has one spelling
 	return func(yield func(Use, error) bool) {
 		end := log.Next()
 		for marker, err := range log.History(b.Marker()) {
+			var shares []Use
+			last := min(end-1, marker.Seq+Window)
+			if err == nil && marker.Live && b.Pseudonym != NoSubject {
+				shares, err = sharesUnder(log, b, marker.Seq+1, last)
+			}
 			if err != nil {
 				yield(Use{}, err)
 				return
 			}
-			for seq := min(end-1, marker.Seq+Window); marker.Live && seq > marker.Seq; seq-- {
+			for seq := last; marker.Live && seq > marker.Seq; seq-- {
+				for ; len(shares) > 0 && shares[len(shares)-1].Seq == seq; shares = shares[:len(shares)-1] {
+					if !yield(shares[len(shares)-1], nil) {
+						return
+					}
+				}
 				line, err := log.Line(seq)
 				if err == nil && !bytes.Contains(line, named) && (seq != marker.Seq+1 || !bytes.Contains(line, wide)) {
 					continue
@@ -107,7 +118,7 @@ func Uses(log Log, b DataKey) iter.Seq2[Use, error] {
 					return
 				}
 				for i := range ops {
-					if ops[i].Enc == name && !yield(Use{seq, at, &ops[i], b.Class, b.Pseudonym}, nil) {
+					if ops[i].Enc == name && !yield(Use{Seq: seq, Time: at, Op: &ops[i], Class: b.Class, Pseudonym: b.Pseudonym}, nil) {
 						return
 					}
 				}

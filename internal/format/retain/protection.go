@@ -89,6 +89,10 @@ func (r *Reader) Protection(u Use) (Protection, error) {
 	if err != nil || p.Shredded {
 		return p, err
 	}
+	if rules, isShared, err := r.sharedRules(u); isShared || err != nil {
+		p.Rules = rules
+		return p, err
+	}
 	selected, err := r.selectedAs(&u, p.Kind)
 	if err != nil {
 		return p, err
@@ -107,7 +111,7 @@ func (r *Reader) Protection(u Use) (Protection, error) {
 				return p, err
 			}
 		}
-		rules, err := r.rules(Use{u.Seq, u.Time, u.Op, r.classes.classOf(u, key.DataKey), key.Pseudonym})
+		rules, err := r.rules(Use{Seq: u.Seq, Time: u.Time, Op: u.Op, Class: r.classes.classOf(u, key.DataKey), Pseudonym: key.Pseudonym})
 		if err != nil {
 			return p, err
 		}

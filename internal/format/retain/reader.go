@@ -31,6 +31,8 @@ type Reader struct {
 	locks bool
 	// reopens and destroys are set if some scope was reopened, or some version destroyed.
 	reopens, destroys bool
+	// shares is set if the log has a shared batch, which the rules of other data keys than its own keep.
+	shares bool
 	// recorded selects the rule of docs/format.md §26.4 alone, by which a transaction in a log is valid. It does not keep a
 	// custody record or a lane's receipt with its key, and release 0.2.0 destroyed those by it.
 	recorded bool
@@ -70,7 +72,11 @@ func NewReader(log Log, classes Classes) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.reopens, r.destroys = reopening.Seq != 0, destruction.Seq != 0
+	shared, err := first(log, SharedPrefix)
+	if err != nil {
+		return nil, err
+	}
+	r.reopens, r.destroys, r.shares = reopening.Seq != 0, destruction.Seq != 0, shared.Seq != 0
 	prefixes := []string{UntilPrefix, EventPrefix}
 	if r.reopens {
 		prefixes = append(prefixes, ReopenPrefix)
@@ -271,7 +277,7 @@ func (r *Reader) Obstacles(b DataKey, from uint64, now time.Time) ([]retention.R
 		if err != nil {
 			return nil, err
 		}
-		if found = AppendBinding(found, p.Rules, now); r.recorded && !r.perKey && len(r.stamping) == 0 {
+		if found = AppendBinding(found, p.Rules, now); r.recorded && !r.perKey && len(r.stamping) == 0 && !r.shares {
 			break // the same rules cover all values, and by the host's clock the newest is kept longest
 		}
 	}

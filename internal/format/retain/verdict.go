@@ -196,7 +196,7 @@ func (w *watchedLog) couldKeep(op record.Op) bool {
 		return key <= w.stamp
 	case under(stampkeys.Prefix):
 		return key == stampkeys.Settings // the newest stamp counts through [Reader.Now]
-	case under(MarkerPrefix, SubjectPrefix): // a shred judges the new values of its keys when it commits
+	case under(MarkerPrefix, SubjectPrefix, SharedPrefix): // a shred judges the new values of its keys when it commits
 		return false
 	}
 	return !under(ShredPrefix, DisposePrefix, ReleasePrefix) && key != ErasureKey && key != DisposalKey && key != OverrideKey

@@ -31,6 +31,9 @@ func GoneKey(loss retention.Loss, dataKey string) string {
 	return LostPrefix + string(loss) + "/" + dataKey
 }
 
+// Losses are the arguments of [GoneKey].
+var Losses = [...]retention.Loss{"", retention.LostShred, retention.LostKey}
+
 // ParseLostKey reads what [GoneKey] writes for a write-off.
 func ParseLostKey(key string) (loss retention.Loss, id encryption.KeyID, err error) {
 	rest, under := strings.CutPrefix(key, LostPrefix)

@@ -19,7 +19,7 @@ const maxRuleChanges = 10_000
 
 // harmless has the prefixes of the facts that change no rule themselves, in order. The finder follows shreds and disposals.
 var harmless = slices.Sorted(slices.Values([]string{
-	retain.MarkerPrefix, retain.SubjectPrefix, retain.ShredPrefix, retain.ErasureKey, retain.DisposePrefix, retain.DisposalKey,
+	retain.MarkerPrefix, retain.SubjectPrefix, retain.SharedPrefix, retain.ShredPrefix, retain.ErasureKey, retain.DisposePrefix, retain.DisposalKey,
 	retain.ApprovalPrefix, retain.ClockJumpKey, retain.ClockConfirmKey, retain.ReleasePrefix, retain.OverrideKey,
 }))
 

@@ -62,7 +62,9 @@ func (t *Tally) add(step *Counts, u retain.Use, read bool) error {
 		if op := u.Op; op.Type == events.PointerType && events.IsPointer(op.Key) {
 			at = Place{"stream", stream}
 		}
-		if err == nil && read {
+		if u.Share.Of > 0 {
+			count.Events, count.Uncounted = uint64(u.Share.Lines), 0
+		} else if err == nil && read {
 			count.Events, count.Uncounted = t.countEvents(&batch, u)
 		}
 	}
@@ -114,5 +116,10 @@ func (t *Tally) countEvents(batch *events.Batch, u retain.Use) (counted, uncount
 	if err != nil {
 		return 0, 1
 	}
-	return uint64(bytes.Count(text, []byte("\n"))), 0
+	for line := range bytes.Lines(text) {
+		if len(line) > 1 { // an empty one is erased already
+			counted++
+		}
+	}
+	return counted, 0
 }

@@ -44,7 +44,8 @@ func (s *survey) count(g *retention.CoverageGroup, u retain.Use, p retain.Protec
 	if g.Values++; p.DataKey == (encryption.KeyID{}) {
 		g.Clear++
 	}
-	if p.Pseudonym == "" {
+	hasSubject := p.Pseudonym != "" || retain.IsShared(u.Op)
+	if !hasSubject {
 		g.NoSubject++
 	}
 	if !slices.ContainsFunc(p.Rules, func(r retention.Rule) bool { return r.Binds(s.now) }) {
@@ -54,7 +55,7 @@ func (s *survey) count(g *retention.CoverageGroup, u retain.Use, p retain.Protec
 	case p.Kind.IsCompanion(): // it follows its value
 	case b == nil:
 		g.Unbound++
-	case p.Class != b.Class, s.facts.Encrypts(b.Class) && p.DataKey == encryption.KeyID{}, b.NeedsSubject() && p.Pseudonym == "":
+	case p.Class != b.Class, s.facts.Encrypts(b.Class) && p.DataKey == encryption.KeyID{}, b.NeedsSubject() && !hasSubject:
 		g.BeforeBinding++ // the rule has refused such values since
 	}
 }

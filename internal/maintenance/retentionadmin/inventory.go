@@ -155,12 +155,12 @@ func (c keyCensus) countValues(ctx context.Context, inv *retention.Inventory, de
 	}
 	search := c.view.Search(ctx)
 	defer search.Close()
-	for u, err := range search.Values(selection) {
+	for u, err := range retain.WithShares(search, search.Values(selection)) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		state, err := c.valueState(u, states)
-		if err == nil && decrypt && state == retention.KeyReadable {
+		if err == nil && decrypt && state == retention.KeyReadable && u.Share.Of == 0 { // the whole batch has all its shares
 			err = c.decrypt(u)
 		}
 		if err != nil {
@@ -240,6 +240,9 @@ func (c keyCensus) decrypt(u retain.Use) error {
 	value, err := c.view.ValueAt(u.Seq, u.Op)
 	if err == nil {
 		_, err = value.WriteTo(io.Discard)
+	}
+	if retain.IsShared(u.Op) && errors.Is(err, retention.ErrNoKey) { // that key's share is counted as missing
+		return nil
 	}
 	return err
 }

@@ -1,8 +1,10 @@
 package retentionadmin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"graven/internal/engine/base"
@@ -23,8 +25,9 @@ type plan struct {
 	tally  *places.Tally
 	// remains is what the shred of a subject does not reach.
 	remains remains
-	// places counts the values under each data key, by its id.
+	// places counts the values under each data key, by its id. shares counts its shares apart, by the key of their batches.
 	places map[string]places.Counts
+	shares map[string]map[string]*places.Counts
 	// written has the subject's keys and rows, each with the records of the versions that the report covers.
 	written map[spacedKey]map[uint64]bool
 	// explained has the records whose reasons it covers.
@@ -46,7 +49,7 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 			return nil, err
 		}
 	}
-	p.tally, p.places = places.NewTally(p.view), map[string]places.Counts{}
+	p.tally, p.places, p.shares = places.NewTally(p.view), map[string]places.Counts{}, map[string]map[string]*places.Counts{}
 	p.report = &retention.Report{DryRun: r.DryRun, Clock: p.clock(), Now: p.now, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}}
 	if r.Expired {
 		return p, p.addExpired(ctx, r.Class)
@@ -149,6 +152,7 @@ func (p *plan) add(b retain.DataKey, k retention.KeyReport) {
 func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool) (k retention.KeyReport, complete bool, err error) {
 	k = retention.KeyReport{DataKey: b.ID.String(), Class: b.Class, Keys: []string{}}
 	var counts places.Counts
+	shares := map[string]*places.Counts{}
 	for u, err := range retain.Uses(p.view.Facts(), b) {
 		if err == nil {
 			err = ctx.Err()
@@ -167,12 +171,17 @@ func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool)
 		if !onlyExpired {
 			p.noteWritten(u)
 		}
-		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Op.Size
+		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Bytes()
 		count := p.tally.AddTo
 		if len(k.Rules) > 0 { // a hold of years must not make each scheduled shred read its events
 			count = p.tally.AddUnread
 		}
-		if err := count(&counts, u); err != nil {
+		to := &counts
+		if whole := u.Share.Whole; whole != nil {
+			shares[whole.Enc] = cmp.Or(shares[whole.Enc], &places.Counts{})
+			to = shares[whole.Enc]
+		}
+		if err := count(to, u); err != nil {
 			return k, false, err
 		}
 		if len(k.Keys) < retention.MaxListed && u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {
@@ -181,14 +190,26 @@ func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool)
 			}
 		}
 	}
-	k.Current, p.places[k.DataKey] = counts.Current(), counts
+	k.Current, p.places[k.DataKey], p.shares[k.DataKey] = counts.Current(), counts, shares
+	for _, some := range shares {
+		k.Current += some.Current()
+	}
 	return k, true, nil
 }
 
-// destroyed sums the places of the keys that the report has as shredded.
+// destroyed sums the places of the keys that the report has as shredded. A share does not count if its whole batch does.
 func (p *plan) destroyed() (sum places.Counts) {
+	shredded := map[string]bool{}
+	for _, b := range p.free {
+		shredded[b.ID.Name()] = true
+	}
 	for _, k := range p.report.Shredded {
 		sum.Add(p.places[k.DataKey]...)
+		for _, whole := range slices.Sorted(maps.Keys(p.shares[k.DataKey])) {
+			if !shredded[whole] {
+				sum.Add(*p.shares[k.DataKey][whole]...)
+			}
+		}
 	}
 	return sum
 }

@@ -61,7 +61,7 @@ func (p *plan) earlierBatches(ctx context.Context, stream string, r *remains) (n
 			if err != nil {
 				return 0, err
 			}
-			nameless, named = nameless+1, key.Pseudonym != "" && key.Pseudonym != retain.NoSubject
+			nameless, named = nameless+1, key.Pseudonym != "" && key.Pseudonym != retain.NoSubject || retain.IsShared(u.Op)
 			continue
 		}
 		owners, err := p.reader.OwnersOf(u)

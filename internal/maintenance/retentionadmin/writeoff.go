@@ -212,7 +212,8 @@ func (w *writeOff) describeValues(ctx context.Context, counts map[string]*retent
 	}
 	const maxRules = 1000 // each version can have a lock of its own
 	more := false
-	for u, err := range retain.Values(w.view.Facts(), w.view.Ledger().Genesis.Class, nil, first, last) {
+	log := w.view.Facts()
+	for u, err := range retain.WithShares(log, retain.Values(log, w.view.Ledger().Genesis.Class, nil, first, last)) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}

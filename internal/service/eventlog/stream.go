@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
+	"graven/internal/format/retain"
 	"graven/internal/format/streamlimit"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/service/lanes"
@@ -58,10 +59,34 @@ func declared(v *graven.Vault, name string) (*events.Stream, error) {
 	if takes := v.NewestBatches(); takes == events.StoredTimes || s.Version == events.Version && takes > s.Version {
 		s.Version, s.Takes = events.Version, takes // so a stream of version 1 gets today's rules too
 	}
+	s.Shares = s.SubjectField != "" && s.Takes == events.StoredTimes && sharesBatches(v)
 	if s.SubjectField != "" && checkFiling(v, name, "") != nil {
 		s.Unattributed = events.KeyPrefix(name)
 	}
 	return s, nil
+}
+
+func sharesBatches(v *graven.Vault) bool {
+	policy, _ := v.Policy()
+	return slices.Contains(policy.Features, retain.MetadataFeature)
+}
+
+// allowSharing adds the feature of shared batches to the policy. If an authority or an older node stands in the way, each data
+// subject gets batches of its own.
+func allowSharing(ctx context.Context, v *graven.Vault) error {
+	doc, number := v.Policy()
+	if sharesBatches(v) || v.NewestBatches() < events.StoredTimes {
+		return nil
+	}
+	doc.Features = slices.Compact(slices.Sorted(slices.Values(slices.Concat(doc.Features, retain.FeaturesUpTo(retain.MetadataFeature)))))
+	r, err := v.SetPolicy(ctx, doc, number)
+	if err == nil {
+		_, err = v.Await(ctx, r.Seq) // a follower may apply the record after its leader has answered
+	}
+	if errors.Is(err, graven.ErrDenied) {
+		return nil
+	}
+	return err
 }
 
 func isWriteOnce(v *graven.Vault, name string) bool {
@@ -195,6 +220,11 @@ func declare(ctx context.Context, v *graven.Vault, s *events.Stream, by retentio
 			return err
 		}
 		options.If = &record.Cond{Kind: record.Absent}
+	}
+	if s.SubjectField != "" {
+		if err := allowSharing(ctx, v); err != nil {
+			return err
+		}
 	}
 	key, value := Declaration(name)
 	tx.Put([]byte(key), graven.Bytes(value), options)

@@ -13,6 +13,7 @@ import (
 	"graven/proof"
 	"graven/proof/custody"
 	"graven/record"
+	"graven/record/events"
 )
 
 var (
@@ -85,6 +86,9 @@ func (f *Fetch) prepare(ctx context.Context, it *item) error {
 	it.Reference = f.Reference && !it.keepsValue || it.Version.Type == custody.ReferenceType
 	// A reference needs the value only to connect links that encryption separates.
 	readsValue := !it.Reference || !holdings[last].Reference && custody.NeedsValue(holdings)
+	if readsValue && it.Version.Enc != "" && events.IsShared(it.Version.Type) {
+		return fmt.Errorf("%w: a shared batch of events cannot be copied with its proof; fetch it as a reference, or export the stream", graven.ErrUnsupported)
+	}
 	if it.Version.Enc != "" && (readsValue || last > 0) && !f.Decrypt && !f.Rules.Binding(it.As).Encrypted {
 		return ErrEncrypted
 	}

@@ -58,6 +58,9 @@ func factText(op *record.Op) string {
 	if b, _, err := retain.ParseListing(key); err == nil && strings.HasPrefix(key, retain.SubjectPrefix) {
 		return fmt.Sprintf("list data key %v under pseudonym %s", b.ID, b.Pseudonym)
 	}
+	if strings.HasPrefix(key, retain.SharedPrefix) {
+		return "list the data keys of a shared batch of events"
+	}
 	if scope, ok := strings.CutPrefix(key, retain.UntilPrefix); ok {
 		return "extend the retention of " + scopeText(scope)
 	}

@@ -256,7 +256,7 @@ func (w *remoteView) Value(e graven.Entry) (Value, error) {
 	if !e.Live {
 		return nil, fmt.Errorf("key %q: %w: record %d deletes it", e.Key, graven.ErrNotFound, e.Seq)
 	}
-	v := proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size}
+	v := proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size, Type: e.Type}
 	if enc, ok := w.encrypted.Load(e.Value); ok {
 		v.Enc = enc.(string)
 	} else if value, ahead := w.window.value(e.Seq, e.Value); ahead {

@@ -14,6 +14,7 @@ import (
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/record"
 	"graven/record/events"
+	"graven/record/retention"
 )
 
 // Vault is where events are appended. It must be safe for concurrent use.
@@ -179,6 +180,9 @@ func (c *Call) isStoredIn(ctx context.Context, v Vault, seq uint64) (bool, error
 		}
 		first = b
 		for line := range bytes.Lines(value) {
+			if len(line) == 1 && b.Shared {
+				return false, fmt.Errorf("an event of record %d: %w", seq, retention.ErrErased)
+			}
 			event := b.EventOf(line[:len(line)-1])
 			stored, size = append(stored, event), size+len(event)+1
 		}

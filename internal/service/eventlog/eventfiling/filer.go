@@ -70,6 +70,7 @@ type draft struct {
 	// storesTimes is set if the rules would give some event another timing. The lines then take at most so many more bytes.
 	storesTimes bool
 	timeBytes   int
+	isShared    bool // see [Filer.shared]
 }
 
 // timedLines are neighbours with one timing, as the shortest events are.
@@ -127,7 +128,7 @@ func (f *Filer) Continue(lead string) error {
 	return errors.Join(badLead, badTime)
 }
 
-// Len returns the number of batches.
+// Len bounds the number of batches.
 func (f *Filer) Len() int { return len(f.drafts) }
 
 // Add copies an event, which must come from a [Splitter].
@@ -227,9 +228,10 @@ func usesLead(e *events.Event) bool { return e.Continued || e.Assumed == events.
 
 // Finish returns the batches, and then their pointers. Without a Tag, they have new keys in each call.
 func (f *Filer) Finish() []Batch {
-	batches, tag := make([]Batch, len(f.drafts)), cmp.Or(f.Tag, rand.Text()[:10])
+	drafts := f.shared()
+	batches, tag := make([]Batch, len(drafts)), cmp.Or(f.Tag, rand.Text()[:10])
 	pointed := map[int64]events.Span{}
-	for i, d := range f.drafts {
+	for i, d := range drafts {
 		b, value := f.rules, d.lines
 		b.Hour, b.Offset, b.Repeated, b.Lead = time.Unix(d.hour*3600, 0), d.offset, d.repeated, d.first
 		if d.storesTimes {

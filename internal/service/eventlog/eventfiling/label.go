@@ -70,21 +70,29 @@ func countGuesses(b *events.Batch, lines []byte, each func(*events.Event)) (gues
 	return guesses
 }
 
-// withTimes returns the value of a batch that stores its times, and gives the batch that version and its span.
-func (d *draft) withTimes(b *events.Batch) []byte {
-	value, span := make([]byte, 0, len(d.lines)+d.timeBytes), events.Span{retention.Instant(b.Hour)}.Rounded(time.Hour)
-	rest := d.lines
+// span returns that of a batch which stores the draft's times.
+func (d *draft) span(hour time.Time) events.Span {
+	span := events.Span{retention.Instant(hour)}.Rounded(time.Hour)
 	for _, t := range d.timings {
-		others := t.others.Rounded(time.Second)
-		if !span.Covers(others) {
+		if others := t.others.Rounded(time.Second); !span.Covers(others) {
 			span = append(span, others...).Rounded(time.Hour)
 		}
+	}
+	return span
+}
+
+// withTimes returns the value of a batch that stores its times, and gives the batch that version and its span.
+func (d *draft) withTimes(b *events.Batch) []byte {
+	value, rest := make([]byte, 0, len(d.lines)+d.timeBytes), d.lines
+	for _, t := range d.timings {
+		others := t.others.Rounded(time.Second)
 		for range t.lines {
 			var line []byte
 			line, rest, _ = bytes.Cut(rest, []byte("\n"))
 			value = events.AppendStored(value, line, t.at, others)
 		}
 	}
-	b.Version, b.Stored = events.StoredTimes, span
+	b.Version, b.Stored = events.StoredTimes, d.span(b.Hour)
+	b.Shared, b.Compress = d.isShared, b.Compress && !d.isShared
 	return value
 }
