@@ -173,7 +173,11 @@ func (k *ValueKey) Open(sealed []byte, dataKey func(KeyID) (*DataKey, error)) (p
 			return nil, key, fmt.Errorf("line %d: %w", number, ErrWrongKey)
 		}
 		scratch = append(scratch[:0], line[lengthSize:]...)
-		plain, lines = append(append(plain, own.CryptInPlace(scratch)...), '\n'), appendOpenLine(lines, &own)
+		text := own.CryptInPlace(scratch)
+		if len(text) == 0 || bytes.IndexByte(text, '\n') >= 0 {
+			return nil, key, fmt.Errorf("%w: value %d is not one line", ErrFormat, number)
+		}
+		plain, lines = append(append(plain, text...), '\n'), appendOpenLine(lines, &own)
 	}
 	return plain, ValueKey{k.KeyID, k.Salt, k.Secret, string(lines)}, nil
 }
