@@ -56,7 +56,7 @@ export function merged(span, unit) {
  * @returns {Span | null}
  */
 export function readRanges(text, origin, unit) {
-  const syntax = unit === HOUR ? /^(0|-?[1-9]\d{0,6})?:(0|-?[1-9]\d{0,6})?$/ : /^(0|-?[1-9]\d{0,9})?:(0|-?[1-9]\d{0,9})?$/;
+  const syntax = unit === HOUR ? /^(0|-?[1-9]\d{0,6})?~(0|-?[1-9]\d{0,6})?$/ : /^(0|-?[1-9]\d{0,9})?:(0|-?[1-9]\d{0,9})?$/;
   const span = [];
   for (const range of text.split(",", MAX_RANGES + 1)) {
     const [found, first, last] = syntax.exec(range) ?? [];

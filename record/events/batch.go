@@ -74,7 +74,7 @@ func ParseBatch(key []byte, mediaType string) (b Batch, err error) {
 	switch {
 	case b.Counted:
 	case b.Version >= Version:
-		return b, fmt.Errorf("key %.200q: %w: expected notes such as %s or %s0:0 at its end", key, ErrMisfiled, noGuesses, spanNote)
+		return b, fmt.Errorf("key %.200q: %w: expected notes such as %s or %s0~0 at its end", key, ErrMisfiled, noGuesses, spanNote)
 	default:
 		b.Doubted = 1 // its writer knew none of the doubts of version 3
 	}

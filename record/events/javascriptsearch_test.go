@@ -81,7 +81,7 @@ func (g searchGenerator) storedBatch(hour time.Time) batchVector {
 		lines = fmt.Appendf(lines, "%d%s\t%s\n", at.UnixNano(), ranges, g.line(true))
 	}
 	b := Batch{Stream: "app", Hour: hour, Arrived: hour, Rules: Rules{Version: StoredTimes}}
-	return batchVector{Key: string(b.Key("A_s:14")), Type: b.MediaType(b.Settings), Value: lines}
+	return batchVector{Key: string(b.Key("A_s~14")), Type: b.MediaType(b.Settings), Value: lines}
 }
 
 func (g searchGenerator) batch() batchVector {

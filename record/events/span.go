@@ -85,16 +85,18 @@ func (s Span) Rounded(unit time.Duration) (rounded Span) {
 // scale says what the numbers of stored ranges count.
 type scale struct {
 	seconds int64 // of a unit
+	to      byte  // between the two numbers of a range
 	syntax  *regexp.Regexp
 }
 
-func newScale(seconds int64, digits int) scale {
+func newScale(seconds int64, digits int, to byte) scale {
 	number := `(?:0|-?[1-9]\d{0,` + strconv.Itoa(digits-1) + `})?`
-	one := number + ":" + number
-	return scale{seconds, regexp.MustCompile("^" + one + "(?:," + one + "){0," + strconv.Itoa(maxRanges-1) + "}$")}
+	one := number + string(to) + number
+	return scale{seconds, to, regexp.MustCompile("^" + one + "(?:," + one + "){0," + strconv.Itoa(maxRanges-1) + "}$")}
 }
 
-var inSeconds, inHours = newScale(1, 10), newScale(3600, 7)
+// Hours are spelled in keys. An export names files after keys, and Windows allows no colon there.
+var inSeconds, inHours = newScale(1, 10, ':'), newScale(3600, 7, '~')
 
 // append spells a span that is rounded to the unit.
 func (c scale) append(dst []byte, s Span, origin time.Time) []byte {
@@ -105,7 +107,7 @@ func (c scale) append(dst []byte, s Span, origin time.Time) []byte {
 		if !d.From.IsZero() {
 			dst = strconv.AppendInt(dst, (d.From.Unix()-origin.Unix())/c.seconds, 10)
 		}
-		if dst = append(dst, ':'); !d.Before.IsZero() {
+		if dst = append(dst, c.to); !d.Before.IsZero() {
 			dst = strconv.AppendInt(dst, (d.Before.Unix()-origin.Unix())/c.seconds-1, 10)
 		}
 	}
@@ -124,7 +126,7 @@ func (c scale) parse(dst Span, text []byte, origin time.Time) (_ Span, valid boo
 		return t
 	}
 	for one := range bytes.SplitSeq(text, []byte(",")) {
-		first, last, _ := bytes.Cut(one, []byte(":"))
+		first, last, _ := bytes.Cut(one, []byte{c.to})
 		d := retention.Dates{From: bound(first, 0), Before: bound(last, 1)}
 		if !d.Contains(d.From) {
 			return dst, false

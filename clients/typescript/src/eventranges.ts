@@ -1,5 +1,5 @@
 // Writes the ranges of a span into a line or a key (docs/format.md §54.8).
-import { MAX_RANGES, OPEN, type Span, merged } from "./verifier.js";
+import { HOUR, MAX_RANGES, OPEN, type Span, merged } from "./verifier.js";
 
 /** Returns a span that covers another, can be stored, and has whole units. The closest ranges are joined. */
 export function rounded(span: Span, unit: bigint): Span {
@@ -15,5 +15,5 @@ export function rounded(span: Span, unit: bigint): Span {
 /** Spells a rounded span in units from the start of the one that has a time. */
 export function spellRanges(span: Span, time: bigint, unit: bigint): string {
   const origin = time / unit;
-  return span.map(({ from, before }) => `${from === -OPEN ? "" : from / unit - origin}:${before === OPEN ? "" : before / unit - origin - 1n}`).join();
+  return span.map(({ from, before }) => `${from === -OPEN ? "" : from / unit - origin}${unit === HOUR ? "~" : ":"}${before === OPEN ? "" : before / unit - origin - 1n}`).join();
 }

@@ -27,8 +27,8 @@ func TestADoubtfulBatchRequiresItsPointer(t *testing.T) {
 	for name, batches := range map[string][]eventfiling.Batch{
 		"no pointer":              filed(f.stream, zoneless).Finish()[:1],
 		"another hour":            changed("T09/", "T10/"),
-		"an hour too few before":  changed("_s-14:14", "_s-13:14"),
-		"an hour too few after":   changed("_s-14:14", "_s-14:13"),
+		"an hour too few before":  changed("_s-14~14", "_s-13~14"),
+		"an hour too few after":   changed("_s-14~14", "_s-14~13"),
 		"a batch without a count": uncounted,
 	} {
 		if err := f.commit(batches...); !errors.Is(err, graven.ErrUnsupported) || !strings.Contains(err.Error(), "has no pointer") {
@@ -43,7 +43,7 @@ func TestADoubtfulBatchRequiresItsPointer(t *testing.T) {
 		}
 	}
 	f.Must(f.commit(filed(f.stream, zoneless).Finish()...))
-	f.Must(f.commit(changed("_s-14:14", "_s-15:30")...))
+	f.Must(f.commit(changed("_s-14~14", "_s-15~30")...))
 }
 
 func TestAStreamOfAnEarlierReleaseTakesNoPointer(t *testing.T) {

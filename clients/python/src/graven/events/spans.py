@@ -78,16 +78,18 @@ def rounded(span: Span, unit: int) -> list[Dates]:
 class Scale:
     """What the numbers of stored ranges count. They count from the start of the unit that has `origin`."""
 
-    def __init__(self, unit: int, digits: int) -> None:
+    def __init__(self, unit: int, digits: int, to: bytes) -> None:
         number = rb"(?:0|-?[1-9]\d{0,%d})?" % (digits - 1)
+        one = number + to + number
         self._unit = unit
-        self._syntax = re.compile(rb"%s:%s(?:,%s:%s){0,%d}" % (number, number, number, number, MAX_RANGES - 1))
+        self._to = to
+        self._syntax = re.compile(rb"%s(?:,%s){0,%d}" % (one, one, MAX_RANGES - 1))
 
     def spell(self, span: Span, origin: int) -> bytes:
         def number(bound: int, less: int) -> bytes:
             return b"" if abs(bound) == OPEN else b"%d" % (bound // self._unit - origin // self._unit - less)
 
-        return b",".join(number(start, 0) + b":" + number(end, 1) for start, end in span)
+        return b",".join(number(start, 0) + self._to + number(end, 1) for start, end in span)
 
     def parse(self, text: bytes, origin: int) -> Span | None:
         def bound(number: bytes, more: int, missing: int) -> int:
@@ -95,12 +97,12 @@ class Scale:
 
         if not self._syntax.fullmatch(text):
             return None
-        pairs = (one.split(b":") for one in text.split(b","))
+        pairs = (one.split(self._to) for one in text.split(b","))
         span = tuple(Dates(bound(first, 0, -OPEN), bound(last, 1, OPEN)) for first, last in pairs)
         return span if all(start < end for start, end in span) else None
 
 
-IN_SECONDS, _IN_HOURS = Scale(SECOND, 10), Scale(HOUR, 7)
+IN_SECONDS, _IN_HOURS = Scale(SECOND, 10, b":"), Scale(HOUR, 7, b"~")
 
 
 def spell_note(span: Span, hour: int) -> bytes:
