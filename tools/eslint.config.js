@@ -12,7 +12,7 @@ export default defineConfig(
   },
   {
     // The data files of audit packages call what the package's page defines (docs/format.md §31.8).
-    files: ["**/testdata/format/package/**/pages/*.js"],
+    files: ["**/testdata/format/{package,searchpackage}/**/pages/*.js"],
     languageOptions: { globals: { gravenPage: "readonly", gravenIndex: "readonly" } },
   },
   {
