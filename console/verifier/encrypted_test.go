@@ -28,3 +28,9 @@ func TestEncryptedValues(t *testing.T) {
 	}
 	runNode(t, "encrypted.js", inputs...)
 }
+
+func TestSealedLines(t *testing.T) {
+	tally.FromCI(t)
+	needNode(t, 0)
+	runNode[any](t, "sealedlines.js")
+}

@@ -11,8 +11,8 @@ import { END_OF_TIME, SECOND, readTime } from "./eventtimes.js";
 export const MAX_BATCH = 16 << 20;
 const KEY = /^(\d{4}-\d\d-\d\dT\d\d)\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{9}Z)-(.*)$/s;
 const NOTES = /(?:_d([1-9]\d{0,7}))?_u(\d{1,8})y(\d{1,8})z(\d{1,8})(?:o(-?\d{1,5}))?(r?)(?:c(0|[1-9]\d{0,18})(y?)(z?))?$/;
-const TYPE = /^application\/vnd\.graven\.events\.v([1-4])(?:; time="([^"]+)")?(?:; subject="[^"]+")?(.*)$/s;
-const RULES = /^(?:; zone="([^"]+)")?(?:; layout="([^"]+)")?(?:; year="((?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?)")?(?:; list="[^"]+")?(; gzip=1)?$/;
+const TYPE = /^application\/vnd\.graven\.events\.v([1-4])(?:; time="([^"]+)")?(; subject="[^"]+")?(.*)$/s;
+const RULES = /^(?:; zone="([^"]+)")?(?:; layout="([^"]+)")?(?:; year="((?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?)")?(?:; list="[^"]+")?(?:(; gzip=1)|(; shared=1))?$/;
 
 /** @param {string} time as §2 spells it */
 export const nanosOf = (time) => BigInt(Date.parse(`${time.slice(0, 19)}Z`)) * 1_000_000n + BigInt(time.slice(20, 29));
@@ -85,10 +85,29 @@ function readNotes(suffix, hour) {
  * @param {string} type
  */
 export function readType(type) {
-  const [, version, field = "", rest] = TYPE.exec(rawOf(type)) ?? [];
-  const [rules, zone = "", layout = "", year = "", gzip] = RULES.exec(rest ?? "?") ?? [];
-  return rules === undefined || (version === "1" && rules) ? null : { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip) };
+  const [, version, field = "", subject, rest] = TYPE.exec(rawOf(type)) ?? [];
+  const [rules, zone = "", layout = "", year = "", gzip, shared] = RULES.exec(rest ?? "?") ?? [];
+  if (rules === undefined || (version === "1" && rules) || (shared && !(version === "4" && subject))) return null;
+  return { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip), shared: Boolean(shared) };
 }
+
+/**
+ * Reports whether a media type is that of a shared batch (§58).
+ * @param {unknown} type
+ */
+export const isShared = (type) => typeof type === "string" && type.endsWith("; shared=1") && Boolean(readType(type)?.shared);
+
+/**
+ * Reports whether the lines of a value are encrypted one by one. Only a full key then verifies its plaintext.
+ * @param {{ type?: unknown, enc?: unknown }} version or an op
+ */
+export const hasSealedLines = ({ type, enc }) => Boolean(enc) && isShared(type);
+
+/**
+ * Counts the erased events in the lines of a shared batch.
+ * @param {string} lines
+ */
+export const countErased = (lines) => lines.match(/(?<![^\n])\n/g)?.length ?? 0;
 
 /**
  * Refuses a batch or a pointer that was replaced, or that has a later version of the format.
@@ -149,7 +168,8 @@ export function readLine(line, rules, lead) {
 export const othersOf = ({ time, untimed, unsure, zoneless }) => (untimed || unsure || zoneless ? [guessed(datesAt(time), untimed || unsure, zoneless)] : []);
 
 /**
- * Checks that all events of a batch are filed correctly, and yields them with their times.
+ * Checks that all events of a batch are filed correctly, and yields them with their times and the numbers of their lines. It
+ * skips the empty lines of a shared batch, so the caller must have verified that they are erased.
  * @param {Batch} batch
  * @param {string | null} lines from linesOf
  */
@@ -159,9 +179,13 @@ export function* eventsOf(batch, lines) {
   need(lines.endsWith("\n") && lines.length <= MAX_BATCH, "proof", `the batch ${show(batch.key)} is not lines`);
   for (let at = 0, i = 1, { lead } = rules; at < lines.length; i++) {
     const end = lines.indexOf("\n", at);
+    if (end === at && rules.shared) {
+      at++;
+      continue;
+    }
     const read = readLine(lines.slice(at, end), rules, lead);
     if (!read) throw new ProofError("proof", `line ${i} of the batch ${show(batch.key)} is misfiled: it is empty, or its times do not fit the key`);
     [at, lead] = [end + 1, read.lead];
-    yield read;
+    yield { ...read, number: i };
   }
 }

@@ -1,6 +1,6 @@
 // Searches batches of events (§54). graven/record/events does the same. Keys, lines and values are raw.
 import { need, rawOf, show, textOf } from "./bytes.js";
-import { eventsOf, hourKeys, nanosOf } from "./eventbatch.js";
+import { countErased, eventsOf, hourKeys, nanosOf, readBatch } from "./eventbatch.js";
 import { OPEN, covers, datesAt, touches } from "./eventspans.js";
 import { quote } from "./json.js";
 
@@ -98,18 +98,19 @@ export class Search {
    * Checks that all events of a batch are filed correctly, and yields those that match.
    * @param {Batch} batch
    * @param {string | null} lines from linesOf; null if the batch is erased
-   * @returns {Generator<Match>}
+   * @returns {Generator<Match & { number: number }>} with the number of each line, from 1
    */
   *scan(batch, lines) {
     const { tally } = this;
     tally[lines === null ? "erased" : "batches"]++;
+    if (lines && readBatch(batch).shared) tally.erased += countErased(lines);
     for (const read of eventsOf(batch, lines)) {
       tally.events++;
       const match = this.matchOf(read);
       if (!match) continue;
       tally.matches++;
       if (match.possible) tally.possible++;
-      yield match;
+      yield { ...match, number: read.number };
     }
   }
 

@@ -106,10 +106,15 @@ function lookFor(field, lines, stored) {
  */
 function* skimLines(search, rules, lines, passes) {
   const [mayMatch, stored] = [passes(lines), rules.version === 4];
-  let [events, matches] = [0, 0];
-  for (let at = 0; at < lines.length; events++) {
+  let [number, erased, matches] = [0, 0, 0];
+  for (let at = 0; at < lines.length; ) {
     const [start, end] = [at, lines.indexOf(LINE_FEED, at)];
     at = end + 1;
+    number++;
+    if (start === end && rules.shared) {
+      erased++;
+      continue;
+    }
     if (stored ? eventIn(lines.subarray(start, end), true).length === 0 : start === end || (mayMatch && !hasBraces(lines, start, end))) return matches;
     if (!mayMatch || !passes(eventIn(lines.subarray(start, end), stored))) continue;
     const read = readLine(rawOf(lines.subarray(start, end)), rules, null); // the time of an object does not depend on other lines
@@ -117,12 +122,13 @@ function* skimLines(search, rules, lines, passes) {
     const match = search.matchOf(read);
     if (!match) continue;
     matches++;
-    yield { ...match, number: events + 1 };
+    yield { ...match, number };
   }
   for (const field of search.fields) if (!field.met) lookFor(field, lines, stored);
   const { tally } = search;
   tally.batches++;
-  tally.events += events;
+  tally.events += number - erased;
+  tally.erased += erased;
   tally.matches += matches;
   return null;
 }
@@ -137,8 +143,7 @@ function* skimLines(search, rules, lines, passes) {
 export function* skim(search, batch, lines) {
   const [rules, passes] = [readBatch(batch), search.dated ? null : sieveOf(search.groups)];
   const skims = passes && lines?.at(-1) === LINE_FEED && lines.length <= MAX_BATCH;
-  const before = search.tally.events;
   let yielded = skims ? yield* skimLines(search, rules, lines, passes) : 0;
   if (yielded === null) return;
-  for (const match of search.scan(batch, lines && rawOf(lines))) if (yielded-- <= 0) yield { ...match, number: search.tally.events - before };
+  for (const match of search.scan(batch, lines && rawOf(lines))) if (yielded-- <= 0) yield match;
 }
