@@ -84,10 +84,10 @@ func (h *encryptingHash) Write(p []byte) (int, error) {
 // plaintext of an encrypted value, nor can a value in clear text be replaced by what it would decrypt to. It also returns the
 // keys of the shared batches.
 func (c *Client) provenValues(ctx context.Context, versions []proof.Version, a *ledgerpb.ProveResponse) (map[record.ID][]byte, map[record.ID]*encryption.ValueKey, error) {
-	enc := map[record.ID]string{}
+	enc, isShared := map[record.ID]string{}, map[record.ID]bool{}
 	for _, v := range versions {
 		if v.Enc != "" {
-			enc[v.Value] = v.Enc
+			enc[v.Value], isShared[v.Value] = v.Enc, events.IsShared(v.Type)
 		}
 	}
 	values := make(map[record.ID][]byte, len(a.Values)+len(a.Decrypted))
@@ -102,7 +102,8 @@ func (c *Client) provenValues(ctx context.Context, versions []proof.Version, a *
 		if err != nil {
 			return nil, nil, lie(err)
 		}
-		if id := record.IDOf(key.Encrypt(v.Value)); enc[id] != "" { // a list between two commits may have values that its proof lacks
+		// A list between two commits may have values that its proof lacks.
+		if id := record.IDOf(key.Encrypt(v.Value)); enc[id] != "" && isShared[id] == key.HasLines() {
 			values[id] = append([]byte{}, v.Value...) // not nil, which would mean that it was left out
 			if key.HasLines() {
 				shared[id] = &key

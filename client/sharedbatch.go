@@ -14,7 +14,6 @@ import (
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // checkErasedLines requires a proof of erasure for each line that the keys leave sealed.
@@ -81,7 +80,7 @@ func (c *Client) openShared(ctx context.Context, key []byte, sealed *stream) *op
 		return &openedBatch{Reader: bytes.NewReader(plain), key: p.keys[sealed.id]}
 	}
 	if _, err = sealed.Read(make([]byte, 1)); err == nil || errors.Is(err, io.EOF) {
-		err = fmt.Errorf("the server has left out the events of this shared batch: %w", retention.ErrNoKey)
+		err = lie(errors.New("the server can read a shared batch, but gives no plaintext that has its hash"))
 	}
 	return &openedBatch{err: err}
 }

@@ -1285,16 +1285,40 @@ data_keys() { # ID: sets secrets to what the data key is under each master key
 	wrapped=$(tr -d '\000\r' <"$batch" | sort | join - "$W/id" | cut -d ' ' -f 2)
 	for master in $masters; do secrets=$secrets$(unwrap "$master" "$1" "$wrapped")$NL; done
 }
-recover() { # HEX: decrypts a value, if one of secrets gives the key whose hash is in its header
-	header=$(head -c 72 -- "$OUT/$1" | tail -c 48 | to_hex)
+use_data_key() { # ID: sets secrets, unless they are those of that key already
+	[ "$1" != "$last" ] || return 0
+	say "$1" >"$W/id"
+	secrets='' last=$1
+	if is_hex "$1" 32; then data_keys "$1"; fi
+}
+recover() { # FILE PLAIN: decrypts a value, if one of secrets gives the key whose hash is in its header
+	header=$(head -c 72 -- "$1" | tail -c 48 | to_hex)
 	salt=$(say "$header" | cut -c1-32)
 	for secret in $secrets; do
 		key=$(derive "$secret" "$salt")
 		[ "$salt$(from_hex "$key" | sha256sum | cut -c1-64)" = "$header" ] || continue
-		tail -c +73 -- "$OUT/$1" | decrypt "$key" >"$OUT/plain/$1" || die "cannot decrypt into $OUT/plain"
+		tail -c +73 -- "$1" | decrypt "$key" >"$2" || die "cannot decrypt into $OUT/plain"
 		return 0
 	done
 	return 1
+}
+open_lines() { # FILE: prints the lines of a shared batch of events; one that is shredded or lacks its key is empty
+	offset=1 missing=0
+	while start=$(tail -c +"$offset" -- "$1" | head -c 28 | to_hex) && is_hex "$start" 56; do
+		length=$((0x$(say "$start" | cut -c1-8)))
+		tail -c +$((offset + 4)) -- "$1" | head -c "$length" >"$W/line"
+		offset=$((offset + 4 + length))
+		use_data_key "$(say "$start" | cut -c25-56)"
+		if [ -n "$(join "$W/shreds" "$W/id")" ]; then
+			:
+		elif recover "$W/line" "$W/line.plain"; then
+			cat "$W/line.plain"
+		else
+			missing=1
+		fi
+		say ''
+	done
+	LOCKED=$((LOCKED + missing))
 }
 list_erased() { # the ledger decides what is erased, also if an old copy of the keyring still has the key
 	facts shred >"$W/shreds"
@@ -1321,13 +1345,14 @@ decrypt_values() {
 	decrypted=0 last=''
 	while IFS=' ' read -r id hex; do
 		if ! is_hex "$hex" 64 || [ ! -f "$OUT/$hex" ]; then continue; fi # it was reported above
-		if [ "$id" != "$last" ]; then
-			say "$id" >"$W/id"
-			secrets='' last=$id
-			if is_hex "$id" 32; then data_keys "$id"; fi
-		fi
-		if [ -n "$secrets" ] && recover "$hex"; then decrypted=$((decrypted + 1)); else LOCKED=$((LOCKED + 1)); fi
+		use_data_key "$id"
+		if [ -n "$secrets" ] && recover "$OUT/$hex" "$OUT/plain/$hex"; then decrypted=$((decrypted + 1)); else LOCKED=$((LOCKED + 1)); fi
 	done <"$W/live"
+	for hex in $(facts shared | cut -d ' ' -f 1); do
+		if ! is_hex "$hex" 64 || [ ! -f "$OUT/plain/$hex" ]; then continue; fi
+		mv -- "$OUT/plain/$hex" "$W/lines"
+		open_lines "$W/lines" >"$OUT/plain/$hex" || die "cannot decrypt into $OUT/plain"
+	done
 	say "plain   $decrypted encrypted values were decrypted into $OUT_NAME/plain"
 	if [ "$LOCKED" -gt 0 ]; then note "$LOCKED values stay encrypted: $locked"; fi
 }

@@ -76,6 +76,9 @@ func (s *Server) encryptedOps(ctx context.Context, v *graven.Vault, seq uint64) 
 			continue
 		}
 		value, err := w.ValueAt(seq, op)
+		if err == nil && slices.ContainsFunc(slices.Collect(value.Key().Lines()), func(l encryption.Line) bool { return l.Sealed }) {
+			err = graven.ErrErased
+		}
 		if err != nil {
 			return nil, fmt.Errorf("record %d is durable, but the key of op %d cannot be read: %w", seq, i, err)
 		}
