@@ -1,84 +1,78 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 const (
-	eventSubjects    = 5000
-	maxSubjectEvents = 100_000 // nearly every event is a batch of its own
+	trailEvents = 20_000
+	trailBatch  = 1000 // events in one request, nearly all of different users
 )
 
-// measureEventSubjects compares the CPU of a search of a compressed stream with data subjects to that of one without.
+// trailCost is what the events of many users cost in one stream.
+type trailCost struct {
+	disk     float64 // as a multiple of the input
+	searches []cost  // for each of [searchWays]
+}
+
+// measureEventSubjects compares a stream whose users are data subjects to one without subjects.
 func measureEventSubjects(ctx context.Context, d *driver) error {
-	var costs [2][]cost
+	var costs [2]trailCost
 	for i := range costs {
 		var err error
 		dir := filepath.Join(d.dir, "subjects")
-		costs[i], err = searchSubjectStore(ctx, d, dir, i == 1)
+		costs[i], err = measureTrail(ctx, d, dir, i == 1)
 		if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
 			return err
 		}
 	}
+	d.add(less(fmt.Sprintf("%d subjects, disk / input", eventUsers), "", costs[1].disk))
 	for i, way := range searchWays() {
-		name := fmt.Sprintf("all events, %s, CPU, %d subjects / none", way.name, eventSubjects)
-		d.add(less(name, "", costs[1][i].cpu.Seconds()/costs[0][i].cpu.Seconds()))
+		name := fmt.Sprintf("all events, %s, CPU, %d subjects / none", way.name, eventUsers)
+		d.add(less(name, "", costs[1].searches[i].cpu.Seconds()/costs[0].searches[i].cpu.Seconds()))
 	}
 	return nil
 }
 
-// subjectEventLines is [eventLines] with a further field for the data subject.
-func subjectEventLines(from, to uint64) (lines []byte) {
-	for n := from; n < to; n++ {
-		lines = bytes.TrimSuffix(appendEvent(lines, n), []byte("}"))
-		lines = fmt.Appendf(lines, `,"person":"p-%04d"}`+"\n", rand.New(rand.NewPCG(n, 3)).IntN(eventSubjects))
-	}
-	return lines
-}
-
-func searchSubjectStore(ctx context.Context, d *driver, dir string, subjects bool) (_ []cost, err error) {
+func measureTrail(ctx context.Context, d *driver, dir string, subjects bool) (c trailCost, err error) {
 	p, err := openGravenEvents(ctx, dir)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
 	defer func() { err = errors.Join(err, p.Close()) }()
 	ctx, cancel := context.WithTimeout(ctx, d.run.Limit)
 	defer cancel()
-	s := &eventStore{gravenEvents: p, d: d, events: min(d.run.Entries, maxSubjectEvents), user: userOfEvent(0)}
-	if err := p.setUpSubjects(ctx, subjects); err != nil {
-		return nil, err
-	}
-	err = eachPiece(1, s.events, eventBatch, func(from, to uint64) error { return p.post(subjectEventLines(from, to))(ctx) })
-	if err := errors.Join(err, p.stop(ctx)); err != nil {
-		return nil, err
-	}
-	var want []string
-	for n := range s.events {
-		if userOfEvent(n) == s.user {
-			want = append(want, string(subjectEventLines(n, n+1)))
+	s := &eventStore{gravenEvents: p, d: d, events: min(d.run.Entries, trailEvents), user: userOfEvent(0)}
+	if subjects {
+		if err := p.setUpSubjects(ctx); err != nil {
+			return c, err
 		}
 	}
-	return s.searchBothWays(ctx, scanRuns, want)
+	err = eachPiece(1, s.events, trailBatch, func(from, to uint64) error { return p.PrepareEvents(from, to)(ctx) })
+	if err := errors.Join(err, p.stop(ctx)); err != nil {
+		return c, err
+	}
+	disk, err := diskBytes(s.store)
+	if err != nil {
+		return c, err
+	}
+	c.disk = float64(disk) / float64(len(eventLines(0, s.events)))
+	c.searches, err = s.searchBothWays(ctx, hourRuns, s.matches(0, s.events))
+	return c, err
 }
 
-// setUpSubjects compresses the stream. With subjects it also encrypts it, with a key for each.
-func (p *gravenEvents) setUpSubjects(ctx context.Context, subjects bool) error {
-	set := []string{"events", "set", eventStream, "--compress"}
-	commands := [][]string{set}
-	if subjects {
-		commands = [][]string{{"retention", "set", "people", "--keep", "1y", "--encrypt"}, append(set, "--class", "people", "--subject-field", "person")}
-	}
+// setUpSubjects encrypts the stream, with a key for each user.
+func (p *gravenEvents) setUpSubjects(ctx context.Context) error {
 	if err := p.stop(ctx); err != nil {
 		return err
 	}
-	for _, args := range commands {
-		if _, _, err := p.shell.measure(ctx, p.shell.graven, append(args, "--store", p.store), ""); err != nil {
+	for _, command := range []string{"retention set people --keep 1y --encrypt", "events set " + eventStream + " --class people --subject-field user"} {
+		if _, _, err := p.shell.measure(ctx, p.shell.graven, append(strings.Fields(command), "--store", p.store), ""); err != nil {
 			return err
 		}
 	}

@@ -18,8 +18,11 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
+	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/encryption"
+	"graven/record/events"
 	"graven/record/retention"
 )
 
@@ -425,5 +428,41 @@ func TestKeyringIsRepairedFromPeers(t *testing.T) {
 			t.Errorf("after record %d the key is in %q, and pending are %q", report.Shredded[0].Seq, m.keyLines(id), again.Pending)
 		}
 		l.stop()
+	})
+}
+
+func TestAFollowerWritesASharedBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 62, nil, "", "", "")
+		l.encrypting("none")
+		follower := l.others(l.leader())[0]
+		v := l.replica(follower)
+		_, err := v.Retention().Bind(t.Context(), retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/"}}, retentiontest.By)
+		l.must(err)
+		time.Sleep(5 * time.Second) // until the nodes know each other's releases
+		stream, err := eventlog.Open(t.Context(), v, "app", func(s *events.Stream, isNew bool) {
+			eventlog.Create(s, isNew)
+			s.SubjectField = "user"
+		}, retentiontest.By)
+		l.must(err)
+		filer := eventfiling.NewFiler(stream, time.Now())
+		for i := range 5 {
+			filer.Add(fmt.Appendf(nil, `{"user":"customer-%d"}`, i))
+		}
+		b, tx := filer.Finish()[0], &graven.Tx{}
+		tx.Put(b.Key, graven.Bytes(b.Value), graven.PutOptions{Type: b.Type})
+		_, err = v.Commit(t.Context(), tx)
+		l.must(err)
+		l.shred(follower, "customer-0")
+		_, others, _ := strings.Cut(string(b.Value), "\n")
+		for _, m := range l.machines {
+			l.shows(m, string(b.Key), "\n"+others)
+		}
+		l.equal()
+		for _, m := range l.machines {
+			if files := m.filesWith("customer-"); len(files) > 0 {
+				t.Errorf("node %d has an event in %q", m.member.ID, files)
+			}
+		}
 	})
 }

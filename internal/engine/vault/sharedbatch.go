@@ -16,6 +16,9 @@ import (
 	"graven/record/events"
 )
 
+// maxShared bounds the plaintext in bytes, because a client gets it in one answer with a proof.
+const maxShared = 1 << 20
+
 // sharedBatch is what the committer records of one, directly before its transaction.
 type sharedBatch struct {
 	Value record.ID        `json:"value"`
@@ -76,6 +79,8 @@ func (e *encrypter) subjectsOfLines(op *record.Op, plain []byte, f filing) (subj
 		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	case !e.vault.SharesBatches():
 		return nil, errNoSharing
+	case len(plain) > maxShared:
+		return nil, &base.LimitError{Field: "shared batch of events", Value: uint64(len(plain)), Limit: maxShared}
 	case len(subjects) > encryption.MaxLines:
 		return nil, &base.LimitError{Field: "events in a shared batch", Value: uint64(len(subjects)), Limit: encryption.MaxLines}
 	case len(subjects) != bytes.Count(plain, []byte("\n")) || slices.Contains(subjects, ""):

@@ -116,7 +116,7 @@ var Table = []*Feature{
 	{Name: "package/4", Since: V050, Effect: Outside},
 	{Name: "derived-files/2", Since: V050, Effect: Ignored},
 
-	inPolicy("retention/3", V060, "the destruction of S3 headers and tags with their version"),
+	inPolicy("retention/3", V060, "shared batches of events, and the destruction of S3 headers and tags"),
 	marked("events/4", V060, Stops, "event streams with pointers", &Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.v4"}),
 	StoredTimes,
 	{Name: "package/5", Since: V060, Effect: Outside},

@@ -84,6 +84,7 @@ func TestTheVaultChecksASharedBatch(t *testing.T) {
 		"must be an event":               func(b *eventfiling.Batch) { b.Value = append(b.Value, '\n') },
 		"several data subjects":          func(b *eventfiling.Batch) { b.Value = append(b.Value, line(`{"user":["a","b"]}`)...) },
 		"events in a shared batch":       func(b *eventfiling.Batch) { b.Value = bytes.Repeat(line(`{"user":"a"}`), encryption.MaxLines+1) },
+		"shared batch of events":         func(b *eventfiling.Batch) { b.Value = line(`{"user":"a","":"` + strings.Repeat("a", 1<<20) + `"}`) },
 		"cannot have a data subject of ": func(b *eventfiling.Batch) { b.Subject = "ann" },
 	} {
 		b := f.file(eventsOf(1, 4)...)[0]

@@ -104,7 +104,7 @@ func TestAServerCannotHideALineOfASharedBatch(t *testing.T) {
 		change   func(*ledgerpb.ProveResponse)
 		expected error
 	}{
-		"nothing":              {func(*ledgerpb.ProveResponse) {}, nil},
+		"nothing":                {func(*ledgerpb.ProveResponse) {}, nil},
 		"no proof of an erasure": {func(a *ledgerpb.ProveResponse) { a.Erasures = nil }, client.ErrUnproven},
 		"a further sealed line": {func(a *ledgerpb.ProveResponse) {
 			key := keyOf(a)
