@@ -1,9 +1,11 @@
 // A search of an event stream (docs/format.md §54), which this browser makes itself.
-import { bytesOf } from '../verifier/bytes.js';
+import { bytesOf, rawOf } from '../verifier/bytes.js';
 import { spellTime } from '../verifier/eventbatch.js';
 import { stepsOf, unwrapped, withAliases } from '../verifier/eventpages.js';
+import { EventLine } from '../verifier/eventlines.js';
 import { NOT_PROVEN, describeSearch } from '../verifier/events.js';
 import { FullSearch } from '../verifier/eventterms.js';
+import { quote } from '../verifier/json.js';
 import { ask, asciiJSON } from './lib/api.js';
 import { save } from './lib/download.js';
 import { prepareForm, queryOfForm } from './lib/eventform.js';
@@ -29,6 +31,16 @@ const drawEvery = 250; // milliseconds, while a search runs
 const textOfLine = (line) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytesOf(line));
 
 /**
+ * A line of JSON Lines. A possible match is marked as graven events search -o json does, and any other line stays as it is.
+ * @param {Found} match
+ */
+function jsonRow({ line, possible }) {
+  if (!possible) return bytesOf(`${line}\n`);
+  const members = new EventLine(line).isJSON ? line.replace(/^[ \t\r]*\{[ \t\r]*/, '').trimEnd() : `"line":${rawOf(quote(textOfLine(line)))}}`;
+  return bytesOf(`{"@possible":true${members === '}' ? '' : ','}${members}\n`);
+}
+
+/**
  * A row as graven events search -o csv writes it. No cell is a formula.
  * @param {Found} match
  * @param {boolean} dated whether it has the column "possible"
@@ -50,7 +62,7 @@ function downloads(vault, asked, at, found, dated) {
   const path = `/packages/${vault.name}?${new URLSearchParams({ events: asciiJSON(asked), seq: String(at), zip: 'true', folder })}`;
   return [
     h('p', { class: 'actions' },
-      found && button('Save as JSON Lines', () => save(`${asked.stream}.jsonl`, found.map(({ line }) => bytesOf(`${line}\n`)))),
+      found && button('Save as JSON Lines', () => save(`${asked.stream}.jsonl`, found.map(jsonRow))),
       found && button('Save as CSV', () => save(`${asked.stream}.csv`, [`time,record,event${dated ? ',possible' : ''}\r\n`, ...found.map((match) => csvRow(match, dated))])),
       button('Save the proof', async () => save(`${folder}.zip`, [await (await ask('Proof of the search', null, path)).blob()]))),
     h('p', { class: 'quiet' }, 'The proof also contains the other events of the batches that may have these dates, and requires the audit role. To check it, give the zip file as it is to ', link('verify', {}, 'Verify a file'), ' or to graven verify.'),

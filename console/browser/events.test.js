@@ -32,6 +32,7 @@ graven('events set trail --compress');
 for (const first of [2, 0, 1]) graven('events add trail -', Array.from({ length: 300 }, (_, hour) => trailEvent(3 * hour + first)).join('\n'));
 const expectedCounts = graven('events search trail --where user!=u-1 --count-by tags').split('\n').map((row) => row.split('\t'));
 const prefixToken = graven('grant trail --role read,prove --prefix events/trail/');
+const peopleToken = graven('grant people --role read,prove --prefix events/people/');
 graven('vault create watched');
 graven('--vault watched events add app -', lines.slice(0, 14).join('\n'));
 graven('--vault watched policy set --reads strict');
@@ -45,10 +46,10 @@ const descending = (first, length) => Array.from({ length }, (_, i) => first - i
 const shownNumbers = async (page) => (await page.locator('#result .event').allTextContents()).map((line) => JSON.parse(line).n);
 
 /** Lets the server's answers with the values of batches, which are protobuf, be changed on their way. */
-const tamperWithValues = (page, change) => page.route('**/graven.v1.LedgerService/Prove', async (route) => {
+const tamperWithValues = (page, change, opensLines = true) => page.route('**/graven.v1.LedgerService/Prove', async (route) => {
   const contentType = route.request().headers()['content-type'];
   if (contentType !== 'application/proto') return route.fallback();
-  const headers = { Authorization: `Bearer ${token}`, 'Content-Type': contentType };
+  const headers = { Authorization: `Bearer ${token}`, 'Content-Type': contentType, ...(opensLines && { 'Graven-Events-Version': '4' }) };
   const answer = await fetch(`${server.url}/graven.v1.LedgerService/Prove`, { method: 'POST', headers, body: route.request().postDataBuffer() });
   const changed = await change(Buffer.from(await answer.arrayBuffer()).toString('latin1'));
   await route.fulfill({ contentType, body: Buffer.from(changed, 'latin1') }).catch(() => {}); // the page may have gone
@@ -63,7 +64,7 @@ story('events are searched, shown as text and saved with their proof', async ({ 
   await visit('events?vault=main');
   await page.getByRole('link', { name: 'people' }).click();
   await page.locator('#proven').waitFor();
-  assert.match(await text('#proven'), /12 of the 12 events.*ERASED batches, which may have had matches: 1\./);
+  assert.match(await text('#proven'), /12 of the 12 events.*ERASED batches, which may have had matches: 2\./);
 
   await visit('events?vault=main&stream=mixed&before=2021-04-01T00:00&where=user%3Du-3');
   assert.match(await text('#proven.doubt'), /2 of the \d events.*POSSIBLE matches among them.*: 1\./);
@@ -71,6 +72,8 @@ story('events are searched, shown as text and saved with their proof', async ({ 
   await assertUsableAt(page, 'events', 380);
   const mixed = 'events search mixed --until 2021-04-01T00:00:00Z --where user=u-3';
   assert.equal(readFileSync(await saved('Save as CSV'), 'utf8'), `${graven(`${mixed} -o csv`)}\r\n`);
+  const marked = graven(`${mixed} -o json`).split('\n').filter((line) => line.startsWith('{"@possible":true,'));
+  assert.equal(readFileSync(await saved('Save as JSON Lines'), 'utf8'), `2021-03-01T10:00:00Z user=u-3\n${marked}\n`);
   sh(`python3 -m zipfile -e ${await saved('Save the proof')} .`);
   assert.equal(readFileSync('mixed-proof/possible.jsonl', 'utf8'), '{"user":"u-3","at":"1.3.2021"}\n');
 

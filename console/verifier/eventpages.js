@@ -1,6 +1,6 @@
 // Reads the batches of a search from a server, in pages. The console and the TypeScript client share it.
 import { bytesOf, need, rawOf, show } from "./bytes.js";
-import { MAX_BATCH, hourKeys, readBatch } from "./eventbatch.js";
+import { MAX_BATCH, countErased, hourKeys, isShared, readBatch } from "./eventbatch.js";
 import { unpack } from "./eventgzip.js";
 import { Hours, hasPointers } from "./eventpointers.js";
 import { skim } from "./eventskim.js";
@@ -15,7 +15,7 @@ import { leavesOf } from "./range.js";
  * @typedef {object} Source A vault at one commit. All that it returns is verified.
  * @property {(key: string) => Promise<string>} declared the media type of a key in space 00, at this commit or a later one; "" if it is absent, or if the caller may not see it
  * @property {(range: Range) => Promise<{ entries: Entry[], more: boolean }>} list
- * @property {(range: Range, entries: Entry[]) => Promise<(Uint8Array | null)[]>} values the plaintext of a range's entries, or null where one is erased
+ * @property {(range: Range, entries: Entry[]) => Promise<(Uint8Array | null)[]>} values the plaintext of a range's entries, or null where one is erased; in an encrypted shared batch, each empty line is erased
  */
 /**
  * @typedef {object} Step One batch.
@@ -154,6 +154,7 @@ export async function* stepsOf(search, source, { reverse, mayStop, end = `${sear
     ahead?.catch(() => {}); // its failure counts only if the reader comes that far
     for (const [i, { entry, ...place }] of fetched.page.entries()) {
       const [batch, value] = [batchOf(entry), fetched.values[i]];
+      need(entry.enc || !value || !isShared(entry.type) || countErased(rawOf(value)) === 0, "proof", `the batch ${show(batch.key)} is misfiled: a line is empty`);
       yield { ...place, seq: entry.seq, key: batch.key, matches: skim(search, batch, value && (await unpack(batch, value, space))) };
     }
     fetched = await (ahead ?? fetchNext());

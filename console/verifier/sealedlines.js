@@ -28,8 +28,8 @@ function partAt(key, at) {
 
 /** A value key, which the keys of lines follow if it is the full key of a shared batch. */
 export class FullKey {
-  /** @type {Set<string>} the data keys, in hex, of the lines that stay sealed. A reader must require a proof that each is erased. */
-  sealed = new Set();
+  /** @type {string[]} the data key, in hex, of each line that stays sealed. A reader must require a proof that it is erased. */
+  sealed = [];
   /** @type {Uint8Array[]} */
   #lines = [];
   #salt;
@@ -48,7 +48,7 @@ export class FullKey {
     for (let at = VALUE_KEY; at < key.length; ) {
       const part = partAt(key, at);
       need(this.#lines.push(part) <= MAX_LINES, "format", `a key has more than ${MAX_LINES} lines`);
-      if (part[0] !== OPEN_LINE) this.sealed.add(hex(rawOf(part.subarray(LENGTH + MAGIC.length).subarray(0, ID))));
+      if (part[0] !== OPEN_LINE) this.sealed.push(hex(rawOf(part.subarray(LENGTH + MAGIC.length).subarray(0, ID))));
       at += part.length;
     }
   }

@@ -121,10 +121,10 @@ func TestSize(t *testing.T) {
 	policy, history := []string{"policy.js"}, []string{"history.js"}
 	batches := []string{"eventbatch.js", "eventgzip.js", "eventtimes.js", "eventlayout.js", "eventsuffixes.js", "eventspans.js", "eventpointers.js"}
 	search := []string{"eventpages.js", "eventskim.js"} // the verifier of packages does not load them
-	terms, sealed := []string{"eventterms.js"}, []string{"aes.js", "sealedlines.js"}
+	terms, sealed := []string{"eventterms.js"}, []string{"aes.js", "sealedlines.js", "erasedlines.js"}
 	optional := slices.Concat(terms, sealed, saved, encrypted, within, origin, events, batches, search, extra, policy, history)
 	core := slices.DeleteFunc(append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "third_party/*.js"))...), func(name string) bool { return slices.Contains(optional, name) })
-	for limit, names := range map[int][]string{26_100: core, 5_550: saved, 1_050: encrypted, 800: within, 1_300: origin, 4_400: events, 10_600: batches, 3_300: search, 2_300: terms, 2_000: sealed, 12_250: extra, 1_900: policy, 850: history} {
+	for limit, names := range map[int][]string{26_100: core, 5_550: saved, 1_050: encrypted, 800: within, 1_300: origin, 4_400: events, 10_800: batches, 3_400: search, 2_300: terms, 2_350: sealed, 12_250: extra, 1_900: policy, 850: history} {
 		var sources []string
 		for _, name := range names {
 			sources = append(sources, string(must(Files.ReadFile(name))))

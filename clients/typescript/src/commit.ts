@@ -6,10 +6,11 @@ import { ConflictError, GravenError, ServerError, UnsupportedError, Verification
 import type { Message } from "./message.js";
 import { isRequestOf } from "./request.js";
 import type { Proven, Session } from "./session.js";
+import { readFullKey, storedForm } from "./sharedbatch.js";
 import type { Step, Transaction } from "./transaction.js";
 import { checkSize } from "./trust.js";
 import { Upload, hasStatus } from "./upload.js";
-import { type Checkpoint, type LogRecord, OVERHEAD, type Op, hasWebCrypto, openCheckpoint, show } from "./verifier.js";
+import { type Checkpoint, type LogRecord, OVERHEAD, type Op, hasWebCrypto, isShared, openCheckpoint, show } from "./verifier.js";
 import type { Signal } from "./waiting.js";
 
 /** The longest value that travels with its transaction. A longer one is uploaded first. */
@@ -68,7 +69,7 @@ class Commit {
 
   async run(): Promise<Receipt> {
     try {
-      if (!hasWebCrypto() && (this.#tx.dataSubject || this.#steps.some(({ fields }) => fields.dataSubject))) {
+      if (!hasWebCrypto() && (this.#tx.dataSubject || this.#steps.some(({ fields }) => fields.dataSubject || isShared(fields.type)))) {
         throw new UnsupportedError("nothing was written, because the receipt for an encrypted value cannot be verified without WebCrypto; use HTTPS");
       }
       await this.#session.checkWrite(this.#signal);
@@ -173,9 +174,9 @@ class Commit {
     const ops = [];
     for (const [number, step] of this.#steps.entries()) {
       const encryption = encryptions.get(number);
-      const secret = this.#tx.dataSubject ?? step.fields.dataSubject ?? step.upload?.encrypted;
+      const secret = isShared(step.fields.type) || (this.#tx.dataSubject ?? step.fields.dataSubject ?? step.upload?.encrypted);
       if (step.content && secret && !encryption) throw refused(`op ${number} of record ${record.seq} is not encrypted`);
-      const op: Op = { ...step.op, ...(step.content && (await this.#describe(step.content, step.upload, encryption))) };
+      const op: Op = { ...step.op, ...(step.content && (await this.#describe(step.content, step, encryption))) };
       // The vault decides which values it cuts into chunks. A wide record does not show that, so there the server's word is checked.
       ops.push(record.ops ? { ...op, chunks: record.ops.at(number)?.chunks } : op);
     }
@@ -183,15 +184,19 @@ class Commit {
   }
 
   /** Returns the fields of an op that describe its stored value. */
-  async #describe(content: Content, upload: Upload | undefined, encryption: Message | undefined): Promise<object> {
+  async #describe(content: Content, { upload, fields }: Prepared, encryption: Message | undefined): Promise<object> {
     const idUnder = async (valueKey: string | null) => {
       const digest = await Digest.start(this.#session.platform.sha256(), valueKey);
       return (await digest.consume(contentParts(content, this.#signal))).id();
     };
     if (!encryption) return { value: upload?.id ?? (await idUnder(null)), size: content.size, chunks: upload?.chunks };
-    const [valueKey, chunks] = [encryption.text("valueKey"), encryption.text("chunks")];
+    const [valueKey, chunks] = [encryption.text("valueKey"), [encryption.text("chunks")].find(isId)];
+    if (isShared(fields.type)) {
+      const { id, size, enc } = await storedForm(this.#session.platform.sha256(), await content.read(0, content.size), readFullKey(valueKey));
+      return { value: id, size, enc, chunks };
+    }
     const enc = encOf(valueKey);
-    return { value: await idUnder(valueKey), size: content.size + OVERHEAD, enc, chunks: isId(chunks) ? chunks : undefined };
+    return { value: await idUnder(valueKey), size: content.size + OVERHEAD, enc, chunks };
   }
 }
 

@@ -12,6 +12,9 @@ export interface Stored {
   size: number;
   /** How the value is encrypted, or null. */
   enc: string | null;
+  /** These two tell a shared batch of events, and where to find its plaintext. */
+  type?: string;
+  key?: Uint8Array;
 }
 
 /** Returns the `enc` of the values that a value key encrypts. */

@@ -5,6 +5,8 @@ import { checkErasure } from "./erasure.js";
 import { UnavailableError, UnsupportedError, VerificationError, denied } from "./errors.js";
 import { ErasureClaim } from "./refusal.js";
 import type { Session } from "./session.js";
+import { OPEN_LINES, type Opened, sharedIn } from "./sharedbatch.js";
+import { hasSealedLines, subjects } from "./verifier.js";
 import type { Version } from "./version.js";
 import type { Signal } from "./waiting.js";
 
@@ -16,6 +18,8 @@ const escape = (key: Uint8Array) => Array.from(key, (byte) => `%${byte.toString(
 export class Download {
   /** The key of an encrypted value, once the first response has arrived. */
   valueKey: string | null = null;
+  /** How many erased events of a shared batch only `trustErasures` has accepted. */
+  unprovenErasures = 0;
   readonly #session: Session;
   readonly #seq: number;
   #path: string;
@@ -44,8 +48,30 @@ export class Download {
     return this;
   }
 
-  /** Yields the value, and resumes where a connection was cut. */
+  /** Yields the value. */
   async *parts(signal: Signal): AsyncGenerator<Uint8Array, void> {
+    const { key } = this.#stored;
+    if (!key || !hasSealedLines(this.#stored)) return yield* this.#fetched(signal);
+    const { value, valueKey, unproven } = await this.#opened(key, signal);
+    [this.valueKey, this.unprovenErasures] = [valueKey, unproven];
+    yield value;
+  }
+
+  /** Reads a shared batch, whose key has one version. If the answer leaves it out, a request for its sealed lines tells why. */
+  async #opened(key: Uint8Array, signal: Signal): Promise<Opened> {
+    const { transport } = this.#session;
+    const body = transport.encode({ subject: subjects.past(key), values: true, knownSize: String(this.#seq + 1) });
+    const answer = await transport.post("Prove", { body, headers: OPEN_LINES, signal }).catch((error) => (error instanceof ErasureClaim ? null : Promise.reject(denied(error))));
+    const opened = answer && (await sharedIn(this.#session, answer, signal))(this.#stored);
+    if (opened) return opened;
+    const sealed = this.#fetched(signal);
+    await sealed.next();
+    await sealed.return();
+    throw new VerificationError("value", `the server has not sent the events of the shared batch in record ${this.#seq}; it may lack a data key, or a proxy may drop the header Graven-Events-Version`);
+  }
+
+  /** Resumes where a connection was cut. */
+  async *#fetched(signal: Signal): AsyncGenerator<Uint8Array, void> {
     const { transport, platform } = this.#session;
     const stored = this.#stored;
     const size = plainSize(stored);

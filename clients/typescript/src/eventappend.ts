@@ -8,7 +8,7 @@ import { STORED_TIMES, type Stream, openStream, rulesOf } from "./eventstream.js
 import { checkTime } from "./input.js";
 import type { Session } from "./session.js";
 import { Transaction } from "./transaction.js";
-import { type LogRecord, MAX_BATCH, OVERHEAD, POINTER_TYPE, nanosOf, rawOf, readBatch, show, unpack } from "./verifier.js";
+import { type LogRecord, MAX_BATCH, OVERHEAD, POINTER_TYPE, countErased, isShared, nanosOf, rawOf, readBatch, show, unpack } from "./verifier.js";
 import { storedOf } from "./version.js";
 import type { Signal } from "./waiting.js";
 
@@ -158,6 +158,7 @@ export class Appender {
       if (!value || op.space || !batch.key.startsWith(`events/${call.stream}/`) || value.size > MAX_BATCH + OVERHEAD) return false;
       const { field, arrived, version } = checked(() => readBatch(batch));
       const content = rawOf(await unpack(batch, await Download.ofOp(this.#session, record.seq, number, value).bytes(signal)).catch(rethrowChecked));
+      if (isShared(op.type) && countErased(content) > 0) throw new UsedIdError(call.id, record.seq, false);
       const lines = version === STORED_TIMES ? content.replace(/(?<![^\n])[^\t\n]*\t/g, "") : content;
       if ((room -= lines.length) < 0) return false;
       [stored, rules] = [stored + lines, { ...rules, field, arrived }];

@@ -4,6 +4,7 @@
 import { chunksOf, concat, utf8 } from "./bytes.js";
 import { type Pending, stamped } from "./eventinput.js";
 import { rounded, spellRanges } from "./eventranges.js";
+import { shared, sharedTypeOf } from "./eventsharing.js";
 import { STORED_TIMES, type Stream, rulesOf, typeOf } from "./eventstream.js";
 import { subjectOf } from "./eventsubject.js";
 import { otherTimesOf, withOffset } from "./eventtiming.js";
@@ -29,7 +30,7 @@ export interface Batch {
 }
 
 /** A batch that is being filled. */
-interface Draft {
+export interface Draft {
   /** Its start. */
   hour: bigint;
   /** They have the offset of its local times. */
@@ -41,6 +42,8 @@ interface Draft {
   timeBytes: number;
   /** What a verifier of the batch would continue after its last line. */
   lead: EventTime["lead"];
+  /** Whether it has the events of several data subjects. */
+  shared?: boolean;
 }
 
 /** Bounds the bytes that a line needs for its times. */
@@ -107,12 +110,16 @@ function labelOf(draft: Draft, stream: Stream): { version: number; notes: string
   return { version, notes: [doubted > 0 && `_d${doubted}`, guesses, rules.offset && `o${rules.offset / SECOND}`, rules.repeated && "r"].filter(Boolean).join("") };
 }
 
+/** Returns the end of the key of a batch that stores its times. */
+function spanNoteOf({ hour, events }: Draft): string {
+  return `_s${spellRanges(rounded([datesAt(hour), ...events.flatMap(({ others }) => rounded(others, SECOND))], HOUR), hour, HOUR)}`;
+}
+
 /** Returns the lines of a batch, its version and the notes of its key. */
 function contentOf(draft: Draft, stream: Stream): { lines: string[]; version: number; notes: string } {
   if (!draft.storesTimes) return { lines: draft.events.map(({ event }) => `${event.line}\n`), ...labelOf(draft, stream) };
   const lines = draft.events.map(({ event, read: { time }, others }) => `${time}${others.length > 0 ? "," : ""}${spellRanges(rounded(others, SECOND), time, SECOND)}\t${event.line}\n`);
-  const span = rounded([datesAt(draft.hour), ...draft.events.flatMap(({ others }) => rounded(others, SECOND))], HOUR);
-  return { lines, version: STORED_TIMES, notes: `_s${spellRanges(span, draft.hour, HOUR)}` };
+  return { lines, version: STORED_TIMES, notes: spanNoteOf(draft) };
 }
 
 const spellHour = (hour: bigint): string => spellTime(hour).slice(0, 13);
@@ -154,15 +161,15 @@ export async function fileEvents(events: Pending[], stream: Stream, id: string, 
   const drafts = draftsOf(events, stream, arrived);
   const name = `${spellTime(arrived).replace(/[-:]/g, "")}-${tagOf(id)}`;
   const batches: Batch[] = [];
-  for (const draft of drafts) {
+  for (const draft of shared(drafts, stream, spanNoteOf)) {
     const { version, notes, ...content } = contentOf(draft, stream);
     const lines = bytesOf(content.lines.join(""));
-    const packed = stream.compress ? await compress(lines) : null;
+    const packed = stream.compress && !draft.shared ? await compress(lines) : null;
     batches.push({
       key: `events/${stream.name}/${spellHour(draft.hour)}/${name}${String(batches.length).padStart(5, "0")}${notes}`,
       value: packed ?? lines,
-      type: typeOf(stream, version, packed !== null),
-      subject: textOf(draft.events[0].subject) || stream.unattributed,
+      type: draft.shared ? sharedTypeOf(stream) : typeOf(stream, version, packed !== null),
+      subject: (!draft.shared && textOf(draft.events[0].subject)) || stream.unattributed,
     });
   }
   const pointers = stream.pointers ? pointersTo(batches, stream, name) : [];

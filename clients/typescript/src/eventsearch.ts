@@ -6,9 +6,10 @@ import { checkStream } from "./eventinput.js";
 import { checkInteger, checkText, checkTime } from "./input.js";
 import { ErasureClaim } from "./refusal.js";
 import type { Session } from "./session.js";
+import { OPEN_LINES, sharedIn } from "./sharedbatch.js";
 import {
   type BatchRange, type BatchSource, NewestFirst, type Query, Search, type StoredVersion, type Tally, Undecided,
-  bytesOf, detached, rawOf, spellTime, stepsOf, subjects, withAliases,
+  bytesOf, detached, hasSealedLines, rawOf, spellTime, stepsOf, subjects, withAliases,
 } from "./verifier.js";
 import { type Version, valuesIn, versionOf } from "./version.js";
 import type { Signal } from "./waiting.js";
@@ -124,12 +125,19 @@ class Source implements BatchSource {
   /** Gets the values with one request. One that the answer lacks is requested by itself, which tells why. */
   async values(range: BatchRange, entries: StoredVersion[]): Promise<(Uint8Array | null)[]> {
     const { transport } = this.#session;
+    const hasShared = entries.some(hasSealedLines);
     // With Range, which a POST otherwise ignores, fetch asks for no compression.
-    const headers = entries.every(({ type }) => type.endsWith("; gzip=1")) ? { Range: "bytes=0-" } : undefined;
+    const headers = hasShared ? OPEN_LINES : entries.every(({ type }) => type.endsWith("; gzip=1")) ? { Range: "bytes=0-" } : undefined;
     const body = transport.encode({ subject: subjects.list({ ...range, at: this.#at }), values: true, knownSize: String(this.#at + 1) });
     const answer = await transport.post("Prove", { body, headers, signal: this.#signal }).catch((error) => (error instanceof ErasureClaim ? null : Promise.reject(error)));
     const versions = entries.map(versionOf) as Version[];
     const values = versions.map(answer ? await valuesIn(this.#session, answer) : () => null);
+    const opened = answer && hasShared ? versions.map(await sharedIn(this.#session, answer, this.#signal)) : [];
+    for (const [i, batch] of opened.entries()) {
+      if (!batch || !hasSealedLines(versions[i])) continue;
+      values[i] = batch.value;
+      this.unprovenErasures += batch.unproven;
+    }
     const missing = [...values.keys()].filter((i) => !values[i]);
     while (missing.length > 0) await Promise.all(missing.splice(0, AT_ONCE).map(async (i) => (values[i] = await this.#value(versions[i]))));
     return values;
@@ -137,7 +145,10 @@ class Source implements BatchSource {
 
   async #value(version: Version): Promise<Uint8Array | null> {
     try {
-      return await Download.ofVersion(this.#session, version).bytes(this.#signal);
+      const download = Download.ofVersion(this.#session, version);
+      const value = await download.bytes(this.#signal);
+      this.unprovenErasures += download.unprovenErasures;
+      return value;
     } catch (error) {
       if (!(error instanceof ErasedError)) throw error;
       this.unprovenErasures += Number(!error.proven);

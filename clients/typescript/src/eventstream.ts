@@ -22,6 +22,8 @@ export interface Stream {
   takes: number;
   /** Whether each doubtful batch needs a pointer. */
   pointers: boolean;
+  /** Whether the vault takes shared batches. */
+  shares: boolean;
   zone: string;
   layout: string;
   year: string;
@@ -40,8 +42,8 @@ export async function openStream(transport: Transport, name: string, signal: Sig
   const version = said.integer("version") || 1;
   if (version > STREAM_VERSION) throw new UnsupportedError(`the stream ${show(name)} has version ${version}; upgrade this client`);
   if (said.text("name") !== name || parameters.some((text) => /["\\\p{Cs}]/u.test(text))) throw new VerificationError("proof", `the answer does not describe the stream ${show(name)}`);
-  const [takes, pointers, compress] = [said.integer("takes"), said.flag("pointers"), said.flag("compress")];
-  return { name, time, subject, version, takes, pointers, zone, layout, year, list, compress, class: said.text("class"), unattributed: said.text("unattributed") };
+  const [takes, pointers, shares, compress] = [said.integer("takes"), said.flag("pointers"), said.flag("shares"), said.flag("compress")];
+  return { name, time, subject, version, takes, pointers, shares, zone, layout, year, list, compress, class: said.text("class"), unattributed: said.text("unattributed") };
 }
 
 /**

@@ -1,11 +1,13 @@
 // Verification of files, without a server and without a saved checkpoint.
+import { concat } from "./bytes.js";
 import { Source, type Value } from "./content.js";
-import { Digest } from "./digest.js";
+import { Digest, type Stored } from "./digest.js";
 import { VerificationError, checked } from "./errors.js";
 import { checkInteger, checkOptions } from "./input.js";
 import { openHandover } from "./logkey.js";
 import { WitnessPolicy } from "./policy.js";
-import { type Bytes, type Checkpoint, LOG, ProofError, type Result, SHA256, newOrigins, openCheckpoint, openSavedCheckpoint, parseKey, rawOf, readProof, readVKey, show, textOf, verify, within } from "./verifier.js";
+import { readFullKey, storedForm } from "./sharedbatch.js";
+import { type Bytes, type Checkpoint, LOG, ProofError, type Result, SHA256, hasSealedLines, newOrigins, openCheckpoint, openSavedCheckpoint, parseKey, rawOf, readProof, readVKey, show, textOf, verify, within } from "./verifier.js";
 import { provenVersion, storedOf } from "./version.js";
 
 /** Whose signatures count: a verifier key or a key file, several of them, or a policy with its logs and witnesses. */
@@ -67,11 +69,19 @@ export function verifyCheckpoint(note: Bytes, trusted: Trusted, options: VerifyC
   });
 }
 
+async function verifyShared(stored: Stored, value: Value, valueKey: string): Promise<void> {
+  const parts = [];
+  for await (const part of new Source(value).parts(undefined)) parts.push(part);
+  const { id, enc } = await storedForm(new SHA256(), concat(parts), readFullKey(valueKey));
+  if (id !== stored.id || enc !== stored.enc) throw new VerificationError("value", `the lines and their key give the id ${id}, but the proof says ${stored.id}`);
+}
+
 /** Resolves if `value` is the value of the key or the op that a verified proof is about. An encrypted one requires its `valueKey`. */
 export async function verifyValue(proof: Result, value: Value, valueKey: string | null = null): Promise<void> {
   const version = provenVersion(proof);
   const stored = proof.kind === "op" ? storedOf(proof.op) : version?.deleted === false && version;
   if (!stored) throw new VerificationError("value", `the proof of ${show(proof.subject)} shows no single value`);
+  if (hasSealedLines(stored)) return verifyShared(stored, value, valueKey ?? "");
   const digest = await Digest.of(new SHA256(), stored, valueKey ?? "");
   (await digest.consume(new Source(value).parts(undefined))).expect(stored);
 }

@@ -1,5 +1,5 @@
 // A "raw" string has one character for each byte, so it compares as bytes do.
-import type { Bytes, Version } from "../../../console/verifier/index.js";
+import type { Bytes, Result, Version } from "../../../console/verifier/index.js";
 
 export function rawOf(data: Bytes): string;
 export function bytesOf(raw: string): Uint8Array;
@@ -106,7 +106,7 @@ export interface Tally {
   events: number;
   /** The batches that have these events. */
   batches: number;
-  /** Other batches, which a record has shredded, disposed of or written off. */
+  /** Other batches, and events of shared ones, which a record has shredded, disposed of or written off. */
   erased: number;
 }
 
@@ -145,4 +145,24 @@ export class NewestFirst<T extends { line: string; time: bigint }> {
   constructor(room: number, weigh: (match: T) => number);
   add(match: T, batch: number): void;
   sorted(): T[];
+}
+
+// Shared batches (docs/format.md §58).
+
+export const MAX_LINES: number;
+export function isShared(type: unknown): boolean;
+export function hasSealedLines(version: { type?: unknown; enc?: unknown }): boolean;
+export function countErased(lines: string): number;
+
+export class FullKey {
+  constructor(text: string);
+  readonly valueKey: string;
+  readonly enc: string;
+  readonly hasLines: boolean;
+  readonly sealed: string[];
+  seal(plaintext: Uint8Array): Uint8Array;
+}
+
+export class ErasedKeys {
+  unproven(dataKeys: string[], files: string[], verify: (file: string) => Promise<Result>): Promise<string[]>;
 }

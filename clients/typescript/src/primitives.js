@@ -3,7 +3,9 @@ export { bytesOf, hex, rawOf, show, textOf } from "../../../console/verifier/byt
 export { quote } from "../../../console/verifier/json.js";
 export { LOG, MLDSA, WITNESS, parseKey } from "../../../console/verifier/note.js";
 export { SHA256 } from "../../../console/verifier/third_party/noble.js";
-export { MAX_BATCH, nanosOf, othersOf, readBatch, spellTime } from "../../../console/verifier/eventbatch.js";
+export { ErasedKeys } from "../../../console/verifier/erasedlines.js";
+export { FullKey, MAX_LINES } from "../../../console/verifier/sealedlines.js";
+export { MAX_BATCH, countErased, hasSealedLines, isShared, nanosOf, othersOf, readBatch, spellTime } from "../../../console/verifier/eventbatch.js";
 export { unpack } from "../../../console/verifier/eventgzip.js";
 export { EventLine } from "../../../console/verifier/eventlines.js";
 export { NewestFirst, detached, stepsOf, withAliases } from "../../../console/verifier/eventpages.js";

@@ -6,7 +6,7 @@ import { NotFoundError, VerificationError } from "./errors.js";
 import type { When } from "./input.js";
 import { ErasureClaim } from "./refusal.js";
 import type { Asking, Proven, Session } from "./session.js";
-import { type Checkpoint, bytesOf, subjects } from "./verifier.js";
+import { type Checkpoint, bytesOf, hasSealedLines, subjects } from "./verifier.js";
 import { type Version, provenVersion } from "./version.js";
 
 /** The longest value that an answer carries with it. */
@@ -52,7 +52,7 @@ export async function get(session: Session, key: string, when: When, asking: Ask
     throw error;
   });
   const found = proven ? foundIn(proven, key) : await lookup(session, key, when, asking);
-  if (!proven || asking.witnesses || found.size > MAX_CARRIED) {
+  if (!proven || asking.witnesses || found.size > MAX_CARRIED || hasSealedLines(found)) {
     const download = Download.ofVersion(session, found);
     return { ...found, value: await download.bytes(asking.signal), valueKey: download.valueKey };
   }

@@ -9,7 +9,7 @@ import { isRequestOf } from "./request.js";
 import type { Store } from "./store.js";
 import type { Transport } from "./transport.js";
 import type { Trust } from "./trust.js";
-import { type LogRecord, type Op, type Result, show, subjects, wideOps } from "./verifier.js";
+import { ErasedKeys, type LogRecord, type Op, type Result, show, subjects, wideOps } from "./verifier.js";
 import type { Signal } from "./waiting.js";
 
 /** Bounds the ops of a wide transaction, whose size only the log vouches for. */
@@ -88,6 +88,7 @@ export class Session {
   readonly trust: Trust;
   readonly platform: Platform;
   readonly trustErasures: boolean;
+  readonly erasedKeys = new ErasedKeys();
   readonly #values: StoredValues[] = [];
   #updated = false;
 

@@ -10,4 +10,5 @@ export { OVERHEAD, encrypt, hasWebCrypto } from "../../../console/verifier/encry
 export { LOG, MLDSA, SHA256, WITNESS, bytesOf, hex, parseKey, quote, rawOf, show, textOf } from "./primitives.js";
 export { END_OF_TIME, EventLine, MAX_BATCH, NewestFirst, RANKED_FIELDS, Search, Undecided, detached, nanosOf, readBatch, readTime, spellTime, stepsOf, unpack, withAliases } from "./primitives.js";
 export { ALL_TIMES, HOUR, MAX_RANGES, OPEN, POINTER_TYPE, SECOND, covers, datesAt, merged, othersOf, reachOf, widened } from "./primitives.js";
+export { ErasedKeys, FullKey, MAX_LINES, countErased, hasSealedLines, isShared } from "./primitives.js";
 export type { BatchRange, BatchSource, EventTime, Query, Span, Tally, TimeRules } from "./primitives.js";

@@ -1,12 +1,15 @@
 // A vault of the server, which is not believed. All that its methods return is proven, under a
 // checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
 import { encrypt, hasWebCrypto, verifyPlaintext } from '../../verifier/encrypted.js';
+import { ErasedKeys } from '../../verifier/erasedlines.js';
+import { hasSealedLines } from '../../verifier/eventbatch.js';
 import { historyPage } from '../../verifier/history.js';
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
 import { claimedLoss, describeLoss, newOrigins } from '../../verifier/origin.js';
 import { ApiError, asciiJSON, ask, call, listVaults } from './api.js';
 import { Unverified, ifAllowed } from './page.js';
 import { encode, valuesOf } from './protobuf.js';
+import { valuesIn } from './sentvalues.js';
 import { $, fill, foreign, formatKey, fromBase64, hex, link, textOf, toBase64 } from './show.js';
 import { firstMessages } from './stream.js';
 import { evidence, given, memory, names, origins, witnesses } from './trusted.js';
@@ -47,6 +50,7 @@ class Vault {
   /** @type {string} */ name;
   isPartial = false; // the viewer's grant does not cover the record that names the vault
   #verdict;
+  #erasedKeys = new ErasedKeys();
   #values = new Map(); // of SQL and of retention facts, by the ids of their stored bytes
 
   constructor(name, origin) {
@@ -280,7 +284,26 @@ class Vault {
   async saidValue({ key, seq }) { return bytesOf(await this.#getValue(key, seq)); }
 
   /** The bytes of a version, or with `op` of that op of record `seq`. Of an encrypted value they are the plaintext. */
-  async value({ key, seq, op, value, size, enc }) {
+  async value({ key, seq, op, value, size, type, enc }) {
+    if (!key || !hasSealedLines({ type, enc })) return this.#download({ key, seq, op, value, size, enc });
+    const answer = await this.saidValues(subjects.past(key), false).catch((error) => (error.erased ? {} : Promise.reject(error)));
+    const lines = (await valuesIn(this, answer))({ value, size, type, enc });
+    if (lines) return lines;
+    await this.#download({ key, seq, op, value, size, enc }); // it fails if the whole batch is erased
+    throw new Error(`The server has not sent the events of the shared batch in record ${seq}. It may lack a data key, or a proxy may drop the header Graven-Events-Version.`);
+  }
+
+  /**
+   * Those among some data keys whose erasure is not proven, by these files or by earlier ones.
+   * @param {string[]} dataKeys
+   * @param {string[]} files
+   */
+  unprovenErasures(dataKeys, files) {
+    return this.#erasedKeys.unproven(dataKeys, files, (file) => this.#proven(() => file, verify, 0, false));
+  }
+
+  /** Is `value`, but leaves the lines of a shared batch sealed. */
+  async #download({ key, seq, op, value, size, enc }) {
     let answer;
     let bytes;
     if (op !== undefined) {
@@ -403,15 +426,14 @@ class Vault {
   }
 
   /**
-   * The values of a range of keys, as many as one answer holds. With `compressed` they are gzip, which the server need not compress
+   * The values of the keys of a subject, as many as one answer holds. With `compressed` they are gzip, which the server need not compress
    * again. A page cannot set Accept-Encoding, but a browser asks for no compression with Range, which a POST otherwise ignores.
    */
-  async saidValues(range, compressed) {
-    const subject = subjects.list(range);
-    const options = { more: compressed ? { Range: 'bytes=0-' } : {}, binary: encode({ 1: this.name, 2: subject, 5: true }) };
+  async saidValues(subject, compressed) {
+    const options = { more: { 'Graven-Events-Version': '4', ...(compressed && { Range: 'bytes=0-' }) }, binary: encode({ 1: this.name, 2: subject, 5: true }) };
     const answer = await bytesOf(await ask('Values of a list', null, '/graven.v1.LedgerService/Prove', asciiJSON({ vault: this.name, subject, values: true }), options));
     const decrypted = valuesOf(answer, 4).map((it) => ({ value: valuesOf(it, 1).at(-1) ?? new Uint8Array(), valueKey: textOf(valuesOf(it, 2).at(-1)) ?? '' }));
-    return { values: valuesOf(answer, 3), decrypted };
+    return { values: valuesOf(answer, 3), decrypted, erasures: valuesOf(answer, 7).map((file) => textOf(file) ?? '') };
   }
 
   /** @returns {Promise<{ name: string, time?: string, subject?: string, list?: string, class?: string, last_arrival?: string }[]>} */

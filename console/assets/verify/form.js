@@ -1,10 +1,11 @@
 // The inputs of the Verify page. An input appears when a check first reads it, so the page asks only for what the
 // evidence can use, and a hidden input never affects a verdict.
-import { encrypt } from '../../verifier/encrypted.js';
+import { orNull } from '../../verifier/bytes.js';
 import { Policy } from '../../verifier/evidence/policy.js';
-import { encOf, requireWebCrypto } from '../../verifier/evidence/value.js';
+import { requireWebCrypto } from '../../verifier/evidence/value.js';
 import { LOG, MLDSA, WITNESS } from '../../verifier/note.js';
 import { readText, readVKey } from '../../verifier/saved.js';
+import { FullKey, storedBytes } from '../../verifier/sealedlines.js';
 import { fillFromFile, plainly } from '../lib/keyfile.js';
 import { $, size } from '../lib/show.js';
 
@@ -100,7 +101,7 @@ const MAX_ENCRYPTED = 256e6; // held in a tab
 /** The value key in the form, or ''. */
 export function chosenValueKey() {
   const valueKey = text('value-key').trim();
-  if (valueKey && !encOf(valueKey)) throw new Error('This is not a value key. Ask whoever made the evidence for the line that graven get --value-key prints.');
+  if (valueKey && !orNull(() => new FullKey(valueKey))) throw new Error('This is not a value key. Ask whoever made the evidence for the line that graven get --value-key prints.');
   return valueKey;
 }
 
@@ -108,5 +109,5 @@ export function chosenValueKey() {
 export async function storedForm(file, valueKey) {
   if (!valueKey) return file;
   requireWebCrypto('an encrypted value');
-  return new Blob([/** @type {Uint8Array<ArrayBuffer>} */ (await encrypt(await content(file, MAX_ENCRYPTED), valueKey))]);
+  return new Blob([/** @type {Uint8Array<ArrayBuffer>} */ (await storedBytes(await content(file, MAX_ENCRYPTED), new FullKey(valueKey)))]);
 }

@@ -2,10 +2,12 @@
 import { ProofError, need } from '../../verifier/bytes.js';
 import { moment } from '../../verifier/check/wording.js';
 import { OVERHEAD } from '../../verifier/encrypted.js';
+import { hasSealedLines } from '../../verifier/eventbatch.js';
 import { checkOlder, checkSurvival } from '../../verifier/evidence/older.js';
 import { checkSigner } from '../../verifier/evidence/signatures.js';
-import { encOf, isValue } from '../../verifier/evidence/value.js';
+import { isValue } from '../../verifier/evidence/value.js';
 import { describeLoss } from '../../verifier/origin.js';
+import { FullKey } from '../../verifier/sealedlines.js';
 import { merklePath, statePath } from '../lib/draw.js';
 import { growing } from '../lib/page.js';
 import { code, foreign, h, number, pre, short, signatures, size } from '../lib/show.js';
@@ -57,8 +59,8 @@ async function checkDocument(r) {
   if (!file) return false;
   if (!proven) throw new ProofError('proof', 'The proof shows that the key has no value. It does not prove the document.');
   const mismatch = 'The document does not match the proven value.';
-  if (String(proven.enc).startsWith('ctr1.')) need([file.size, file.size + OVERHEAD].includes(Number(proven.size)), 'proof', `${mismatch} It has another size.`);
-  if (valueKey && encOf(valueKey) !== proven.enc) throw new Error('This value key belongs to another value, so the document was not compared. Ask for the value key of the version in this proof.');
+  if (String(proven.enc).startsWith('ctr1.') && !hasSealedLines(proven)) need([file.size, file.size + OVERHEAD].includes(Number(proven.size)), 'proof', `${mismatch} It has another size.`);
+  if (valueKey && new FullKey(valueKey).enc !== proven.enc) throw new Error('This value key belongs to another value, so the document was not compared. Ask for the value key of the version in this proof.');
   if (await isValue(await form.storedForm(file, valueKey), proven)) return true;
   if (proven.enc && !valueKey) throw new Error('The value is stored encrypted, so this page cannot tell yet whether the document is genuine. To compare it, enter its value key below. Whoever made the proof gets it from graven get --value-key.');
   throw new ProofError('proof', `${mismatch}${valueKey ? ' Either the document was changed, or the value key belongs to another value.' : ''}`);

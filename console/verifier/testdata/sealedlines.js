@@ -13,7 +13,7 @@ for (const { name, plain, key: text, result, sealed } of cases) {
     continue;
   }
   const key = new FullKey(text);
-  assert.deepEqual(key.sealed, new Set(sealed), name);
+  assert.deepEqual(key.sealed, sealed, name);
   const bytes = await storedBytes(Buffer.from(plain), key).catch((error) => assert.equal(error.code, "proof", name));
   assert.equal(Buffer.from(bytes ?? []).toString("base64") === stored, result === "stored", name);
 }
