@@ -1350,8 +1350,8 @@ decrypt_values() {
 	done <"$W/live"
 	for hex in $(facts shared | cut -d ' ' -f 1); do
 		if ! is_hex "$hex" 64 || [ ! -f "$OUT/plain/$hex" ]; then continue; fi
-		mv -- "$OUT/plain/$hex" "$W/lines"
-		open_lines "$W/lines" >"$OUT/plain/$hex" || die "cannot decrypt into $OUT/plain"
+		mv -- "$OUT/plain/$hex" "$W/sealed.lines"
+		open_lines "$W/sealed.lines" >"$OUT/plain/$hex" || die "cannot decrypt into $OUT/plain"
 	done
 	say "plain   $decrypted encrypted values were decrypted into $OUT_NAME/plain"
 	if [ "$LOCKED" -gt 0 ]; then note "$LOCKED values stay encrypted: $locked"; fi

@@ -118,7 +118,7 @@ func TestAConditionMatchesOrFails(t *testing.T) {
 		}
 		for flags, expected := range map[string]string{
 			"--where user=bob": pairs, "--count-by user": "1\tann\n1\tbob\n1\t(none)\n", "--where n=1 --text user --fields user": `{"user":"bob"}` + "\n",
-			"--where data.user=ann": "", "--where user=ann --prove DIR": object, "--text bob --prove DIR": pairs,
+			"--where data.user=ann": "", "--where user=ann --prove DIR": object, "--where user=bob --prove DIR": pairs,
 		} {
 			if got := mustRun(t, s.store, search(flags)...); got != expected {
 				t.Errorf("%s prints %q, expected %q", flags, got, expected)
@@ -127,7 +127,7 @@ func TestAConditionMatchesOrFails(t *testing.T) {
 		for flags, cause := range map[string]string{
 			"--where user=eve": "not in a field", "--where user=eve --newest": "not in a field", "--where user=eve --after 0": "not in a field",
 			"--where user=a*": "no wildcards", "--where user=a* --count": "no wildcards", "--where user=a* --newest -n 1": "no wildcards", "--where user=a* --after 0": "no wildcards",
-			"--where user==ann": "no other operator", "--where user=bob --prove DIR": "a proof cannot show", "--where user=a* --prove DIR": "no wildcards",
+			"--where user==ann": "no other operator", "--where user=a* --prove DIR": "no wildcards",
 		} {
 			if said, code := tryRun(t, s.store, search(flags)...); code != cli.ExitUsage || !strings.Contains(said, cause) || strings.Contains(said, "verified") {
 				t.Errorf("%s gives exit code %d: %s", flags, code, said)

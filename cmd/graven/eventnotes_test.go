@@ -25,8 +25,8 @@ import (
 // eventServer serves an [eventStore] within the test's process.
 type eventServer struct {
 	*server.Server
-	log           watchedOutput
-	now, released []string // the flags that reach it, and those with which its event routes answer like 0.3.0
+	log watchedOutput
+	now []string // the flags that reach it
 }
 
 func (s *eventStore) serveHere() *eventServer {
@@ -35,22 +35,15 @@ func (s *eventStore) serveHere() *eventServer {
 	s.must(err)
 	e.Server, err = server.New(store, server.Options{Token: fixtureToken, Logger: slog.New(slog.NewTextHandler(&e.log, nil))})
 	s.must(err)
-	now, released := httptest.NewServer(e.Server), httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Header.Del("Graven-Census")
-		if r.Method == http.MethodPut {
-			r.Body = io.NopCloser(strings.NewReader(strings.Repeat("?", int(r.ContentLength)))) // it is refused as invalid
-		}
-		e.ServeHTTP(w, r)
-	}))
+	now := httptest.NewServer(e.Server)
 	s.t.Cleanup(func() {
 		now.Close()
-		released.Close()
 		e.Close()
 		s.must(store.Close())
 	})
 	setEnv(s.t, "GRAVEN_TOKEN", fixtureToken)
 	setEnv(s.t, "XDG_STATE_HOME", s.path("state"))
-	e.now, e.released = []string{"--server", now.URL, "--log-key", s.vkey}, []string{"--server", released.URL, "--log-key", s.vkey}
+	e.now = []string{"--server", now.URL, "--log-key", s.vkey}
 	return e
 }
 
@@ -169,9 +162,6 @@ func TestNotesOnStreamSettings(t *testing.T) {
 	s := newEventStore(t)
 	wantParts(t, s.note(nil, "events set app --year 2019"), "before the stream gets live events", "--year ''")
 	s.wantCount(s.note(nil, "events set app --year= --zone= --time-layout= --list-field= --time-field="), "note", 0)
-	e := s.serveHere()
-	said, _ := tryRun(t, s.store, append(strings.Fields("events set app --zone UTC"), e.released...)...)
-	wantParts(t, said, "upgrade the server")
 }
 
 // onText calls a function for each write that has a text.

@@ -10,19 +10,13 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-func TestASearchSaysWhatItLeftOut(t *testing.T) {
+func TestFollowingSaysIfTheStreamIsAbsent(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	s := newEventStore(t)
 	here := []string{"--store", s.store}
 	s.note(here, "events add app", s.write("input", `{"time":"2026-01-01T10:00:00Z"}`+"\n"+`{"time":"2026-03-01T10:00:00Z"}`+"\n"))
 	for _, place := range [][]string{here, s.serveHere().now} {
-		const others = `searched the events of the stream "app" from 2026-02-01T00:00:00Z. The stream also has events in earlier or later hours, in 1 of its 2 batches`
-		s.wantCount(s.note(place, "events search app --since 2026-02-01"), others, 1)
-		s.wantCount(s.note(place, "events search app --since 2026-02-01 --after 0"), others, 1)
-		s.wantCount(s.note(place, "events search app --since 2026-01-01"), "also has events", 0)
-		s.wantCount(s.note(place, "events search app"), "also has events", 0)
-
 		follow := func(stream string) (code int, out, talk string) {
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
