@@ -296,7 +296,7 @@ func (l line) send(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
 	r.Header.Set("User-Agent", userAgent)
-	prefer := "graven-bound-class, graven-package-2, graven-package-3, graven-package-4, graven-moves, graven-freeing" // a server of 0.2.0 refuses a header or parameter of Graven that it does not know
+	prefer := "graven-bound-class, graven-package-2, graven-package-3, graven-package-4, graven-package-5, graven-moves, graven-freeing" // a server of 0.2.0 refuses a header or parameter of Graven that it does not know
 	if head := l.known(); head.Size > 0 && l.vault != "" && r.Method != http.MethodGet {
 		prefer += fmt.Sprintf(`, graven-known="%s %d %v"`, url.QueryEscape(l.vault), head.Size, head.Root)
 	}

@@ -142,6 +142,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	options.PreferVersion1 = !zipped && !routes.Prefers(r.Header, routes.PreferPackage2)
 	options.PreferVersion2 = routes.Prefers(r.Header, routes.PreferPackage2) && !routes.Prefers(r.Header, routes.PreferPackage3)
 	options.PreferVersion3 = !routes.Prefers(r.Header, routes.PreferPackage4)
+	options.PreferVersion4 = !routes.Prefers(r.Header, routes.PreferPackage5)
 	asked := *r.URL
 	if subject := r.Header.Values(routes.SubjectHeader); subject != nil {
 		if selection.Pseudonym != "" || selection.Hold != "" {

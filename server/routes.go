@@ -150,7 +150,7 @@ func (s *Server) dataRoutes() []routes.Route {
 				"query folder: put all files into a top folder of this name, which has up to 100 ASCII letters, digits, dots, hyphens and underscores",
 				"query partial: true, to export a person who also has data that was stored without a data subject",
 				"header " + routes.SubjectHeader + ": keep only the values of this person", "query pseudonym: the same, by the subject's pseudonym",
-				"header Prefer: " + routes.PreferPackage2 + ", to allow version 2 of the format, which has companions and S3 deletes; add " + routes.PreferPackage3 + " for all that a matter keeps, and " + routes.PreferPackage4 + " for file names with all their letters and CSV files with negative numbers",
+				"header Prefer: " + routes.PreferPackage2 + ", to allow version 2 of the format, which has companions and S3 deletes; add " + routes.PreferPackage3 + " for all that a matter keeps, " + routes.PreferPackage4 + " for file names with all their letters and CSV files with negative numbers, and " + routes.PreferPackage5 + " for shared batches of events",
 			},
 			Status: "200", Gives: object{"application/x-tar": object{}, "application/zip": object{}},
 		},

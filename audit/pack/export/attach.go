@@ -47,7 +47,7 @@ func (w *writer) attach() (named layout.Named, err error) {
 	if err := cmp.Or(a.findRespelled(), a.findStreams()); err != nil {
 		return nil, err
 	}
-	a.subjects = w.report.Selection.Hold != "" && slices.ContainsFunc(a.scopes.Filters, func(s retention.Scope) bool { return s.Kind == retention.OfPseudonym })
+	a.subjects = w.report.Selection.Hold != "" && a.scopes.ByPerson()
 	if a.subjects {
 		a.records = &seqSet{all: true} // no marker leads to a version without a subject
 	}
@@ -99,8 +99,12 @@ func (a *attacher) decide(r *layout.Record, op *record.Op, facts layout.Facts) (
 	if isEntry && retain.IsFileMeta(op) {
 		a.selected = append(a.selected, layout.AttachedDigest(op))
 	}
-	if err == nil && !isEntry && retain.KindOf(op) == retain.KeyVersion && op.Kind.WritesKey() {
+	if err == nil && (!isEntry || s.Persons != nil) && retain.KindOf(op) == retain.KeyVersion && op.Kind.WritesKey() {
 		isEntry, err = a.decideFile(r, op, s, facts)
+	}
+	if err == nil && !isEntry && s.Kind != "" && a.scopes.ByPerson() && layout.IsShared(op) {
+		isEntry, err = a.attachLines(r, op, s, facts)
+		return isEntry || s.Persons != nil, err
 	}
 	if err != nil || isEntry || !a.subjects || !a.scopes.Within(r, op) {
 		return isEntry, err
@@ -115,7 +119,7 @@ func (a *attacher) decide(r *layout.Record, op *record.Op, facts layout.Facts) (
 
 // decideFile attaches a version of a key that the selection leaves out only for the date of its record, its spelling or its hour.
 func (a *attacher) decideFile(r *layout.Record, op *record.Op, s layout.Selected, facts layout.Facts) (fits bool, err error) {
-	isUntimely, isRespelled, isStray := s.Omitted == layout.OtherDate, a.respelled[string(op.Key)], a.streams[events.StreamOf(op.Key)]
+	isUntimely, isRespelled, isStray := s.Omitted == layout.OtherDate || s.Persons != nil, a.respelled[string(op.Key)], a.streams[events.StreamOf(op.Key)]
 	if !isUntimely && !isRespelled && !isStray {
 		return false, nil
 	}

@@ -32,6 +32,9 @@ func heldBytes(op *record.Op) int64 {
 	if op.Enc != "" {
 		size *= 2
 	}
+	if layout.IsShared(op) { // the sealed lines and the full key
+		size *= 3
+	}
 	return entryBytes + size
 }
 
@@ -76,7 +79,9 @@ func (t *trail) readEntry(r *layout.Record, op *layout.Op, s layout.Selected, re
 	}
 	e.value, e.ext = value, extensionOf(e.Entry, value)
 	if key := value.Key(); key != nil {
-		e.ValueKey = key.Text()
+		if !key.HasLines() { // a full key gets a file
+			e.ValueKey = key.Text()
+		}
 		e.stored, err = t.view.StoredValueAt(r.Seq, e.Op)
 	}
 	return e, err
@@ -159,7 +164,7 @@ func (t *trail) addEntry(r *layout.Record, op *layout.Op, e *entry) (err error) 
 	if err != nil {
 		return err
 	}
-	e.Count(&t.report.Counts)
+	t.plan.Count(e.Entry, &t.report.Counts)
 	t.part.listed = append(t.part.listed, e.Entry)
 	if e.Omitted == "" {
 		t.part.entries++
@@ -186,14 +191,22 @@ func (t *trail) search(e *layout.Entry) error {
 }
 
 // addFiles adds the tasks that write the files of an entry.
-func (t *trail) addFiles(e *entry) error {
+func (t *trail) addFiles(e *entry) (err error) {
 	if e.ext == "gz" && isCompressedBatch(e.Op) {
 		t.hasGzip = true
 	}
 	e.File = e.ChooseFile(e.ext)
 	sums, cost := &t.part.sums, costOf(e.Op, &e.Selected)
-	err := t.writes.Add(heldBytes(e.Op), func(s *step) error {
-		err := t.writeValue(s, sums, e, e.File, e.value)
+	write := func(s *step) error { return t.writeValue(s, sums, e, e.File, e.value) }
+	if layout.IsShared(e.Op) {
+		d, err := t.disclose(e)
+		if err != nil {
+			return err
+		}
+		e.ValueKey, write = e.FullKey(), func(s *step) error { return t.writeDisclosure(s, sums, e, d) }
+	}
+	err = t.writes.Add(heldBytes(e.Op), func(s *step) error {
+		err := write(s)
 		if err == nil && e.stored != nil {
 			err = t.writeValue(s, sums, e, e.Stored(), e.stored)
 		}

@@ -72,8 +72,10 @@ type Options struct {
 	PreferVersion2 bool
 	// PreferVersion3 is for a recipient that does not know version 4, as are the two above. A spreadsheet then reads negative
 	// numbers as text and some texts as numbers, and the names of files keep only ASCII letters and a few extensions.
-	// None of the three applies to a search of events, which always has version 5.
 	PreferVersion3 bool
+	// PreferVersion4 is for a recipient that does not know version 5, as are the three above. A package that needs a shared
+	// batch of events then fails with [graven.ErrUnsupported]. None of the four applies to a search, which always has version 5.
+	PreferVersion4 bool
 }
 
 // writer writes one package.
@@ -224,7 +226,7 @@ func (w *writer) writeContents(wanted *seqSet) error {
 			return fmt.Errorf("table %q: %w", t.Name, err)
 		}
 	}
-	w.report.Complete, w.report.Notes = w.plan.Complete(), append(w.plan.Notes(w.report.Position), layout.LossNotes(w.report.Counts)...)
+	w.report.Complete, w.report.Notes = w.plan.Complete(), append(w.plan.Notes(w.report.Position), w.plan.GoneNotes(w.report.Counts)...)
 	if err := w.noteAbsentStream(); err != nil {
 		return err
 	}

@@ -11,8 +11,10 @@ import (
 	"graven"
 	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
+	"graven/internal/format/retain"
 	"graven/merkle"
 	"graven/record"
+	"graven/record/encryption"
 )
 
 // loaded is a record with all its ops.
@@ -29,6 +31,7 @@ type logReader struct {
 	defaultClass string
 	wide         []*loaded // the one used last is the last
 	wideOps      int
+	dataKeys     map[encryption.KeyID]retain.DataKey // of the lines of shared batches
 }
 
 // A logReader keeps at most so many wide transactions, with at most so many ops besides those of the one read last.
@@ -38,7 +41,7 @@ const (
 )
 
 func newLogReader(view *graven.View) (*logReader, error) {
-	l := &logReader{view: view}
+	l := &logReader{view: view, dataKeys: map[encryption.KeyID]retain.DataKey{}}
 	first, err := l.record(0)
 	if err != nil {
 		return nil, err

@@ -20,10 +20,15 @@ type support struct {
 	ops       map[uint64][]uint64 // by record, the numbers of the ops that are needed
 	disposals [][]byte
 	size      int // about the bytes that all of it adds to the proof
+
+	// For shared batches.
+	lines  []layout.LineKeys
+	marked map[encryption.KeyID]bool
+	gone   map[encryption.KeyID]retention.Loss
 }
 
 func newSupport(log *logReader) *support {
-	return &support{log: log, ops: map[uint64][]uint64{0: nil}}
+	return &support{log: log, ops: map[uint64][]uint64{0: nil}, marked: map[encryption.KeyID]bool{}, gone: map[encryption.KeyID]retention.Loss{}}
 }
 
 // add adds a record, and of a transaction at least one op.
@@ -73,34 +78,40 @@ type marker struct {
 
 // markers implements [layout.Facts] for one record, and remembers which markers were asked for.
 type markers struct {
-	log  *logReader
-	seq  uint64
-	used []marker
-	last marker
+	log    *logReader
+	seq    uint64
+	used   []marker
+	last   marker
+	shares *shares // that were asked for last
 }
 
 func (m *markers) DefaultClass() string { return m.log.defaultClass }
 
 // Marker finds the newest version of a marker before the record. It is close by, so the next entries share it.
-func (m *markers) Marker(id encryption.KeyID) (retain.DataKey, error) {
-	if m.last.seq != 0 && m.last.ID == id {
-		m.used = append(m.used, m.last)
-		return m.last.DataKey, nil
+func (m *markers) Marker(id encryption.KeyID) (_ retain.DataKey, err error) {
+	if m.last.seq == 0 || m.last.ID != id {
+		if m.last, err = m.log.marker(m.seq, id); err != nil {
+			return retain.DataKey{}, err
+		}
 	}
-	view, err := m.log.view.At(m.seq)
+	m.used = append(m.used, m.last)
+	return m.last.DataKey, nil
+}
+
+// marker returns the newest version of a marker up to record seq, which uses its data key.
+func (l *logReader) marker(seq uint64, id encryption.KeyID) (marker, error) {
+	view, err := l.view.At(seq)
 	if err != nil {
-		return retain.DataKey{}, err
+		return marker{}, err
 	}
 	for e, err := range view.In(record.SpaceSystem).List(graven.Query{Prefix: []byte(retain.MarkerPrefix + id.String() + "/"), Limit: 1}) {
 		if err != nil {
-			return retain.DataKey{}, err
+			return marker{}, err
 		}
 		b, err := retain.ParseMarker(string(e.Key))
-		m.last = marker{b, e.Seq}
-		m.used = append(m.used, m.last)
-		return b, err
+		return marker{b, e.Seq}, err
 	}
-	return retain.DataKey{}, fmt.Errorf("%w: record %d uses the data key %v, which has no marker", graven.ErrDamaged, m.seq, id)
+	return marker{}, fmt.Errorf("%w: record %d uses the data key %v, which has no marker", graven.ErrDamaged, seq, id)
 }
 
 // erasures finds the records that erased values.

@@ -75,6 +75,8 @@ func (w *writer) survey() (err error) {
 	switch {
 	case w.report.Selection.Events != nil:
 		w.report.Version = layout.SearchVersion
+	case s.shared:
+		w.report.Version = layout.SharedVersion
 	case s.misspelled, layout.NeedsVersion4(w.report.Selection) != nil:
 		w.report.Version = 4
 	case s.moved:
@@ -99,6 +101,7 @@ type survey struct {
 	moved  bool            // one of them has erased a selected value
 
 	misspelled bool // a name or a cell needs version 4
+	shared     bool // the package needs a shared batch
 }
 
 func (s *survey) hasFact(key string) (bool, error) {
@@ -159,6 +162,7 @@ func (s *survey) record(r *loaded) error {
 	seq := r.Seq
 	s.effort.surveyed(seq, s.report.Position)
 	facts := &markers{log: s.log, seq: seq}
+	shown, hasShared := s.plan.WholeLog, false
 	for i := range r.Ops {
 		op := &r.Ops[i].Op
 		selected, err := s.plan.Select(r.Record, op, facts)
@@ -176,6 +180,11 @@ func (s *survey) record(r *loaded) error {
 		if err != nil {
 			return err
 		}
+		shown = shown || selected.Kind != "" || s.plan.Tracks(op)
+		hasShared = hasShared || facts.shares != nil || selected.Kind != "" && layout.IsShared(op)
+	}
+	if shown && hasShared {
+		return s.noteShared(seq)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ type trail struct {
 	csv, jsonl    *file
 	omitted       *file    // nil in version 1
 	matches       *file    // nil unless the package is for a search
-	possible      *file    // nil before version 5
+	possible      *file    // as matches
 	reads, writes *queue   // the second and the third stage
 	shown         []uint64 // the ops of the present record that the part must disclose
 	erasures      erasures
@@ -70,8 +70,6 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 		if t.matches, err = w.create(layout.Matches); err != nil {
 			return nil, err
 		}
-	}
-	if w.plan.Version == layout.SearchVersion {
 		if t.possible, err = w.create(layout.Possible); err != nil {
 			return nil, err
 		}
@@ -114,6 +112,7 @@ func (t *trail) walk(wanted *seqSet) error {
 type choice struct {
 	layout.Selected
 	markers []marker
+	shares  *shares // nil unless it needed those of a shared batch
 }
 
 // choose selects among all ops of a record, because its last ones have the remarks for the first.
@@ -125,6 +124,7 @@ func (t *trail) choose(r *layout.Record) (choices []choice, remarks layout.Remar
 		if c.Selected, err = t.plan.Select(r, op, facts); err != nil {
 			return nil, remarks, err
 		}
+		c.shares, facts.shares = facts.shares, nil
 		if c.markers, facts.used = facts.used, nil; !c.Explains(op) {
 			continue
 		}
@@ -211,6 +211,11 @@ func (t *trail) addMarkers(choices ...choice) error {
 				return err
 			}
 		}
+		if c.shares != nil {
+			if err := t.part.support.addShares(c.shares); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -234,7 +239,7 @@ func (t *trail) endPart() (err error) {
 	if len(p.main) == 0 {
 		return nil
 	}
-	proven := &layout.Part{Main: layout.Set{Records: p.main}, Disposals: p.support.disposals}
+	proven := &layout.Part{Main: layout.Set{Records: p.main}, Disposals: p.support.disposals, Lines: p.support.lines}
 	if proven.Main.Hashes, err = t.view.RecordsPath(proven.Main.Seqs()); err != nil {
 		return err
 	}

@@ -175,10 +175,6 @@ func TestAnOldRecipientCannotAskForASearchByTimeAlone(t *testing.T) {
 	if f.Must(err); report.Version != 5 || report.Possible != 1 {
 		t.Errorf("version %d has %+v", report.Version, report.Counts)
 	}
-	m, _ := f.export(prefix("events/"), 0)
-	f.reseal(m, func(r *pack.Report) { r.Version = 5 })
-	_, err = f.verify(m, verify.Options{})
-	refused(t, "version 5 without a search", err, "only for a search")
 }
 
 func withoutRecord(seq uint64) func(*seqSet) {

@@ -22,6 +22,9 @@ func (t *trail) heldBytes(op *layout.Op, s layout.Selected, line []byte) int64 {
 	if s.Kind == layout.KindRow || s.Explains(&op.Op) || t.report.Selection.Events != nil {
 		size = 2 * min(op.Size, maxRow)
 	}
+	if layout.IsShared(&op.Op) { // its key, its plaintext and both encrypted forms
+		size = 6 * min(op.Size, maxRow)
+	}
 	return perEntry + 2*int64(len(line)) + int64(size)
 }
 
@@ -89,7 +92,7 @@ func (t *trail) endEntry(e *entry, csv []byte, differs error) error {
 		csv, jsonl = e.Lines(t.columns)
 		differs = e.line.expect(jsonl)
 	}
-	e.Count(&t.counts)
+	t.plan.Count(e.Entry, &t.counts)
 	if differs != nil || e.Omitted != "" {
 		return differs
 	}

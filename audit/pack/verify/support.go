@@ -19,6 +19,7 @@ type support struct {
 	shreds       map[string]uint64          // the record that put each key of a shred or a write-off
 	disposals    map[uint64][]retain.Target // by the record that put them
 	values       map[record.ID][]retain.Use // the puts and appends
+	shares       map[string]layout.LineKeys // by the keys of their facts
 }
 
 func readSupport(p *layout.Part) (*support, error) {
@@ -28,7 +29,11 @@ func readSupport(p *layout.Part) (*support, error) {
 	}
 	s := &support{
 		defaultClass: genesis.Class, markers: map[encryption.KeyID]retain.DataKey{}, shreds: map[string]uint64{},
-		disposals: map[uint64][]retain.Target{}, values: map[record.ID][]retain.Use{},
+		disposals: map[uint64][]retain.Target{}, values: map[record.ID][]retain.Use{}, shares: map[string]layout.LineKeys{},
+	}
+	lines := map[record.ID]layout.LineKeys{}
+	for _, keys := range p.Lines {
+		lines[keys.ID()] = keys
 	}
 	blocks, disposals := map[uint64]*record.Block{}, map[record.ID]retain.Disposal{}
 	for _, value := range p.Disposals {
@@ -58,6 +63,10 @@ func readSupport(p *layout.Part) (*support, error) {
 				}
 			case strings.HasPrefix(key, retain.ShredPrefix), strings.HasPrefix(key, retain.LostPrefix):
 				s.shreds[key] = r.Seq
+			case strings.HasPrefix(key, retain.SharedPrefix):
+				if keys, has := lines[op.Value]; has {
+					s.shares[key] = keys
+				}
 			default:
 				if d, has := disposals[op.Value]; has && blocks[d.Record] != nil && key == retain.DisposeKey(blocks[d.Record].ID) {
 					s.disposals[r.Seq] = append(s.disposals[r.Seq], retain.Target{Disposal: d, Block: *blocks[d.Record]})

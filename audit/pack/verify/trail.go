@@ -172,6 +172,9 @@ func (t *trail) openPart(s *step, p *part) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.name, err)
 	}
+	if len(proven.Lines) > 0 && t.report.Version < layout.SharedVersion {
+		return wrong(p.name, "the data keys of a shared batch require version %d of the format", layout.SharedVersion)
+	}
 	if p.support, err = readSupport(proven); err != nil {
 		return wrong(p.name, "%v", err)
 	}

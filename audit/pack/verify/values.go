@@ -84,8 +84,14 @@ func (t *trail) readFiles(s *step, e *entry, valueKey string, w io.Writer) (stor
 	if err != nil {
 		return e.File, t.readStored(s, e, e.File, w)
 	}
+	if layout.IsShared(e.Op) {
+		if err := t.readShared(s, e, w); err != nil {
+			return "", err
+		}
+		return e.Stored(), t.readStored(s, e, e.Stored(), io.Discard)
+	}
 	key, err := encryption.ParseValueKey(valueKey)
-	if err != nil || key.KeyID != dataKey {
+	if err != nil || key.KeyID != dataKey || key.HasLines() {
 		return "", wrong(layout.TrailJSONL, "line %d lacks the key of its encrypted value", e.line.number)
 	}
 	encrypted := sha256.New()

@@ -114,7 +114,7 @@ func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Res
 			return nil, err
 		}
 	}
-	c.result.Report, c.result.Says = c.report, append(c.plan.Notes(c.report.Position), layout.LossNotes(c.report.Counts)...)
+	c.result.Report, c.result.Says = c.report, append(c.plan.Notes(c.report.Position), c.plan.GoneNotes(c.report.Counts)...)
 	for _, note := range c.report.Notes {
 		if strings.HasPrefix(note, layout.NewOriginNote) {
 			c.result.Says = append(c.result.Says, "The report declares a "+note)

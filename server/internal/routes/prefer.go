@@ -11,6 +11,7 @@ const (
 	PreferPackage2   = "graven-package-2"   // version 2 of audit packages
 	PreferPackage3   = "graven-package-3"   // and version 3
 	PreferPackage4   = "graven-package-4"   // and version 4
+	PreferPackage5   = "graven-package-5"   // and version 5
 	PreferMoves      = "graven-moves"       // disposals of version 2
 	PreferFreeing    = "graven-freeing"     // a class that frees expired clear text although the request does not say so
 )

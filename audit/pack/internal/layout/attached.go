@@ -62,12 +62,16 @@ func (p *Plan) Dated() bool { return p.dated }
 // Those count for the dates of a hold, and for those of the selection if it has OwnDates or they are those of events.
 func (p *Plan) FitsByOwnDate(r *Record, op *record.Op, own []retention.Dates, facts Facts) (bool, error) {
 	filed, err := p.filing(r, op, KindKey, facts)
+	return p.fitsByOwnDate(r, op, own, filed), err
+}
+
+func (p *Plan) fitsByOwnDate(r *Record, op *record.Op, own []retention.Dates, filed retain.DataKey) bool {
 	either := append(slices.Clip(own), r.instant())
 	held := slices.ContainsFunc(either, func(t retention.Dates) bool {
 		_, during := p.holdsOn(op, filed, t)
 		return during
 	})
-	return held && p.selects(r, op, own), err
+	return held && p.selects(r, op, own)
 }
 
 func (p *Plan) selects(r *Record, op *record.Op, own []retention.Dates) bool {

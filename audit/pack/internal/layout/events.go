@@ -4,7 +4,6 @@ package layout
 
 import (
 	"context"
-	"errors"
 	"io"
 
 	"graven/record"
@@ -58,9 +57,6 @@ func (p *Plan) CheckMet() error {
 
 // addSearch selects the batches that a search lists, with the locks and holds on their versions, and what leads to them.
 func (p *Plan) addSearch(q *events.Query, basis Basis) (err error) {
-	if q == nil && p.Version == SearchVersion {
-		return errors.New("version 5 of the format is only for a search of events")
-	}
 	if q == nil {
 		return nil
 	}

@@ -72,6 +72,9 @@ func (p Place) File(version int, label, ext string) string {
 // Stored returns the name of the file with the ciphertext of a value.
 func (p Place) Stored() string { return p.in("stored") + ".bin" }
 
+// FullKey returns the name of the file with the full key of a shared batch, which can be too long for a cell.
+func (p Place) FullKey() string { return p.in("stored") + ".key" }
+
 // Evidence returns the name of a value's evidence record.
 func (p Place) Evidence() string { return p.in("evidence") + ".ers" }
 
@@ -144,7 +147,7 @@ func Extension(key, mediaType string, text bool) string {
 var nameInPackage = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:checkpoint|authorities\.pem|trail\.(?:csv|jsonl)|(?:omitted|matches|possible)\.jsonl|index\.html|README\.txt|SHA256SUMS|report\.txt` +
 		`|proofs/(?:basis\.txt|keys\.txt|lists/\d{6,16}\.proof|records/\d{6,16}\.txt)|pages/(?:index|\d{6,16})\.js` +
-		`|tables/\d[\w.-]{0,100}\.csv|stored/\d{6,16}/[\d-]{3,40}\.bin|evidence/\d{6,16}/[\d-]{3,40}\.ers` +
+		`|tables/\d[\w.-]{0,100}\.csv|stored/\d{6,16}/[\d-]{3,40}\.(?:bin|key)|evidence/\d{6,16}/[\d-]{3,40}\.ers` +
 		`|files/\d{6,16}/\d[\w.-]{2,110}\.[a-z\d]{1,8})$`)
 })
 

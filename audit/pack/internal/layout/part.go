@@ -91,7 +91,8 @@ type Part struct {
 	Main Set // the records with the entries
 	// Support has the other records that the entries depend on: genesis, markers, shreds and disposals.
 	Support   Set
-	Disposals [][]byte // the values of the disposals in Support
+	Disposals [][]byte   // the values of the disposals in Support
+	Lines     []LineKeys // the values of the facts of shared batches in Support
 }
 
 const partHeader = "graven-records 1\n"
@@ -102,6 +103,9 @@ func (p *Part) Encode() []byte {
 	file = p.Support.append(p.Main.append(file, "record"), "support")
 	for _, value := range p.Disposals {
 		file = fmt.Appendf(file, "value %s\n", value)
+	}
+	for _, keys := range p.Lines {
+		file = keys.append(append(file, "lines "...), " ")
 	}
 	return file
 }
@@ -253,6 +257,13 @@ func parsePart(file []byte) (p *Part, err error) {
 	}
 	for value, found := l.take("value"); found; value, found = l.take("value") {
 		p.Disposals = append(p.Disposals, value)
+	}
+	for text, found := l.take("lines"); found; text, found = l.take("lines") {
+		keys, err := ParseLineKeys(text, " ")
+		if err != nil {
+			return nil, err
+		}
+		p.Lines = append(p.Lines, keys)
 	}
 	if !bytes.Equal(p.Encode(), file) {
 		return nil, errors.New("it is not in canonical form")

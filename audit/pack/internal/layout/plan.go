@@ -97,6 +97,7 @@ type Plan struct {
 	held      map[string]bool                       // the prefixes of tables under a hold
 	holds     map[retention.Scope][]retention.Dates // what is selected, and for which dates
 	classes   retain.Classes
+	empty     EmptyLines // of the entries that are counted so far
 	walk
 }
 

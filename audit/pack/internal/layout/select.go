@@ -25,6 +25,8 @@ type Selected struct {
 	Unlisted bool
 	// Accompanies is set for the companion of an earlier entry of its record.
 	Accompanies bool
+	// Persons is set for a shared batch that is an entry only for the lines of these pseudonyms.
+	Persons []string
 }
 
 // Facts is what [Plan.Select] needs beyond a transaction.
@@ -32,6 +34,8 @@ type Facts interface {
 	DefaultClass() string
 	// Marker returns what the marker of a data key says.
 	Marker(id encryption.KeyID) (retain.DataKey, error)
+	// Shares returns what the markers say of the lines of a shared batch in record seq.
+	Shares(seq uint64, op *record.Op) ([]retain.DataKey, error)
 }
 
 // walk is what a plan remembers of the ops so far. Only selected ops change it, because a verifier sees no others.
@@ -79,7 +83,10 @@ func (p *Plan) Select(r *Record, op *record.Op, facts Facts) (s Selected, err er
 	s.Tracked = p.Tracks(op)
 	s.Kind, s.Table = p.kindOf(op, s.Tracked)
 	if p.Version == 1 {
-		return p.selectValue(r, op, s, facts)
+		if s, err = p.selectValue(r, op, s, facts); err != nil {
+			return s, err
+		}
+		return p.selectLines(r, op, s, facts) // an earlier version must not hide a shared batch
 	}
 	kind, attached := retain.KindOf(op), s
 	attached.Kind = p.attachedKind(op, s.Kind)
@@ -96,6 +103,9 @@ func (p *Plan) Select(r *Record, op *record.Op, facts Facts) (s Selected, err er
 	if err == nil && attached.Kind != "" {
 		attached.First = s.First
 		s, err = p.selectAttached(r, op, attached, facts)
+	}
+	if err == nil {
+		s, err = p.selectLines(r, op, s, facts)
 	}
 	if s.Kind != "" {
 		p.remember(r, op, &s)

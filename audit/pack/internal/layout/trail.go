@@ -58,10 +58,12 @@ type Entry struct {
 
 	Latest   bool   // it is the newest version of its key at the position; only for Selected.Tracked
 	File     string // empty for a delete and for an erased value
-	ValueKey string // of an encrypted value that has a file
+	ValueKey string // of an encrypted value that has a file; for a shared batch, the name of the file with that key
 	Stamped  string // the time of the first time stamp, if there is an evidence record
 	Erased   uint64 // the record that erased the value
 	Lost     uint64 // the record that wrote off its data key
+
+	Empty EmptyLines // of a shared batch that has a file
 }
 
 // NewEntry returns what the log alone says of a selected op.
@@ -81,8 +83,7 @@ func (e *Entry) Label() string {
 	return string(e.Op.Key)
 }
 
-// Count adds the entry to the counts of a report.
-func (e *Entry) Count(c *pack.Counts) {
+func (e *Entry) count(c *pack.Counts) {
 	add := func(n *uint64, is bool) {
 		if is {
 			*n++
@@ -110,14 +111,6 @@ const (
 	RemarkColumns = 24 // with the [Remarks]
 	LossColumns   = 25 // also with Entry.Lost
 )
-
-// LossNotes says what a report's count of lost values means.
-func LossNotes(c pack.Counts) []string {
-	if c.Lost == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("LOST values, which have no file and are in no table: %d. The log has written off their data keys; the trail names the records.", c.Lost)}
-}
 
 // Header returns the first line of trail.csv.
 func Header(width int) []byte { return []byte(strings.Join(columns[:width], ",") + "\n") }
