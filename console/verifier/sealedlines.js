@@ -53,6 +53,14 @@ export class FullKey {
     }
   }
 
+  /** Returns the data key of each line in hex, and whether the line stays sealed. */
+  dataKeys() {
+    return this.#lines.map((part) => {
+      const isSealed = part[0] !== OPEN_LINE;
+      return { dataKey: hex(rawOf(part.subarray(isSealed ? LENGTH + MAGIC.length : 1).subarray(0, ID))), isSealed };
+    });
+  }
+
   /**
    * Returns what `valueKey` encrypts: the sealed lines, or the plaintext itself if the key has no lines. A plaintext with other
    * lines than the key's is a ProofError of the code "proof".

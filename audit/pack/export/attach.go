@@ -102,9 +102,8 @@ func (a *attacher) decide(r *layout.Record, op *record.Op, facts layout.Facts) (
 	if err == nil && (!isEntry || s.Persons != nil) && retain.KindOf(op) == retain.KeyVersion && op.Kind.WritesKey() {
 		isEntry, err = a.decideFile(r, op, s, facts)
 	}
-	if err == nil && !isEntry && s.Kind != "" && a.scopes.ByPerson() && layout.IsShared(op) {
-		isEntry, err = a.attachLines(r, op, s, facts)
-		return isEntry || s.Persons != nil, err
+	if err == nil && !isEntry && layout.IsShared(op) { // its lines have subjects, so it has no owners
+		return a.attachLines(r, op, s, facts)
 	}
 	if err != nil || isEntry || !a.subjects || !a.scopes.Within(r, op) {
 		return isEntry, err

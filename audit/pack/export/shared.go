@@ -171,8 +171,12 @@ func (s *survey) noteShared(seq uint64) error {
 	return nil
 }
 
-// attachLines attaches the lines of a shared batch whose data subjects are selected only by the batch's own dates.
-func (a *attacher) attachLines(r *layout.Record, op *record.Op, s layout.Selected, facts layout.Facts) (attached bool, err error) {
+// attachLines attaches the lines of a shared batch whose data subjects are selected only by the batch's own dates. It
+// reports whether the batch is an entry.
+func (a *attacher) attachLines(r *layout.Record, op *record.Op, s layout.Selected, facts layout.Facts) (isEntry bool, err error) {
+	if s.Kind == "" || !a.scopes.ByPerson() {
+		return false, nil
+	}
 	persons, err := a.scopes.PersonsIn(r, op, facts)
 	if err != nil {
 		return false, err
@@ -180,8 +184,8 @@ func (a *attacher) attachLines(r *layout.Record, op *record.Op, s layout.Selecte
 	own, err := a.relations.OwnDates(r.Seq, op)
 	for _, pseudonym := range persons {
 		if err == nil && !slices.Contains(s.Persons, pseudonym) && a.scopes.LinesFitByOwnDate(r, op, own, pseudonym) {
-			a.found[layout.AttachedLines(op, pseudonym)], attached = r.Seq, true
+			a.found[layout.AttachedLines(op, pseudonym)], isEntry = r.Seq, true
 		}
 	}
-	return attached, err
+	return isEntry || s.Persons != nil, err
 }

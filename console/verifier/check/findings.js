@@ -3,6 +3,7 @@ import { NOT_PROVEN } from "../events.js";
 import { keyText } from "./csv.js";
 import { USER } from "./ranges.js";
 import { SEARCH_VERSION } from "./search.js";
+import { emptyLineNotes } from "./shared.js";
 import { describe } from "./verdict.js";
 
 /** @import { Report, Selection } from "./types.js" */
@@ -42,7 +43,7 @@ export function doubts({ selection, position, notes }, { plan, unproven }, undec
  * @param {Selector} selector
  * @param {boolean} signed
  */
-export function proven({ selection, position, counts }, { plan, unproven, omitted }, signed) {
+export function proven({ selection, position, counts }, { plan, unproven, omitted, empty }, signed) {
   const { filtered } = plan;
   const scopes = plan.scopes.slice(0, 5).map((scope) => JSON.stringify(keyText(scope))).join(", ") + (plan.scopes.length > 5 ? ` and ${plan.scopes.length - 5} more` : "");
   return [
@@ -50,7 +51,7 @@ export function proven({ selection, position, counts }, { plan, unproven, omitte
     `The key that you entered has signed the checkpoint${signed ? " and the report" : ""}. Every file has the SHA-256 that the report leads to, and none is missing or added.`,
     "Every entry of the trail is in the log, and every file is the value that its record names.",
     plan.search && plan.version < SEARCH_VERSION && "matches.jsonl has the result. The package also contains all other events of these hours.",
-    plan.version === SEARCH_VERSION && "matches.jsonl has the sure matches, and possible.jsonl the possible ones. The package also contains all other events of the batches that were read.",
+    plan.search && plan.version === SEARCH_VERSION && "matches.jsonl has the sure matches, and possible.jsonl the possible ones. The package also contains all other events of the batches that were read.",
     ...(plan.search?.proven(position) ?? []),
     plan.dated && "A version outside the dates is listed in omitted.jsonl without its value, and does not count as missing.",
     selection.hold && `The list of the matter's holds is complete. In force: ${scopes || "none"}.`,
@@ -61,7 +62,8 @@ export function proven({ selection, position, counts }, { plan, unproven, omitte
     plan.open && !plan.narrowed && "No table is missing, and no value that was appended without a key.",
     plan.version > 1 && !unproven && `No ${COMPANIONS} of an entry is missing.`,
     ...[...omitted].map(([why, count]) => `LEFT OUT, and listed in omitted.jsonl as "${why}": ${count}.`),
-    counts.lost > 0 && `LOST values, which have no file and are in no table: ${counts.lost}. The log has written off their data keys; the trail names the records.`,
+    counts.lost > empty.lost && `LOST values, which have no file and are in no table: ${counts.lost - empty.lost}. The log has written off their data keys; the trail names the records.`,
+    ...emptyLineNotes(empty),
     counts.erased > 0 && "For each erased value, the log has the record that shredded it or disposed of it.",
     counts.stamped > 0 && "The hash trees of each evidence record lead from the stored value to the imprints of its tokens, and the listed time is that of the first token.",
   ].filter((sentence) => typeof sentence === "string");

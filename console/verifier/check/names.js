@@ -19,7 +19,7 @@ const KEPT = String.raw`\u00aa\u00b5\u00ba\u00c0-\u00d6\u00d8-\u00f6\u00f8-\u01b
 /* eslint-disable no-misleading-character-class -- the ranges are meant to match combining marks one by one */
 const GAPS = new RegExp(`[^A-Za-z0-9${KEPT}]+`, "gu");
 const NAME = new RegExp(
-  String.raw`^(trail\.(csv|jsonl)|(omitted|matches|possible)\.jsonl|report\.txt|tables/\d[\w.${KEPT}-]*\.csv|stored/\d+/[\d-]+\.bin|evidence/\d+/[\d-]+\.ers|files/\d+/\d[\w.${KEPT}-]*\.\w+)$`, "u",
+  String.raw`^(trail\.(csv|jsonl)|(omitted|matches|possible)\.jsonl|report\.txt|tables/\d[\w.${KEPT}-]*\.csv|stored/\d+/[\d-]+\.(bin|key)|evidence/\d+/[\d-]+\.ers|files/\d+/\d[\w.${KEPT}-]*\.\w+)$`, "u",
 );
 /* eslint-enable no-misleading-character-class */
 

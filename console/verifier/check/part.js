@@ -4,6 +4,7 @@ import { integer, parse } from "../json.js";
 import { include } from "../merkle.js";
 import { readOp, readRecord } from "../record.js";
 import { BINDINGS, SQL } from "./ranges.js";
+import { SHARED_VERSION } from "./shared.js";
 
 /** @import { LogRecord, Op, Report } from "./types.js" */
 /** @typedef {{ seq: number, op: Op, value?: string }} Version */
@@ -104,7 +105,9 @@ function readRecords(r, word, report) {
 export function openPart(raw, report) {
   const r = new Reader(raw);
   r.expect(r.skip("graven-records 1\n"), "the header of a part");
-  const part = { records: readRecords(r, "record", report), support: readRecords(r, "support", report), disposals: r.lines("value") };
+  const part = { records: readRecords(r, "record", report), support: readRecords(r, "support", report), disposals: r.lines("value"), lines: r.lines("lines") };
+  need(part.lines.every((ids) => /^[0-9a-f]{32}( [0-9a-f]{32}){0,1023}$/.test(ids)), "format", "expected the ids of 1 to 1024 data keys");
+  need(part.lines.length === 0 || report.version >= SHARED_VERSION, "proof", `the data keys of a shared batch require version ${SHARED_VERSION} of the format`);
   r.end();
   return part;
 }

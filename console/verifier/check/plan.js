@@ -2,7 +2,7 @@
 import { need, orNull, rawOf, show, textOf } from "../bytes.js";
 import { spell } from "../table.js";
 import { BINDINGS, CHANGES, SQL, SYSTEM, TABLE_MARKERS, USER, contains, covers, keyRange, outermost, prefixRange } from "./ranges.js";
-import { SEARCH_VERSION, SavedSearch } from "./search.js";
+import { SavedSearch } from "./search.js";
 import { push } from "./support.js";
 import { readDefinition, rowPrefix } from "./tables.js";
 
@@ -81,7 +81,6 @@ export class Plan {
     this.selection = selection;
     this.#prefix = prefix;
     this.#matter = `${SYSTEM}retention/hold/${rawOf(hold)}/`;
-    need(events || version !== SEARCH_VERSION, "format", "version 5 of the format is only for a search of events");
     this.search = events && new SavedSearch(version, events, basis);
     this.scopes = scopesOf(basis.filter(({ op }) => !this.isRule(op)));
     this.dated = Boolean(from || before) || this.scopes.some((scope) => scope.startsWith("dates:"));
@@ -96,6 +95,7 @@ export class Plan {
     this.open = this.holds.has("prefix:");
     this.narrowed = prefix !== "" || tables.length > 0 || Boolean(events);
     this.filtered = [...this.holds.keys()].some((scope) => /^(class|pseudonym|version):/.test(scope));
+    this.byPerson = [...this.holds.keys()].some((scope) => scope.startsWith("pseudonym:"));
     this.wholeLog = Boolean(log) || (this.open && !this.narrowed);
     this.complete = this.wholeLog || !this.filtered;
 

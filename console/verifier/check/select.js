@@ -2,12 +2,13 @@
 import { hash, hex, need, textOf } from "../bytes.js";
 import { MAX_NAMED_KEY } from "./plan.js";
 import { CHANGES, SQL, SYSTEM, USER, contains } from "./ranges.js";
+import { isSharedBatch } from "./shared.js";
 import { dataKeyOf } from "./support.js";
 
-/** @import { LogRecord, Op, Table } from "./types.js" */
+/** @import { EmptyLines, LogRecord, Op, Table } from "./types.js" */
 /** @import { Dates, Plan } from "./plan.js" */
 /** @import { Support } from "./support.js" */
-/** @typedef {{ kind: string, table?: Table, class?: string, tracked?: boolean, omitted?: string, accompanies?: boolean }} Selected */
+/** @typedef {{ kind: string, table?: Table, class?: string, tracked?: boolean, omitted?: string, accompanies?: boolean, persons?: string[] }} Selected */
 
 const [OTHER_DATE, OTHER_SUBJECT] = ["outside the dates", "not the data subject's"];
 const TAGS = "\x74";
@@ -50,6 +51,8 @@ export class Selector {
   omitted = new Map();
   /** The proofs would not show that a companion is missing. */
   unproven = false;
+  /** @type {EmptyLines} of the entries that are checked so far */
+  empty = { erased: 0, lost: 0, others: 0 };
 
   /**
    * @param {Plan} plan
@@ -74,7 +77,7 @@ export class Selector {
     }
     const tracked = this.plan.tracks(op);
     const own = { kind: "", tracked, ...this.plan.kindOf(op, tracked) };
-    if (this.plan.version === 1) return this.#value(tx, op, own, support);
+    if (this.plan.version === 1) return this.#lines(tx, op, own, this.#value(tx, op, own, support), support);
     const change = Object.entries(CHANGES).find(([, prefix]) => op.stored?.startsWith(prefix));
     /** @type {Selected | null} */
     let selected = null;
@@ -84,8 +87,51 @@ export class Selector {
     else if (!this.plan.selection.pseudonym || this.#last.seq === tx.seq) selected = { kind: "unknown", omitted: "unknown kind" };
     const kind = this.#attachedKind(op, own.kind);
     if (kind) selected = { ...own, kind, class: this.#filing(tx, op, kind, support).class };
+    selected = this.#lines(tx, op, own, selected, support);
     if (selected) this.#remember(tx, op, selected);
     return selected;
+  }
+
+  /**
+   * Selects a shared batch through its data subjects (§31.13). An earlier version must not hide one.
+   * @param {LogRecord} tx
+   * @param {Op} op
+   * @param {Selected} own
+   * @param {Selected | null} whole what was decided about the op as a whole
+   * @param {Support} support
+   * @returns {Selected | null}
+   */
+  #lines(tx, op, { kind, tracked }, whole, support) {
+    const { plan } = this;
+    if ((whole && !whole.omitted) || !plan.byPerson || kind !== "key" || !isSharedBatch(op)) return whole;
+    const named = [...new Set(support.pseudonymsOf(tx, op))].filter((pseudonym) => plan.holds.has(`pseudonym:${pseudonym}`));
+    if (named.length === 0) return whole;
+    if (!tracked && !plan.open) this.#filter(tx, op);
+    const isTimely = (/** @type {string} */ pseudonym) => during(plan.selection, tx) && this.#datesOf([`pseudonym:${pseudonym}`]).some((dates) => during(dates, tx));
+    const persons = named.filter((pseudonym) => isTimely(pseudonym) || this.#attaches(`lines ${pseudonym}`, op));
+    const selected = { kind, tracked, class: this.#filing(tx, op, kind, support).class };
+    return persons.length > 0 ? { ...selected, persons } : { ...selected, omitted: OTHER_DATE };
+  }
+
+  /**
+   * Takes note that a filter has selected a value of a key.
+   * @param {LogRecord} tx
+   * @param {Op} op
+   */
+  #filter(tx, op) {
+    const key = digestOf(op.stored);
+    need(!this.plan.selection.pseudonym || this.named.has(key), "proof", `proofs/keys.txt lacks a key of record ${tx.seq}`);
+    this.#filtered.set(key, true);
+  }
+
+  /**
+   * Reports whether proofs/keys.txt attaches a version, or some of its lines.
+   * @param {string} what
+   * @param {Op} op
+   */
+  #attaches(what, op) {
+    const { version, selection } = this.plan;
+    return version >= 3 && Boolean(selection.hold || selection.ownDates) && this.named.has(digestOf(`${what} ${op.n} ${op.stored}`));
   }
 
   /**
@@ -94,8 +140,7 @@ export class Selector {
    * @param {string} own
    */
   #attachedKind(op, own) {
-    const { version, selection } = this.plan;
-    if (version < 3 || !(selection.hold || selection.ownDates) || op.op === "append" || !this.named.has(digestOf(`version ${op.n} ${op.stored}`))) return "";
+    if (op.op === "append" || !this.#attaches("version", op)) return "";
     if (op.stored[0] === TAGS) return "s3-tags";
     if (op.stored[0] === USER && !companionKind(op)) return "key";
     return own === "row" ? own : "";
@@ -142,8 +187,7 @@ export class Selector {
     if (!listed && (kind === "key" || kind === "row")) {
       const key = digestOf(op.stored);
       if (held.length > 0) {
-        need(!plan.selection.pseudonym || this.named.has(key), "proof", `proofs/keys.txt lacks a key of record ${tx.seq}`);
-        this.#filtered.set(key, true);
+        this.#filter(tx, op);
       } else if (op.op === "delete" && this.#filtered.get(key)) {
         held.push({});
       } else if (plan.selection.pseudonym && this.named.has(key)) {

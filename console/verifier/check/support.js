@@ -33,13 +33,16 @@ export class Support {
   #disposals = new Map();
   /** @type {Map<string, Use[]>} by the value's id */
   #uses = new Map();
+  /** @type {Map<string, string[]>} the data key of each line of a shared batch, by SEQ/VALUE */
+  #shares = new Map();
   #defaultClass;
 
-  /** @param {{ support: LogRecord[], disposals: string[] }} part */
-  constructor({ support, disposals }) {
+  /** @param {{ support: LogRecord[], disposals: string[], lines: string[] }} part */
+  constructor({ support, disposals, lines }) {
     need(support[0].kind === "genesis" && support[0].class, "proof", "its support does not begin with record 0");
     this.#defaultClass = String(support[0].class);
     const values = new Map(disposals.map((raw) => [rawID(raw), parseDisposal(raw)]));
+    const lineKeys = new Map(lines.map((ids) => [rawID(`${ids.replaceAll(" ", "\n")}\n`), ids.split(" ")]));
     const blocks = new Map(support.filter(({ kind }) => kind === "block").map((block) => [block.seq, block]));
     for (const record of support) {
       for (const op of record.disclosed) {
@@ -50,6 +53,8 @@ export class Support {
         const disposal = values.get(op.value);
         const block = disposal && blocks.get(disposal.record);
         if (kind === "key" && rest.length === 2) this.#markers.set(name, { class: rest[0], pseudonym: rest[1] });
+        const ids = kind === "shared" && rest.length === 1 && lineKeys.get(op.value);
+        if (ids) this.#shares.set(`${name}/${rest[0]}`, ids);
         if (kind === "shred" && rest.length === 0) this.#shreds.set(name, record.seq);
         if (kind === "lost" && rest.length === 1 && ["key", "shred"].includes(name)) push(this.#losses, rest[0], record.seq);
         if (kind === "dispose" && rest.length === 0 && disposal && block?.id === `sha256:${name}`) push(this.#disposals, record.seq, { disposal, block });
@@ -67,6 +72,27 @@ export class Support {
     const marker = this.#markers.get(dataKey);
     need(marker, "proof", `it lacks the marker of the data key ${dataKey}`);
     return /** @type {NonNullable<typeof marker>} */ (marker);
+  }
+
+  /**
+   * Returns the pseudonym of each line of a shared batch.
+   * @param {LogRecord} tx
+   * @param {Op} op
+   */
+  pseudonymsOf(tx, op) {
+    const ids = this.#shares.get(`${String(tx.seq).padStart(16, "0")}/${op.value.slice("sha256:".length)}`);
+    need(ids, "proof", `it lacks the data keys of the shared batch in record ${tx.seq}, which a package has from version 5 on`);
+    return (ids ?? []).map((id) => this.marker(id).pseudonym);
+  }
+
+  /**
+   * Says whether a record after `seq` has shredded a data key or written it off.
+   * @param {string} dataKey
+   * @param {number} seq
+   */
+  fateOf(dataKey, seq) {
+    if ((this.#shreds.get(dataKey) ?? 0) > seq) return "erased";
+    return this.#losses.get(dataKey)?.some((by) => by > seq) ? "lost" : null;
   }
 
   /**

@@ -8,11 +8,13 @@ import { padded, pageFile, valueFile } from "./names.js";
 import { openPart } from "./part.js";
 import { Remarks, explains } from "./remarks.js";
 import { SEARCH_VERSION } from "./search.js";
+import { SHARED_VERSION, accountForLines, isSharedBatch, readShared } from "./shared.js";
 import { Support, dataKeyOf } from "./support.js";
 import { expectRow, rowText } from "./tables.js";
 import { readPlaintext, readStamps, readStored } from "./values.js";
 
 /** @import { Counts, Entry, LogRecord, Op, Report, Result } from "./types.js" */
+/** @import { FullKey } from "../sealedlines.js" */
 /** @import { Chain } from "./evidence.js" */
 /** @import { Files, Stream } from "./files.js" */
 /** @import { Version } from "./part.js" */
@@ -143,7 +145,8 @@ class Trail {
       entry.file = valueFile(plan.version, place, table ? rawOf(table.name) : (op.key ?? ""), claimedText(claimed.file));
       if (entry.file !== claimed.file) throw refuse(`does not name the file ${entry.file}`);
       const inCSV = kind === "row" && entry.latest && plan.tables.some((other) => other === table);
-      const { members, doc } = await this.#readValue(entry.file, place, op, claimed, inCSV || explains(op, selected) || Boolean(search));
+      const { members, doc, key } = await this.#readValue(entry.file, place, op, claimed, inCSV || explains(op, selected) || Boolean(search));
+      if (key) within(entry.file, () => accountForLines(key, record.seq, selected.persons, support, this.state.selector.empty));
       batch = doc;
       if (inCSV && table) within(entry.file, () => expectRow(rows, table, doc, plan.version));
       if (explains(op, selected)) this.remarks.explain(op, selected, doc);
@@ -177,9 +180,14 @@ class Trail {
     const { files } = this.state;
     /** @type {Partial<Entry>} */
     const members = {};
-    let doc = "";
+    let [doc, key] = ["", /** @type {FullKey | undefined} */ (undefined)];
     const keep = (/** @type {Uint8Array} */ chunk) => needed && doc.length < Math.min(op.size, MAX_ROW) && (doc += rawOf(chunk));
-    if (dataKeyOf(op)) {
+    if (isSharedBatch(op)) {
+      if (this.state.plan.version < SHARED_VERSION) throw wrong(file, `it is a shared batch of events, which requires version ${SHARED_VERSION} of the format; export it again with Graven 0.6.0 or later`);
+      [members.value_key, members.stored] = [`stored/${place}.key`, `stored/${place}.bin`];
+      ({ key, doc } = await readShared(files, members.value_key, file, op));
+      await readStored(files, members.stored, op);
+    } else if (dataKeyOf(op)) {
       [members.value_key, members.stored] = [claimedText(claimed.value_key), `stored/${place}.bin`];
       await readPlaintext(files, file, op, members.value_key, keep);
       await readStored(files, members.stored, op);
@@ -190,7 +198,7 @@ class Trail {
       const name = (members.evidence = `evidence/${place}.ers`);
       members.stamped = await readStamps(files, name, op, members.stored ?? file, (chains) => this.state.checkTokens(name, chains));
     }
-    return { members, doc };
+    return { members, doc, key };
   }
 
   /**
@@ -204,7 +212,9 @@ class Trail {
   }
 
   async end() {
-    const { files, report, plan, versions, counts } = this.state;
+    const { files, report, plan, selector, versions, counts } = this.state;
+    counts.erased += selector.empty.erased;
+    counts.lost += selector.empty.lost;
     for (const stream of [this.csv, this.jsonl].concat(this.omitted ?? [])) {
       stream.compare(await stream.line(), "");
       await files.finish(stream);

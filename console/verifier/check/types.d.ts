@@ -45,6 +45,9 @@ export interface Selection {
 
 export type Counts = Record<"entries" | "keys" | "values" | "erased" | "stamped" | "tables" | "rows" | "roots" | "lists" | "parts" | "omitted" | "lost" | "possible", number>;
 
+/** The lines of shared batches that a package does not disclose, by why. */
+export type EmptyLines = Record<"erased" | "lost" | "others", number>;
+
 /** A report without its last line. */
 export interface Report {
   version: number;

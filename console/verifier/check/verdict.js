@@ -21,8 +21,11 @@ const quoted = (text) => JSON.stringify(text);
 const listed = (items) => (items.length > 1 ? `${items.slice(0, -1).join(", ")} and ${items.at(-1)}` : items.join(""));
 /** @type {(n: number, noun: string) => string} */
 const counted = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
-/** @param {number} n */
-const versionsOrNotes = (n) => `${counted(n, "version")} or ${n === 1 ? "note" : "notes"}`;
+/** From version 5 on, a report counts single events among the values. @type {(n: number, version: number) => string} */
+function goneValues(n, version) {
+  const s = n === 1 ? "" : "s";
+  return `${number(n)} ${version >= 5 ? `event${s}, ` : ""}version${s} or note${s}`;
+}
 /** A bound of a selection, which is never rounded. @param {string} time */
 const bound = (time) => time.replace("T", " ").replace(/\.?0*Z$/, " UTC");
 
@@ -47,13 +50,13 @@ export function describe(selection) {
 }
 
 /** @type {(result: Result, grounds: Grounds) => string[]} */
-function caveatsOf({ report: { complete, counts }, signed, doubts }, { stampsTrusted, lapsed = 0, hidesFiles }) {
+function caveatsOf({ report: { version, complete, counts }, signed, doubts }, { stampsTrusted, lapsed = 0, hidesFiles }) {
   return [
     !signed && "The report is not signed, so anyone may have chosen what the package contains.",
     !complete && "Not proven: that no record is missing. For that, ask for a package with the whole log.",
     hidesFiles && "Not checked: in a dropped folder, the browser hides some added files. To check for those too, choose the folder with the button.",
-    counts.erased > 0 && `Erased: the content of ${versionsOrNotes(counts.erased)}. The vault has recorded each erasure.`,
-    counts.lost > 0 && `Lost: the content of ${versionsOrNotes(counts.lost)}. The vault has recorded each loss.`,
+    counts.erased > 0 && `Erased: the content of ${goneValues(counts.erased, version)}. The vault has recorded each erasure.`,
+    counts.lost > 0 && `Lost: the content of ${goneValues(counts.lost, version)}. The vault has recorded each loss.`,
     counts.omitted > 0 && `Left out: ${counted(counts.omitted, "change")}. The file omitted.jsonl lists each with the reason.`,
     ...doubts,
     counts.stamped > 0 && !stampsTrusted && "Not checked: who issued the time stamps. That requires the root certificate of their authority.",

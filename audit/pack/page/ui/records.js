@@ -56,6 +56,7 @@ function valueOf(source, entry) {
   if (!file) return [];
   const note = remark(`${grouped(Number(size))} bytes${stored ? " as stored" : ""}`, type, name && `class ${name}`);
   if (stored) note.append(", ", source.link(String(stored), "ciphertext"));
+  if (String(entry.value_key).startsWith("stored/")) note.append(", ", source.link(String(entry.value_key), "key"), "; an empty line is an event that is erased or not selected");
   return [source.link(String(file), String(file).slice(String(file).lastIndexOf("/") + 1), { name: documentName(entry), type: String(type) }), note];
 }
 

@@ -75,7 +75,7 @@ func verifyEvidence(cmd *cobra.Command, a *cli.App, name string, o verifyOptions
 		if err != nil {
 			return err
 		}
-		data = key.Encrypter(file)
+		data, o.sealedLines = key.Encrypter(file), sealedLines(&key)
 	}
 	result, err := record.Verify(data, roots, a.Now)
 	if errors.Is(err, evidence.ErrOtherData) {
@@ -113,18 +113,21 @@ func readEvidence(ctx context.Context, a *cli.App, name string) (*evidence.Recor
 
 func evidenceVerdict(a *cli.App, r *evidence.Result, o verifyOptions) error {
 	out := struct {
-		OK    bool   `json:"ok"`
-		Claim string `json:"claim"`
-		File  string `json:"value_file"`
+		OK       bool   `json:"ok"`
+		Claim    string `json:"claim"`
+		File     string `json:"value_file"`
+		NotShown int    `json:"lines_not_shown,omitempty"`
 		*evidence.Result
-	}{true, "existed", o.value, r}
+	}{true, "existed", o.value, o.sealedLines, r}
 	return a.Print(out, func(w io.Writer) {
 		data := "The data in " + cli.OneLine(o.value)
 		if o.value == "-" {
 			data = "The data on standard input"
 		}
 		fmt.Fprintf(w, "verified\n%s existed at %s, according to %s.\n", data, r.Time.UTC().Format(time.RFC3339), cli.OneLine(r.Source()))
-		if o.valueKey != "" {
+		if o.sealedLines > 0 {
+			fmt.Fprintf(w, "Its events are those of the ciphertext that was stamped.\n%s\n", notShown(o.sealedLines))
+		} else if o.valueKey != "" {
 			fmt.Fprintln(w, "It is the plaintext of the ciphertext that was stamped.")
 		}
 		fmt.Fprintf(w, "The record has %s. The newest uses %s, and is valid until %s.\n", cli.CountOf(r.Stamps, "time stamp"), r.Hash, r.Expires.UTC().Format(time.RFC3339))

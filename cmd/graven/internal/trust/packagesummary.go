@@ -102,8 +102,8 @@ func (s packageSummary) caveats() (caveats []string) {
 	add(!s.Signed, "The report is not signed, so anyone may have chosen what the package contains.")
 	add(!r.Complete, "Not proven: that no record is missing. For that, ask for a package with the whole log.")
 	add(r.Possible > 0, "Not proven: that the "+groupedCount(r.Possible, "event")+" in possible.jsonl happened within the dates.")
-	add(r.Erased > 0, "Erased: the content of "+versionsOrNotes(r.Erased)+". The vault has recorded each erasure.")
-	add(r.Lost > 0, "Lost: the content of "+versionsOrNotes(r.Lost)+". The vault has recorded each loss.")
+	add(r.Erased > 0, "Erased: the content of "+goneValues(r.Erased, r.Version)+". The vault has recorded each erasure.")
+	add(r.Lost > 0, "Lost: the content of "+goneValues(r.Lost, r.Version)+". The vault has recorded each loss.")
 	add(r.Omitted > 0, "Left out: "+groupedCount(r.Omitted, "change")+". The file omitted.jsonl lists each with the reason.")
 	add(r.Stamped > 0 && !s.stampsTrusted, "Not checked: who issued the time stamps. That requires the root certificate of their authority.")
 	add(s.Lapsed > 0, "Expired: the time stamps of "+groupedCount(s.Lapsed, "file")+".")
@@ -169,9 +169,14 @@ func joinWithAnd(items []string) string {
 	return strings.Join(items, "")
 }
 
-// versionsOrNotes counts values. A report does not tell documents from what accompanies them.
-func versionsOrNotes(n uint64) string {
-	if n == 1 {
+// goneValues counts values. A report does not tell documents from what accompanies them, or from version 5 on from single events.
+func goneValues(n uint64, version int) string {
+	switch {
+	case version >= 5 && n == 1:
+		return "1 event, version or note"
+	case version >= 5:
+		return groupedCount(n, "event") + ", versions or notes"
+	case n == 1:
 		return "1 version or note"
 	}
 	return groupedCount(n, "version") + " or notes"

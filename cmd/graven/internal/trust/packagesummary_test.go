@@ -22,6 +22,7 @@ func TestPackageSummary(t *testing.T) {
 			Events                  *events.Query
 			retention.Dates
 		}
+		Version                             int
 		Counts                              pack.Counts
 		Unsigned, Incomplete, StampsTrusted bool
 		Matches, Lapsed                     uint64
@@ -33,7 +34,7 @@ func TestPackageSummary(t *testing.T) {
 	}
 	for _, c := range cases {
 		in := c.Selection
-		report := &pack.Report{Time: time.Date(2027, 3, 1, 9, 30, 0, 9e8, time.UTC), Counts: c.Counts, Complete: !c.Incomplete}
+		report := &pack.Report{Time: time.Date(2027, 3, 1, 9, 30, 0, 9e8, time.UTC), Version: c.Version, Counts: c.Counts, Complete: !c.Incomplete}
 		report.Checkpoint.Origin = "example/hr"
 		report.Selection = pack.Selection{Prefix: []byte(in.Prefix), Tables: in.Tables, Hold: in.Hold, Pseudonym: in.Pseudonym, Dates: in.Dates, Events: in.Events}
 		result := &packverify.Result{Report: report, Signed: !c.Unsigned, Lapsed: c.Lapsed}

@@ -50,7 +50,7 @@ func singleValue(claim proof.Claim) (enc string, ok bool) {
 
 // checkValue compares the file of --value with the proven value. With --value-key it encrypts the file first. The
 // ciphertext commits to its key, so no other key and plaintext can give the same bytes.
-func checkValue(ctx context.Context, a *cli.App, r *proof.Result, o verifyOptions) (err error) {
+func checkValue(ctx context.Context, a *cli.App, r *proof.Result, o *verifyOptions) (err error) {
 	file, err := a.Input(ctx, []string{o.value}, 0)
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func checkValue(ctx context.Context, a *cli.App, r *proof.Result, o verifyOption
 		if enc == "" {
 			return cli.Usage("--value-key: the proof is not about one encrypted value")
 		}
-		in = key.Encrypter(file)
+		in, o.sealedLines = key.Encrypter(file), sealedLines(&key)
 	}
 	switch err := r.CheckValue(in); {
 	case err == nil:
@@ -81,9 +81,25 @@ func checkValue(ctx context.Context, a *cli.App, r *proof.Result, o verifyOption
 	return fmt.Errorf("%s: %w of %q: either the file differs from its plaintext, or --value-key belongs to another value", o.value, proof.ErrValue, r.Subject())
 }
 
+// sealedLines counts the lines of a shared batch that a key does not disclose.
+func sealedLines(key *encryption.ValueKey) (n int) {
+	for line := range key.Lines() {
+		if line.Sealed {
+			n++
+		}
+	}
+	return n
+}
+
+// notShown says that a plaintext with sealed lines is not the whole value.
+func notShown(lines int) string {
+	return fmt.Sprintf("NOT SHOWN: %s of this shared batch. Each is an empty line in the file. That they are erased was not checked; an audit package proves it.",
+		cli.CountOf(lines, "event"))
+}
+
 func readValueKey(ctx context.Context, text string) (encryption.ValueKey, error) {
 	if name, isFile := strings.CutPrefix(text, "@"); isFile {
-		file, err := cli.ReadText(ctx, name, 1024)
+		file, err := cli.ReadText(ctx, name, proof.MaxFile) // the key of a shared batch has its erased lines
 		if err != nil {
 			return encryption.ValueKey{}, err
 		}

@@ -27,6 +27,7 @@ type verifyOptions struct {
 	signer               string
 	handover             string
 	tsaRoots, holders    []string
+	sealedLines          int // of a shared batch in value, once that is checked
 	anchor               anchorDemand
 	minSize              uint64
 	allowUnsigned        bool
@@ -216,7 +217,7 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 		}
 	}
 	if o.value != "" {
-		if err := checkValue(ctx, a, r, o); err != nil {
+		if err := checkValue(ctx, a, r, &o); err != nil {
 			return err
 		}
 	}
@@ -287,6 +288,9 @@ func verdict(a *cli.App, r *proof.Result, times timeVerdict, t trust, o verifyOp
 	if o.value != "" {
 		out["value_file"] = o.value
 	}
+	if o.sealedLines > 0 {
+		out["lines_not_shown"] = o.sealedLines
+	}
 	if o.cosigner != "" || o.policy != "" {
 		out["cosigned"] = t.cosignedItems(r)
 	}
@@ -306,7 +310,9 @@ func verdict(a *cli.App, r *proof.Result, times timeVerdict, t trust, o verifyOp
 		for _, line := range slices.Concat(holds, says) {
 			fmt.Fprintln(w, cli.OneLine(line))
 		}
-		if o.valueKey != "" {
+		if o.sealedLines > 0 {
+			fmt.Fprintf(w, "Also checked: the events in the file %s are byte for byte those of the proven value.\n%s\n", cli.OneLine(o.value), notShown(o.sealedLines))
+		} else if o.valueKey != "" {
 			fmt.Fprintf(w, "Also checked: the file %s is byte for byte the plaintext of the proven value.\n", cli.OneLine(o.value))
 		} else if o.value != "" {
 			fmt.Fprintf(w, "Also checked: the file %s is byte for byte the proven value.\n", cli.OneLine(o.value))
