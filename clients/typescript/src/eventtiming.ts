@@ -8,6 +8,10 @@ import { ALL_TIMES, type EventLine, type EventTime, HOUR, RANKED_FIELDS, SECOND,
 const MISREAD = 28n * HOUR;
 const FIRST_PLAUSIBLE = BigInt(Date.UTC(1990, 0)) * 1_000_000n;
 const LONGEST_AHEAD = 366n * 24n * HOUR;
+/** How long a live event may be on its way. */
+const DELAY = 300n * SECOND;
+/** The rules take these names for zones of the US, and ignore them in a stream of the other zone that has them. */
+const HOMONYMS = [{ name: "PST", zone: "Asia/Manila", offset: 8n * HOUR }, { name: "CDT", zone: "America/Havana", offset: -4n * HOUR }];
 
 const MONTH = "(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*";
 /** They match what may be a date or a time in a form that no rule reads. testdata/format/events/timelike.jsonl has cases. */
@@ -27,9 +31,19 @@ export function withOffset(event: EventLine, rules: TimeRules, clock: LocalClock
   return { ...rules, offset: BigInt(offset) * SECOND, repeated };
 }
 
+/** Returns the other meaning of the name of a time's zone. An event that has just happened in the US has none. */
+function inOtherZones(event: EventLine, time: bigint, rules: TimeRules): Span {
+  if (rules.zone || (rules.arrived - DELAY < time && time < rules.arrived + DELAY)) return [];
+  return HOMONYMS.filter(({ name }) => event.line.includes(name)).flatMap(({ zone, offset }) => {
+    const wall = readTime(event, { ...rules, zone, offset: 0n }, null);
+    return wall.untimed || wall.time === time ? [] : [datesAt(wall.time - offset)];
+  });
+}
+
 /** Returns the other times that the doubts about one written time allow. */
-function doubtsOf({ line }: EventLine, read: EventTime, rules: TimeRules): Span {
-  const others = othersOf(read);
+function doubtsOf(event: EventLine, read: EventTime, rules: TimeRules): Span {
+  const { line } = event;
+  const others = [...othersOf(read), ...inOtherZones(event, read.time, rules)];
   const namedZone = rules.zone && line.includes("CEF:") ? line.split("dtz=", 2)[1] : undefined;
   if (namedZone !== undefined && !namedZone.startsWith(rules.zone)) others.push(widened(datesAt(read.time), MISREAD));
   if (!rules.year) return others;
@@ -50,7 +64,7 @@ function timesInFields(event: EventLine, time: bigint, rules: TimeRules, clock: 
   if (!chosen || has(event, "@borrowed")) return [ALL_TIMES];
   return fields.filter(({ field }) => OTHER_TIMES.includes(chosen.field) || !OTHER_TIMES.includes(field)).flatMap(({ field, read }) => {
     if (read.untimed) return event.some(field, (value) => SWAPPABLE.test(value)) ? [ALL_TIMES] : [];
-    return [...(read.time === time ? [] : [datesAt(read.time)]), ...doubtsOf(event, read, rules)];
+    return [...(read.time === time ? [] : [datesAt(read.time)]), ...doubtsOf(event, read, { ...rules, field })];
   });
 }
 

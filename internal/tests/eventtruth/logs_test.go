@@ -37,6 +37,8 @@ const (
 
 const iso = "2006-01-02T15:04:05Z07:00"
 
+var namedZone = form{"<2006-01-02 15:04:05 MST> NAME", 0}
+
 var forms = []form{
 	{"<" + iso + "> INFO NAME", sure},
 	{"<U 2006-01-02T15:04:05.000Z> NAME", sure},
@@ -51,7 +53,7 @@ var forms = []form{
 	{"<2006-01-02 15:04:05,000> WARNING NAME", 0},
 	{"<2006/01/02 15:04:05> [error] NAME", 0},
 	{"[<Mon Jan 02 15:04:05.000000 2006>] [core:notice] NAME", 0},
-	{"<2006-01-02 15:04:05 MST> NAME", 0},
+	namedZone,
 	{"<Mon Jan _2 15:04:05 MST 2006> NAME", 0},
 	{"<2006-01-02 03:04:05 PM> NAME", 0},
 	{"<Jan 2, 2006 3:04:05 PM> NAME", 0},
@@ -131,7 +133,10 @@ var continuations = []string{"\tat shop.Cart.NAME(Cart.java:41)", `  File "NAME.
 
 // zones have both extremes, odd offsets, and abbreviations with several meanings, such as IST and CST.
 var zones = strings.Fields(`UTC America/Los_Angeles America/Chicago America/St_Johns Europe/Berlin Europe/Dublin Asia/Kolkata Asia/Kathmandu
-	Asia/Shanghai Australia/Adelaide Pacific/Kiritimati Pacific/Pago_Pago`)
+	Asia/Shanghai Australia/Adelaide Pacific/Kiritimati Pacific/Pago_Pago Asia/Manila America/Havana`)
+
+// homonyms are the zones that share a name with one of the US, and how much later that reading of their times is.
+var homonyms = map[string]time.Duration{"Asia/Manila": 16 * time.Hour, "America/Havana": time.Hour}
 
 // event is a line with its true time.
 type event struct {
@@ -213,6 +218,10 @@ func (g *generator) times(count int, zone *time.Location) []time.Time {
 	}
 	times, gap := make([]time.Time, count), oneOf(g, time.Minute, time.Hour, 20*day)
 	for i := range times {
+		// A writer takes such a time for one of the US if it has then just happened.
+		if later, has := homonyms[zone.String()]; has && last.Add(later).Sub(g.now).Abs() < 30*time.Minute {
+			last = last.Add(-time.Hour)
+		}
 		times[count-1-i], last = last, last.Add(-g.within(gap))
 	}
 	return times
@@ -224,6 +233,10 @@ func (g *generator) log(f form, r *route, s *stream, entries int) *log {
 	if zoneName == "" {
 		zoneName = oneOf(g, zones...)
 	}
+	return g.logIn(zoneName, f, r, s, entries)
+}
+
+func (g *generator) logIn(zoneName string, f form, r *route, s *stream, entries int) *log {
 	zone, err := time.LoadLocation(zoneName)
 	must(g.t, err)
 	l := &log{form: f, route: r, stream: s, live: f.is(untimed) && !r.file || f.is(bare) && r.values}

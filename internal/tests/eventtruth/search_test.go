@@ -44,6 +44,7 @@ func TestSearchesAndPackagesCoverTheTrueTimes(t *testing.T) {
 }
 
 // writeLogs sends each form by each route, or with -short by a third of them. It returns the events by their stream.
+// The first stream must have no zone.
 func writeLogs(t *testing.T, g *generator, s *site, streams []*stream) map[string][]*event {
 	for _, st := range streams {
 		s.create(t, st)
@@ -56,6 +57,13 @@ func writeLogs(t *testing.T, g *generator, s *site, streams []*stream) map[strin
 			if r.takes(f) && (i%share == first || r.values) {
 				logs = append(logs, g.log(f, r, oneOf(g, streams...), 1+g.IntN(4)))
 			}
+		}
+		for _, zone := range slices.Sorted(maps.Keys(homonyms)) {
+			f := namedZone
+			if r.values {
+				f.text = `{"time":"<2006-01-02 15:04:05 MST>","what":"NAME"}`
+			}
+			logs = append(logs, g.logIn(zone, f, r, streams[0], 2))
 		}
 		t.Run("by "+r.name, func(t *testing.T) {
 			r.deliver(t, s, logs...)

@@ -150,6 +150,7 @@ func bounded(rules *events.Batch, e *events.Event) timing {
 	case e.Zoneless:
 		t.around(events.MaxOffset)
 	}
+	t.add(inOtherZones(rules, e))
 	switch e.Assumed {
 	case events.YearOfArrival:
 		t.allow(retention.Dates{Before: e.Time.Add(misread - 365*day)})
@@ -162,6 +163,32 @@ func bounded(rules *events.Batch, e *events.Event) timing {
 	case events.Borrowed:
 		if string(e.JSON(events.BorrowedMember)) != `"`+events.FromObserver+`"` || timeLike.Match(e.JSON("attributes")) {
 			t.allow(allTimes)
+		}
+	}
+	return t
+}
+
+// homonyms are the names that the rules take for zones of the US, although another zone has them too. The rules ignore such a name
+// in a stream of that zone.
+var homonyms = [...]struct {
+	name, zone string
+	offset     time.Duration
+}{{"PST", "Asia/Manila", 8 * time.Hour}, {"CDT", "America/Havana", -4 * time.Hour}}
+
+// inOtherZones returns the other meaning of the name of a time's zone. An event that has just happened in the US has none.
+func inOtherZones(rules *events.Batch, e *events.Event) (t timing) {
+	if rules.Zone != "" || e.Time.Sub(rules.Arrived).Abs() < delay {
+		return t
+	}
+	for _, h := range homonyms {
+		if !bytes.Contains(e.Line, []byte(h.name)) {
+			continue
+		}
+		var wall events.Event
+		there := *rules
+		there.Zone = h.zone
+		if there.Read(&wall, e.Line, events.Lead{}); !wall.Untimed && !wall.Time.Equal(e.Time) {
+			t.add(timing{at: wall.Time.Add(-h.offset)})
 		}
 	}
 	return t

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta
 from typing import NamedTuple
 
 from .batches import Batch, Dated, Line
-from .clocks import DAY, SECOND, to_datetime
+from .clocks import DAY, HOUR, SECOND, to_datetime
 from .encoding import OTHER_TIMES
 from .fields import values
 from .spans import ALL_TIMES, MAX_OFFSET, MAX_RANGES, Dates, Span, covers, instant
@@ -17,6 +18,9 @@ from .zones import load_zone, offset_of
 
 _MISREAD = 2 * MAX_OFFSET  # how far a time may be off if it was read in a wrong zone, or without its PM
 _FIRST_PLAUSIBLE = 631152000 * SECOND  # the start of 1990
+_DELAY = 300 * SECOND  # for which a live event may be on its way
+# The rules take these names for zones of the US, and ignore them in a stream of the other zone that has them.
+_HOMONYMS = (b"PST", b"Asia/Manila", 8 * HOUR), (b"CDT", b"America/Havana", -4 * HOUR)
 
 _MONTH = rb"(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*"
 # What may be a date or a time in a form that no rule reads. testdata/format/events/timelike.jsonl has cases.
@@ -115,6 +119,7 @@ def _bounded(batch: Batch, line: Line, dated: Dated) -> Timing:
         timing = timing.allowing(instant(dated.nanos).widened(_MISREAD))
     elif dated.zoneless:
         timing = timing.allowing(instant(dated.nanos).widened(MAX_OFFSET))
+    timing = timing.allowing(*_in_other_zones(batch, line.text, dated.nanos))
     if assumed == "yearless":
         return timing.allowing(Dates(end=dated.nanos + _MISREAD - 365 * DAY))
     if assumed == "year_set":  # the setting may have outlived the log for which it was made
@@ -124,6 +129,17 @@ def _bounded(batch: Batch, line: Line, dated: Dated) -> Timing:
     if assumed == "month_first" or assumed == "borrowed" and not _was_observed(line):
         return timing.allowing(ALL_TIMES)
     return timing
+
+
+def _in_other_zones(batch: Batch, text: bytes, nanos: int) -> Iterator[Dates]:
+    """Yield the other meaning of the name of a time's zone. An event that has just happened in the US has none."""
+    if batch.rules.zone or abs(nanos - batch.arrived) < _DELAY:
+        return
+    for name, zone, offset in _HOMONYMS:
+        if name in text:
+            wall = replace(batch, rules=batch.rules._replace(zone=zone)).read(Line(text), None)[0]
+            if not wall.untimed and wall.nanos != nanos:
+                yield instant(wall.nanos - offset)
 
 
 def _names_other_zone(text: bytes, zone: bytes) -> bool:
