@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,8 +71,13 @@ func searchCase(t *testing.T, q events.Query, key []byte, mediaType string, valu
 	must(t, err)
 	var read events.Tally
 	var want []string
+	numbers := eventNumbers(mediaType, value)
 	err = s.Scan(key, mediaType, value, &read, func(e *events.Event) error {
-		want = append(want, fmt.Sprint(read.Events-1, e.Time.UnixNano(), e.Untimed, e.Unsure, e.Zoneless, e.Continued, e.Possible))
+		number := read.Events - 1
+		if numbers != nil {
+			number = numbers[number]
+		}
+		want = append(want, fmt.Sprint(number, e.Time.UnixNano(), e.Untimed, e.Unsure, e.Zoneless, e.Continued, e.Possible))
 		return nil
 	})
 	if want = append(want, s.Verdict(&read, 9, events.Extent{})...); errors.Is(err, events.ErrMisfiled) {
@@ -82,6 +88,55 @@ func searchCase(t *testing.T, q events.Query, key []byte, mediaType string, valu
 		must(t, err)
 	}
 	return object{"query": q, "key": string(key), "type": mediaType, "value": value, "want": want}
+}
+
+// eventNumbers returns the numbers of the lines of a shared batch that are not erased, from 0.
+func eventNumbers(mediaType string, value []byte) (numbers []uint64) {
+	for i, line := range bytes.Split(value, []byte("\n")) {
+		if len(line) > 0 && events.IsShared(mediaType) {
+			numbers = append(numbers, uint64(i))
+		}
+	}
+	return numbers
+}
+
+// erasedCase is a search of a shared batch that has lost some of its lines.
+func erasedCase(t *testing.T, random *rand.Rand, b eventfiling.Batch) object {
+	var value []byte
+	for line := range bytes.Lines(b.Value) {
+		if random.IntN(3) == 0 {
+			line = []byte("\n")
+		}
+		value = append(value, line...)
+	}
+	return searchCase(t, events.Query{Where: []string{"b=1"}}, b.Key, b.Type, value)
+}
+
+// sharingCases are calls about many people, with numbers and sizes of events around the limits of sharing.
+func sharingCases(t *testing.T, random *rand.Rand, count int) (cases []object) {
+	at := time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC)
+	times := []string{"", `"time":"2026-10-25T00:10:00Z",`, `"time":"2026-10-25 02:10:00",`, `"time":"2026-10-24 17:10:00 CDT",`, `"logged":"2026-03-02",`}
+	for round := range count {
+		s := &events.Stream{Name: "app", Settings: events.Settings{SubjectField: "a"}, Takes: events.StoredTimes, Shares: true, Pointers: random.IntN(2) == 0}
+		s.Rules = events.Rules{Version: events.Version, Compress: random.IntN(2) == 0, Zone: []string{"", "Europe/Berlin"}[random.IntN(2)]}
+		s.Unattributed = []string{"", "events/app/"}[random.IntN(2)]
+		shape := []struct{ events, people, times, padding, list int }{
+			{1500, 1000, 1, 1, 0}, {200, 30, 1, 1, 0}, {60, 30, 1, 12_000, 0}, {300, 100, 5, 200, 0}, {12, 6, 2, 1, 0}, {5, 5, 1, 1, 0}, {20, 20, 1, 1, 170 + round%40},
+		}[round%7]
+		s.List = strings.Repeat("l", shape.list) // the media type may have no space for another parameter
+		lines := []string{"about nobody"}
+		for range shape.events {
+			lines = append(lines, fmt.Sprintf(`{%s"a":"p%d","b":%d,"c":"%s"}`,
+				times[random.IntN(shape.times)], random.IntN(shape.people), random.IntN(2), strings.Repeat("x", random.IntN(shape.padding))))
+		}
+		if s.Validate(s.Settings) == nil {
+			cases = append(cases, filingCases(t, random, s, lines, at)...)
+		}
+	}
+	if !slices.ContainsFunc(cases, func(c object) bool { return events.IsShared(fmt.Sprint(c["type"])) }) {
+		t.Fatal("no batch was shared")
+	}
+	return cases
 }
 
 // notebook is a vault that only notes the batches of a call.
@@ -122,6 +177,9 @@ func filingCases(t *testing.T, random *rand.Rand, s *events.Stream, lines []stri
 			must(t, err)
 			if batch.Version == events.StoredTimes {
 				cases = append(cases, searchCase(t, datesNear(random, batch.Hour), b.Key, b.Type, b.Value))
+			}
+			if batch.Shared {
+				cases = append(cases, erasedCase(t, random, b))
 			}
 		}
 		want = append(want, fmt.Sprintf("%s %s %s %x", b.Key, b.Type, b.Subject, bytes.ReplaceAll(text, []byte("\n"), nil)))
@@ -221,6 +279,10 @@ func TestPythonAgreesWithGo(t *testing.T) {
 	}
 	people := &events.Stream{Name: "app", Settings: events.Settings{SubjectField: "a"}, Rules: events.Rules{Version: 2}, Takes: 3}
 	cases = append(cases, filingCases(t, random, people, numbers, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC))...)
+	cases = append(cases, sharingCases(t, random, rounds)...)
+	zoneNames := []string{"2026-03-02 01:00:00 PST a", `{"time":"2026-06-02 04:00:00 CDT"}`, "2026-10-24 20:30:00 CDT", "Mar  2 01:00:00 PST a", "03/02/2026 01:00:00 PST"}
+	zoneless := &events.Stream{Name: "app", Rules: events.Rules{Version: 2}, Takes: 4, Pointers: true}
+	cases = append(cases, filingCases(t, random, zoneless, zoneNames, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC))...)
 
 	var in bytes.Buffer
 	for _, c := range cases {

@@ -7,13 +7,15 @@ from contextlib import ExitStack
 
 from .content import Content
 from .errors import ConflictError, GravenError, ServerError, VerificationError
+from .events.batches import is_shared_type
 from .messages import Message
 from .retry import is_temporary
 from .session import Session
 from .transaction import Receipt, Request, Tx
 from .upload import Upload, has_status
 from .verify import Checkpoint, Record, RecordResult, Result, canonical
-from .verify.encryption import OVERHEAD, ValueKey
+from .verify.encryption import OVERHEAD, StoredHash, ValueKey
+from .verify.lines import FullKey
 from .verify.reader import encode64, show, to_bytes
 from .verify.records import check_request, request_id
 
@@ -144,10 +146,17 @@ class _Commit:
     def _stored_value(self, number: int, content: Content, encrypted: Message | None) -> dict[str, object]:
         """Return the members with which the log must describe a value, given how the server says it stored it."""
         upload = self._uploads.get(number)
+        request = self._requests[number]
+        shared = request.name == "put" and is_shared_type(to_bytes(str(request.line.get("type") or "")))
         if encrypted:
-            key, chunks = ValueKey(encrypted.text("valueKey")), encrypted.text("chunks") or None
-            return {"value": content.stored_id(key), "size": content.size + OVERHEAD, "chunks": chunks, "enc": key.enc}
-        if self._tx.data_subject or self._requests[number].message["dataSubject"] or upload and upload.encrypted:
+            key = (FullKey if shared else ValueKey)(encrypted.text("valueKey"))
+            if shared:
+                sealed = key.inner(content.read(0, content.size))
+                id, size = StoredHash(key).update(sealed).id, len(sealed)
+            else:
+                id, size = content.stored_id(key), content.size
+            return {"value": id, "size": size + OVERHEAD, "chunks": encrypted.text("chunks") or None, "enc": key.enc}
+        if shared or self._tx.data_subject or request.message["dataSubject"] or upload and upload.encrypted:
             raise VerificationError(f"the value of op {number} had to be encrypted, but is stored in clear text")
         if upload:
             return {"value": upload.id, "size": content.size, "chunks": upload.chunks}

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import io
 from collections.abc import Generator
+from contextlib import closing
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from .erasure import check_erasure
 from .errors import GravenError, ServerError, TransportError, UnverifiedError
-from .session import Session
+from .session import Plaintext, Session
+from .shared import is_shared
 from .trust import must_exist
-from .verify import Version
+from .verify import KeyResult, Version, subjects
 from .verify.encryption import StoredHash, ValueKey, key_for
 
 if TYPE_CHECKING:
@@ -34,6 +36,20 @@ class Download:
 
     def parts(self) -> Generator[bytes, None, None]:
         """Yield the value in parts. The last part comes only if the whole value has the proven id."""
+        return self._opened() if is_shared(self._version.op) else self._streamed()
+
+    def _opened(self) -> Generator[bytes, None, None]:
+        """Read a shared batch, whose key has one version. Only the answer to a proof has the keys of its lines."""
+        proven = self._session.prove(subjects.past(self._version.key, None), KeyResult, values=True)
+        value = proven.value_of(self._version.op)
+        if not value:
+            with closing(self._streamed()) as sealed:
+                next(sealed, None)  # it raises if the whole batch is erased, or a key is missing
+            raise UnverifiedError("the server has not sent the events of this shared batch with the keys of its lines")
+        self.key = value.key
+        yield value.data
+
+    def _streamed(self) -> Generator[bytes, None, None]:
         version, attempts = self._version, self._session.transport.attempts()
         while self._received < version.size or version.op.enc and not self.key:
             try:
@@ -65,6 +81,9 @@ class Download:
                 if self._received == size:
                     self._hash.check(version.id)
                 yield part
+
+    def whole(self) -> Plaintext:
+        return Plaintext(b"".join(self.parts()), self.key)
 
     def stream(self) -> io.BufferedReader:
         return io.BufferedReader(_RawStream(self.parts()))

@@ -13,6 +13,7 @@ from .errors import NotFoundError, ServerError, VerificationError
 from .listing import Item
 from .reasons import Reason, reason_of
 from .session import Plaintext, Session
+from .shared import is_shared
 from .verify import KeyResult, Record, Version, subjects
 from .verify.encryption import StoredHash, key_for
 from .verify.reader import encode64, show
@@ -59,8 +60,7 @@ class Entry(Version):
     def _plaintext(self) -> Plaintext:
         if self._received:
             return self._received
-        download = self._download()
-        plaintext = Plaintext(b"".join(download.parts()), download.key)
+        plaintext = self._download().whole()
         object.__setattr__(self, "_received", plaintext)
         return plaintext
 
@@ -149,7 +149,9 @@ def find_entry(session: Session, key: KeyLike, at: Moment, with_value: bool) -> 
     version, value = result.version, None
     if version is None or version.deleted:
         raise not_found(name, version, result.file)
-    if with_value and version.op.size <= _MAX_IN_ANSWER:
+    if with_value and is_shared(version.op):  # this answer has only its sealed lines
+        value = Download(session, version).whole()
+    elif with_value and version.op.size <= _MAX_IN_ANSWER:
         value = Plaintext(answer.data("value"), key_for(version.op.enc, answer.text("valueKey")))
         StoredHash(value.key).update(value.data).check(version.id)
     return Entry.of(session, Item(version, result.file, value))

@@ -17,7 +17,8 @@ from .errors import (
 )
 from .listing import Query, list_items
 from .session import Session
-from .verify import KeyResult, Op, OpResult, Record, RecordResult, Result, Version, id_of, subjects
+from .shared import fact_of
+from .verify import KeyResult, Op, OpResult, Record, RecordResult, Result, id_of, subjects
 from .verify import canonical as c
 from .verify.records import SYSTEM_SPACE
 
@@ -50,14 +51,14 @@ def _refuse_newer(text: bytes, seq: int) -> None:
         raise ProofError(f"the disposal in record {seq} has a newer version; upgrade this client", "version")
 
 
-def _fact_of(claim: ErasureClaim) -> str:
+def _fact_key(claim: ErasureClaim) -> str:
     return f"retention/lost/{claim.lost}/{claim.data_key}" if claim.lost else f"retention/shred/{claim.data_key}"
 
 
 def _is_shredded(session: Session, claim: ErasureClaim, op: Op) -> bool:
     if op.enc != f"ctr1.{claim.data_key}":
         raise VerificationError("the server says that a data key was shredded, but the value is not encrypted with it")
-    subject = subjects.past(_fact_of(claim), None, space=SYSTEM_SPACE)
+    subject = subjects.past(_fact_key(claim), None, space=SYSTEM_SPACE)
     fact = session.prove(subject, KeyResult).result.version
     return fact is not None and not fact.deleted and fact.seq == claim.seq
 
@@ -122,12 +123,9 @@ def _shows_disposal(session: Session, disposal: c.Fields, results: list[Result],
 def _erasing_record(session: Session, claim: ErasureClaim, seq: int, op: Op) -> int:
     """Verify the proofs that a prefix grant gets with the claim (docs/reference/http.md), and return their record."""
     shown, *others = (session.trust.proven(0, file) for file in claim.proofs[:_MAX_PROOFS])
-    fact = shown.version if isinstance(shown, KeyResult) else None
-    if isinstance(shown, OpResult):
-        fact = Version(shown.record.seq, shown.op)
-    if fact and (fact.op.kind, fact.op.space) == ("put", SYSTEM_SPACE):
+    if fact := fact_of(shown):
         if claim.data_key:
-            valid = op.enc == f"ctr1.{claim.data_key}" and fact.key == _fact_of(claim).encode()
+            valid = op.enc == f"ctr1.{claim.data_key}" and fact.key == _fact_key(claim).encode()
         else:
             text = claim.disposal.encode(errors="replace")
             recorded = fact.key.startswith(b"retention/dispose/") and fact.id == id_of(text) and seq <= fact.seq

@@ -7,12 +7,15 @@ from dataclasses import dataclass
 from typing import Generic, NamedTuple, TypeVar
 
 from .errors import AccessError, GravenError, ProofError, VerificationError
+from .events.batches import STORED_TIMES
 from .messages import Message
+from .shared import check_erased, is_shared
 from .state import State
 from .transport import TooLargeError, Transport
 from .trust import Trust, must_exist
 from .verify import Op, Policy, Record, RecordResult, Result, StateResult, id_of, subjects
-from .verify.encryption import StoredHash, ValueKey
+from .verify.encryption import ValueKey, hash_whole
+from .verify.lines import FullKey, read_value_key
 from .verify.reader import show
 from .verify.records import check_request, ops_of
 
@@ -43,7 +46,9 @@ class Proven(Generic[R]):
     values: dict[tuple[str, str], Plaintext]
 
     def value_of(self, op: Op) -> Plaintext | None:
-        return self.values.get((op.id, op.enc))
+        """The sealed lines of a shared batch have its id too, with the shorter key. They are not its plaintext."""
+        value = self.values.get((op.id, op.enc))
+        return value if value and isinstance(value.key, FullKey) == is_shared(op) else None
 
 
 class StoredValues(NamedTuple):
@@ -56,8 +61,8 @@ class StoredValues(NamedTuple):
 def _values(answer: Message) -> dict[tuple[str, str], Plaintext]:
     values = {(id_of(data), ""): Plaintext(data, None) for data in answer.datas("values")}
     for decrypted in answer.messages("decrypted"):
-        data, key = decrypted.data("value"), ValueKey(decrypted.text("valueKey"))
-        values[StoredHash(key).update(data).id, key.enc] = Plaintext(data, key)
+        data, key = decrypted.data("value"), read_value_key(decrypted.text("valueKey"))
+        values[hash_whole(data, key).id, key.enc] = Plaintext(data, key)
     return values
 
 
@@ -96,6 +101,8 @@ class Session:
     ) -> tuple[R, Message]:
         """Call a method whose answer must prove the subject. A page of a history proves its newest version instead."""
         headers = {"Graven-Limit": str(page_length)} if page_length else {}
+        if fields.get("values"):  # shared batches then come as plaintext
+            headers["Graven-Events-Version"] = str(STORED_TIMES)
 
         def send(known_size: int) -> Message:
             with must_exist(_has_proof(subject, known_size)):
@@ -112,7 +119,11 @@ class Session:
 
     def prove(self, subject: str, kind: type[R], *, values: bool = False, cosigned: bool = False) -> Proven[R]:
         result, answer = self.ask("Prove", {"subject": subject, "values": values, "cosigned": cosigned}, subject, kind)
-        return Proven(result, _values(answer))
+        received = _values(answer)
+        erased = [id for _, key in received.values() if isinstance(key, FullKey) for id in key.sealed]
+        if erased and not self.trust_erasures:
+            check_erased(self.trust, erased, answer.texts("erasures"))
+        return Proven(result, received)
 
     def record(self, seq: int) -> Record:
         return self.prove(f"record:{subjects.check_integer('seq', seq)}", RecordResult).result.record

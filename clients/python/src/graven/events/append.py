@@ -21,7 +21,7 @@ from ..session import Session
 from ..transaction import Tx
 from ..verify import Version
 from ..verify.reader import to_bytes
-from .batches import MAX_BATCH, STORED_TIMES, Batch, media_type, parse_rules
+from .batches import MAX_BATCH, MAX_TYPE, STORED_TIMES, Batch, media_type, parse_rules
 from .encoding import MAX_BYTES, MAX_STAMP, Event
 from .filing import Filed, Stream, file_events
 from .pointers import POINTER_TYPE
@@ -70,14 +70,15 @@ def _parse_stream(name: str, said: Message) -> Stream:
     texts = [to_bytes(said.text(member)) for member in ("time", "subject", "zone", "layout", "year", "list")]
     rules = Rules(version, texts[0], texts[1], texts[2], texts[3], texts[4], texts[5], said.flag("compress"))
     kind = media_type(rules)
-    readable = kind.decode(errors="replace").encode() == kind and len(kind) <= 255
+    readable = kind.decode(errors="replace").encode() == kind and len(kind) <= MAX_TYPE
     if said.text("name") != name or not readable or parse_rules(kind) != rules:
         raise VerificationError(f"the answer does not describe the stream {name!r}")
     try:
         retention_class = Tx(retention_class=said.text("class")).retention_class
     except ValueError as error:
         raise VerificationError(f"the stream {name!r} has no valid class: {error}") from None
-    return Stream(name, rules, said.number("takes"), retention_class, said.text("unattributed"), said.flag("pointers"))
+    flags = said.flag("pointers"), said.flag("shares")
+    return Stream(name, rules, said.number("takes"), retention_class, said.text("unattributed"), *flags)
 
 
 def _is_denied(error: GravenError) -> bool:
@@ -206,9 +207,11 @@ class Appender:
                 return False
             batch = Batch.parse(op.key, to_bytes(op.type))
             value = b"".join(Download(self._session, Version(seq, op), number).parts())
-            lines = [line.text for line, _ in islice(batch.events(value), len(call.events) + 1)]
-            stored += lines
-            room -= sum(map(len, lines))
+            for event in islice(batch.events(value), len(call.events) + 1):
+                if not event:
+                    raise GravenError(f"an event of record {seq} is erased")
+                stored.append(event[0].text)
+                room -= len(event[0].text)
         stored.sort()
         # A batch has the oldest version that reads it alike, which may not be the one that decided about a time.
         readings = [replace(batch, rules=batch.rules._replace(version=n)) for n in (3, 2, 1)] if batch else []

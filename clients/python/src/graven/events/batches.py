@@ -1,4 +1,4 @@
-"""The keys, media types and values of batches of versions 1 to 4 (§54.1, §54.5, §54.7 and §54.8)."""
+"""The keys, media types and values of batches of versions 1 to 4 (§54.1, §54.5, §54.7, §54.8 and §58)."""
 
 from __future__ import annotations
 
@@ -19,12 +19,17 @@ from .times import TEXT_BYTES, Moment, Reading, Rules, can_continue, is_indented
 
 MAX_BATCH = 1 << 24
 MAX_RATIO = 32  # of the lines of a compressed batch to its value
+MAX_TYPE = 255  # bytes of a media type
 STORED_TIMES = 4  # the version of a batch that stores the times which its writer chose
 
 _TYPE = b"application/vnd.graven.events.v"
 _PARAMETERS = b"time", b"subject", b"zone", b"layout", b"year", b"list"
+_GZIP, _SHARED = b"; gzip=1", b"; shared=1"
 _KNOWN_TYPE = re.compile(
-    re.escape(_TYPE) + b"([1-4])" + b"".join(b'(?:; %s="([^"]+)")?' % name for name in _PARAMETERS) + b"(; gzip=1)?"
+    re.escape(_TYPE)
+    + b"([1-4])"
+    + b"".join(b'(?:; %s="([^"]+)")?' % name for name in _PARAMETERS)
+    + b"(?:(%s)|(%s))?" % (_GZIP, _SHARED)
 )
 _LATER_TYPE = re.compile(re.escape(_TYPE) + rb"(?:[5-9]|[1-9]\d+)(?:;|\Z)")
 _YEAR = re.compile(rb"(?:(?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?)?")
@@ -47,7 +52,7 @@ def check_stream(stream: str) -> str:
 def media_type(rules: Rules) -> bytes:
     texts = rules.time, rules.subject, rules.zone, rules.layout, rules.year, rules.list
     parameters = b"".join(b'; %s="%s"' % (_PARAMETERS[i], text) for i, text in enumerate(texts) if text)
-    return b"%s%d%s%s" % (_TYPE, rules.version, parameters, b"; gzip=1" if rules.gzip else b"")
+    return b"%s%d%s%s" % (_TYPE, rules.version, parameters, _GZIP * rules.gzip + _SHARED * rules.shared)
 
 
 def check_not_later(kind: bytes) -> None:
@@ -55,11 +60,22 @@ def check_not_later(kind: bytes) -> None:
         raise ProofError(f"a newer program has written a batch of events of the type {show(kind)}", "version")
 
 
-def parse_rules(text: bytes) -> Rules:
+def _known_rules(text: bytes) -> Rules | None:
     if found := _KNOWN_TYPE.fullmatch(text):
-        version, time, subject, zone, layout, year, wrapper, gzip = found.groups(b"")
-        if _YEAR.fullmatch(year) and (version != b"1" or not any((zone, layout, year, wrapper, gzip))):
-            return Rules(int(version), time, subject, zone, layout, year, wrapper, bool(gzip))
+        version, time, subject, zone, layout, year, wrapper, gzip, shared = found.groups(b"")
+        fits_version = version != b"1" or not any((zone, layout, year, wrapper, gzip))
+        if _YEAR.fullmatch(year) and fits_version and (not shared or subject and int(version) == STORED_TIMES):
+            return Rules(int(version), time, subject, zone, layout, year, wrapper, bool(gzip), bool(shared))
+    return None
+
+
+def is_shared_type(text: bytes) -> bool:
+    return text.endswith(_SHARED) and _known_rules(text) is not None
+
+
+def parse_rules(text: bytes) -> Rules:
+    if rules := _known_rules(text):
+        return rules
     check_not_later(text)
     raise MisfiledError(f"a key of the stream is not a batch of events, because its type is {show(text)}")
 
@@ -68,8 +84,17 @@ class Line:
     """An event before it is dated. `members` is None for text."""
 
     def __init__(self, text: bytes) -> None:
-        self.text, self.members = text, parse_object(text)
+        self.text = text
+        self._parsed = False
+        self._members: dict[bytes, bytes] | None = None
         self.moments: dict[int, Moment | None] = {}  # by version; valid for one stream's settings and one arrival
+
+    @property
+    def members(self) -> dict[bytes, bytes] | None:
+        """They are parsed on first use, because a search rules out most lines by their bytes."""
+        if not self._parsed:
+            self._members, self._parsed = parse_object(self.text), True
+        return self._members
 
 
 class Dated(NamedTuple):
@@ -141,10 +166,13 @@ class Batch:
             raise MisfiledError(f"a batch must have 1 to {MAX_BATCH} bytes, and end with a line feed")
         return (line[:-1] for line in BytesIO(text))
 
-    def events(self, value: bytes) -> Iterator[tuple[Line, Dated]]:
-        """Yield the events of the batch's value, and raise MisfiledError at one that does not belong there."""
+    def events(self, value: bytes) -> Iterator[tuple[Line, Dated] | None]:
+        """Yield the event of each line, or None if it is erased. One that does not belong here is a MisfiledError."""
         lead = self.lead
         for number, text in enumerate(self.lines(value), 1):
+            if self.rules.shared and not text:
+                yield None
+                continue
             if self.rules.version == STORED_TIMES:
                 line, dated = self._read_stored(number, text)
             else:
@@ -161,7 +189,7 @@ class Batch:
         others = IN_SECONDS.parse(times[2], int(times[1])) if times and times[2] is not None else ()
         if not times or others is None:
             raise MisfiledError(f"line {number} has malformed times")
-        if not covers(self.span, others):
+        if others and not covers(self.span, others):
             raise MisfiledError(f"line {number} may have a time that the key leaves out")
         return Line(text[times.end() :]), Dated(int(times[1]), others=others)
 

@@ -7,23 +7,22 @@ import hashlib
 import zlib
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import NamedTuple
 
-from ..content import MAX_INLINE
-from ..verify.encryption import OVERHEAD
-from .batches import MAX_BATCH, MAX_RATIO, STORED_TIMES, Batch, Dated, Line, media_type
+from .batches import MAX_BATCH, MAX_RATIO, STORED_TIMES, Batch, Dated, media_type
 from .clocks import END, HOUR, SECOND
+from .drafts import Draft
 from .encoding import Event
 from .fields import subject
 from .keys import hour_key, stream_prefix
 from .pointers import POINTER_TYPE, Pointer
-from .spans import IN_SECONDS, MAX_OFFSET, Span, covers, hour_at, instant, rounded, spell_note
+from .sharing import share
+from .spans import MAX_OFFSET, Span, covers, hour_at, instant, rounded
 from .times import Rules
 from .timing import Timing, choose, read_local
 from .zones import load_zone
 
-_BATCH_SIZE = MAX_INLINE - OVERHEAD
 _NEGLIGIBLE = 300 * SECOND  # a span within this distance of its time gets no warning
 _EMPTY_BLOCK, _LAST_BLOCK = b"\x00\x00\x00\xff\xff", b"\x03\x00"  # of DEFLATE
 
@@ -50,6 +49,7 @@ class Stream(NamedTuple):
     retention_class: str = ""
     unattributed: str = ""  # the data subject of events that name none
     pointers: bool = False  # each doubtful batch needs one
+    shares: bool = False  # the vault takes shared batches
 
     def reading(self, arrived: int) -> Batch:
         """Return the newest rules by which the vault takes events."""
@@ -74,75 +74,12 @@ def _compress(text: bytes) -> bytes:
     return data + padding + _LAST_BLOCK + zlib.crc32(text).to_bytes(4, "little") + len(text).to_bytes(4, "little")
 
 
-@dataclass
-class _Draft:
-    """A batch that is being filled."""
-
-    batch: Batch
-    subject: bytes
-    lines: list[Line] = field(default_factory=list)
-    size: int = 0
-    lead: Dated | None = None  # of the line after its last
-    timings: list[Timing] = field(default_factory=list)
-    stores_times: bool = False  # the rules would give some event another timing
-    time_bytes: int = 0  # a bound on what the times then add
-
-    def fits(self, line: Line, dated: Dated, timing: Timing) -> bool:
-        """Report whether it has space for a line, and whether the line before would leave that its time."""
-        stores_times = self.stores_times or not timing.equals(Timing.ruled(dated))
-        if self.size + len(line.text) + (self.time_bytes + timing.size if stores_times else 0) >= _BATCH_SIZE:
-            return False
-        probe = self.batch.read(line, self.lead)[0] if self.lead else dated
-        return not probe.continued and probe.assumed != "two_times" and probe.untimed == dated.untimed
-
-    def add(self, line: Line, dated: Dated, timing: Timing, lead: Dated | None) -> None:
-        self.lines.append(line)
-        self.timings.append(timing)
-        self.size, self.time_bytes, self.lead = self.size + len(line.text) + 1, self.time_bytes + timing.size, lead
-        self.stores_times = self.stores_times or not timing.equals(Timing.ruled(dated))
-
-    def with_times(self) -> tuple[Rules, bytes, bytes]:
-        """Return the rules, the notes and the value of a batch that stores its times."""
-        span, lines = [hour_at(self.batch.hour)], []
-        for number, timing in enumerate(self.timings):
-            others = rounded(timing.others, SECOND)
-            ranges = b"," + IN_SECONDS.spell(others, timing.at) if others else b""
-            lines.append(b"%d%s\t%s\n" % (timing.at, ranges, self.lines[number].text))
-            if not covers(span, others):
-                span = rounded(span + others, HOUR)
-        return self.batch.rules._replace(version=STORED_TIMES), spell_note(span, self.batch.hour), b"".join(lines)
-
-    def _read(self, rules: Rules, doubted: bool = False) -> list[Dated]:
-        batch, lead, times = replace(self.batch, rules=rules, doubted=doubted), None, []
-        for line in self.lines:
-            dated, lead = batch.read(line, lead)
-            times.append(dated)
-        return times
-
-    def by_rules(self) -> tuple[Rules, bytes, bytes]:
-        """Return the lowest version that gives the events their times, the notes of the key, and the value."""
-        rules, doubts = self.batch.rules, 0
-        times = self._read(rules)
-        older = rules._replace(version=min(rules.version, 2))
-        earlier = self._read(older) if older != rules else times
-        if [dated[:2] for dated in earlier] == [dated[:2] for dated in times]:
-            rules, times = older, earlier
-            doubts = sum(dated.unsure for dated in self._read(older, True)) - sum(dated.unsure for dated in times)
-            first = Rules(1, rules.time, rules.subject)
-            if not (rules.gzip or rules.zone or rules.layout or rules.year) and self._read(first) == times:
-                rules = first
-        notes = f"_d{doubts}" if doubts else ""
-        notes += f"_u{sum(d.untimed for d in times)}y{sum(d.unsure for d in times)}z{sum(d.zoneless for d in times)}"
-        notes += f"o{self.batch.offset // SECOND}" if self.batch.offset else ""
-        return rules, (notes + "r" * self.batch.repeated).encode(), b"".join(line.text + b"\n" for line in self.lines)
-
-
 def file_events(stream: Stream, events: Iterable[Event], id: str, arrived: int) -> tuple[list[Filed], list[str]]:
     """Return the batches with their pointers, and the warnings. They depend on nothing else."""
     load_zone(stream.rules.zone.decode())  # an unknown one fails the first call, and not only one with a local time
     batch = stream.reading(arrived)
-    drafts: list[_Draft] = []
-    filling: dict[tuple[int, bytes, int, bool], _Draft] = {}
+    drafts: list[Draft] = []
+    filling: dict[tuple[int, bytes, int, bool], Draft] = {}
     counts: Counter[str] = Counter()
     for event in events:
         line = event.line(batch)
@@ -155,10 +92,12 @@ def file_events(stream: Stream, events: Iterable[Event], id: str, arrived: int) 
         counts["unattributed"] += bool(batch.rules.subject and not person)
         place = timing.at // HOUR, person, batch.offset, batch.repeated
         if place not in filling or not filling[place].fits(line, dated, timing):
-            filling[place] = _Draft(replace(batch, hour=place[0] * HOUR), person)
+            filling[place] = Draft(replace(batch, hour=place[0] * HOUR), person)
             drafts.append(filling[place])
         filling[place].add(line, dated, timing, lead)
 
+    if stream.shares:
+        drafts = share(drafts, batch.rules)
     tag = base64.b32encode(hashlib.sha256(id.encode()).digest())[:10]
     filed = [_finish(stream, draft, b"%s%05d" % (tag, number)) for number, draft in enumerate(drafts)]
     warnings = [
@@ -181,7 +120,7 @@ def _doubt(batch: Batch, dated: Dated, timing: Timing) -> str:
     return "zoneless" if not batch.rules.zone and timing.equals(in_any_zone) else "unsure"
 
 
-def _finish(stream: Stream, draft: _Draft, name: bytes) -> Filed:
+def _finish(stream: Stream, draft: Draft, name: bytes) -> Filed:
     rules, notes, value = draft.with_times() if draft.stores_times else draft.by_rules()
     if rules.gzip and len(compressed := _compress(value)) <= MAX_BATCH:
         value = compressed

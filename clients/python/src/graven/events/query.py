@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
@@ -67,9 +68,18 @@ class Query:
         self._unmet = [condition for group in conditions for condition in group]  # no event has had their field
         self._expressions = [condition for condition in self._unmet if condition.like_expression]
         self._groups: list[Sequence[Text]] = [*conditions, *(list(map(Text, g)) for g in _groups(text, any_text))]
+        self._sieves = [
+            re.compile(b"|".join([rb"\\", *(re.escape(term.value) for term in group)])).search
+            for group in self._groups
+            if all(term.written.isascii() and not term.negated for term in group)
+        ]  # a line fails such a group unless it has one of the values, or an escape
 
     def _matches(self, line: Line, dated: Dated) -> bool:
-        self._unmet = [condition for condition in self._unmet if not condition.values(line)]
+        if self._unmet:
+            self._unmet = [condition for condition in self._unmet if not condition.values(line)]
+        for passes in self._sieves:
+            if not passes(line.text):
+                return False
         if self.dated and not touches(dated.span, self.dates):
             return False
         doubt = None
@@ -104,7 +114,11 @@ class Query:
         batch = Batch.parse(key, kind)
         tally.batches += 1
         try:
-            for number, (line, dated) in enumerate(batch.events(value)):
+            for number, event in enumerate(batch.events(value)):
+                if not event:
+                    tally.erased += 1
+                    continue
+                line, dated = event
                 tally.events += 1
                 if self._matches(line, dated):
                     possible = self.dated and not covers([self.dates], dated.span)

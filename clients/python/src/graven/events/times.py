@@ -84,6 +84,7 @@ class Rules(NamedTuple):
     year: bytes = b""
     list: bytes = b""
     gzip: bool = False
+    shared: bool = False  # its lines have several data subjects, and an erased event is an empty line
 
 
 class Moment(NamedTuple):

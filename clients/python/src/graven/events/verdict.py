@@ -15,7 +15,10 @@ _NOT_PROVEN = (
 
 @dataclass
 class Tally:
-    """What a search has read. `possible` counts the matches that may be outside the dates, and `erased` batches."""
+    """What a search has read. `possible` counts the matches that may be outside the dates.
+
+    `erased` counts the batches that are gone, and each erased event of a shared batch.
+    """
 
     matches: int = 0
     events: int = 0

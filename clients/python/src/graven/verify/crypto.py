@@ -7,8 +7,11 @@ from collections.abc import Callable
 
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
-from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.ciphers import Cipher
+from cryptography.hazmat.primitives.ciphers.algorithms import AES
+from cryptography.hazmat.primitives.ciphers.modes import CTR
 
+_FROM_ZERO = CTR(bytes(16))
 _PRIME = 2**255 - 19
 _GROUP_ORDER = 2**252 + 27742317777372353535851937790883648493
 _Y_OF_ORDER_8 = 0x05FC536D880238B13933C6D305ACDFD5F098EFF289F4C345B027B2C28F95E826
@@ -48,4 +51,4 @@ def verify_mldsa44(public: bytes, message: bytes, signature: bytes) -> bool | No
 
 def aes_ctr(key: bytes) -> Callable[[bytes], bytes]:
     """Return a function that encrypts the consecutive parts of one value, starting with a counter of zero."""
-    return Cipher(algorithms.AES(key), modes.CTR(bytes(16))).encryptor().update
+    return Cipher(AES(key), _FROM_ZERO).encryptor().update

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import hashlib
 import re
+from collections.abc import Callable
 
 from .crypto import aes_ctr
 from .reader import decode64, require, sha256, show
 
 OVERHEAD = 72
+MAGIC = b"GRVNENC1"
 
 
 class ValueKey:
@@ -24,16 +26,20 @@ class ValueKey:
         self.text = text
         self.enc = "ctr1." + data[:16].hex()
         self.secret = data[32:]
-        self.header = b"GRVNENC1" + data[:32] + sha256(self.secret)
+        self.header = MAGIC + data[:32] + sha256(self.secret)
+
+    def inner(self, plaintext: bytes) -> bytes:
+        """Return the bytes that this key encrypts for a plaintext. They differ only for a shared batch of events."""
+        return plaintext
 
 
-def key_for(enc: str, text: str | None) -> ValueKey | None:
+def key_for(enc: str, text: str | None, read: Callable[[str], ValueKey] = ValueKey) -> ValueKey | None:
     """Read the key that was given for a value whose proven op has `enc`. A value in clear text has none."""
     if not enc:
         return None
     require(re.fullmatch(r"ctr1\.[0-9a-f]{32}", enc), "version", f"the encryption {show(enc)} is unknown")
     require(text, "value", f"the value is encrypted with {enc}, but no value key was given")
-    key = ValueKey(text or "")
+    key = read(text or "")
     require(key.enc == enc, "value", f"the value is encrypted with {enc}, but the value key is for {key.enc}")
     return key
 
@@ -55,3 +61,8 @@ class StoredHash:
 
     def check(self, proven_id: str) -> None:
         require(self.id == proven_id, "value", f"the value has the id {self.id}, but the proof says {proven_id}")
+
+
+def hash_whole(plaintext: bytes, key: ValueKey | None) -> StoredHash:
+    """Hash a value that is in memory. Unlike its parts, that also works with the full key of a shared batch."""
+    return StoredHash(key).update(key.inner(plaintext) if key else plaintext)

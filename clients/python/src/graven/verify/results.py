@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from ..errors import ProofError
 from . import subjects
 from .checkpoint import Checkpoint
-from .encryption import OVERHEAD, StoredHash, key_for
+from .encryption import OVERHEAD, hash_whole, key_for
+from .lines import read_value_key
 from .reader import require, show, to_bytes
 from .records import Op, Record
 from .statetree import Leaf
@@ -40,7 +41,7 @@ class Version:
 
     @property
     def size(self) -> int:
-        """The length of the value in bytes, before any encryption."""
+        """The length of the value in bytes, before any encryption. A shared batch of events is shorter than this."""
         return max(self.op.size - OVERHEAD, 0) if self.op.enc.startswith("ctr1.") else self.op.size
 
     @property
@@ -70,7 +71,7 @@ class Result:
         ops = [op for op in self._ops() if op.id]
         if len(ops) != 1:
             raise ProofError(f"the proof of {show(self.subject)} is about {len(ops)} values, expected 1", "value")
-        StoredHash(key_for(ops[0].enc, value_key)).update(to_bytes(value)).check(ops[0].id)
+        hash_whole(to_bytes(value), key_for(ops[0].enc, value_key, read_value_key)).check(ops[0].id)
 
     def _ops(self) -> list[Op]:
         return []
