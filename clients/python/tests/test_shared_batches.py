@@ -179,4 +179,4 @@ class SharedBatchTest(ServerTest):
             batch["value"] = base64.b64encode(base64.b64decode(batch["value"]).replace(b"bob", b"rob")).decode()
 
         for change in send_sealed_lines, change_a_line:
-            self.assert_refused(self.changing(change), "sealed", key, "has not sent the events")
+            self.assert_refused(self.changing(change), "sealed", key, "gives no plaintext")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from .erasure import check_erasure
-from .errors import GravenError, ServerError, TransportError, UnverifiedError
+from .errors import GravenError, ServerError, TransportError, UnverifiedError, VerificationError
 from .session import Plaintext, Session
 from .shared import is_shared
 from .trust import must_exist
@@ -45,7 +45,7 @@ class Download:
         if not value:
             with closing(self._streamed()) as sealed:
                 next(sealed, None)  # it raises if the whole batch is erased, or a key is missing
-            raise UnverifiedError("the server has not sent the events of this shared batch with the keys of its lines")
+            raise VerificationError("the server can read a shared batch, but gives no plaintext that has its hash")
         self.key = value.key
         yield value.data
 
