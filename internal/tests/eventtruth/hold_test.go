@@ -29,7 +29,7 @@ func TestHoldsCoverTheTrueTimes(t *testing.T) {
 		for !r.takes(f) {
 			f = oneOf(g, forms...)
 		}
-		l := g.log(f, r, &stream{fmt.Sprint("s", number), oneOf(g, "", "", oneOf(g, zones...)), g.IntN(2) == 0}, 1)
+		l := g.log(f, r, &stream{name: fmt.Sprint("s", number), zone: oneOf(g, "", "", oneOf(g, zones...)), pointers: g.IntN(2) == 0}, 1)
 		byMonth := g.IntN(2) == 0
 		t.Run(r.name, func(t *testing.T) {
 			if expiring(t, l); !l.refused {
@@ -40,7 +40,7 @@ func TestHoldsCoverTheTrueTimes(t *testing.T) {
 	}
 
 	// The last log is held for other dates. Once it is gone, all have expired.
-	control := g.log(forms[0], routes[0], &stream{"control", "", true}, 1)
+	control := g.log(forms[0], routes[0], &stream{name: "control", pointers: true}, 1)
 	expiring(t, control)
 	longAgo := retention.Dates{From: time.Date(1999, 3, 1, 0, 0, 0, 0, time.UTC), Before: time.Date(1999, 3, 2, 0, 0, 0, 0, time.UTC)}
 	hold(t, s, control.stream, longAgo, longAgo, false)

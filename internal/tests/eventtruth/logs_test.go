@@ -110,7 +110,7 @@ func (f form) isJSON() bool { return f.text[0] == '{' }
 var placeholder = regexp.MustCompile(`<([UO] )?([^>]*)>`)
 
 func (f form) line(name string, at time.Time) string {
-	return placeholder.ReplaceAllStringFunc(strings.Replace(f.text, "NAME", name, 1), func(text string) string {
+	return placeholder.ReplaceAllStringFunc(strings.ReplaceAll(f.text, "NAME", name), func(text string) string {
 		parts, at := placeholder.FindStringSubmatch(text), at
 		switch parts[1] {
 		case "U ":
@@ -205,6 +205,9 @@ func (g *generator) within(limit time.Duration) time.Duration {
 	return time.Duration(g.Int64N(int64(limit))).Truncate(time.Second)
 }
 
+// crowd is so many entries that some hour has enough of them to share a batch. They are less than a minute apart.
+const crowd = 8
+
 // times returns past times in order. Some logs are about now, about the turn of a year, or about a change of the clocks.
 func (g *generator) times(count int, zone *time.Location) []time.Time {
 	last := g.now.Add(-g.within(oneOf(g, time.Minute, day, 60*day, 365*day, 3000*day))).In(zone)
@@ -217,6 +220,9 @@ func (g *generator) times(count int, zone *time.Location) []time.Time {
 		}
 	}
 	times, gap := make([]time.Time, count), oneOf(g, time.Minute, time.Hour, 20*day)
+	if count >= crowd {
+		gap = time.Minute
+	}
 	for i := range times {
 		// A writer takes such a time for one of the US if it has then just happened.
 		if later, has := homonyms[zone.String()]; has && last.Add(later).Sub(g.now).Abs() < 30*time.Minute {
@@ -239,6 +245,9 @@ func (g *generator) log(f form, r *route, s *stream, entries int) *log {
 func (g *generator) logIn(zoneName string, f form, r *route, s *stream, entries int) *log {
 	zone, err := time.LoadLocation(zoneName)
 	must(g.t, err)
+	if s.subjects && f.isJSON() {
+		f.text = strings.TrimSuffix(f.text, "}") + `,"attributes":{"user":"NAME"}}`
+	}
 	l := &log{form: f, route: r, stream: s, live: f.is(untimed) && !r.file || f.is(bare) && r.values}
 	add := func(f form, at time.Time) {
 		name := g.name()

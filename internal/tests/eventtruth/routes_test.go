@@ -107,8 +107,12 @@ func addPipe(t *testing.T, s *site, l *log) {
 func shipper(wrap func(line string, read time.Time) object) func(*testing.T, *site, []*log) {
 	return each(func(t *testing.T, s *site, l *log) {
 		var list []object
-		for _, line := range l.lines() {
-			list = append(list, wrap(line, time.Now().UTC()))
+		for _, e := range l.events {
+			wrapped := wrap(e.line, time.Now().UTC())
+			if l.stream.subjects {
+				wrapped["attributes"] = object{"user": e.name}
+			}
+			list = append(list, wrapped)
 		}
 		body, err := json.Marshal(list)
 		must(t, err)
@@ -120,8 +124,12 @@ func shipper(wrap func(line string, read time.Time) object) func(*testing.T, *si
 func collector(member string) func(*testing.T, *site, []*log) {
 	return each(func(t *testing.T, s *site, l *log) {
 		var records []object
-		for _, line := range l.lines() {
-			records = append(records, object{member: fmt.Sprint(time.Now().UnixNano()), "body": object{"stringValue": line}})
+		for _, e := range l.events {
+			record := object{member: fmt.Sprint(time.Now().UnixNano()), "body": object{"stringValue": e.line}}
+			if l.stream.subjects {
+				record["attributes"] = []object{{"key": "user", "value": object{"stringValue": e.name}}}
+			}
+			records = append(records, record)
 		}
 		body, err := json.Marshal(object{"resourceLogs": []object{{"scopeLogs": []object{{"logRecords": records}}}}})
 		must(t, err)

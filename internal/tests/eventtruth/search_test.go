@@ -18,7 +18,13 @@ func TestSearchesAndPackagesCoverTheTrueTimes(t *testing.T) {
 	for seed := range tally.Seeds(uint64(tally.Cases(1, 2, 20))) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			g, s := newGenerator(t, seed), newSite(t)
-			streams := []*stream{{"new", "", true}, {"old", "", false}, {"new-zoned", oneOf(g, zones...), true}, {"old-zoned", oneOf(g, zones...), false}}
+			streams := []*stream{
+				{name: "new", pointers: true},
+				{name: "old"},
+				{name: "new-zoned", zone: oneOf(g, zones...), pointers: true},
+				{name: "old-zoned", zone: oneOf(g, zones...)},
+				{name: "people", pointers: true, subjects: true},
+			}
 			written := writeLogs(t, g, s, streams)
 			var queries []events.Query
 			for _, st := range streams {
@@ -44,12 +50,13 @@ func TestSearchesAndPackagesCoverTheTrueTimes(t *testing.T) {
 }
 
 // writeLogs sends each form by each route, or with -short by a third of them. It returns the events by their stream.
-// The first stream must have no zone.
+// The first stream must have no zone, and the last must have subjects.
 func writeLogs(t *testing.T, g *generator, s *site, streams []*stream) map[string][]*event {
 	for _, st := range streams {
 		s.create(t, st)
 	}
 	written, share := map[string][]*event{}, tally.Cases(3, 1, 1)
+	people := streams[len(streams)-1]
 	for _, r := range routes {
 		var logs []*log
 		first := g.IntN(share)
@@ -65,8 +72,15 @@ func writeLogs(t *testing.T, g *generator, s *site, streams []*stream) map[strin
 			}
 			logs = append(logs, g.logIn(zone, f, r, streams[0], 2))
 		}
+		for _, traits := range []traits{sure, 0} {
+			fitting := slices.DeleteFunc(slices.Clone(forms), func(f form) bool { return !f.isJSON() || f.traits != traits })
+			logs = append(logs, g.log(oneOf(g, fitting...), r, people, crowd))
+		}
 		t.Run("by "+r.name, func(t *testing.T) {
-			r.deliver(t, s, logs...)
+			before := s.sharedBatches(t, people)
+			if r.deliver(t, s, logs...); s.sharedBatches(t, people) == before {
+				t.Error("no batch was shared")
+			}
 			for _, l := range logs {
 				written[l.stream.name] = append(written[l.stream.name], l.events...)
 			}

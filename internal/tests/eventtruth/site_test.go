@@ -111,6 +111,7 @@ func (s *site) post(t testing.TB, path, mediaType string, body []byte) []byte {
 type stream struct {
 	name, zone string
 	pointers   bool
+	subjects   bool // it has a subject field and an encrypted class, so its events can share batches
 }
 
 // create declares a stream, with further flags of events set.
@@ -118,12 +119,21 @@ func (s *site) create(t testing.TB, st *stream, flags ...string) {
 	if !st.pointers {
 		s.post(t, st.name, "", nil) // as the clients of release 0.5.0 do
 	}
+	if st.subjects {
+		s.run(t, "retention", "set", st.name, "--encrypt")
+		flags = append(flags, "--class", st.name, "--subject-field", "attributes.user")
+	}
 	s.run(t, append([]string{"events", "set", st.name, "--zone", st.zone}, flags...)...)
 	var answer struct{ Stream events.Stream }
 	must(t, json.Unmarshal(s.post(t, st.name, "", nil), &answer))
 	if answer.Stream.Pointers != st.pointers {
 		t.Fatalf("the stream %+v became %+v", st, answer.Stream)
 	}
+}
+
+// sharedBatches counts those of a stream.
+func (s *site) sharedBatches(t testing.TB, st *stream) int {
+	return bytes.Count(output(t, s.command(s.url, "list", events.KeyPrefix(st.name), "-o", "json")), []byte("; shared=1"))
 }
 
 // language returns the command of a script in testdata that calls its client. It skips a test that cannot run it.
