@@ -123,6 +123,9 @@ func (t *trail) readMatches() error {
 	}
 	found := &t.plan.Tally
 	t.result.Events, t.counts.Possible = found, found.Possible
+	if t.plan.Version < layout.SearchVersion {
+		t.result.Guesses = &t.plan.Guesses
+	}
 	err := t.readResult(layout.Matches, t.matches, found.Matches-found.Possible)
 	if err != nil || t.plan.Version < layout.SearchVersion {
 		return err

@@ -77,6 +77,8 @@ type Result struct {
 	Lapsed uint64
 	// Events is what repeating the search has found. It is nil unless the package is for a search.
 	Events *events.Tally
+	// Guesses is nil unless that package is earlier than version 5.
+	Guesses *pack.Guesses
 }
 
 // checker verifies one package.

@@ -11,11 +11,14 @@ import (
 func applyCorrections(t *testing.T, archive, dir string) {
 	t.Helper()
 	commit := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(archive), "store-"), ".tar.xz")
-	files, err := filepath.Glob(filepath.Join(repository, "testdata", "corrected", commit, "expected", "*"))
-	must(t, err)
-	for _, file := range files {
-		answer, err := os.ReadFile(file)
+	root := filepath.Join(repository, "testdata", "corrected", commit)
+	for _, folder := range []string{"expected", "*/expected"} {
+		files, err := filepath.Glob(filepath.Join(root, folder, "*"))
 		must(t, err)
-		must(t, os.WriteFile(filepath.Join(dir, "expected", filepath.Base(file)), answer, 0o600))
+		for _, file := range files {
+			answer, err := os.ReadFile(file)
+			must(t, err)
+			must(t, os.WriteFile(filepath.Join(dir, strings.TrimPrefix(file, root)), answer, 0o600))
+		}
 	}
 }

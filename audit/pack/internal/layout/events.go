@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 
+	"graven/audit/pack"
 	"graven/record"
 	"graven/record/events"
 )
@@ -37,6 +38,9 @@ func (p *Plan) Search(ctx context.Context, e *Entry, value []byte, to Results) e
 		_, err := events.ParseBatch(e.Op.Key, e.Op.Type)
 		return err
 	}
+	if p.Version < SearchVersion {
+		p.countGuesses(e.Op, value)
+	}
 	return p.search.ScanContext(ctx, e.Op.Key, e.Op.Type, value, &p.Tally, func(match *events.Event) error {
 		file := to.Matches
 		if match.Possible {
@@ -44,6 +48,25 @@ func (p *Plan) Search(ctx context.Context, e *Entry, value []byte, to Results) e
 		}
 		_, err := file.Write(match.Line[:len(match.Line)+1]) // with the line feed that follows it in the batch
 		return err
+	})
+}
+
+// countGuesses leaves it to the search to report a batch that is not correct.
+func (p *Plan) countGuesses(op *record.Op, value []byte) {
+	b, _ := events.ParseBatch(op.Key, op.Type)
+	g, readsFields := &p.Guesses, len(p.search.Fields()) > 0
+	count := func(n *uint64, is bool) {
+		if is {
+			*n++
+		}
+	}
+	_ = b.Each(value, func(e *events.Event) error {
+		count(&g.Untimed, e.Untimed)
+		count(&g.Unsure, e.Unsure)
+		count(&g.Zoneless, e.Zoneless)
+		count(&g.Continued, e.Continued)
+		count(&g.Text, readsFields && !e.IsJSON())
+		return nil
 	})
 }
 

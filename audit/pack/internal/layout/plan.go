@@ -86,6 +86,8 @@ type Plan struct {
 	Named   Named
 	// Tally is what the search of a package for events has read so far.
 	Tally events.Tally
+	// Guesses is counted only before [SearchVersion].
+	Guesses pack.Guesses
 
 	search    *events.Search // nil unless the package is for events
 	selection pack.Selection

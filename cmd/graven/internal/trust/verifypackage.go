@@ -18,6 +18,7 @@ import (
 	packverify "graven/audit/pack/verify"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/util/manyfiles"
+	"graven/record/events"
 )
 
 // packageVerifyFlags are the flags of verify that apply to an audit package. Any other would be a check that is not made.
@@ -138,7 +139,10 @@ func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) 
 	out := cli.PackageItem(report, r.Signed)
 	out["ok"], out["claim"], out["says"], out["ignored"] = true, "audit-package", says, append([]string{}, r.Ignored...)
 	if r.Events != nil {
-		out["events"] = r.Events
+		out["events"] = struct {
+			*events.Tally
+			*pack.Guesses
+		}{r.Events, r.Guesses}
 	}
 	if report.Stamped > 0 {
 		out["stamps"] = map[string]any{
