@@ -6,7 +6,6 @@ import (
 	"context"
 	"io"
 
-	"graven/audit/pack"
 	"graven/record"
 	"graven/record/events"
 )
