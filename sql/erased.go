@@ -22,6 +22,7 @@ type leftOut struct {
 	altered altered
 	changes eventChanges
 	absent  absentStreams // only of graven.events
+	lines   erasedEvents  // only of graven.events
 	notText notText       // only of graven.keys
 }
 
@@ -79,6 +80,7 @@ func (s *Session) tellErased() {
 		s.erased[table].altered.tell(s)
 		s.erased[table].changes.tell(s)
 		s.erased[table].absent.tell(s)
+		s.erased[table].lines.tell(s)
 		s.erased[table].notText.tell(s)
 		for _, f := range slices.Sorted(maps.Keys(s.erased[table].gone)) {
 			s.tell(s.erased[table].gone[f].notice(table, f))

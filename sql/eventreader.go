@@ -240,7 +240,13 @@ func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, found func
 		return err
 	}
 	m := eventsearch.Match{Seq: e.Seq, Key: e.Key}
-	return r.scanner.Scan(ctx, e.Key, e.Type, value, &events.Tally{}, func(number int, event *events.Event) error {
+	var tally events.Tally
+	defer func() { // also if the statement has enough rows
+		if tally.Erased > 0 {
+			r.session.leftOutOf(eventsTable).lines.add(e.Key, tally.Erased)
+		}
+	}()
+	return r.scanner.Scan(ctx, e.Key, e.Type, value, &tally, func(number int, event *events.Event) error {
 		if !r.bounds.admit(event) {
 			return r.bounds.check(e.Key, number, event)
 		}

@@ -217,7 +217,7 @@ func skips(err error) bool {
 	if errors.Is(err, client.ErrLie) {
 		return false
 	}
-	for _, reason := range []error{ErrExists, ErrEncrypted, ErrBadCustody, errName, errReserved, errRefused, graven.ErrErased, graven.ErrNoKey, client.ErrUnproven} {
+	for _, reason := range []error{ErrExists, ErrEncrypted, ErrBadCustody, errName, errReserved, errRefused, errShared, graven.ErrErased, graven.ErrNoKey, client.ErrUnproven} {
 		if errors.Is(err, reason) {
 			return true
 		}

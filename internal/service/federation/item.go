@@ -20,6 +20,7 @@ var (
 	errName     error = &kindError{fmt.Sprintf("the name of the copy must have 1 to %d bytes", record.MaxKey), graven.ErrLimit}
 	errReserved error = &kindError{"only a merge writes the keys that begin with " + lanes.Prefix + "; give the copy another name", graven.ErrInvalid}
 	errRefused  error = &kindError{"your vault refuses a new version", graven.ErrDenied}
+	errShared   error = &kindError{"a shared batch of events cannot be copied with its proof; fetch it as a reference, or export the stream", graven.ErrInvalid}
 )
 
 // HistoryError means that the source no longer has the history from which a key was fetched. It matches [client.ErrLie].
@@ -87,7 +88,7 @@ func (f *Fetch) prepare(ctx context.Context, it *item) error {
 	// A reference needs the value only to connect links that encryption separates.
 	readsValue := !it.Reference || !holdings[last].Reference && custody.NeedsValue(holdings)
 	if readsValue && it.Version.Enc != "" && events.IsShared(it.Version.Type) {
-		return fmt.Errorf("%w: a shared batch of events cannot be copied with its proof; fetch it as a reference, or export the stream", graven.ErrUnsupported)
+		return errShared
 	}
 	if it.Version.Enc != "" && (readsValue || last > 0) && !f.Decrypt && !f.Rules.Binding(it.As).Encrypted {
 		return ErrEncrypted

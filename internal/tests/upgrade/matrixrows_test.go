@@ -263,8 +263,17 @@ var matrix = map[string]matrixRow{
 		replacesScenario: true, script: blocksAndMemo + scenarios["derived-files/1"].store,
 		forgeries: []forgery{editedOnDisk("meta/host/catalogue", "blocks/1", "blocks/9"), editedOnDisk("meta/host/memo", `"now"`, `"NOW"`)},
 	},
-	"sql/4":     {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", "unicode-15.0", "unicode-16.0")}},
-	"package/5": {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "eventTime", "eventName")}},
+	"sql/4": {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", "unicode-15.0", "unicode-16.0")}},
+	"package/5": {
+		cells: packages, isOutsideTheLog: true, files: "file shared person",
+		script: people + `
+			events set team --class people --subject-field user
+			events add team persons
+			shred --data-subject bob --reason asked
+			events search team --prove shared prints='may have had matches: 1.'
+			export person --audit-package --data-subject ann prints='version 5'`,
+		forgeries: []forgery{editedEvidence("file", "eventTime", "eventName"), editedEvidence("person", `"read"`, `"sold"`)},
+	},
 	"package/4": {
 		cells: packages, isOutsideTheLog: true, files: "file",
 		forgeries: []forgery{editedEvidence("file", "-4.00", "-9.00"), editedEvidence("file", "first value", "FIRST VALUE")},

@@ -51,6 +51,7 @@ func newShell(t *testing.T, vault string, env ...string) shell {
 	s.write("one", "first value")
 	s.write("short-offset", "2026-03-02 17:14:05 GMT+8 ready")
 	s.write("two-times", `{"time":"2026-03-02T09:14:05Z","eventTime":"2026-02-01T00:00:00Z"}`+"\n")
+	s.write("persons", `{"user":"ann","did":"read"}`+"\n"+`{"user":"bob"}`+"\n"+`{"user":"cy"}`+"\n"+`{"user":"dee"}`+"\n")
 	s.write("zoneless", "2026-03-02 09:14:05 ready")
 	s.write("two", "second value")
 	s.write("large", largeValue(0))

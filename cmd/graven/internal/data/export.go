@@ -197,6 +197,10 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, p
 	if r.Erased > 0 {
 		out["erased"], links = r.Erased, links+fmt.Sprintf(" erased=%d", r.Erased)
 	}
+	if r.ErasedEvents > 0 {
+		a.Talk("note: in a batch that several persons share, an erased event is an empty line")
+		out["erased_events"], links = r.ErasedEvents, links+fmt.Sprintf(" erased_events=%d", r.ErasedEvents)
+	}
 	if r.Unproven > 0 {
 		out["unproven"], links = r.Unproven, links+fmt.Sprintf(" unproven=%d", r.Unproven)
 	}

@@ -248,16 +248,20 @@ func createPackage(ctx context.Context, a *cli.App, create func() (*export.Folde
 	return report, cli.IfInterrupted(err, "No package was written.")
 }
 
-// dropProofs leaves a plain export. That has no report, so a file of its own tells the recipient how to read compressed events.
+// dropProofs leaves a plain export. That has no report, so a file of its own tells the recipient how to read batches of events.
 func dropProofs(folder *export.Folder, r *pack.Report) error {
-	if err := folder.DropProofs(); err != nil || !slices.Contains(r.Notes, export.GzipNote) {
+	notes := slices.DeleteFunc(slices.Clone(r.Notes), func(note string) bool {
+		return note != export.GzipNote && !strings.Contains(note, export.EmptyLinesNote)
+	})
+	if err := folder.DropProofs(); err != nil || len(notes) == 0 {
 		return err
 	}
-	readme, err := folder.Create("README.txt", int64(len(export.GzipNote)+1))
+	text := strings.Join(notes, "\n")
+	readme, err := folder.Create("README.txt", int64(len(text)+1))
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(readme, export.GzipNote)
+	_, err = fmt.Fprintln(readme, text)
 	return errors.Join(err, readme.Close())
 }
 
@@ -359,8 +363,11 @@ func printPackage(a *cli.App, dir string, r *pack.Report, request *packageReques
 	if r.Roots > 0 && r.Stamped < r.Values {
 		a.Talk("note: no time stamp covers %s yet; to include evidence, run graven timestamp now and export again", cli.CountOf(r.Values-r.Stamped, "value"))
 	}
-	if r.Version > 3 && proofs {
-		a.Talk("note: the package has version %d of its format, for own dates, the names of its files or the cells of its CSV files; the recipient needs its index.html, or Graven 0.5.0 or later", r.Version)
+	if r.Version == 4 && proofs {
+		a.Talk("note: the package has version 4 of its format, for own dates, the names of its files or the cells of its CSV files; the recipient needs its index.html, or Graven 0.5.0 or later")
+	}
+	if r.Version == 5 && proofs {
+		a.Talk("note: the package has version 5 of its format, for batches of events that several persons share; the recipient needs its index.html, or Graven 0.6.0 or later")
 	}
 	out := cli.PackageItem(r, !request.options.Unsigned)
 	out["dir"] = dir

@@ -185,8 +185,13 @@ func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole
 	if err != nil {
 		return err
 	}
-	if whole.Key() != nil {
+	if key := whole.Key(); key != nil {
 		item.PlainSize = new(whole.Size())
+		if n := cli.SealedLines(key); n == 1 {
+			a.Talk("note: 1 event is erased in this shared batch, and is an empty line")
+		} else if n > 1 {
+			a.Talk("note: %d events are erased in this shared batch, and each is an empty line", n)
+		}
 	}
 	switch {
 	case o.out != "":

@@ -75,7 +75,7 @@ func verifyEvidence(cmd *cobra.Command, a *cli.App, name string, o verifyOptions
 		if err != nil {
 			return err
 		}
-		data, o.sealedLines = key.Encrypter(file), sealedLines(&key)
+		data, o.sealedLines = key.Encrypter(file), cli.SealedLines(&key)
 	}
 	result, err := record.Verify(data, roots, a.Now)
 	if errors.Is(err, evidence.ErrOtherData) {

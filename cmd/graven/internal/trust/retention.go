@@ -65,7 +65,7 @@ func checkValue(ctx context.Context, a *cli.App, r *proof.Result, o *verifyOptio
 		if enc == "" {
 			return cli.Usage("--value-key: the proof is not about one encrypted value")
 		}
-		in, o.sealedLines = key.Encrypter(file), sealedLines(&key)
+		in, o.sealedLines = key.Encrypter(file), cli.SealedLines(&key)
 	}
 	switch err := r.CheckValue(in); {
 	case err == nil:
@@ -79,16 +79,6 @@ func checkValue(ctx context.Context, a *cli.App, r *proof.Result, o *verifyOptio
 		)
 	}
 	return fmt.Errorf("%s: %w of %q: either the file differs from its plaintext, or --value-key belongs to another value", o.value, proof.ErrValue, r.Subject())
-}
-
-// sealedLines counts the lines of a shared batch that a key does not disclose.
-func sealedLines(key *encryption.ValueKey) (n int) {
-	for line := range key.Lines() {
-		if line.Sealed {
-			n++
-		}
-	}
-	return n
 }
 
 // notShown says that a plaintext with sealed lines is not the whole value.

@@ -17,6 +17,7 @@ import (
 	"graven/internal/util/filename"
 	"graven/internal/util/oserr"
 	"graven/internal/util/replace"
+	"graven/record/events"
 )
 
 // ExportOptions say what an export does. The functions may be nil.
@@ -52,6 +53,7 @@ type ExportResult struct {
 	Erased, Keyless  int // those of Skipped that were erased, or whose data key is missing
 	Lost             int // those of Skipped whose data key is written off
 	Unproven         int // those of Skipped that a server calls erased, without a proof
+	ErasedEvents     int // the empty lines in the files of shared batches
 }
 
 // exporter is one export in progress.
@@ -188,7 +190,11 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 	}
 	var readErr error
 	var size int64 // of the plaintext
+	var erased emptyLines
 	mode, err := replace.File(f.root, name, o, func(w io.Writer) error {
+		if events.IsShared(e.Type) {
+			w = io.MultiWriter(w, &erased)
+		}
 		to := &meteredWriter{ctx: ex.ctx, w: w, add: func(n int) {
 			size += int64(n)
 			ex.meter.add(n)
@@ -217,6 +223,7 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 	f.names.Add(name)
 	ex.result.Files++
 	ex.result.Bytes += size
+	ex.result.ErasedEvents += erased.count
 	if r.Kind == treemeta.File {
 		ex.noteMode(key, r.Mode, mode)
 		if r.seq >= e.Seq { // otherwise the time is that of an earlier value

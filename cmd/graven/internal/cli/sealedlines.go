@@ -1,0 +1,13 @@
+package cli
+
+import "graven/record/encryption"
+
+// SealedLines counts the lines of a shared batch that a key does not disclose.
+func SealedLines(key *encryption.ValueKey) (n int) {
+	for line := range key.Lines() {
+		if line.Sealed {
+			n++
+		}
+	}
+	return n
+}
