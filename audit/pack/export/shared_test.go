@@ -238,6 +238,28 @@ func TestASearchPackageCountsErasedEventsAsTheSearchDoes(t *testing.T) {
 	}
 }
 
+func TestAPersonsPackageOutlivesItsSharedBatches(t *testing.T) {
+	t.Parallel()
+	f := threeBatches(t)
+	ann := f.person("ann")
+	f.stamp()
+	if _, report := f.export(ann, 0); report.Stamped != 2 {
+		t.Errorf("with a time stamp, the package has %+v", report.Counts)
+	}
+	f.Class("audit", "1d", retention.Governance, true)
+	f.Clock.Pass(72 * time.Hour)
+	f.stamp()
+	_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By})
+	f.Must(err)
+	_, err = f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+	f.Must(err)
+	for _, ann.WithLog = range []bool{false, true} {
+		if _, report := f.export(ann, 0); report.Entries != 2 || report.Erased != 2 || report.Values != 0 {
+			t.Errorf("after their expiry, the package has %+v", report.Counts)
+		}
+	}
+}
+
 func TestABatchWithAllItsLinesFitsAPackage(t *testing.T) {
 	t.Parallel()
 	f := newSharing(t)
