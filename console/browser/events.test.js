@@ -38,6 +38,7 @@ graven('--vault watched events add app -', lines.slice(0, 14).join('\n'));
 graven('--vault watched policy set --reads strict');
 const expected = graven('events search app --where user=u-3');
 const expectedCSV = graven('events search app --since 2027-03-01T00:00:00Z --where user=u-3 -o csv');
+const sharedKey = `key?vault=main&key=${encodeURIComponent(/events\/people\/2027[^\s"]+/.exec(graven('list events/people/'))[0])}`;
 const server = await serve('audit');
 const secure = { site: server.url.replace('127.0.0.1', 'localhost') }; // only there does the browser offer WebCrypto
 const search = 'events?vault=main&stream=app&from=2027-03-01T00:00&where=user%3Du-3';
@@ -210,6 +211,29 @@ story('a grant with a prefix can search its stream', async ({ page, resume, visi
   assert.deepEqual(await shownNumbers(page), [7]);
   await visit(`${newest}&before=2026-01-01T01:00`);
   assert.deepEqual(await shownNumbers(page), [2, 1, 0]);
+});
+
+story('a shared batch is searched and shown without its erased lines', async ({ page, resume, visit, text }) => {
+  await resume(secure, vkey, peopleToken);
+  await visit('events?vault=main&stream=people&order=newest');
+  assert.deepEqual(await page.locator('#result .event').allTextContents(), graven('events search people --newest').split('\n'));
+  assert.match(await text('#proven'), /12 of the 12 events.*ERASED batches, which may have had matches: 2\./);
+  await visit(sharedKey);
+  assert.match(await text('#value'), /"user":"u-2".*"user":"u-4"/s);
+  assert.doesNotMatch(await text('#value'), /u-3/);
+});
+
+story('a shared batch needs its full key, and a proof for each empty line', async ({ page, resume, visit, text, idle }) => {
+  await resume(secure, vkey);
+  const withoutErasures = (answer) => answer.replace(/:[\x80-\xff][^\x80-\xff]graven-proof 1\nclaim (?:present|op)\n.*$/s, '');
+  for (const [change, opensLines, says] of [[withoutErasures, true, /are erased, but gives no proof/], [(answer) => answer, false, /has not sent the events of the shared batch/]]) {
+    await tamperWithValues(page, change, opensLines);
+    for (const path of ['events?vault=main&stream=people&where=user%3Du-2', sharedKey]) {
+      await visit(path, idle);
+      assert.match(await text('#problem'), says);
+      assert.equal(await page.locator('#proven').count(), 0);
+    }
+  }
 });
 
 story('a vault that records its reads records those of a search', async ({ resume, visit, text }) => {

@@ -1,8 +1,9 @@
 // Reads and checks a batch of events (§54.1, §54.5, §54.7, §54.8). graven/record/events does the same. Keys, lines and values are raw.
-import { ProofError, need, rawOf, show } from "./bytes.js";
+import { ProofError, need, show } from "./bytes.js";
 import { EventLine, MAX_SECONDS } from "./eventlines.js";
 import { HOUR, covers, datesAt, guessed, readRanges } from "./eventspans.js";
 import { END_OF_TIME, SECOND, readTime } from "./eventtimes.js";
+import { isShared, readType } from "./eventtype.js";
 
 /** @import { Dates, Span } from "./eventspans.js" */
 /** @typedef {{ from: string, to: string }} Keys a range that excludes its end */
@@ -11,8 +12,6 @@ import { END_OF_TIME, SECOND, readTime } from "./eventtimes.js";
 export const MAX_BATCH = 16 << 20;
 const KEY = /^(\d{4}-\d\d-\d\dT\d\d)\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{9}Z)-(.*)$/s;
 const NOTES = /(?:_d([1-9]\d{0,7}))?_u(\d{1,8})y(\d{1,8})z(\d{1,8})(?:o(-?\d{1,5}))?(r?)(?:c(0|[1-9]\d{0,18})(y?)(z?))?$/;
-const TYPE = /^application\/vnd\.graven\.events\.v([1-4])(?:; time="([^"]+)")?(; subject="[^"]+")?(.*)$/s;
-const RULES = /^(?:; zone="([^"]+)")?(?:; layout="([^"]+)")?(?:; year="((?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?)")?(?:; list="[^"]+")?(?:(; gzip=1)|(; shared=1))?$/;
 
 /** @param {string} time as §2 spells it */
 export const nanosOf = (time) => BigInt(Date.parse(`${time.slice(0, 19)}Z`)) * 1_000_000n + BigInt(time.slice(20, 29));
@@ -79,23 +78,6 @@ function readNotes(suffix, hour) {
     lead: time ? { time: BigInt(time), unsure: unsure !== "", zoneless: zoneless !== "" } : null,
   };
 }
-
-/**
- * Reads the media type of a batch or a declaration, or returns null.
- * @param {string} type
- */
-export function readType(type) {
-  const [, version, field = "", subject, rest] = TYPE.exec(rawOf(type)) ?? [];
-  const [rules, zone = "", layout = "", year = "", gzip, shared] = RULES.exec(rest ?? "?") ?? [];
-  if (rules === undefined || (version === "1" && rules) || (shared && !(version === "4" && subject))) return null;
-  return { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip), shared: Boolean(shared) };
-}
-
-/**
- * Reports whether a media type is that of a shared batch (§58).
- * @param {unknown} type
- */
-export const isShared = (type) => typeof type === "string" && type.endsWith("; shared=1") && Boolean(readType(type)?.shared);
 
 /**
  * Reports whether the lines of a value are encrypted one by one. Only a full key then verifies its plaintext.

@@ -1,6 +1,7 @@
 // Reads the batches of a search from a server, in pages. The console and the TypeScript client share it.
 import { bytesOf, need, rawOf, show } from "./bytes.js";
-import { MAX_BATCH, countErased, hourKeys, isShared, readBatch } from "./eventbatch.js";
+import { MAX_BATCH, countErased, hourKeys, readBatch } from "./eventbatch.js";
+import { isShared } from "./eventtype.js";
 import { unpack } from "./eventgzip.js";
 import { Hours, hasPointers } from "./eventpointers.js";
 import { skim } from "./eventskim.js";

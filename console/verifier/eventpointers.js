@@ -1,6 +1,7 @@
 // The pointers that lead a search to doubtful batches of other hours (§54.9). pointers.go in graven/record/events does the same.
 import { need, show } from "./bytes.js";
-import { hourKeys, needKnown, readHourKey, readSpanNote, readType } from "./eventbatch.js";
+import { hourKeys, needKnown, readHourKey, readSpanNote } from "./eventbatch.js";
+import { readType } from "./eventtype.js";
 import { ALL_TIMES, HOUR, OPEN, covers, datesAt, merged, touches, widened } from "./eventspans.js";
 
 /** @import { Batch } from "./eventbatch.js" */

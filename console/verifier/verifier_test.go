@@ -119,7 +119,7 @@ func TestSize(t *testing.T) {
 	origin, events := []string{"origin.js"}, []string{"eventlines.js", "events.js"}
 	extra := []string{"third_party/noble-extra.js"} // only the console loads it
 	policy, history := []string{"policy.js"}, []string{"history.js"}
-	batches := []string{"eventbatch.js", "eventgzip.js", "eventtimes.js", "eventlayout.js", "eventsuffixes.js", "eventspans.js", "eventpointers.js"}
+	batches := []string{"eventbatch.js", "eventgzip.js", "eventtimes.js", "eventlayout.js", "eventsuffixes.js", "eventspans.js", "eventpointers.js", "eventtype.js"}
 	search := []string{"eventpages.js", "eventskim.js"} // the verifier of packages does not load them
 	terms, sealed := []string{"eventterms.js"}, []string{"aes.js", "sealedlines.js", "erasedlines.js"}
 	optional := slices.Concat(terms, sealed, saved, encrypted, within, origin, events, batches, search, extra, policy, history)

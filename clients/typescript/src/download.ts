@@ -60,7 +60,7 @@ export class Download {
   /** Reads a shared batch, whose key has one version. If the answer leaves it out, a request for its sealed lines tells why. */
   async #opened(key: Uint8Array, signal: Signal): Promise<Opened> {
     const { transport } = this.#session;
-    const body = transport.encode({ subject: subjects.past(key), values: true, knownSize: String(this.#seq + 1) });
+    const body = transport.encode({ subject: subjects.past(key, {}), values: true, knownSize: String(this.#seq + 1) });
     const answer = await transport.post("Prove", { body, headers: OPEN_LINES, signal }).catch((error) => (error instanceof ErasureClaim ? null : Promise.reject(denied(error))));
     const opened = answer && (await sharedIn(this.#session, answer, signal))(this.#stored);
     if (opened) return opened;

@@ -5,7 +5,8 @@ export { LOG, MLDSA, WITNESS, parseKey } from "../../../console/verifier/note.js
 export { SHA256 } from "../../../console/verifier/third_party/noble.js";
 export { ErasedKeys } from "../../../console/verifier/erasedlines.js";
 export { FullKey, MAX_LINES } from "../../../console/verifier/sealedlines.js";
-export { MAX_BATCH, countErased, hasSealedLines, isShared, nanosOf, othersOf, readBatch, spellTime } from "../../../console/verifier/eventbatch.js";
+export { MAX_BATCH, countErased, hasSealedLines, nanosOf, othersOf, readBatch, spellTime } from "../../../console/verifier/eventbatch.js";
+export { isShared } from "../../../console/verifier/eventtype.js";
 export { unpack } from "../../../console/verifier/eventgzip.js";
 export { EventLine } from "../../../console/verifier/eventlines.js";
 export { NewestFirst, detached, stepsOf, withAliases } from "../../../console/verifier/eventpages.js";

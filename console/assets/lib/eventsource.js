@@ -57,7 +57,7 @@ export class BatchSource {
   /** @param {Entry} entry */
   async #value(entry) {
     if (this.#shredded.has(entry.enc)) return null;
-    return this.#vault.value({ enc: undefined, op: undefined, type: undefined, ...entry }).catch(async (error) => {
+    return this.#vault.value({ enc: undefined, op: undefined, ...entry }).catch(async (error) => {
       if (!error.erased) throw error;
       const { disposed, lost } = await provenErasure(this.#vault, entry, error.erased);
       if (disposed) this.disposed = true;

@@ -1,7 +1,7 @@
 // The values that come with a proof. Each is found by the stored bytes that it gives, so only a proven one is ever used.
 import { hex, idOf, rawOf } from '../../verifier/bytes.js';
 import { hasWebCrypto } from '../../verifier/encrypted.js';
-import { hasSealedLines } from '../../verifier/eventbatch.js';
+import { isShared } from '../../verifier/eventtype.js';
 import { FullKey, storedBytes } from '../../verifier/sealedlines.js';
 
 /** @typedef {{ values?: Uint8Array<ArrayBuffer>[], decrypted?: { value: Uint8Array, valueKey: string }[], erasures?: string[] }} Answer */
@@ -28,5 +28,5 @@ export async function valuesIn(vault, { values = [], decrypted = [], erasures = 
     if (unproven) throw new Error(`The server says that the events under data key ${unproven} are erased, but gives no proof. If its ledger lacks the record, run graven keyring write-off.`);
     found.set([await fastIdOf(stored), stored.length, key.enc, key.hasLines].join(), plaintext);
   }
-  return (version) => found.get([version.value, version.size, version.enc ?? '', hasSealedLines(version)].join()) ?? null;
+  return ({ value, size, type, enc = '' }) => found.get([value, size, enc, Boolean(enc) && isShared(type)].join()) ?? null;
 }

@@ -2,7 +2,7 @@
 // checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
 import { encrypt, hasWebCrypto, verifyPlaintext } from '../../verifier/encrypted.js';
 import { ErasedKeys } from '../../verifier/erasedlines.js';
-import { hasSealedLines } from '../../verifier/eventbatch.js';
+import { isShared } from '../../verifier/eventtype.js';
 import { historyPage } from '../../verifier/history.js';
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
 import { claimedLoss, describeLoss, newOrigins } from '../../verifier/origin.js';
@@ -284,8 +284,8 @@ class Vault {
   async saidValue({ key, seq }) { return bytesOf(await this.#getValue(key, seq)); }
 
   /** The bytes of a version, or with `op` of that op of record `seq`. Of an encrypted value they are the plaintext. */
-  async value({ key, seq, op, value, size, type, enc }) {
-    if (!key || !hasSealedLines({ type, enc })) return this.#download({ key, seq, op, value, size, enc });
+  async value({ key, seq, op, value, size, type = '', enc }) {
+    if (!key || !enc || !isShared(type)) return this.#download({ key, seq, op, value, size, enc });
     const answer = await this.saidValues(subjects.past(key), false).catch((error) => (error.erased ? {} : Promise.reject(error)));
     const lines = (await valuesIn(this, answer))({ value, size, type, enc });
     if (lines) return lines;

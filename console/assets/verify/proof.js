@@ -2,7 +2,7 @@
 import { ProofError, need } from '../../verifier/bytes.js';
 import { moment } from '../../verifier/check/wording.js';
 import { OVERHEAD } from '../../verifier/encrypted.js';
-import { hasSealedLines } from '../../verifier/eventbatch.js';
+import { isShared } from '../../verifier/eventtype.js';
 import { checkOlder, checkSurvival } from '../../verifier/evidence/older.js';
 import { checkSigner } from '../../verifier/evidence/signatures.js';
 import { isValue } from '../../verifier/evidence/value.js';
@@ -43,7 +43,7 @@ function claimOf(r) {
 /**
  * The one value that a proof shows. It is null if the proof shows that there is none, and undefined if the proof is not
  * about a single value.
- * @type {(r: Result) => { value?: unknown, size?: unknown, enc?: unknown } | null | undefined}
+ * @type {(r: Result) => { value?: unknown, size?: unknown, type?: unknown, enc?: unknown } | null | undefined}
  */
 function valueIn(r) {
   if ('version' in r) return r.version?.live ? r.version : null;
@@ -59,7 +59,7 @@ async function checkDocument(r) {
   if (!file) return false;
   if (!proven) throw new ProofError('proof', 'The proof shows that the key has no value. It does not prove the document.');
   const mismatch = 'The document does not match the proven value.';
-  if (String(proven.enc).startsWith('ctr1.') && !hasSealedLines(proven)) need([file.size, file.size + OVERHEAD].includes(Number(proven.size)), 'proof', `${mismatch} It has another size.`);
+  if (String(proven.enc).startsWith('ctr1.') && !isShared(proven.type)) need([file.size, file.size + OVERHEAD].includes(Number(proven.size)), 'proof', `${mismatch} It has another size.`);
   if (valueKey && new FullKey(valueKey).enc !== proven.enc) throw new Error('This value key belongs to another value, so the document was not compared. Ask for the value key of the version in this proof.');
   if (await isValue(await form.storedForm(file, valueKey), proven)) return true;
   if (proven.enc && !valueKey) throw new Error('The value is stored encrypted, so this page cannot tell yet whether the document is genuine. To compare it, enter its value key below. Whoever made the proof gets it from graven get --value-key.');
