@@ -67,6 +67,9 @@ run(`graven init --origin ledger.example/lab > old.vkey; graven init --store imp
   graven key rotate; graven key > log.vkey; graven retention set people --encrypt
   graven put secret letter.txt --class people; graven get secret --value-key > secret.key
   graven put second letter.txt --class people --data-subject ann; graven get second --value-key > second.key
+  graven events set people --class people --subject-field user; printf '{"user":"p-%s"}\\n' 1 2 3 4 | graven events add people -
+  graven list events/people/ | grep -o 'events/people/2[^[:space:]]*' > shared.name
+  graven get $(cat shared.name) > shared.txt; graven get $(cat shared.name) --value-key > shared.key; sed s/p-2/p-9/ shared.txt > unshared.txt
   graven sql "CREATE TABLE plain (id int PRIMARY KEY, note text); INSERT INTO plain VALUES (1, 'pears')"
   graven sql "CREATE TABLE hidden (id int PRIMARY KEY, who text) WITH (class = 'people', data_subject = 'who'); INSERT INTO hidden VALUES (1, 'Ada')"
   echo '{"time":"2027-03-01T05:00:00Z","user":"u-1"}' | graven events add app -
@@ -95,7 +98,7 @@ run(`graven anchor set --log ${notary.url} --log-vault main --anchor-key @notary
 const lab = await serve(at('graven-data'));
 const remote = `graven --server ${lab.url} --log-key @log.vkey`;
 run(`${subjects.map((words, i) => `${remote} prove ${words} --out plain${i}.proof`).join('\n')}
-  ${remote} prove secret --out secret.proof; ${remote} key handover --out handover.proof
+  ${remote} prove secret --out secret.proof; ${remote} prove $(cat shared.name) --out shared.proof; ${remote} key handover --out handover.proof
   ${remote} prove --record ${ann} --signed --out ann.proof; ${remote} prove --record ${bob} --signed --out bob.proof
   for table in plain hidden; do curl -sfG -H "Authorization: Bearer $GRAVEN_TOKEN" --data-urlencode "query=SELECT * FROM $table" ${lab.url}/sql/main/proof > $table.rows; done
   graven --store holder retention set people --encrypt
@@ -166,6 +169,7 @@ const proofs = [
   ['green', 0, `secret.proof ${LOG} --value letter.txt --value-key @secret.key`, 'The document matches'],
   ['red', 1, `secret.proof ${LOG} --value other.txt --value-key @secret.key`],
   ['amber', 1, `secret.proof ${LOG} --value letter.txt --value-key @second.key`, 'belongs to another value'],
+  ['green', 0, `shared.proof ${LOG} --value shared.txt --value-key @shared.key`, 'The document matches'], ['red', 1, `shared.proof ${LOG} --value unshared.txt --value-key @shared.key`],
   ['green', 0, `plain.rows ${LOG}`, 'pears'], ['red', 1, `forged.rows ${LOG}`], ['green', 0, `hidden.rows ${LOG}`, 'Ada'], ['red', 1, `forged-hidden.rows ${LOG}`, 'row 1 does not match'],
 ];
 
