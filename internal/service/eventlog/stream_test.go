@@ -146,6 +146,10 @@ func TestASearchRefusesAStreamThatBreaksTheRules(t *testing.T) {
 		"misfiled": func(f *fixture, b eventfiling.Batch) error {
 			return f.commit(eventfiling.Batch{Key: append(b.Key, 'x'), Value: []byte(event(2, "eve") + "\n")})
 		},
+		"shared in clear text": func(f *fixture, b eventfiling.Batch) error {
+			key := bytes.Replace(b.Key, []byte("_u0y0z0"), []byte("_s0~2"), 1)
+			return f.commit(eventfiling.Batch{Key: key, Value: []byte("\n"), Type: `application/vnd.graven.events.v4; subject="user"; shared=1`})
+		},
 		"replaced": func(f *fixture, b eventfiling.Batch) error { return f.commit(b) },
 		"deleted":  func(f *fixture, b eventfiling.Batch) error { return f.delete(b.Key) },
 	} {

@@ -61,6 +61,9 @@ func (j *job) run(ctx context.Context, from Source, by *Scanner) error {
 		if p.Size > events.MaxBatch+encryption.Overhead {
 			return fmt.Errorf("key %q: %w: a batch cannot have %d bytes", p.Key, events.ErrMisfiled, p.Size)
 		}
+		if p.Enc == "" && events.IsShared(p.Type) { // nothing would prove that its empty lines are erased
+			return fmt.Errorf("key %q: %w: a shared batch must be encrypted", p.Key, events.ErrMisfiled)
+		}
 	}
 	read := 0
 	for value, err := range from.Read(ctx, j.batches) {
