@@ -32,16 +32,16 @@ func TestDocsTerminalPages(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	for page, commands := range map[string]int{
-		"prove/retention":      20,
-		"prove/holds":          10,
-		"prove/erasure":        10,
-		"prove/disposal":       10,
-		"prove/approvals":      6,
-		"prove/schedules":      6,
-		"prove/mistakes":       12,
-		"operate/lost-keys":    5,
-		"build/events":         12,
-		"build/events-times":   6,
+		"prove/retention":    20,
+		"prove/holds":        10,
+		"prove/erasure":      10,
+		"prove/disposal":     10,
+		"prove/approvals":    6,
+		"prove/schedules":    6,
+		"prove/mistakes":     12,
+		"operate/lost-keys":  5,
+		"build/events":       12,
+		"build/events-times": 6,
 	} {
 		t.Run(pageName(page), func(t *testing.T) {
 			t.Parallel()

@@ -22,9 +22,9 @@ func TestVerdictVectors(t *testing.T) {
 		var v struct {
 			Name, Key, Type, Value string
 			Query                  Query
-			Earlier bool
-			Extent Extent
-			Verdict []string
+			Earlier                bool
+			Extent                 Extent
+			Verdict                []string
 		}
 		if err := json.Unmarshal(line, &v); err != nil {
 			t.Fatal(err)
