@@ -56,7 +56,16 @@ func TestEveryWayOutOfASharedBatchTellsOfItsEmptyLines(t *testing.T) {
 	check(nil, "intact", false)
 	mustRun(t, s.store, "shred", "--data-subject", "bob", "--reason", "asked")
 	check(nil, "local", true)
-	check(s.serve(), "remote", true)
+	server := s.serve()
+	check(server, "remote", true)
+
+	other := newEventStore(t)
+	setEnv(t, "GRAVEN_SOURCE_TOKEN", envOf(t)["GRAVEN_TOKEN"])
+	var out, notes watchedOutput
+	code := runOnStore(t, other.store, []string{"fetch", server[1], "--prefix", "events/", "--as", "lab/", "--class", "main", "--vkey", s.vkey}, &out, &notes)
+	if code == cli.ExitOK || !strings.Contains(out.String(), "skipped=1") || !strings.Contains(notes.String(), "as a reference") || strings.Contains(notes.String(), "newer") {
+		t.Errorf("fetch exits with %d, and prints %q and %q", code, &out, &notes)
+	}
 }
 
 func TestEvidenceOfASharedBatchTellsOfItsEmptyLines(t *testing.T) {
