@@ -272,7 +272,8 @@ var matrix = map[string]matrixRow{
 			shred --data-subject bob --reason asked
 			events search team --prove shared prints='may have had matches: 1.'
 			export person --audit-package --data-subject ann prints='version 5'`,
-		forgeries: []forgery{editedEvidence("file", "eventTime", "eventName"), editedEvidence("person", `"read"`, `"sold"`)},
+		// The page of a package has the names of time fields, and does not run if its script is edited too.
+		forgeries: []forgery{editedEvidence("file", `"eventTime":"2026`, `"eventName":"2026`), editedEvidence("person", `"did":"read"`, `"did":"sold"`)},
 	},
 	"package/4": {
 		cells: packages, isOutsideTheLog: true, files: "file",
