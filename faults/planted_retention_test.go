@@ -18,8 +18,8 @@ var retentionBugs = subsystem{name: "retention", fromCI: []row{
 	},
 	{
 		"a value at the end of its marker's window is overlooked", "internal/testkit/retentiontest TestAHoldFindsEveryValue", "internal/format/retain/log.go",
-		`seq := min(end-1, marker.Seq+Window);`,
-		`seq := min(end-1, marker.Seq+Window-map[bool]uint64{true: 8}[BUG]);`,
+		`last := min(end-1, marker.Seq+Window)`,
+		`last := min(end-1, marker.Seq+Window-map[bool]uint64{true: 8}[BUG])`,
 	},
 	{
 		"a jump of the clock ends periods", "internal/testkit/retentiontest TestRandomCommandsAndClocks", "internal/engine/clockwatch/clockwatch.go",

@@ -160,8 +160,8 @@ var eventBugs = subsystem{name: "events", fromCI: []row{
 	},
 	{
 		"a dated search skips the hours of lines", "internal/service/eventlog/eventsearch TestAVerdictClaimsOnlyTheHoursThatItChecked", "record/events/search.go",
-		`s.checksAll = q.Dated()`,
-		`s.checksAll = !BUG && q.Dated()`,
+		`newSieve(s.groups), q.Dated()`,
+		`newSieve(s.groups), !BUG && q.Dated()`,
 	},
 	{
 		"the newest lack those of a crowded hour", "internal/service/eventlog/eventsearch TestEveryFastSearchEqualsThePlainScan", "internal/service/eventlog/eventsearch/sort.go",
