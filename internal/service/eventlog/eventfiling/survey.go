@@ -5,6 +5,8 @@ package eventfiling
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 	"time"
 
 	"graven/record/events"
@@ -18,9 +20,10 @@ type Survey struct {
 	filer  *Filer
 	orders dateOrder // that some date has for certain
 	// Each is the number of the first event with that doubt, or 0.
-	swappable, yearless, twoFields, unread int
-	rivals                                 [2]string
-	untimed                                int // events with something like a time that was not read
+	swappable, yearless, twoFields, unread, turned int
+	separator                                      string // in the first date that could be swapped
+	rivals                                         [2]string
+	untimed                                        int // events with something like a time that was not read
 }
 
 // NewSurvey returns a survey by the present settings of a stream, which must have passed [CheckZone].
@@ -37,10 +40,15 @@ func (s *Survey) Add(line []byte) {
 			*first = f.Events
 		}
 	}
+	if f.chooser.noteTurn(&f.rules, e); f.chooser.turned {
+		note(&s.turned)
+	}
 	switch {
 	case settled:
 	case (e.Untimed || e.Assumed == events.MonthFirst) && !f.chooser.inEachOrder(&f.rules, line).at.IsZero():
-		note(&s.swappable)
+		if note(&s.swappable); s.separator == "" {
+			s.separator = dateSeparator(line)
+		}
 	case e.Assumed == events.YearOfArrival:
 		note(&s.yearless)
 	case e.Assumed == events.TwoFields && s.twoFields == 0:
@@ -52,6 +60,15 @@ func (s *Survey) Add(line []byte) {
 			s.untimed++
 		}
 	}
+}
+
+var numericDate = regexp.MustCompile(`\b\d\d?([-./])\d\d?[-./]\d`)
+
+func dateSeparator(line []byte) string {
+	if found := numericDate.FindSubmatch(line); found != nil {
+		return string(found[1])
+	}
+	return "/"
 }
 
 // addOrder notes the order of a line's date if only one is possible. It reports whether the order makes no difference to the line.
@@ -83,11 +100,17 @@ func (s *Survey) Settle(f *Filer) { f.Origin, f.chooser.order = File, s.orders }
 func (s *Survey) Check() error {
 	f := s.filer
 	set := func(flag string) string { return fmt.Sprintf(`"graven events set %s %s"`, f.stream.Name, flag) }
+	layout := func(first, second string) string {
+		return "'" + strings.Join([]string{first, second, "%Y %T'"}, s.separator)
+	}
 	guess := func(event int, why string) error { return fmt.Errorf("%w: event %d %s", ErrGuess, event, why) }
 	switch {
 	case s.swappable > 0 && s.orders != monthFirst && s.orders != dayFirst:
 		return guess(s.swappable, "has a day and a month that could be swapped, and the other dates do not tell; describe its form with "+
-			set("--time-layout '%d/%m/%Y %T'")+", or with '%m/%d/%Y %T'")
+			set("--time-layout "+layout("%d", "%m"))+", or with "+layout("%m", "%d"))
+	case s.turned > 0:
+		return guess(s.turned, "is far before the event above it, so the log may run past the end of the stream's --year; name the month in which it begins with "+
+			set("--year YYYY-MM")+", and divide a log that is longer than that period")
 	case s.yearless > 0:
 		return guess(s.yearless, "has no year; name the year and the month in which the log begins with "+set("--year YYYY-MM"))
 	case s.twoFields > 0:

@@ -11,6 +11,7 @@ import (
 
 func TestAFileIsRefusedOnlyIfADateIsAGuess(t *testing.T) {
 	const swappable, twoFields = "02/03/2026 09:00:00 +0000 a", `{"time":"2026-03-02T09:00:00Z","eventTime":"2026-02-01T00:00:00Z"}`
+	inYear := func(year string) events.Stream { return events.Stream{Rules: events.Rules{Year: year}} }
 	for _, c := range []struct {
 		lines        []string
 		stream       events.Stream
@@ -25,6 +26,13 @@ func TestAFileIsRefusedOnlyIfADateIsAGuess(t *testing.T) {
 		{lines: []string{swappable}, stream: events.Stream{Rules: events.Rules{Layout: "%d/%m/%Y %T"}}, filing: "2026-03-02T09"},
 		{lines: []string{"Mar  2 09:00:00 web1 a"}, flag: "--year"},
 		{lines: []string{"Mar  2 09:00:00 web1 a"}, stream: events.Stream{Rules: events.Rules{Year: "2026-03"}}, filing: "2026-03-02T09"},
+		{lines: []string{"02-03-2026 09:00:00 a"}, flag: "'%d-%m-%Y %T'"},
+		{lines: []string{"Dec 31 23:58:00 web1 a", "Jan  1 00:02:00 web1 b"}, stream: inYear("2025"), flag: "event 2 is far before"},
+		{lines: []string{"Dec 31 23:58:00 web1 a", "Jan  1 00:02:00 web1 b"}, stream: inYear("2025-12"), filing: "2025-12-31T23"},
+		{lines: []string{"Jul  3 00:00:01 web1 a", "Jan  1 00:00:00 web1 b"}, stream: inYear("2025"), flag: "event 2 is far before"},
+		{lines: []string{"Jul  3 00:00:00 web1 a", "Jan  1 00:00:00 web1 b"}, stream: inYear("2025"), filing: "2025-07-03T00"},
+		{lines: []string{"23:58:00 a", "00:02:00 b"}, stream: events.Stream{Rules: events.Rules{Layout: "%T", Year: "2025-07-15"}}, flag: "event 2 is far before"},
+		{lines: []string{"23:58:00 a", "23:57:00 b"}, stream: events.Stream{Rules: events.Rules{Layout: "%T", Year: "2025-07-15"}}, filing: "2025-07-15T23"},
 		{lines: []string{twoFields}, flag: "--time-field time"},
 		{lines: []string{twoFields}, stream: events.Stream{Settings: events.Settings{TimeField: "time"}}, filing: "2026-03-02T09"},
 		{lines: []string{`{"logged":"2026-03-02T09:00:00Z"}`}, flag: "--time-field logged"},

@@ -100,6 +100,21 @@ type chooser struct {
 	lead, carried timing
 	// resumed is set while lead is that of an earlier transaction.
 	resumed bool
+	// lastAssumed is the last time whose year or day the stream has given. turned is set once such a time has gone far back.
+	lastAssumed time.Time
+	turned      bool
+}
+
+// noteTurn notices a log that runs past the end of the year or the day which its stream names, and so seems to begin again.
+func (c *chooser) noteTurn(rules *events.Batch, e *events.Event) {
+	if e.Assumed != events.YearOfStream || c.origin == Program {
+		return
+	}
+	half := 183 * day
+	if len(rules.Year) == len(time.DateOnly) && e.Time.Sub(c.lastAssumed).Abs() < day {
+		half = day / 2
+	}
+	c.turned, c.lastAssumed = c.turned || e.Time.Before(c.lastAssumed.Add(-half)), e.Time
 }
 
 // read dates a line by itself.
@@ -127,6 +142,9 @@ func (c *chooser) widen(rules *events.Batch, e *events.Event) timing {
 		}
 	}
 	t := bounded(rules, e)
+	if c.turned && e.Assumed == events.YearOfStream {
+		t.allow(retention.Dates{From: e.Time})
+	}
 	if !e.Unsure || !e.IsJSON() || rules.TimeField != "" {
 		return t
 	}
@@ -196,6 +214,7 @@ func inOtherZones(rules *events.Batch, e *events.Event) (t timing) {
 
 // choose returns the timing of the input's next event, which the rules have read.
 func (c *chooser) choose(rules *events.Batch, e *events.Event) (t timing) {
+	c.noteTurn(rules, e)
 	if e.IsJSON() {
 		c.lead = timing{}
 		return c.ofObject(rules, e)
@@ -263,6 +282,9 @@ func (c *chooser) withArrival(rules *events.Batch, line []byte, t timing) timing
 
 func (c *chooser) ofObject(rules *events.Batch, e *events.Event) timing {
 	t, before := c.widen(rules, e), c.carried
+	if !t.known() && c.origin != Program && hasUnreadTime(rules, e) {
+		t = timing{rules.Arrived, events.Span{allTimes}}
+	}
 	if c.carried = (timing{}); c.origin == Program || rules.TimeField != "" {
 		return c.withArrival(rules, e.Line, t)
 	}
@@ -280,6 +302,15 @@ func (c *chooser) ofObject(rules *events.Batch, e *events.Event) timing {
 		}
 	}
 	return t
+}
+
+// hasUnreadTime reports whether a field for the time has something that may have a year, such as [2026,3,15,10,0].
+func hasUnreadTime(rules *events.Batch, e *events.Event) bool {
+	fields := []string{rules.TimeField}
+	if rules.TimeField == "" {
+		fields = e.KnownFields()
+	}
+	return slices.ContainsFunc(fields, func(field string) bool { return hasDigits(e.JSON(field)) })
 }
 
 func hasOnlyOtherTimes(e *events.Event) bool {

@@ -20,6 +20,10 @@ func TestTheSpanOfAnEvent(t *testing.T) {
 		{Live, "", []string{"no time"}, now, nil, []string{march, "2027-01-02T11:59:59Z"}},
 		{File, "", []string{"no time"}, now, []string{march}, []string{"2027-01-02T12:00:01Z"}},
 		{Live, "", []string{`{"logged":"` + march + `"}`}, now, []string{march, may}, nil},
+		{Live, "", []string{`{"time":[2026,3,2,9,0,0]}`}, now, []string{march, may}, nil},
+		{Live, "", []string{`{"time":"2. Maerz 2026"}`}, now, []string{march, may}, nil},
+		{Live, "", []string{`{"timestamp":46083.375}`}, now, []string{march, may}, nil},
+		{Live, "", []string{`{"time":"12 ms","port":2026}`}, now, nil, []string{march}},
 		{Live, "", []string{"2026-03-02 09:00:00 a"}, march, []string{"2026-03-02T23:00:00Z", "2026-03-01T19:00:00Z"}, []string{"2026-03-02T23:00:01Z", "2026-03-01T18:59:59Z"}},
 		{Live, "Asia/Tokyo", []string{"2026-03-02 18:00:00 a"}, march, nil, []string{"2026-03-02T18:00:00Z"}},
 		{Live, "Europe/Berlin", []string{"CEF:0|A|B|1|7|C|5|rt=Mar 02 2026 10:00:00 dtz=Asia/Tokyo"}, march, []string{"2026-03-02T01:00:00Z"}, []string{may}},
@@ -64,6 +68,20 @@ func TestTheSpanOfAnEvent(t *testing.T) {
 					t.Errorf("%s may be of %s: %v", line, at, touches)
 				}
 			}
+		}
+	}
+}
+
+func TestAPipedLogThatRunsPastItsYearMatchesLaterDates(t *testing.T) {
+	stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: "UTC", Year: "2024"}, Takes: events.StoredTimes}
+	for before, expected := range map[string]bool{"Dec 31 23:58:00 web1 a": true, "Jan  9 00:00:00 web1 a": false} {
+		const line = "Jan  8 00:02:00 web1 b"
+		filer := NewFiler(stream, parseTime(t, "2027-06-02T12:00:00Z"))
+		filer.Add([]byte(before))
+		filer.Add([]byte(line))
+		e := storedEvent(t, filer, line)
+		if touches, _ := e.Within(retention.Instant(parseTime(t, "2025-01-08T00:02:00Z"))); touches != expected {
+			t.Errorf("after %q, the line may be of 2025: %v", before, touches)
 		}
 	}
 }
