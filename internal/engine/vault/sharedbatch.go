@@ -70,7 +70,7 @@ func (e *encrypter) subjectsOfLines(op *record.Op, plain []byte, f filing) (subj
 	b, err := events.ParseBatch(op.Key, op.Type)
 	if err == nil {
 		err = b.Each(plain, func(event *events.Event) error {
-			subjects = append(subjects, event.Subject(b.SubjectField))
+			subjects = append(subjects, event.CertainSubject(b.SubjectField))
 			return event.CheckSubject(b.SubjectField)
 		})
 	}

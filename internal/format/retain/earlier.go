@@ -29,7 +29,7 @@ func (r *Reader) KeepsSubjects() bool {
 // a value that has a subject, and in a log without [Lookups].
 func (r *Reader) OwnersOf(u Use) (o Owners, err error) {
 	key, err := r.dataKey(u.Op.Enc)
-	if err != nil || r.finder == nil || key.hasSubject() {
+	if err != nil || r.finder == nil || key.hasSubject() && !r.StandsIn(u.Op, key.Pseudonym) {
 		return o, err
 	}
 	batch, noBatch := events.ParseBatch(u.Op.Key, u.Op.Type)

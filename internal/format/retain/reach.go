@@ -290,7 +290,7 @@ func (r *Reader) FollowsWrites(u Use, s *Standing) bool {
 	switch {
 	case IsDependent(u.Op):
 		return true
-	case s.Shredded, s.Pseudonym != "", !r.KeepsSubjects():
+	case s.Shredded, !r.KeepsSubjects(), s.Pseudonym != "" && !r.StandsIn(u.Op, s.Pseudonym):
 		return false
 	}
 	mayGetOwner := s.Kind == Row || events.StreamOf(u.Op.Key) != "" || len(r.classes.bound.changesAfter(u.Op.Key, u.Seq)) > 0

@@ -36,9 +36,10 @@ type Reader struct {
 	// recorded selects the rule of docs/format.md §26.4 alone, by which a transaction in a log is valid. It does not keep a
 	// custody record or a lane's receipt with its key, and release 0.2.0 destroyed those by it.
 	recorded bool
-	keys     map[string]dataKey // by their names
-	written  written            // of the record that was looked up last
-	finder   *finder            // nil if the log has no [Lookups]
+	keys     map[string]dataKey  // by their names
+	standIns map[string][]string // see [Reader.StandsIn], by streams
+	written  written             // of the record that was looked up last
+	finder   *finder             // nil if the log has no [Lookups]
 
 	assumesStamp bool
 }
@@ -48,7 +49,7 @@ var scopeKinds = []retention.ScopeKind{retention.OfClass, retention.OfPseudonym,
 
 // NewReader returns a reader of a log. classes must be those at its end, because they carry its holds too.
 func NewReader(log Log, classes Classes) (*Reader, error) {
-	r := &Reader{log: log, classes: classes, used: map[string]bool{}, keys: map[string]dataKey{}}
+	r := &Reader{log: log, classes: classes, used: map[string]bool{}, keys: map[string]dataKey{}, standIns: map[string][]string{}}
 	r.finder = newFinder(log)
 	var err error
 	if r.holds, err = classes.holds.holdsAt(log); err != nil {

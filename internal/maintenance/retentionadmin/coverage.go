@@ -9,6 +9,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/record/encryption"
+	"graven/record/events"
 	"graven/record/retention"
 )
 
@@ -45,7 +46,7 @@ func (s *survey) count(g *retention.CoverageGroup, u retain.Use, p retain.Protec
 		g.Clear++
 	}
 	hasSubject := p.Pseudonym != "" || retain.IsShared(u.Op)
-	if !hasSubject {
+	if !hasSubject || u.Op.Type != events.PointerType && s.reader.StandsIn(u.Op, p.Pseudonym) {
 		g.NoSubject++
 	}
 	if !slices.ContainsFunc(p.Rules, func(r retention.Rule) bool { return r.Binds(s.now) }) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"graven/internal/engine/ledger"
@@ -13,8 +14,8 @@ import (
 	"graven/record/events"
 )
 
-// earlierEvents names the streams that have events of the subject from before their subject field, or may have some
-// because no event has that field.
+// earlierEvents names the streams that have events of the subject which were filed without one, or may have some
+// because no event has their subject field.
 func (p *plan) earlierEvents(ctx context.Context, r *remains) error {
 	for settings, err := range p.view.In(record.SpaceSystem).List(ledger.Query{Prefix: []byte(events.Prefix)}) {
 		if err != nil {
@@ -29,7 +30,7 @@ func (p *plan) earlierEvents(ctx context.Context, r *remains) error {
 			return err
 		}
 		if batches > 0 {
-			r.found = append(r.found, fmt.Sprintf("stream %q has batches (%d) with events of the subject from before its subject field, and those stay readable", stream, batches))
+			r.found = append(r.found, fmt.Sprintf("stream %q has batches (%d) with events of the subject from before its subject field, or with that field in a form that could not be read, and those stay readable", stream, batches))
 		}
 	}
 	return nil
@@ -41,40 +42,50 @@ func (p *plan) earlierBatches(ctx context.Context, stream string, r *remains) (n
 	if err != nil || len(fields) == 0 {
 		return 0, err
 	}
-	nameless, named := 0, false // the batches before the first with a subject, and whether there is one
-	from, to := (&events.Query{Stream: stream}).Keys()
-	for e, err := range p.view.List(ledger.Query{From: from, To: to}) {
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return 0, err
-		}
-		settings, _ := events.ParseType(e.Type)
-		filed := slices.Equal(fields, []string{settings.SubjectField})
-		if filed && named {
-			continue
-		}
-		u, err := p.view.UseOf(e)
-		if err != nil {
-			return 0, err
-		}
-		if filed {
+	nameless, named := false, false // whether some batch with the stream's only field has no subject, and whether some has one
+	err = p.eachBatch(ctx, stream, func(u retain.Use, b events.Batch) error {
+		if slices.Equal(fields, []string{b.SubjectField}) {
 			key, err := p.facts.FilingOf(p.view.Facts(), u)
-			if err != nil {
-				return 0, err
+			if err != nil || b.Shared || key.Pseudonym != "" && key.Pseudonym != retain.NoSubject && !p.reader.StandsIn(u.Op, key.Pseudonym) {
+				named = true
+				return err
 			}
-			nameless, named = nameless+1, key.Pseudonym != "" && key.Pseudonym != retain.NoSubject || retain.IsShared(u.Op)
-			continue
+			nameless = true
 		}
 		owners, err := p.reader.OwnersOf(u)
-		if err != nil {
-			return 0, err
-		}
 		if owners.Unknown || slices.Contains(owners.Pseudonyms, p.report.Pseudonym) {
 			n, r.clear = n+1, r.clear || u.Op.Enc == ""
 		}
-	}
-	if nameless > 0 && !named { // the field is probably misspelled
+		return err
+	})
+	if err == nil && nameless && !named && n == 0 { // the field is probably misspelled
 		r.found = append(r.found, fmt.Sprintf("no event of stream %q has its subject field %q, so the subject's events there stay readable; "+
 			"to learn whether it has any, name the right field with: graven events set %s --subject-field FIELD", stream, fields[0], shellword.Quote(stream)))
 	}
-	return n, nil
+	return n, err
+}
+
+// eachBatch visits those of a stream. It reads each record once, because one may have thousands.
+func (p *plan) eachBatch(ctx context.Context, stream string, visit func(retain.Use, events.Batch) error) error {
+	records := map[uint64]bool{}
+	from, to := (&events.Query{Stream: stream}).Keys()
+	for e, err := range p.view.List(ledger.Query{From: from, To: to}) {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		records[e.Seq] = true
+	}
+	for _, seq := range slices.Sorted(maps.Keys(records)) {
+		for u, err := range retain.Values(p.view.Facts(), p.view.Ledger().Genesis.Class, nil, seq, seq) {
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+			if b, other := events.ParseBatch(u.Op.Key, u.Op.Type); other == nil && u.Op.Space == record.SpaceUser && b.Stream == stream {
+				if err := visit(u, b); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }

@@ -136,7 +136,7 @@ func (f *Filer) Add(line []byte) {
 	e, lead := &f.event, f.lead
 	f.read(line)
 	t, byRules := f.timing(), ruled(e)
-	at := place{t.at.Unix() / 3600, e.Subject(f.stream.SubjectField), f.rules.Offset, f.rules.Repeated}
+	at := place{t.at.Unix() / 3600, f.subject(), f.rules.Offset, f.rules.Repeated}
 	f.count(t, at.subject)
 	differs := !t.equals(byRules)
 	d := f.open[at]
@@ -161,6 +161,14 @@ func (f *Filer) Add(line []byte) {
 	} else {
 		d.timings = append(d.timings, timedLines{t, 1})
 	}
+}
+
+// subject returns that of the last event. The libraries of all languages read only JSON for it.
+func (f *Filer) subject() string {
+	if f.Origin == Program {
+		return f.event.Subject(f.stream.SubjectField)
+	}
+	return f.event.CertainSubject(f.stream.SubjectField)
 }
 
 // timing returns that of the last event, as far as its batch can store it.

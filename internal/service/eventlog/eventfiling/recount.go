@@ -19,7 +19,7 @@ func Recount(stream events.Stream, batch Batch) (Counts, error) {
 		if b.Version != events.StoredTimes {
 			t = ruled(e)
 		}
-		f.count(t, e.Subject(stream.SubjectField))
+		f.count(t, e.CertainSubject(stream.SubjectField))
 		return nil
 	})
 	return f.Counts, err
