@@ -315,11 +315,7 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 		n, err = p.feed(c, w)
 		return n, nil, err
 	}
-	var secret []*tables.Table
-	if c.verb != "DELETE" {
-		secret, err = p.session.encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table)
-	}
-	if err = cmp.Or(err, refuseClearCopy(secret, c.table)); err != nil {
+	if err := c.guardCopies(w, p); err != nil {
 		return 0, nil, err
 	}
 	var done [][]any
@@ -333,6 +329,7 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 		done, err = c.delete(w, p, args)
 		n = len(done)
 	}
+	w.session.content.into = nil // what RETURNING reads goes to the client, or to a later part
 	if err == nil && n > 0 {
 		err = c.markCopies(w, p)
 	}

@@ -35,6 +35,11 @@ func (c *change) markCopies(w *writer, p *Prepared) error {
 	if c.verb == "DELETE" {
 		return nil
 	}
+	if p.session.content.read {
+		if err := w.reader.MarkCopies(into, ledgerOrigin); err != nil {
+			return err
+		}
+	}
 	for _, read := range p.selects {
 		if into.Subject == 0 && read.Identity() == into.Identity() {
 			continue
@@ -92,8 +97,9 @@ func (s *Session) copiedInto(r *tables.Reader, c *tables.Catalog, into *tables.T
 	if into.Subject != 0 {
 		return nil, nil
 	}
-	var candidates []*tables.Table
+	candidates := []*tables.Table{ledgerOrigin}
 	dropped := maps.Clone(s.temporaries.origins)
+	delete(dropped, ledgerOrigin.Identity())
 	for _, t := range c.Tables.All() {
 		if t.Encrypted() {
 			candidates = append(candidates, t)
@@ -143,9 +149,14 @@ type copySearch struct {
 	history func(tableVersion) (*lineage.Lineage, error)
 }
 
+const copiesRemain = "they are not erased, and stay readable in its history even if you delete them or drop it"
+
+func markWarning(t *tables.Table, how string) string {
+	return fmt.Sprintf("table %q got values %s, so it may have copies of the subject's; %s", t.Name, how, copiesRemain)
+}
+
 // of returns a warning for each table that may have copies from one in which the subject has rows.
 func (s *copySearch) of(ctx context.Context, from *tables.Table) (warnings []string, err error) {
-	const remains = "they are not erased, and stay readable in its history even if you delete them or drop it"
 	for _, identity := range slices.Sorted(maps.Keys(s.all)) {
 		t := s.all[identity]
 		marked, err := s.reader.HasCopies(t.Table, from)
@@ -153,11 +164,11 @@ func (s *copySearch) of(ctx context.Context, from *tables.Table) (warnings []str
 			return warnings, err
 		}
 		if marked {
-			how := fmt.Sprintf("from the encrypted table %q", from.Name)
+			how := "from " + originName(from)
 			if identity == from.Identity() {
 				how = "from its own rows of other data subjects"
 			}
-			warnings = append(warnings, fmt.Sprintf("table %q got values %s, so it may have copies of the subject's; %s", t.Name, how, remains))
+			warnings = append(warnings, markWarning(t.Table, how))
 			continue
 		}
 		column := copiedSubjectColumn(from, t.Table)
@@ -167,7 +178,7 @@ func (s *copySearch) of(ctx context.Context, from *tables.Table) (warnings []str
 		if has, err := s.hasSubject(ctx, t, column); err != nil {
 			return warnings, err
 		} else if has {
-			warnings = append(warnings, fmt.Sprintf("table %q has columns of the encrypted table %q, and rows with the subject in column %q; %s", t.Name, from.Name, column.Name, remains))
+			warnings = append(warnings, fmt.Sprintf("table %q has columns of the encrypted table %q, and rows with the subject in column %q; %s", t.Name, from.Name, column.Name, copiesRemain))
 		}
 	}
 	return warnings, nil

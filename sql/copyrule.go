@@ -4,6 +4,7 @@ package sql
 // or declared to be in clear text. A new table gets the class of the one that it is made from.
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -60,13 +61,27 @@ func deniedCopy(hint, format string, args ...any) error {
 	return e
 }
 
+// guardCopies refuses a change that would store encrypted values in clear text. If these are keys or events, the refusal
+// may come later, when the change reads the first one.
+func (c *change) guardCopies(w *writer, p *Prepared) error {
+	if c.verb == "DELETE" {
+		return nil
+	}
+	origins, err := p.session.encryptedOrigins(w.reader, w.catalog, p.parsed.Statement, p.selects, c.table)
+	return cmp.Or(err, refuseClearCopy(origins, c.table), p.session.content.writeTo(c.table))
+}
+
 // refuseClearCopy must be called before a statement writes a row, because a large transaction writes before it commits.
 func refuseClearCopy(origins []*tables.Table, into *tables.Table) error {
 	if len(origins) == 0 || into.Encrypted() || into.Temporary() || into.DeclaresClearText() {
 		return nil
 	}
-	return deniedCopy(fmt.Sprintf("Encrypt it with ALTER TABLE … SET (class = '%s'). If clear text is intended, name a class without encryption in the same way.", origins[0].Class),
-		"table %q is not encrypted, so values from the encrypted table %q would be stored in clear text and could never be erased", into.Name, origins[0].Name)
+	hint := fmt.Sprintf("Encrypt it with ALTER TABLE … SET (class = '%s'). If clear text is intended, name a class without encryption in the same way.", origins[0].Class)
+	if origins[0] == ledgerOrigin {
+		hint = "Use a temporary table, or name the table's class with CREATE TABLE … WITH (class = …) or ALTER TABLE … SET (class = …). " +
+			"A class without encryption, such as main, says that clear text is intended. No shred reaches a copy in a permanent table."
+	}
+	return deniedCopy(hint, "table %q is not encrypted, so values from %s would be stored in clear text and could never be erased", into.Name, originName(origins[0]))
 }
 
 // refuseSecretSetting refuses a statement that may put private values into a setting. From there any later statement could
@@ -79,8 +94,12 @@ func (p *Prepared) refuseSecretSetting() error {
 	if err != nil || len(origins) == 0 {
 		return err
 	}
+	return secretSetting(origins[0])
+}
+
+func secretSetting(from *tables.Table) error {
 	return deniedCopy("Read the value in the statement that needs it, for example with a subquery.",
-		"set_config cannot take values from the encrypted table %q, because a setting can be stored in clear text and could never be erased", origins[0].Name)
+		"set_config cannot take values from %s, because a setting can be stored in clear text and could never be erased", originName(from))
 }
 
 // passOnClass gives a table the class, the data subject and the public columns of one that LIKE has copied, unless the
@@ -115,6 +134,8 @@ func optionsOfCopy(create *syntax.CreateTable, origins []*tables.Table, columns 
 	has := func(name string) bool {
 		return slices.ContainsFunc(options, func(o syntax.Option) bool { return o.Name == name })
 	}
+	// Keys and events have no one class to pass on. The INSERT refuses them if the table gets none.
+	origins = slices.DeleteFunc(slices.Clone(origins), func(t *tables.Table) bool { return t == ledgerOrigin })
 	if len(origins) == 0 || has(classOption) {
 		return options, nil
 	}

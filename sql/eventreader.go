@@ -28,6 +28,9 @@ type eventReader struct {
 
 	view    tables.View
 	scanner *eventsearch.Scanner
+	// encrypted has the keys of the encrypted batches whose events the cursor may still get. A sort holds events back.
+	encrypted map[string]bool
+	sorts     bool
 }
 
 // each calls found with the events, by stream and key or by descending time.
@@ -38,6 +41,7 @@ func (r *eventReader) each(newestFirst bool, found func(*eventsearch.Match) erro
 	}
 	r.scanner = eventsearch.NewScanner(r.filter)
 	defer r.scanner.Close()
+	r.encrypted, r.sorts = map[string]bool{}, newestFirst
 	if newestFirst {
 		var reserved int64
 		memory := &r.session.db.engine.Memory
@@ -238,6 +242,12 @@ func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, found func
 	}
 	if err != nil {
 		return err
+	}
+	if !r.sorts {
+		clear(r.encrypted)
+	}
+	if wasEncrypted(e, value) {
+		r.encrypted[string(e.Key)] = true
 	}
 	m := eventsearch.Match{Seq: e.Seq, Key: e.Key}
 	var tally events.Tally

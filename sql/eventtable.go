@@ -160,6 +160,11 @@ func (c *eventCursor) Next() (there bool, err error) {
 
 // Column implements [engine.Cursor].
 func (c *eventCursor) Column(i int) (driver.Value, error) {
+	if (i == eventObject || i == eventLine || i == eventBytes) && c.reader.encrypted[string(c.row.Key)] {
+		if err := c.reader.session.content.admit(); err != nil {
+			return nil, err
+		}
+	}
 	switch m := c.row; i {
 	case eventTime, eventEarliest, eventLatest:
 		return timeColumn(&m.Event, i), nil

@@ -34,6 +34,9 @@ type ledgerTable struct {
 // cell is a value of such a row, which is read when somebody asks for it.
 type cell func() (any, error)
 
+// decrypted is what a cell returns for the content of an encrypted value.
+type decrypted struct{ value any }
+
 func is(v any) cell { return func() (any, error) { return v, nil } }
 
 // ledgerTables are in the schema graven.
@@ -86,13 +89,18 @@ func userKeys(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, er
 				yield(nil, tables.LedgerError(err))
 				return
 			}
-			value := func() ([]byte, error) {
-				b, err := w.Bytes(e)
-				return b, tables.LedgerError(err)
+			value := func(convert func([]byte) any) cell {
+				return func() (any, error) {
+					b, err := w.Bytes(e)
+					if err == nil && wasEncrypted(&e, b) {
+						return decrypted{convert(b)}, nil
+					}
+					return convert(b), tables.LedgerError(err)
+				}
 			}
 			row := []cell{
-				is(asText(e.Key)), func() (any, error) { b, err := value(); return asText(b), err }, is(e.Type), is(int64(e.Size)), is(int64(e.N)), is(int64(e.Seq)),
-				is(slices.Clone(e.Key)), func() (any, error) { b, err := value(); return b, err },
+				is(asText(e.Key)), value(asText), is(e.Type), is(int64(e.Size)), is(int64(e.N)), is(int64(e.Seq)),
+				is(slices.Clone(e.Key)), value(func(b []byte) any { return b }),
 			}
 			if !yield(row, nil) {
 				return
@@ -234,9 +242,18 @@ func (c *ledgerCursor) Next() (there bool, err error) {
 	return true, c.source.session.tick()
 }
 
+// cell reads one value of the row, unless the statement could store it without its encryption.
+func (c *ledgerCursor) cell(i int) (any, error) {
+	v, err := c.row[i]()
+	if content, is := v.(decrypted); is {
+		return content.value, c.source.session.content.admit()
+	}
+	return v, err
+}
+
 // Column implements [engine.Cursor].
 func (c *ledgerCursor) Column(i int) (driver.Value, error) {
-	v, err := c.row[i]()
+	v, err := c.cell(i)
 	if by := tables.Erasure(err); by != nil {
 		id, err := c.row[c.source.table.id]()
 		key, _ := id.([]byte)

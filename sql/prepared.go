@@ -347,6 +347,8 @@ func (p *Prepared) attempt(ctx context.Context, args []any, give func(row []any)
 	if err := p.refuseSecretSetting(); err != nil {
 		return "", err
 	}
+	defer func(outer contentWatch) { s.content = outer }(s.content)
+	s.content = contentWatch{configures: p.configures}
 	if p.explain != nil {
 		if err := p.explain.show(ctx, s, p.params, args, give); err != nil {
 			return "", err

@@ -56,6 +56,7 @@ type Session struct {
 	reasons     map[uint64]any      // by record: those that the statement has read
 	backend     *backend            // nil until others can see the session
 	observed    observed
+	content     contentWatch
 	warnings    receiptWarnings
 	naming      naming
 	temporaries temporaries

@@ -270,6 +270,11 @@ func rowsUnder(ctx context.Context, w *graven.View, c *tables.Catalog, keys []en
 
 // eachRowUnder calls do for all versions of rows that are encrypted with some data keys, the newest first.
 func eachRowUnder(ctx context.Context, w *graven.View, keys []encryption.KeyID, do func(seq uint64, op *record.Op) error) error {
+	return eachOpUnder(ctx, w, keys, record.SpaceSQL, do)
+}
+
+// eachOpUnder is [eachRowUnder] for the ops of any space.
+func eachOpUnder(ctx context.Context, w *graven.View, keys []encryption.KeyID, space byte, do func(seq uint64, op *record.Op) error) error {
 	names := map[string]bool{}
 	for _, id := range keys {
 		names[id.Name()] = true
@@ -291,7 +296,7 @@ func eachRowUnder(ctx context.Context, w *graven.View, keys []encryption.KeyID, 
 			return err
 		}
 		for _, op := range slices.Backward(ops) {
-			if op.Space != record.SpaceSQL || !names[op.Enc] {
+			if op.Space != space || !names[op.Enc] {
 				continue
 			}
 			if err := do(seq, &op); err != nil {

@@ -99,7 +99,7 @@ func otherScales(ctx context.Context, v *graven.Vault, all map[int64]tableVersio
 }
 
 // earlierRows warns of tables in the classes of an erasure that had rows before they were encrypted as they are now.
-// It also adds the subject's [readableRows] to the report.
+// It also adds the subject's [readableRows], and the copies of its keys and events, to the report.
 func (r rowSearch) earlierRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) (warnings []string, err error) {
 	classes := map[string]bool{}
 	covered := slices.Concat(report.Shredded, report.Earlier, report.Blocked, report.Waiting)
@@ -109,6 +109,9 @@ func (r rowSearch) earlierRows(ctx context.Context, v *graven.Vault, w *graven.V
 	catalogs := (&Session{db: &DB{catalogs: map[uint64]*tables.Catalog{}}}).catalogAt // all tables ask for the same ones
 	view := tables.Stored(w).In(record.SpaceSQL)
 	all, err := newestDefinitions(view, r)
+	if err == nil {
+		err = addLedgerCopies(ctx, w, all, covered, report)
+	}
 	newest := maps.Clone(all)
 	maps.DeleteFunc(newest, func(_ int64, t tableVersion) bool { return t.Subject == 0 })
 	if err != nil || len(newest) == 0 {

@@ -37,12 +37,9 @@ type readableRows struct {
 
 func newReadableRows(ctx context.Context, w *graven.View, subject string, covered []retention.KeyReport) (*readableRows, error) {
 	r := &readableRows{subject: subject, erased: map[string]map[string]bool{}, names: map[string]string{}}
-	var keys []encryption.KeyID
-	for _, k := range covered {
-		id, err := encryption.ParseKeyID(k.DataKey)
-		if keys = append(keys, id); err != nil {
-			return nil, err
-		}
+	keys, err := keyIDs(covered)
+	if err != nil {
+		return nil, err
 	}
 	return r, eachRowUnder(ctx, w, keys, func(_ uint64, op *record.Op) error {
 		prefix := tables.IndexOf(string(op.Key))
@@ -52,6 +49,16 @@ func newReadableRows(ctx context.Context, w *graven.View, subject string, covere
 		r.erased[prefix][string(op.Key)] = true
 		return nil
 	})
+}
+
+func keyIDs(covered []retention.KeyReport) (keys []encryption.KeyID, err error) {
+	for _, k := range covered {
+		id, err := encryption.ParseKeyID(k.DataKey)
+		if keys = append(keys, id); err != nil {
+			return nil, err
+		}
+	}
+	return keys, nil
 }
 
 // search examines one table. It reads all rows of the time before the table got its subject column.
