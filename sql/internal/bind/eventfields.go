@@ -15,38 +15,38 @@ import (
 	"graven/sql/types"
 )
 
-// hiddenValue returns a condition that holds if [EventTable.Unread] has the value that x asks of a field. It returns nil if x asks
-// for none.
-func (t *guardedTable) hiddenValue(x syntax.Expr) syntax.Expr {
+// hiddenValue returns what hides makes of the comparison in x. It returns nil if x asks for no value.
+func hiddenValue(x syntax.Expr, hides func(op string, part, value syntax.Expr) syntax.Expr) syntax.Expr {
 	switch x := x.(type) {
 	case *syntax.Binary:
-		if hidden := t.hides(x.Op, x.L, x.R); hidden != nil || x.Op != "=" {
+		if hidden := hides(x.Op, x.L, x.R); hidden != nil || x.Op != "=" {
 			return hidden
 		}
-		return t.hides("=", x.R, x.L)
+		return hides("=", x.R, x.L)
 	case *syntax.In:
 		if x.Not {
 			break
 		}
 		if x.Query != nil {
-			return t.hides("any", x.X, &syntax.ArrayQuery{Query: x.Query, At: x.At})
+			return hides("any", x.X, &syntax.ArrayQuery{Query: x.Query, At: x.At})
 		}
 		var list []syntax.Expr
 		for _, value := range x.List {
 			list = append(list, &syntax.Cast{X: value, Type: types.Of(types.Text)})
 		}
-		return t.hides("any", x.X, &syntax.Array{List: list})
+		return hides("any", x.X, &syntax.Array{List: list})
 	case *syntax.Quantified:
 		if x.Op == "=" && !x.All && x.Query != nil {
-			return t.hides("any", x.L, &syntax.ArrayQuery{Query: x.Query, At: x.At})
+			return hides("any", x.L, &syntax.ArrayQuery{Query: x.Query, At: x.At})
 		} else if x.Op == "=" && !x.All {
-			return t.hides("any", x.L, x.R)
+			return hides("any", x.L, x.R)
 		}
 	}
 	return nil
 }
 
-// hides is [guardedTable.hiddenValue] for an operator between a part of the event and a value that does not depend on the row.
+// hides returns a condition that holds if [EventTable.Unread] has the value that an operator asks of a part of the event. It
+// returns nil for any other operand, and for a value that depends on the row.
 func (t *guardedTable) hides(op string, part, value syntax.Expr) syntax.Expr {
 	part, cast, caseless := withoutConversions(part)
 	isPart, asText := t.partOfEvent(part)

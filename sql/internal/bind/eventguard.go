@@ -5,7 +5,9 @@ package bind
 // a row that meets only the wide condition. Both are expressions of the engine, so every plan gives the same result.
 
 import (
+	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"graven/sql/internal/builtin"
 	"graven/sql/syntax"
@@ -22,8 +24,8 @@ type eventGuard struct {
 // guardedTable is a graven.events of the scope, and what the condition asks of it.
 type guardedTable struct {
 	needleFinder
-	byTime, byField bool
-	bounds          []eventBound // that every row must meet
+	byTime, byField, byLine bool
+	bounds                  []eventBound // that every row must meet
 }
 
 // guardEvents returns the condition to bind in place of x, which has been checked.
@@ -56,10 +58,10 @@ func (b *Binder) guardEvents(x syntax.Expr, s *Scope) (_ syntax.Expr, changed bo
 		if t.byTime {
 			sure = append(sure, isNull(t.table.Span))
 		}
-		if t.byField {
+		if t.byField || t.byLine {
 			sure = append(sure, isNull(t.table.Unread))
 		}
-		if t.byTime || t.byField {
+		if t.byTime || t.byField || t.byLine {
 			refusals = append(refusals, t.refusal())
 		}
 	}
@@ -122,9 +124,13 @@ func (g *eventGuard) mayBe(x syntax.Expr, truth bool) syntax.Expr {
 		return nil
 	}
 	for _, t := range g.tables {
-		if hidden := t.hiddenValue(x); hidden != nil {
+		if hidden := hiddenValue(x, t.hides); hidden != nil {
 			t.byField = true
 			return connected("or", x, connected("and", isNotNull(t.table.Unread), hidden))
+		}
+		if hidden := hiddenValue(x, t.inLatin1); hidden != nil {
+			t.byLine = true
+			return connected("or", x, hidden)
 		}
 	}
 	return nil
@@ -150,7 +156,7 @@ func (g *eventGuard) mayBeBoth(x *syntax.Binary, truth bool) syntax.Expr {
 // refusal returns the expression that fails with the reason why the row is undecided. It is false for a row that is not.
 func (t *guardedTable) refusal() syntax.Expr {
 	args := []*Node{t.table.Batch.node(0), t.table.Number.node(0), t.table.Time.node(0), t.table.Span.node(0), t.table.Unread.node(0)}
-	name := "refusal of " + t.table.Span.Text + map[bool]string{true: " by time"}[t.byTime] + map[bool]string{true: " by field"}[t.byField]
+	name := fmt.Sprint("refusal of ", t.table.Span.Text, t.byTime, t.byField, t.byLine)
 	first := len(args)
 	for _, bound := range t.bounds {
 		args, name = append(args, bound.value), name+bound.op
@@ -162,8 +168,10 @@ func (t *guardedTable) refusal() syntax.Expr {
 		span, _ := values[3].([]byte)
 		line, _ := values[4].([]byte)
 		within := t.within(values[first:])
-		switch {
-		case t.byField && line != nil && (!t.byTime || span == nil || within.Has(at)):
+		switch inTime := !t.byTime || span == nil || within.Has(at); {
+		case t.byLine && inTime && !utf8.Valid(line):
+			return nil, latin1Line(batch, number, t.byField)
+		case t.byField && inTime && line != nil:
 			return nil, unreadLine(batch, number, line)
 		case t.byTime && within.Touches(span):
 			return nil, within.Refusal(batch, number)

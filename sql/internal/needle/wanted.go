@@ -35,7 +35,7 @@ func Hides(line []byte, wanted Groups, caseless bool) bool {
 	if has(line) {
 		return !(&events.Event{Line: line}).IsJSON()
 	}
-	return !utf8.Valid(line) && has(fromLatin1(line))
+	return !utf8.Valid(line) && has(FromLatin1(line))
 }
 
 var escapes = regexp.MustCompile(`(?:\\u[0-9a-fA-F]{4}|\\["\\/bfnrt])+`)
@@ -46,7 +46,8 @@ func unescape(escaped []byte) []byte {
 	return []byte(text)
 }
 
-func fromLatin1(line []byte) (text []byte) {
+// FromLatin1 converts a line from Latin-1 to UTF-8.
+func FromLatin1(line []byte) (text []byte) {
 	for _, c := range line {
 		text = utf8.AppendRune(text, rune(c))
 	}
