@@ -2,6 +2,7 @@ package eventcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -155,14 +156,16 @@ func addFile(ctx context.Context, s *sink, name string, pipe bool) error {
 	writing, abandon := context.WithCancel(context.WithoutCancel(ctx))
 	defer abandon()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastWrite, abandon) })()
-	for open := true; open; {
+	for open, taken := true, 0; open; {
 		var l lot
 		var late bool
 		open, late = gather(lines, &l, pipe)
 		if s.live = s.live || late; err != nil {
 			continue // the reader must end
 		}
-		if err = s.commit(writing, &l, "events-"+rand.Text()); err != nil {
+		refusal := s.cutAtRefused(&l, taken)
+		taken += len(l.lines)
+		if err = cmp.Or(s.commit(writing, &l, "events-"+rand.Text()), refusal); err != nil {
 			stop()
 		}
 	}

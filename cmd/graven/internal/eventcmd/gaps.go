@@ -30,9 +30,7 @@ func (f *follower) noteGap(format string, args ...any) {
 func (f *follower) recordGaps(ctx context.Context) error {
 	var l lot
 	for _, gap := range f.gaps {
-		event := map[string]any{"graven": "gap", "file": f.path, "message": gap, "noticed": time.Now().UTC()}
-		event[cmp.Or(f.stream.TimeField, "time")] = f.cursor.Since.UTC()
-		line, err := json.Marshal(event)
+		line, err := f.gapEvent(gap)
 		if err != nil {
 			return err
 		}
@@ -42,11 +40,21 @@ func (f *follower) recordGaps(ctx context.Context) error {
 	if err := f.commit(ctx, &l, "events-"+rand.Text()); err != nil {
 		return err
 	}
-	for _, gap := range f.gaps {
-		f.app.Talk("note: recorded a gap in the stream: %s", cli.OneLine(gap))
-	}
+	f.sayRecorded(f.gaps)
 	f.gaps = nil
 	return nil
+}
+
+func (f *follower) gapEvent(gap string) ([]byte, error) {
+	event := map[string]any{"graven": "gap", "file": f.path, "message": gap, "noticed": time.Now().UTC()}
+	event[cmp.Or(f.stream.TimeField, "time")] = f.cursor.Since.UTC()
+	return json.Marshal(event)
+}
+
+func (f *follower) sayRecorded(gaps []string) {
+	for _, gap := range gaps {
+		f.app.Talk("note: recorded a gap in the stream: %s", cli.OneLine(gap))
+	}
 }
 
 // passOver notes a file that may belong to the log or to another program. Only a person can tell, so the command stops once for

@@ -17,6 +17,7 @@ import (
 	"graven/internal/service/eventlog"
 	"graven/internal/util/platform"
 	"graven/record"
+	"graven/record/events"
 )
 
 // edgeSize is how many bytes at each end a fingerprint covers.
@@ -260,7 +261,10 @@ func (l *logFile) beginsAs(k *knownFile) bool {
 	return n <= int64(len(l.head)) && hashOf(l.head[:n]) == k.Read.Head
 }
 
-// undecodable reports whether an error comes from the file's format, and not from the system.
+// undecodable reports whether an error comes from the file's format, and not from the system or a refused event.
 func (l *logFile) undecodable(err error) bool {
+	if errors.Is(err, events.ErrSeveralSubjects) {
+		return false
+	}
 	return l.compressed && (errors.Is(err, graven.ErrInvalid) || errors.Is(err, io.ErrUnexpectedEOF))
 }

@@ -38,7 +38,7 @@ func (f *follower) resend(ctx context.Context, logs []*logFile) error {
 		_, err := io.ReadFull(l.plain, text)
 		if _, _ = l.consumed.Write(text); err == nil && l.consumed.fingerprint() == last.Read { // Write never fails
 			counted := f.total
-			err = f.send(ctx, text)
+			err = f.send(ctx, l.Name(), text)
 			f.total = counted // an earlier run has counted them
 			return err
 		}
@@ -48,21 +48,26 @@ func (f *follower) resend(ctx context.Context, logs []*logFile) error {
 	return nil
 }
 
-func (f *follower) send(ctx context.Context, text []byte) error {
-	var l lot
-	_ = eventfiling.SplitterFor(f.stream).Lines(text, func(event []byte) error { // only this function could fail
-		l.add(event)
-		return nil
-	})
+// send commits the transaction that the cursor names. If an event was refused, it fails after the cursor has passed that line.
+func (f *follower) send(ctx context.Context, name string, text []byte) error {
 	c := f.cursor
+	tx, err := f.screen(name, c.Start, text)
+	if err != nil {
+		return err
+	}
 	file := c.Files[len(c.Files)-1]
 	f.lead = file.Lead
-	if err := f.commit(ctx, &l, c.ID); err != nil {
+	if err := f.commit(ctx, &tx.lot, c.ID); err != nil {
 		return err
 	}
 	file.Lead = f.lead
 	c.ID, c.Start, c.Seq, c.Record, f.unsaved = "", 0, f.seq, recordHash(f.ledger, f.seq), true
-	return nil
+	if tx.refusal == nil {
+		return nil
+	}
+	file.Lead = "" // the next line must not take the time of the gap
+	f.sayRecorded(tx.gaps)
+	return errors.Join(tx.refusal, f.recordGaps(ctx)) // while other gaps wait, the cursor is not saved
 }
 
 // settle saves that no transaction is on its way. An idempotency id holds only for one actor, and the next run may have another.
@@ -148,7 +153,7 @@ func readLines(in *bufio.Reader, text []byte) (_ []byte, ended bool, err error) 
 	return text, false, nil
 }
 
-// take saves the cursor, and commits the first n bytes of what was read.
+// take saves the cursor, and commits the first n bytes of what was read. It takes fewer only if it fails at a refused line.
 func (f *follower) take(ctx context.Context, l *logFile, text []byte, n int) error {
 	info, err := l.Stat()
 	if err != nil {
@@ -179,6 +184,7 @@ func (f *follower) take(ctx context.Context, l *logFile, text []byte, n int) err
 	if live && info.ModTime().Before(time.Now()) {
 		c.Since = info.ModTime()
 	}
+	n = f.throughRefused(text[:n])
 	c.Start, c.ID = l.consumed.size, "events-"+rand.Text()
 	_, _ = l.consumed.Write(text[:n]) // it never fails
 	k := l.known
@@ -191,7 +197,7 @@ func (f *follower) take(ctx context.Context, l *logFile, text []byte, n int) err
 	if err := c.save(ctx); err != nil { // a crash before this line sends the transaction before it again, and after it this one
 		return err
 	}
-	return f.send(ctx, text[:n])
+	return f.send(ctx, l.Name(), text[:n])
 }
 
 // rotatedMeanwhile reports whether there may be a rotated file that the round has not listed.
