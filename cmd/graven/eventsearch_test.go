@@ -176,3 +176,17 @@ func TestPagesOfASearch(t *testing.T) {
 		}
 	}
 }
+
+func TestJSONAndCSVOfEventsAreUTF8(t *testing.T) {
+	t.Parallel()
+	s := newEventStore(t)
+	const line = `{"time":"2021-03-01T10:00:00Z","user":"M` + "\xfc" + `ller"}` + "\n"
+	mustRun(t, s.store, "events", "add", "app", s.write("input", line))
+	for flags, expected := range map[string]string{
+		"": line, "--fields user": "M\xfcller", "--count-by user -o json": `M\ufffdller`,
+		"-o json": strings.ReplaceAll(line, "\xfc", "\uFFFD"), "--fields user -o json": "{\"user\":\"M\uFFFDller\"}\n",
+		"-o csv": "M\uFFFDller", "--fields user -o csv": "M\uFFFDller", "--count-by user -o csv": "1,M\uFFFDller",
+	} {
+		wantParts(t, mustRun(t, s.store, append([]string{"events", "search", "app"}, strings.Fields(flags)...)...), expected)
+	}
+}

@@ -144,7 +144,7 @@ func (p *printer) print(m *eventsearch.Match) (err error) {
 	case len(p.fields) > 0:
 		err = p.printFields(m)
 	case p.app.CSV():
-		err = p.row(m, m.Time.Format(time.RFC3339Nano), m.Seq, string(m.Line))
+		err = p.row(m, m.Time.Format(time.RFC3339Nano), m.Seq, validUTF8(string(m.Line)))
 	case p.app.JSON() && !m.IsJSON():
 		err = p.line(m, appendString(nil, m.Line))
 	default:
@@ -166,8 +166,11 @@ func joinValues(values iter.Seq[[]byte]) string {
 	return strings.TrimPrefix(text.String(), ", ")
 }
 
+// validUTF8 replaces the bytes for which a parser of JSON or CSV would reject the whole output.
+func validUTF8(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
+
 func appendString(dst, text []byte) []byte {
-	return record.AppendString(dst, strings.ToValidUTF8(string(text), "\uFFFD"))
+	return record.AppendString(dst, validUTF8(string(text)))
 }
 
 func (p *printer) row(m *eventsearch.Match, cells ...any) error {
@@ -190,8 +193,12 @@ func markedPossible(value []byte) []byte {
 	return slices.Concat([]byte(mark+","), members)
 }
 
-// line writes bytes as they are, except that they cannot control a terminal, and that JSON and a terminal mark a possible match.
+// line writes bytes as they are, except that they cannot control a terminal, that JSON is valid UTF-8, and that JSON and a terminal
+// mark a possible match.
 func (p *printer) line(m *eventsearch.Match, text []byte) error {
+	if p.app.JSON() {
+		text = []byte(validUTF8(string(text)))
+	}
 	switch {
 	case m.Possible && p.app.JSON():
 		text = markedPossible(text)
@@ -215,8 +222,8 @@ func (p *printer) printFields(m *eventsearch.Match) error {
 		for i, field := range p.fields {
 			name := p.spelling(m, field)
 			text := joinValues(m.ValuesSeq(name))
-			if cells[i] = text; text != "" && text == string(m.JSON(name)) { // neither a string nor a list
-				cells[i] = cli.CSVCell{Text: text, Kind: csvcell.Number}
+			if cells[i] = validUTF8(text); text != "" && text == string(m.JSON(name)) { // neither a string nor a list
+				cells[i] = cli.CSVCell{Text: validUTF8(text), Kind: csvcell.Number}
 			}
 		}
 		return p.row(m, cells...)
@@ -244,6 +251,9 @@ func (p *printer) end() error {
 		return p.listing.Print(map[string]uint64{"count": p.matches}, func(w io.Writer) { fmt.Fprintln(w, p.matches) }, p.matches)
 	}
 	for value, n := range p.counter().Largest() {
+		if p.app.CSV() {
+			value = validUTF8(value)
+		}
 		if err := row(n, &value); err != nil {
 			return err
 		}
