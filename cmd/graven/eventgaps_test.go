@@ -149,3 +149,17 @@ func TestARefusedFileStoresNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAdviceForAGuessedDateWorks(t *testing.T) {
+	t.Parallel()
+	s := newEventStore(t)
+	const line = "02/03/2026 10:14:05 invoice 17 was approved\n"
+	file, err := os.Open(s.write("input", line))
+	s.must(err)
+	defer file.Close()
+	redirected, piped := command(t, s.store, "events", "add", "app", "-"), command(t, s.store, "events", "add", "app", "-")
+	redirected.Stdin, piped.Stdin = file, strings.NewReader(line)
+	s.wantStop(proctest.Start(t, redirected), "a date would be a guess", "cat FILE | graven events add STREAM -")
+	s.must(piped.Run())
+	s.wantCount(mustRun(t, s.store, "events", "search", "app"), line, 1)
+}

@@ -60,7 +60,8 @@ func survey(ctx context.Context, stream *events.Stream, plain io.Reader) (*event
 	}
 	if err := s.Check(); err != nil {
 		return nil, cli.WithHint(fmt.Errorf("%w: %w", graven.ErrInvalid, err),
-			"Nothing was stored. If no setting fits, send the file through a pipe. Its events then match every date that they may have.")
+			`Nothing was stored. If no setting fits, send the file through a pipe, as in "cat FILE | graven events add STREAM -". `+
+				"Its events then match every date that they may have.")
 	}
 	return s, nil
 }
