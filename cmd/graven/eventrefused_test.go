@@ -91,3 +91,16 @@ func TestAPipeStoresTheEventsBeforeSeveralPersons(t *testing.T) {
 		f.wantRefusal(cmd, fmt.Sprintf("event %d:", count+1))
 	}
 }
+
+func TestAnEmptySettingDropsNoProtection(t *testing.T) {
+	t.Parallel()
+	f := newPersonalLog(t)
+	for _, flag := range []string{"--class", "--subject-field"} {
+		if said, code := tryRun(t, f.store, "events", "set", "app", flag, ""); code != cli.ExitUsage || !strings.Contains(said, flag+" is empty") {
+			t.Errorf("an empty %s gives exit code %d: %s", flag, code, said)
+		}
+	}
+	mustRun(t, f.store, "events", "set", "app", "--time-field", "at")
+	wantParts(t, mustRun(t, f.store, "events", "set", "app", "--time-field", ""), "time=(automatic) subject=user class=audit")
+	wantParts(t, mustRun(t, f.store, "help", "events", "set"), "except that --class and\n--subject-field refuse it")
+}

@@ -45,8 +45,9 @@ func setCommand(a *cli.App) *cobra.Command {
 		Use:   "set STREAM [--compress] [--zone ZONE] [--time-field FIELD] [--subject-field FIELD] [--class CLASS]",
 		Short: "Set how a stream's events are read and kept",
 		Long: "Change how later events of a stream are filed, and create the stream if it is new. Stored events stay as they\n" +
-			"are. A flag that is left out keeps its setting, and an empty value restores the default. A dot in FIELD leads\n" +
-			"into an object. The stream also gets the newest rules for reading times, even without a flag.\n\n" +
+			"are. A flag that is left out keeps its setting. An empty value restores the default, except that --class and\n" +
+			"--subject-field refuse it, because it would drop a protection. A dot in FIELD leads into an object. The stream\n" +
+			"also gets the newest rules for reading times, even without a flag.\n\n" +
 			"Common fields and forms of times need no setting. --time-layout has these directives:\n" +
 			"  %Y %y  year          %m %b  month, its name   %d  day      %a  weekday   %F  %Y-%m-%d\n" +
 			"  %H %I  hour          %p     AM or PM          %M  minute   %S  second    %T  %H:%M:%S\n" +
