@@ -31,7 +31,7 @@ func (w way) String() string {
 //
 // Words in double quotes stay together. {n} is a number from 3000 on, which is new for each run of a job. {url} is the
 // server, {tsa} a time-stamp authority, and {last} the newest record of the aged store. {before}, {record}, {after}, {begin}
-// and {end} are the fields of aging.Probes.
+// and {end} are the fields of aging.Probes, and {cursor} is that of a page of events before {end}.
 type job struct {
 	way      way
 	line     string

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"graven/proof/tsa/tsatest"
+	"graven/record/events"
 )
 
 const token = "the-token-of-the-growth-check-0123"
@@ -123,8 +124,14 @@ func (s *site) fill(line string) string {
 	return strings.NewReplacer(
 		"{n}", fmt.Sprint(s.n), "{url}", "http://"+s.addresses.api, "{tsa}", s.authority.URL, "{last}", fmt.Sprint(s.Records-1),
 		"{before}", fmt.Sprint(s.Before), "{record}", fmt.Sprint(s.Record), "{after}", fmt.Sprint(s.After),
-		"{begin}", s.Begin.Format(time.RFC3339), "{end}", s.End.Format(time.RFC3339),
+		"{begin}", s.Begin.Format(time.RFC3339), "{end}", s.End.Format(time.RFC3339), "{cursor}", cursorAt(s.End),
 	).Replace(line)
+}
+
+// cursorAt returns a cursor of the stream "app" whose page has the events before a time.
+func cursorAt(t time.Time) string {
+	t = t.UTC()
+	return (&events.Cursor{Time: t, Key: []byte(events.KeyPrefix("app") + t.Format("2006-01-02T15/")), Number: 1}).String()
 }
 
 // newCommand takes nothing from the user's environment, so that no setting can point it elsewhere.

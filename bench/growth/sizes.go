@@ -53,6 +53,11 @@ func oneInput(name, format string) func(int) map[string]string {
 	return func(items int) map[string]string { return map[string]string{name: numbered(items, format)} }
 }
 
+var (
+	sharesEvents  = []string{"retention set people --encrypt", "events set trail --class people --subject-field user", "events add trail trail.jsonl"}
+	trailOfPeople = oneInput("trail.jsonl", `{"time":"2026-03-01T10:00:00Z","user":"u-%d"}`)
+)
+
 var sizedJobs = []sizedJob{
 	{job: do(both, "sql -f upsert.sql").after(`sql "CREATE TABLE t (id int PRIMARY KEY, n int)"`, "sql -f upsert.sql"), items: 1000, inputs: upsertScript},
 	{job: do(both, holdsMail[0]).named("import of an unchanged folder under a hold with dates").after(holdsMail...), items: 500, inputs: datedFolder},
@@ -60,6 +65,9 @@ var sizedJobs = []sizedJob{
 	{job: do(both, "dispose").named("dispose after moves").after(slices.Concat(movesNotes, []string{"dispose"})...), items: 300, inputs: notesToMove},
 	{job: do(both, "export out-{n} --prefix notes/").named("export of moved values").after(movesNotes...), items: 300, inputs: notesToMove},
 	{job: do(local, "load wide wide.jsonl --create").refusedWith("columns"), items: 2000, inputs: oneInput("wide.jsonl", `{"id":%[1]d,"f%[1]d":1}`)},
+	{job: do(both, sharesEvents[2]).named("events of as many data subjects").after(sharesEvents[:2]...), items: 500, inputs: trailOfPeople},
+	{job: do(both, "events search trail --where user=u-1").named("search of shared batches").after(sharesEvents...), items: 500, inputs: trailOfPeople},
+	{job: do(both, "shred --data-subject u-1 --dry-run").named("shred in shared batches").after(sharesEvents...), items: 500, inputs: trailOfPeople},
 	{job: do(both, "retention set class-{n} --keep 1y"), items: 100, each: true},
 	{job: do(both, "events set stream-{n}"), items: 100, each: true},
 	{job: do(both, "hold place matter-{n} --prefix keys-{n}/ --future --reason test"), items: 100, each: true},

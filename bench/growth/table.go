@@ -110,6 +110,7 @@ var officeJobs = []job{
 	do(both, datedSearch),
 	do(both, "events search app --limit 10"),
 	do(both, "events search app --newest --limit 20"),
+	do(both, "events search app --newest --limit 20 --cursor {cursor}"),
 	do(both, "events search app --after {last}"),
 	do(both, "events search small --prove out-{n}"),
 	do(both, `sql "SELECT * FROM orders WHERE id = 7"`),
