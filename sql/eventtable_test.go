@@ -43,6 +43,13 @@ func TestEventsTable(t *testing.T) {
 	k.wants("1", `SELECT count(*) FROM graven.events WHERE stream = 'app-2'`)
 }
 
+func TestEventsOfOneTimeCanBeSearchedRepeatedly(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.putEvents("app", 1, events.MediaType, strings.Repeat(`{"time":"2027-03-01T01:00:00Z"}`+"\n", 3)+`{"time":"2027-03-01T01:00:01Z"}`+"\n")
+	k.wants("3", `SELECT sum((SELECT count(*) FROM graven.events WHERE stream = 'app' AND time = '2027-03-01 01:00Z' AND number = g)) FROM generate_series(1, 5) g`)
+}
+
 func TestAQueryReadsOnlyTheBatchesOfItsTimes(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)

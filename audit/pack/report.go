@@ -85,8 +85,6 @@ type Report struct {
 	Notes   []string  // what is proven, in sentences
 	Sums    record.ID // of SHA256SUMS without its last line, which is that of the report
 	Version int       // of the format: 1 to 5. 0 means 1.
-	// FileNotes are those of Notes that say how to read the files. Only the writer of a package has them.
-	FileNotes []string
 }
 
 // Summary returns the text of the report without its last line, which depends on all files.

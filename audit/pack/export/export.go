@@ -231,8 +231,8 @@ func (w *writer) writeContents(wanted *seqSet) error {
 		return err
 	}
 	w.noteSpellings()
-	if w.report.FileNotes = w.plan.EmptyLineNotes(); w.hasGzip {
-		w.report.Notes, w.report.FileNotes = append(w.report.Notes, GzipNote), append(w.report.FileNotes, GzipNote)
+	if w.hasGzip {
+		w.report.Notes = append(w.report.Notes, GzipNote)
 	}
 	for _, p := range w.view.Predecessors() {
 		w.report.Notes = append(w.report.Notes, layout.NewOriginNote+p.String()+".")

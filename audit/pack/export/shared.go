@@ -17,6 +17,9 @@ import (
 	"graven/record/retention"
 )
 
+// EmptyLinesNote is part of each note of a report that counts the empty lines of shared batches.
+const EmptyLinesNote = layout.EmptyLinesNote
+
 // shares is the fact of a shared batch.
 type shares struct {
 	seq   uint64 // of the batch

@@ -33,10 +33,8 @@ func (s *search) newBuckets() *buckets {
 	s.places = make([]int, t.Width+len(t.Keys))
 	for i := range s.places {
 		s.places[i] = -1
-		if s.argument(i) >= 0 { // it may be long, and is the same in all rows
-			continue
-		}
-		if s.columns>>min(i, 63)&1 == 1 || slices.ContainsFunc(s.limits, func(l engine.Limit) bool { return l.Column == i && t.hashes(l) }) {
+		stored := s.columns>>min(i, 63)&1 == 1 && s.argument(i) < 0 // an argument may be long, and is the same in all rows
+		if stored || slices.ContainsFunc(s.limits, func(l engine.Limit) bool { return l.Column == i && t.hashes(l) }) {
 			s.places[i], s.used = len(s.used), append(s.used, i)
 		}
 	}

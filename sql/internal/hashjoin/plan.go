@@ -129,7 +129,7 @@ func (t *Table) Choose(q engine.Question) engine.Choice {
 	if !slices.ContainsFunc(p.limits, t.hashes) {
 		return c
 	}
-	if c.Inexact = len(p.limits) - p.own; c.Inexact > 0 {
+	if c.Inexact += len(p.limits) - p.own; len(p.limits) > p.own {
 		// SQLite knows no cost that is paid once. A share of the first reading makes it prefer an index. A column with
 		// many values is probably searched more often.
 		values := t.Estimates.mostValues(p.limits[p.own:])

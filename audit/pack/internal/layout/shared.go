@@ -114,24 +114,19 @@ func (p *Plan) Count(e *Entry, c *pack.Counts) {
 	p.empty = EmptyLines{p.empty.Erased + e.Empty.Erased, p.empty.Lost + e.Empty.Lost, p.empty.Others + e.Empty.Others}
 }
 
+// EmptyLinesNote is part of each note that counts empty lines.
+const EmptyLinesNote = "empty lines in the files of shared batches"
+
 // GoneNotes says what the counts of lost values and of empty lines mean. Call it after the walk.
 func (p *Plan) GoneNotes(c pack.Counts) (notes []string) {
-	if n := c.Lost - p.empty.Lost; n > 0 {
-		notes = append(notes, fmt.Sprintf("LOST values, which have no file and are in no table: %d. The log has written off their data keys; the trail names the records.", n))
-	}
-	return append(notes, p.EmptyLineNotes()...)
-}
-
-// EmptyLineNotes are those of [Plan.GoneNotes] that count empty lines.
-func (p *Plan) EmptyLineNotes() (notes []string) {
 	add := func(format string, n uint64) {
 		if n > 0 {
 			notes = append(notes, fmt.Sprintf(format, n))
 		}
 	}
-	const empty = "empty lines in the files of shared batches"
-	add("ERASED events, which are "+empty+": %d. The log has shredded their data keys.", p.empty.Erased)
-	add("LOST events, which are "+empty+": %d. The log has written off their data keys.", p.empty.Lost)
-	add("Events of other data subjects, which are not selected and are "+empty+": %d.", p.empty.Others)
+	add("LOST values, which have no file and are in no table: %d. The log has written off their data keys; the trail names the records.", c.Lost-p.empty.Lost)
+	add("ERASED events, which are "+EmptyLinesNote+": %d. The log has shredded their data keys.", p.empty.Erased)
+	add("LOST events, which are "+EmptyLinesNote+": %d. The log has written off their data keys.", p.empty.Lost)
+	add("Events of other data subjects, which are not selected and are "+EmptyLinesNote+": %d.", p.empty.Others)
 	return notes
 }

@@ -250,10 +250,13 @@ func createPackage(ctx context.Context, a *cli.App, create func() (*export.Folde
 
 // dropProofs leaves a plain export. That has no report, so a file of its own tells the recipient how to read batches of events.
 func dropProofs(folder *export.Folder, r *pack.Report) error {
-	if err := folder.DropProofs(); err != nil || len(r.FileNotes) == 0 {
+	notes := slices.DeleteFunc(slices.Clone(r.Notes), func(note string) bool {
+		return note != export.GzipNote && !strings.Contains(note, export.EmptyLinesNote)
+	})
+	if err := folder.DropProofs(); err != nil || len(notes) == 0 {
 		return err
 	}
-	text := strings.Join(r.FileNotes, "\n")
+	text := strings.Join(notes, "\n")
 	readme, err := folder.Create("README.txt", int64(len(text)+1))
 	if err != nil {
 		return err
