@@ -231,6 +231,9 @@ func (w *writer) writeContents(wanted *seqSet) error {
 		return err
 	}
 	w.noteSpellings()
+	if w.plan.HasEmptyLines() {
+		w.report.Notes = append(w.report.Notes, EmptyLinesNote)
+	}
 	if w.hasGzip {
 		w.report.Notes = append(w.report.Notes, GzipNote)
 	}

@@ -17,8 +17,8 @@ import (
 	"graven/record/retention"
 )
 
-// EmptyLinesNote is part of each note of a report that counts the empty lines of shared batches.
-const EmptyLinesNote = layout.EmptyLinesNote
+// EmptyLinesNote is among the notes of a report whose package has a shared batch without some of its events.
+const EmptyLinesNote = "An empty line in a batch of events in files/ stands for an event that is erased or lost, or that belongs to other data subjects."
 
 // shares is the fact of a shared batch.
 type shares struct {

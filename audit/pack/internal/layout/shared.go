@@ -114,8 +114,10 @@ func (p *Plan) Count(e *Entry, c *pack.Counts) {
 	p.empty = EmptyLines{p.empty.Erased + e.Empty.Erased, p.empty.Lost + e.Empty.Lost, p.empty.Others + e.Empty.Others}
 }
 
-// EmptyLinesNote is part of each note that counts empty lines.
-const EmptyLinesNote = "empty lines in the files of shared batches"
+const emptyLines = "empty lines in the files of shared batches"
+
+// HasEmptyLines reports whether the file of some shared batch lacks an event. Call it after the walk.
+func (p *Plan) HasEmptyLines() bool { return p.empty.Erased+p.empty.Lost+p.empty.Others > 0 }
 
 // GoneNotes says what the counts of lost values and of empty lines mean. Call it after the walk.
 func (p *Plan) GoneNotes(c pack.Counts) (notes []string) {
@@ -125,8 +127,8 @@ func (p *Plan) GoneNotes(c pack.Counts) (notes []string) {
 		}
 	}
 	add("LOST values, which have no file and are in no table: %d. The log has written off their data keys; the trail names the records.", c.Lost-p.empty.Lost)
-	add("ERASED events, which are "+EmptyLinesNote+": %d. The log has shredded their data keys.", p.empty.Erased)
-	add("LOST events, which are "+EmptyLinesNote+": %d. The log has written off their data keys.", p.empty.Lost)
-	add("Events of other data subjects, which are not selected and are "+EmptyLinesNote+": %d.", p.empty.Others)
+	add("ERASED events, which are "+emptyLines+": %d. The log has shredded their data keys.", p.empty.Erased)
+	add("LOST events, which are "+emptyLines+": %d. The log has written off their data keys.", p.empty.Lost)
+	add("Events of other data subjects, which are not selected and are "+emptyLines+": %d.", p.empty.Others)
 	return notes
 }

@@ -251,7 +251,7 @@ func createPackage(ctx context.Context, a *cli.App, create func() (*export.Folde
 // dropProofs leaves a plain export. That has no report, so a file of its own tells the recipient how to read batches of events.
 func dropProofs(folder *export.Folder, r *pack.Report) error {
 	notes := slices.DeleteFunc(slices.Clone(r.Notes), func(note string) bool {
-		return note != export.GzipNote && !strings.Contains(note, export.EmptyLinesNote)
+		return note != export.GzipNote && note != export.EmptyLinesNote
 	})
 	if err := folder.DropProofs(); err != nil || len(notes) == 0 {
 		return err
