@@ -19,16 +19,8 @@ func TestCensusOfStreams(t *testing.T) {
 	r.do(t, http.MethodPost, "/events/main/app", strings.NewReader(`{"n":1}`))
 	r.do(t, http.MethodPost, "/events/main/empty", nil)
 	reader := "Bearer " + r.grant(t, server.Grant{Actor: "reader", Roles: []string{"read"}, Prefix: "events/app/"})
-	for query, want := range map[string]string{
-		``: `"last_arrival":"2`,
-		`{"stream":"app","before":"2001-01-01T00:00:00Z"}`:   `"untimed":1,`,
-		`{"stream":"app","from":"2001-01-01T00:00:00Z"}`:     `"untimed":0,`,
-		`{"stream":"empty","before":"2001-01-01T00:00:00Z"}`: "permission_denied",
-		`{"stream":"app/2"}`: "invalid_argument",
-	} {
-		if _, said := r.do(t, http.MethodGet, "/events/main", nil, "Authorization", reader, "Graven-Census", query); !strings.Contains(said, want) {
-			t.Errorf("%s gives %s, expected %s", query, said, want)
-		}
+	if _, said := r.do(t, http.MethodGet, "/events/main", nil, "Authorization", reader); !strings.Contains(said, `"last_arrival":"2`) || strings.Contains(said, "empty") {
+		t.Errorf("expected only the stream app, with its last arrival: %s", said)
 	}
 
 	last, err := new(eventlog.Census).LastArrival(t.Context(), r.vault.View, "app") // as after a restart

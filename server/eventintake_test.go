@@ -62,7 +62,7 @@ func TestEventRequests(t *testing.T) {
 		{"app", one, []string{"Content-Type", "application/x-www-form-urlencoded", "Idempotency-Key", "k"}, 200, `"replayed":false`},
 		{"app", one + "\r\n", []string{"Idempotency-Key", "k"}, 200, `"replayed":true`},
 		{"app", one + "\n" + one, []string{"Idempotency-Key", "k"}, 412, "other events"},
-		{"app", "", nil, 200, `"stream":{"name":"app","version":2,"takes":3}`},
+		{"app", "", nil, 200, `"stream":{"name":"app","version":2,"takes":4,"pointers":true}`},
 		{"text", "not json\n\xff", nil, 200, `"text":2`},
 		{"aws", "{\"Records\": [\n" + one + "," + one + "]}", nil, 200, `"events":2`},
 		{"aws", "SQLite format 3\x00", nil, 400, "sqlite3 -json"},
@@ -87,7 +87,7 @@ func TestEventRequests(t *testing.T) {
 		{"types", "M\xfcller \x1b[31mdenied\x00\n", []string{"Content-Type", "text/plain; charset=iso-8859-1"}, 200, `"events":1`},
 		{"app/v1/logs", one, []string{"Content-Type", "text/plain"}, 415, "OTLP"},
 		{"app/v1/logs", one, []string{"Content-Type", "application/json"}, 400, "resourceLogs"},
-		{"otel/v1/logs", `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"intValue":7}}]}]}]}`, []string{"Content-Type", "application/json; charset=utf-8"}, 200, `{"partialSuccess":`},
+		{"otel/v1/logs", `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"intValue":7}}]}]}]}`, []string{"Content-Type", "application/json; charset=utf-8"}, 200, `{}`},
 	} {
 		if a, said := r.do(t, http.MethodPost, "/events/main/"+c.path, strings.NewReader(c.body), c.headers...); a.StatusCode != c.status || !strings.Contains(said, c.said) {
 			t.Errorf("%s with %q: %d %s", c.path, c.headers, a.StatusCode, said)

@@ -292,11 +292,13 @@ func TestContinuationLinesStayWithinTheirFile(t *testing.T) {
 	f.log("\tat other.File(File.java:3)\n")
 	f.start()
 	f.Kill()
+	const possible = `{"@possible":true,"line":"\u0009at other.File(File.java:3)"}` + "\n"
 	long := trace + strings.Repeat("\tat x\n", 10_000) // more than one transaction
 	mustRun(t, f.store, "events", "add", "files", f.write("long", long), f.path("app.log"))
 	for stream, expected := range map[string]string{"app": trace, "files": long} {
-		if got := mustRun(t, f.store, "events", "search", stream, "--until", "2021-03-01"); got != expected {
-			t.Errorf("%s has %d bytes under that day, expected %d: %.200q", stream, len(got), len(expected), got)
+		if got := mustRun(t, f.store, "events", "search", stream, "--until", "2021-03-01", "-o", "json"); !strings.HasSuffix(got, possible) || strings.Count(got, "@possible") != 1 ||
+			strings.Count(got, "\n") != strings.Count(expected, "\n")+1 {
+			t.Errorf("%s must have its trace under that day, and the other file's line as a possible match: %.300q", stream, got)
 		}
 	}
 }

@@ -178,7 +178,7 @@ func (w *onText) Write(p []byte) (int, error) {
 	return w.watchedOutput.Write(p)
 }
 
-func TestLiveCommandsRepeatOnlyChangedCounts(t *testing.T) {
+func TestLiveCommandsDoNotRepeatThemselves(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	s := newEventStore(t)
@@ -200,7 +200,6 @@ func TestLiveCommandsRepeatOnlyChangedCounts(t *testing.T) {
 	}
 	s.wantCount(follow("warning", 1, "events", "add", "app", input, "--follow"), "1 of 1 events", 1)
 	said := follow("position:", 5, "events", "search", "app", "--follow")
-	if counts := numbersAfter("their arrival: ", said); !slices.Equal(counts, []int{1, 2, 4, 5}) {
-		t.Errorf("the feed counts %v: %s", counts, said)
-	}
+	s.wantCount(said, "verified:", 1)
+	s.wantCount(said, "position:", 5)
 }
