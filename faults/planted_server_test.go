@@ -159,7 +159,7 @@ var eventBugs = subsystem{name: "events", fromCI: []row{
 		`if !BUG && bytes.ContainsAny(t.value, shortEscaped) {`,
 	},
 	{
-		"a dated search skips the hours of lines", "internal/service/eventlog/eventsearch TestAVerdictClaimsOnlyTheHoursThatItChecked", "record/events/search.go",
+		"a dated search skips the hours of lines", "internal/service/eventlog/eventsearch TestASearchChecksTheHoursThatItReliesOn", "record/events/search.go",
 		`newSieve(s.groups), q.Dated()`,
 		`newSieve(s.groups), !BUG && q.Dated()`,
 	},
