@@ -54,6 +54,15 @@ func (f *finder) earlyTables() (map[int64]*earlyTable, error) {
 			}
 			tables[d.Number].add(d, versions[first:])
 		}
+		for _, d := range versions[:first+1] {
+			for _, number := range d.Earlier {
+				if tables[number] == nil { // the transaction that gave it replaced it too, so no definition has it
+					t := &earlyTable{}
+					t.add(d, versions[first:])
+					tables[number], t.next = t, 0 // its primary key is unknown
+				}
+			}
+		}
 	}
 	return tables, nil
 }

@@ -77,7 +77,7 @@ func newHistory(t *testing.T, seed uint64, events map[string]int) *history {
 		random: rand.New(rand.NewPCG(seed, 54)), secrets: map[string]value{}, events: events,
 	}
 	h.model = model{now: h.Clock.Now, bindings: map[string]retention.Binding{}, tables: []*table{{names: []string{"s"}}, {names: []string{"t"}}}}
-	h.defaultClass, h.live = "main", map[string]bool{}
+	h.defaultClass, h.live, h.wasBound = "main", map[string]bool{}, map[[2]string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(classes)) {
 		if name != "main" && name != encryptedMain {
 			h.setClass(name)
@@ -318,6 +318,7 @@ func (h *history) bind(b retention.Binding) error {
 
 func (h *history) bindPrefix() {
 	b := retention.Binding{Class: h.anyClass(), Scope: retention.Scope{Kind: retention.OfPrefix, Value: pick(h, "a/", "a/an", "b/")}}
+	h.noteBound()
 	defer h.findOwners(b.Scope.Value)
 	if _, bound := h.bindings[b.Scope.Value]; bound && h.oneIn(2) {
 		h.unbind(b.Scope)

@@ -125,7 +125,8 @@ type model struct {
 	holds        []hold
 	values       []*value // from the oldest to the newest
 	everBound    bool
-	closed       bool // the class "books" is
+	wasBound     map[[2]string]bool // a key, and the subject that a binding took from it
+	closed       bool               // the class "books" is
 }
 
 func (m *model) binding(key string) (b retention.Binding, found bool) {
@@ -195,6 +196,15 @@ func (m *model) versions(key string) (list []*value) {
 		}
 	}
 	return list
+}
+
+// noteBound precedes a change of a prefix's binding.
+func (m *model) noteBound() {
+	for _, v := range m.values {
+		if b, _ := m.binding(v.key); b.SubjectSegment != 0 {
+			m.wasBound[[2]string{v.key, strings.Split(v.key, "/")[b.SubjectSegment-1]}] = true
+		}
+	}
 }
 
 // findOwners follows a change of a prefix's binding. A delete has no subject, even if its reason has.
@@ -290,11 +300,11 @@ func (m *model) leavesData(r retention.ShredRequest) bool {
 }
 
 // leftReadable returns the versions of a subject's keys and rows that no erasure reaches, and their reasons. A key is theirs
-// if one of its versions was, or if its binding now says so. A row is theirs if its table now has a subject column.
+// if one of its versions was, or if a binding has said so while it existed. A row is theirs if its table now has a subject column.
 func (m *model) leftReadable(subject string) (list []*value) {
 	for _, v := range m.values {
 		next, _ := m.file(v.key, filing{})
-		theirs := next.subject == subject || slices.ContainsFunc(m.versions(v.key), func(o *value) bool { return o.subject == subject })
+		theirs := next.subject == subject || m.wasBound[[2]string{v.key, subject}] || slices.ContainsFunc(m.versions(v.key), func(o *value) bool { return o.subject == subject })
 		if v.table != nil {
 			theirs = m.fileRow(v.table, v.row).subject == subject
 		} else if v.key == "" {
