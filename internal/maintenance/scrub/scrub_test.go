@@ -109,7 +109,7 @@ func TestScrubMissingFiles(t *testing.T) {
 		}
 		found := vaulttest.ScrubOnce(t, v)
 		if !slices.ContainsFunc(found, func(f base.Finding) bool { return f.File == name || name == "checkpoint" && f.Mended }) &&
-			!strings.HasPrefix(name, "state/") {
+			!strings.HasPrefix(name, "state/") && name != "log/current" { // no backup has that, so it is created without a finding
 			t.Errorf("without %s: %v", name, found)
 		}
 		_ = store.Close()

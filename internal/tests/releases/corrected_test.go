@@ -7,18 +7,15 @@ import (
 	"testing"
 )
 
-// applyCorrections replaces the wrong answers of an archive that is unpacked in dir.
-func applyCorrections(t *testing.T, archive, dir string) {
+// applyCorrections replaces the wrong answers in one folder of an archive, which is unpacked in dir.
+func applyCorrections(t *testing.T, archive, folder, dir string) {
 	t.Helper()
 	commit := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(archive), "store-"), ".tar.xz")
-	root := filepath.Join(repository, "testdata", "corrected", commit)
-	for _, folder := range []string{"expected", "*/expected"} {
-		files, err := filepath.Glob(filepath.Join(root, folder, "*"))
+	files, err := filepath.Glob(filepath.Join(repository, "testdata", "corrected", commit, folder, "expected", "*"))
+	must(t, err)
+	for _, file := range files {
+		answer, err := os.ReadFile(file)
 		must(t, err)
-		for _, file := range files {
-			answer, err := os.ReadFile(file)
-			must(t, err)
-			must(t, os.WriteFile(filepath.Join(dir, strings.TrimPrefix(file, root)), answer, 0o600))
-		}
+		must(t, os.WriteFile(filepath.Join(dir, "expected", filepath.Base(file)), answer, 0o600))
 	}
 }

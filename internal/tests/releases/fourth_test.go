@@ -20,8 +20,10 @@ func TestAdditionsOfRelease040(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	binary, original := proctest.Program(t), t.TempDir()
-	unpackFolder(t, filepath.Join(repository, "testdata", "releases", "store-05c13234.tar.xz"), additionsOf040, original)
+	archive := filepath.Join(repository, "testdata", "releases", "store-05c13234.tar.xz")
+	unpackFolder(t, archive, additionsOf040, original)
 	checkDescriptions(t, original)
+	applyCorrections(t, archive, additionsOf040, original)
 	for name, scenario := range map[string]func(*testing.T, fixture){
 		"answers":    func(t *testing.T, f fixture) { f.checkAnswers(t, "store", "") },
 		"events":     testStoredTimeRulesApply,
@@ -151,7 +153,7 @@ func testNoNotesAboutEarlierReleases(t *testing.T, f fixture) {
 		t.Errorf("status names the oldest release:\n%s", status)
 	}
 	f.run(t, 0, "vault", "create", "fresh")
-	if r := f.exec(t, "store", "--vault", "fresh", "events", "set", "app", "--compress"); r.code != 0 || strings.Contains(r.stderr, "oldest release") {
-		t.Errorf("the first use of a feature of 0.4.0: exit code %d\n%s", r.code, r.stderr)
+	if r := f.exec(t, "store", "--vault", "fresh", "events", "set", "app", "--compress"); r.code != 0 || !strings.Contains(r.stderr, "is now 0.6.0") {
+		t.Errorf("a new stream has pointers, so its note must name 0.6.0: exit code %d\n%s", r.code, r.stderr)
 	}
 }

@@ -28,7 +28,7 @@ func TestReleasedFormats(t *testing.T) {
 			original := t.TempDir()
 			unpack(t, archive, original)
 			checkDescriptions(t, original)
-			applyCorrections(t, archive, original)
+			applyCorrections(t, archive, "", original)
 			for name, scenario := range map[string]func(*testing.T, fixture){
 				"answers": testAnswers,
 				"proofs":  testNewProofs,
