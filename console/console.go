@@ -163,6 +163,11 @@ var types = map[string]string{".js": "text/javascript", ".css": "text/css", ".sv
 func (f file) serve(w http.ResponseWriter, r *http.Request, name string) {
 	h, body := w.Header(), f.plain
 	h.Set("Content-Type", cmp.Or(types[path.Ext(name)], "text/plain")+"; charset=utf-8")
+	if path.Ext(name) == ".js" {
+		// A module runs under the policy of its page. Its own applies only if it is opened by itself, so it allows nothing.
+		// A page loads about 70 modules, and the long policy would be a tenth of its weight.
+		h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+	}
 	h.Set("ETag", f.etag)
 	h.Add("Vary", "Accept-Encoding")
 	if tlog.TakesGzip(r.Header) {

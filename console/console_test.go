@@ -47,7 +47,11 @@ func TestWhoGetsWhat(t *testing.T) {
 		{here + "pages/log.html", nil, 404},
 	} {
 		w := get(c.target, c.headers...)
-		if w.Code != c.want || w.Header().Get("Content-Security-Policy") != policy || c.want >= 400 && !strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") {
+		wantPolicy := policy
+		if c.want < 400 && strings.HasSuffix(c.target, ".js") {
+			wantPolicy = "default-src 'none'; frame-ancestors 'none'"
+		}
+		if w.Code != c.want || w.Header().Get("Content-Security-Policy") != wantPolicy || c.want >= 400 && !strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") {
 			t.Errorf("%s %v: %d, wanted %d: %v", c.target, c.headers, w.Code, c.want, w.Header())
 		}
 	}

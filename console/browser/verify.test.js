@@ -169,6 +169,7 @@ const proofs = [
   ['green', 0, `secret.proof ${LOG} --value letter.txt --value-key @secret.key`, 'The document matches'],
   ['red', 1, `secret.proof ${LOG} --value other.txt --value-key @secret.key`],
   ['amber', 1, `secret.proof ${LOG} --value letter.txt --value-key @second.key`, 'belongs to another value'],
+  ['green', 0, `shared.proof ${LOG} --value shared.txt --value-key @shared.key`, 'The document matches'], ['red', 1, `shared.proof ${LOG} --value unshared.txt --value-key @shared.key`],
   ['green', 0, `plain.rows ${LOG}`, 'pears'], ['red', 1, `forged.rows ${LOG}`], ['green', 0, `hidden.rows ${LOG}`, 'Ada'], ['red', 1, `forged-hidden.rows ${LOG}`, 'row 1 does not match'],
 ];
 
@@ -210,10 +211,6 @@ const times = [
   ['red', 1, 'forged.ers --value letter.txt --tsa-root root.pem', 'signature is wrong'], ['red', 1, 'backdated.ers --value letter.txt --tsa-root root.pem', 'other content'],
 ];
 
-// Like packages, these need code that the page loads with the first one.
-const sharedBatches = [
-  ['green', 0, `shared.proof ${LOG} --value shared.txt --value-key @shared.key`, 'The document matches'], ['red', 1, `shared.proof ${LOG} --value unshared.txt --value-key @shared.key`],
-];
 const packages = [
   ['green', 0, 'package --vkey @old.vkey --handover handover.proof --tsa-root root.pem --min-size 5', 'has stamped every value'], ['green', 0, `person ${LOG}`, 'genuine This package contains the records of the person'],
   ['red', 1, `changed ${LOG}`], ['amber', 1, `package ${LOG} --tsa-root impostor.pem`, 'a root that you trust'], ['amber', 1, `package ${LOG} --min-size 100000`, 'rolled back'], ['amber', 1, 'package --vkey @impostor.vkey', 'forgery'],
@@ -296,7 +293,7 @@ const open = async ({ page, idle }, site = notary.url.replace('127.0.0.1', 'loca
 
 async function compare(kit, cases) {
   await open(kit);
-  await kit.context.setOffline(![packages, sharedBatches, gaps].includes(cases));
+  await kit.context.setOffline(cases !== packages && cases !== gaps);
   const codes = run(cases.map(([, , line]) => `graven verify '${line.replace(' --unencrypted', '').replaceAll(' ', "' '")}' >/dev/null 2>&1 && echo 0 || echo $?`).join('\n')).split('\n');
   const disagreements = [];
   for (const [i, [expected, code, line, words = '']] of cases.entries()) {
@@ -308,7 +305,6 @@ async function compare(kit, cases) {
 }
 
 story('the page agrees with the command: proofs, documents and rows', async (kit) => compare(kit, proofs));
-story('the page agrees with the command: shared batches of events', async (kit) => compare(kit, sharedBatches));
 story('the page agrees with the command: signers, handovers and witnesses', async (kit) => compare(kit, keys));
 story('the page agrees with the command: time stamps, anchors and evidence records', async (kit) => compare(kit, times));
 story('the page agrees with the command: chains of custody', async (kit) => compare(kit, chains));

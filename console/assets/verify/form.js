@@ -1,11 +1,11 @@
 // The inputs of the Verify page. An input appears when a check first reads it, so the page asks only for what the
 // evidence can use, and a hidden input never affects a verdict.
 import { orNull } from '../../verifier/bytes.js';
-import { encrypt } from '../../verifier/encrypted.js';
 import { Policy } from '../../verifier/evidence/policy.js';
-import { encOf, requireWebCrypto } from '../../verifier/evidence/value.js';
+import { requireWebCrypto } from '../../verifier/evidence/value.js';
 import { LOG, MLDSA, WITNESS } from '../../verifier/note.js';
 import { readText, readVKey } from '../../verifier/saved.js';
+import { FullKey, storedBytes } from '../../verifier/sealedlines.js';
 import { fillFromFile, plainly } from '../lib/keyfile.js';
 import { $, size } from '../lib/show.js';
 
@@ -98,12 +98,10 @@ export async function chosenPolicy(id) {
 
 const MAX_ENCRYPTED = 256e6; // held in a tab
 
-const NO_VALUE_KEY = 'This is not a value key. Ask whoever made the evidence for the line that graven get --value-key prints.';
-
 /** The value key in the form, or ''. */
 export function chosenValueKey() {
   const valueKey = text('value-key').trim();
-  if (valueKey && !encOf(valueKey, true)) throw new Error(NO_VALUE_KEY);
+  if (valueKey && !orNull(() => new FullKey(valueKey))) throw new Error('This is not a value key. Ask whoever made the evidence for the line that graven get --value-key prints.');
   return valueKey;
 }
 
@@ -111,19 +109,5 @@ export function chosenValueKey() {
 export async function storedForm(file, valueKey) {
   if (!valueKey) return file;
   requireWebCrypto('an encrypted value');
-  const stored = await (encOf(valueKey) ? encrypt : encryptShared)(await content(file, MAX_ENCRYPTED), valueKey);
-  return new Blob([/** @type {Uint8Array<ArrayBuffer>} */ (stored)]);
-}
-
-/**
- * Few visits need the code for shared batches of events, so it is loaded with the first one.
- * @type {(plaintext: Uint8Array, fullKey: string) => Promise<Uint8Array>}
- */
-async function encryptShared(plaintext, fullKey) {
-  const { FullKey, storedBytes } = await import('../../verifier/sealedlines.js').catch((cause) => {
-    throw new Error('The code that verifies shared batches could not be loaded from the server. Connect to the network, and reload this page.', { cause });
-  });
-  const key = orNull(() => new FullKey(fullKey));
-  if (!key) throw new Error(NO_VALUE_KEY);
-  return storedBytes(plaintext, key);
+  return new Blob([/** @type {Uint8Array<ArrayBuffer>} */ (await storedBytes(await content(file, MAX_ENCRYPTED), new FullKey(valueKey)))]);
 }

@@ -12,14 +12,10 @@ export function requireWebCrypto(what) {
   if (!hasWebCrypto()) throw new Error(`Checking ${what} needs cryptography that browsers offer only over HTTPS or on localhost. Open the console that way, or use the command graven verify.`);
 }
 
-/**
- * The `enc` of the values that a value key can belong to, or null if the text is no value key.
- * @param {string} valueKey
- * @param {boolean} [mayHaveLines] the keys of a shared batch's lines may follow
- */
-export function encOf(valueKey, mayHaveLines) {
-  const raw = orNull(() => base64(valueKey)) ?? '';
-  return raw.length === 64 || (mayHaveLines && raw.length > 64) ? `ctr1.${hex(raw.slice(0, 16))}` : null;
+/** The `enc` of the values that a value key can belong to, or null if the text is no value key. @param {string} valueKey */
+export function encOf(valueKey) {
+  const raw = orNull(() => base64(valueKey));
+  return raw?.length === 64 ? `ctr1.${hex(raw.slice(0, 16))}` : null;
 }
 
 /** The raw hash of a file of any size. @type {(blob: Blob, Hash: Hash) => Promise<string>} */
