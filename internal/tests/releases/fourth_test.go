@@ -32,7 +32,7 @@ func TestAdditionsOfRelease040(t *testing.T) {
 		"archive":    testRestoreOfFolderArchive,
 		"key-backup": testKeyBackupKnowsItsOwner,
 		"evictor":    testArchiveKnowsItsEvictor,
-		"notes":      testNoNotesAboutEarlierReleases,
+		"notes":      testNotesAboutReleases,
 		"cluster":    func(t *testing.T, f fixture) { f.checkVaults(t, "cluster/a", "cluster/c") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,8 +147,8 @@ func testArchiveKnowsItsEvictor(t *testing.T, f fixture) {
 	must(t, bucket.Stop())
 }
 
-// testNoNotesAboutEarlierReleases protects scripts that parse what 0.4.0 printed for a store of its own.
-func testNoNotesAboutEarlierReleases(t *testing.T, f fixture) {
+// testNotesAboutReleases checks that a store of 0.4.0 gets a note about releases only once it uses a later feature.
+func testNotesAboutReleases(t *testing.T, f fixture) {
 	if status := f.run(t, 0, "status"); strings.Contains(status, "\nrelease ") {
 		t.Errorf("status names the oldest release:\n%s", status)
 	}
