@@ -19,6 +19,19 @@ const indexedTable = `CREATE TABLE p (n int PRIMARY KEY); INSERT INTO p SELECT g
 	CREATE TABLE t (a int PRIMARY KEY, b int, c int, d int); CREATE INDEX other ON t (d);
 	INSERT INTO t SELECT n, 1000 - n, n % 10, n % 7 FROM generate_series(1, 200) n`
 
+// lastNumberOf returns the last number that a table has given to a column or an index.
+func (k *kit) lastNumberOf(table string) int {
+	k.t.Helper()
+	space := k.db.view().In(record.SpaceSQL)
+	e, missing := space.Get(tables.DocKey(tables.TablePrefix, table))
+	text, unread := space.Bytes(e)
+	definition, err := tables.ReadTable(text)
+	if err := errors.Join(missing, unread, err); err != nil {
+		k.t.Fatal(err)
+	}
+	return definition.Last
+}
+
 // keysSince counts the keys of rows and index entries that were written after a record.
 func (k *kit) keysSince(seq uint64) (n int) {
 	for e, err := range k.vault.View().In(record.SpaceSQL).List(graven.Query{From: []byte("a"), Deleted: true}) {
@@ -94,10 +107,14 @@ func afterKilledIndex(t *testing.T, killAt int64, plant func(*kit, []byte)) (che
 	e, _ := space.Get(tables.DocKey(tables.TablePrefix, "t"))
 	definition, _ := space.Bytes(e)
 	k, l := plain.cramped(false)
+	before := plain.lastNumberOf("t")
 	l.killAt = killAt
 	_, _, err := run(k.Session, "BEGIN; COMMENT ON TABLE t IS 'x'; CREATE INDEX ON t (b) WHERE a < 60; SAVEPOINT s; CREATE INDEX ON t (b) WHERE a > 9; ROLLBACK TO s; COMMIT")
 	if err != nil && !errors.Is(err, graven.ErrClosed) {
 		t.Fatal(err)
+	}
+	if used := plain.lastNumberOf("t") - before; err == nil && used != 2 {
+		t.Errorf("the two indexes have used %d numbers", used)
 	}
 	_, _, _ = run(k.Session, "ROLLBACK")
 	plant(plain, definition)
@@ -133,7 +150,11 @@ func TestNewIndexSkipsAbandonedEntries(t *testing.T) {
 		plain := newKit(t)
 		plain.must(indexedTable)
 		k, _ := plain.cramped(readCommitted)
+		before := plain.lastNumberOf("t")
 		k.must("BEGIN; SAVEPOINT s; CREATE INDEX ON t (b); ROLLBACK TO s; CREATE INDEX ON t (c); COMMIT")
+		if used := plain.lastNumberOf("t") - before; used != 2 {
+			t.Errorf("the two indexes have used %d numbers", used)
+		}
 		plain.must("SELECT graven_check('t')")
 		plain.wants("0", "SELECT count(*) FROM t WHERE c = 900")
 	})
