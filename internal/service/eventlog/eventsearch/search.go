@@ -67,7 +67,7 @@ func CountBatches(ctx context.Context, from Source, stream string) (uint64, erro
 // keysOf yields the batches or the pointers of a range, with at most s.Limit in its first request.
 func keysOf(ctx context.Context, from Source, s record.RangeSubject) iter.Seq2[*proof.Present, error] {
 	return func(yield func(*proof.Present, error) bool) {
-		for ; ; s.Limit = pageKeys {
+		for ; ; s.Limit = min(2*s.Limit, pageKeys) {
 			claim, err := from.Prove(ctx, "list", s)
 			page, _ := claim.(proof.Listed)
 			if err == nil && len(page.Deleted) > 0 {
