@@ -41,7 +41,9 @@ func unpackFolder(t *testing.T, archive, folder, dir string) {
 		must(t, err)
 		_, name, _ := strings.Cut(header.Name, "/")
 		name, inside := strings.CutPrefix(name, folder)
-		added := strings.HasPrefix(name, additions) || strings.HasPrefix(name, additionsOf030) || strings.HasPrefix(name, additionsOf040)
+		added := slices.ContainsFunc([]string{additions, additionsOf030, additionsOf040, additionsOf050}, func(folder string) bool {
+			return strings.HasPrefix(name, folder)
+		})
 		if !inside || name == "" || added {
 			continue
 		}

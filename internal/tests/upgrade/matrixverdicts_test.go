@@ -156,7 +156,7 @@ func TestReadersOfReleasedData(t *testing.T) {
 	fresh.run("--store store init\n--store store put a one\n--store store export package --audit-package")
 	vkey, _, _ := strings.Cut(fresh.run("--store store key").stdout, "\n")
 	readertest.Require(t, readertest.Genuine, bench.Page(t, readertest.Sample{VKey: vkey, Files: []readertest.File{{Path: fresh.path("package")}}}))
-	for _, part := range []string{"046d5e4d/more", "2f9acc6b/third", "05c13234/fourth"} {
+	for _, part := range []string{"046d5e4d/more", "2f9acc6b/third", "05c13234/fourth", "5e02791f/fifth"} {
 		t.Run(part, func(t *testing.T) {
 			t.Parallel()
 			s := newShell(t, "main")
