@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"graven/console/verifier"
 	"graven/internal/testkit/tally"
 )
 
@@ -15,7 +16,11 @@ func TestModules(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil {
 		tally.Skip(t, tally.Forgeries, 0, "the console's scripts need node")
 	}
-	dir := t.TempDir()
+	root := t.TempDir()
+	if err := os.CopyFS(filepath.Join(root, "verifier"), verifier.Files); err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(root, "assets", "lib")
 	modules, err := fs.Sub(assets, "assets/lib")
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +31,7 @@ func TestModules(t *testing.T) {
 		}
 	}
 	// Node takes .js files for modules only under a package.json that says so.
-	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(root, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	tests, err := filepath.Glob(filepath.Join(dir, "*.test.js"))

@@ -51,6 +51,8 @@ func ReadPassphrase(r io.Reader) (*PassphraseFile, error) {
 	}
 	text, err := textfile.Read(bytes.NewReader(raw), 2*MaxPassphraseFile) // UTF-8 can be longer than UTF-16
 	switch clean := Passphrase(strings.TrimRight(string(text), "\r\n")); {
+	case errors.Is(err, textfile.ErrEncoding):
+		p.unfit = err
 	case err != nil || !utf8.Valid(text) || clean == exact:
 	case clean == "":
 		p.unfit = ErrEmptyPassphrase
@@ -61,7 +63,8 @@ func ReadPassphrase(r io.Reader) (*PassphraseFile, error) {
 }
 
 // CanSeal returns the reason why SealKey would refuse, or nil: [ErrEmptyPassphrase] for a blank file,
-// or a [*textfile.LimitError]. Such a file is accepted only for keys that it has encrypted before.
+// a [*textfile.LimitError], or [textfile.ErrEncoding]. Such a file is accepted only for keys that it has
+// encrypted before.
 func (p *PassphraseFile) CanSeal() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +85,7 @@ func (p *PassphraseFile) SealKey(text []byte) ([]byte, error) {
 // OpenKey decrypts the file of a signing key.
 func (p *PassphraseFile) OpenKey(name string, file []byte) (text []byte, err error) {
 	p.mu.Lock()
-	readings := slices.Clone(p.readings)
+	readings, unfit := slices.Clone(p.readings), p.unfit
 	p.mu.Unlock()
 	for i, pass := range readings {
 		if text, err = pass.OpenKey(name, file); err == nil {
@@ -92,6 +95,9 @@ func (p *PassphraseFile) OpenKey(name string, file []byte) (text []byte, err err
 			p.mu.Unlock()
 			return text, nil
 		}
+	}
+	if errors.Is(unfit, textfile.ErrEncoding) {
+		err = fmt.Errorf("%w (the passphrase file: %v)", err, unfit)
 	}
 	return nil, err
 }

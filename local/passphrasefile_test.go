@@ -19,8 +19,9 @@ func oldReading(file string) Passphrase {
 func TestPassphraseFileReadings(t *testing.T) {
 	const clean = " pässword one \ntwo"
 	files := map[string]Passphrase{ // and the passphrase for new keys; none if the file is unfit
-		"\xff\xfe\x00\xd8a":       "\xff\xfe\x00\xd8a",
-		"a\x00b\x00\n":            "a\x00b\x00",
+		"\xff\xfe\x00\xd8a":       "",
+		"a\x00b\x00\n":            "",
+		"a\x00bc\r\nd":            "a\x00bc\nd",
 		"\x80\r\n\x81\n":          "\x80\r\n\x81",
 		"a\r\r\n":                 "a",
 		"  \n":                    "",
@@ -68,5 +69,27 @@ func TestPassphraseFileKeepsToTheOldReading(t *testing.T) {
 	var long *textfile.LimitError
 	if _, err := p.SealKey([]byte("key")); !errors.As(err, &long) {
 		t.Errorf("a file that is too long encrypts a new key: %v", err)
+	}
+}
+
+func TestUnreadablePassphraseFileOpensOnlyItsOwnKeys(t *testing.T) {
+	tally.FromCI(t)
+	const file = "a\x00b\x00"
+	p, err := ReadPassphrase(strings.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := p.SealKey([]byte("key")); !errors.Is(err, textfile.ErrEncoding) {
+		t.Errorf("it encrypts a new key: %v", err)
+	}
+	for _, pass := range []Passphrase{"ab", file} {
+		sealed, err := pass.SealKey([]byte("key"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = p.OpenKey("log.skey", sealed)
+		if (err == nil) != (pass == file) || err != nil && !strings.Contains(err.Error(), "UTF-16 without a byte order mark") {
+			t.Errorf("a key encrypted with %q: %v", pass, err)
+		}
 	}
 }

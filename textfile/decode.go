@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -15,115 +16,93 @@ import (
 // byte order mark.
 var ErrEncoding = errors.New("unreadable text encoding")
 
+var errBrokenUTF16 = fmt.Errorf("%w: the file is not valid UTF-16, and may be truncated", ErrEncoding)
+
+// UTF16Order returns the byte order that the mark at the start of a file names, or nil for UTF-8. It
+// refuses a file whose first four bytes have the NULs of UTF-32, or of UTF-16 without a mark.
+//
+// The rule also decides how a passphrase file is read, so refusing more would lock stored keys.
+func UTF16Order(head []byte) (binary.ByteOrder, error) {
+	switch start := string(head[:min(len(head), 4)]); {
+	case start == "\xff\xfe\x00\x00", start == "\x00\x00\xfe\xff":
+		return nil, fmt.Errorf("%w: the file is UTF-32; save it as UTF-8", ErrEncoding)
+	case bytes.HasPrefix(head, []byte("\xff\xfe")):
+		return binary.LittleEndian, nil
+	case bytes.HasPrefix(head, []byte("\xfe\xff")):
+		return binary.BigEndian, nil
+	case bytes.HasPrefix(head, []byte(utf8Mark)):
+	case len(start) == 4 && (head[0] == 0) == (head[2] == 0) && (head[1] == 0) == (head[3] == 0) && (head[0] == 0) != (head[1] == 0):
+		return nil, fmt.Errorf("%w: the file looks like UTF-16 without a byte order mark; save it as UTF-8", ErrEncoding)
+	}
+	return nil, nil
+}
+
+const utf8Mark = "\ufeff"
+
 // NewReader returns the text of r as UTF-8 without a byte order mark. It leaves line endings as
 // they are, and does not check that input without a UTF-16 mark is valid UTF-8.
-func NewReader(r io.Reader) io.Reader { return &decoder{in: bufio.NewReader(r), line: 1} }
-
-// decoder finds the encoding on its first read.
-type decoder struct {
-	in      *bufio.Reader
-	started bool
-	order   binary.ByteOrder // of UTF-16; nil for UTF-8
-	line    int              // of the next UTF-16 character
-	pending []byte           // decoded, and not yet returned
-	err     error            // follows pending
+func NewReader(r io.Reader) io.Reader {
+	return lazyReader(sync.OnceValue(func() io.Reader { return skipMark(r) }))
 }
 
-func (d *decoder) Read(p []byte) (int, error) {
-	if !d.started {
-		d.started = true
-		d.err = d.detect()
-	}
-	if d.order == nil && d.err == nil {
-		return d.in.Read(p)
-	}
-	// Once there is something to return, do not wait for a pipe to deliver more.
-	for d.err == nil && len(d.pending) < len(p) && (len(d.pending) == 0 || d.in.Buffered() > 0) {
-		if !d.decodeASCII() {
-			d.err = d.decodeRune()
-		}
-	}
-	if len(d.pending) == 0 {
-		return 0, d.err
-	}
-	n := copy(p, d.pending)
-	d.pending = d.pending[:copy(d.pending, d.pending[n:])]
-	return n, nil
-}
+// lazyReader keeps NewReader from waiting for a pipe.
+type lazyReader func() io.Reader
 
-// detect reads the byte order mark, if there is one.
-func (d *decoder) detect() error {
-	head, err := d.in.Peek(4)
+func (l lazyReader) Read(p []byte) (int, error) { return l().Read(p) }
+
+func skipMark(r io.Reader) io.Reader {
+	in := bufio.NewReader(r)
+	head, err := in.Peek(4)
 	if err != nil && !errors.Is(err, io.EOF) {
+		return &utf16Reader{err: err}
+	}
+	order, err := UTF16Order(head)
+	if order != nil || err != nil {
+		_, _ = in.Discard(2) // the bytes are buffered
+		return &utf16Reader{in: in, order: order, err: err}
+	}
+	if bytes.HasPrefix(head, []byte(utf8Mark)) {
+		_, _ = in.Discard(len(utf8Mark))
+	}
+	return in
+}
+
+// utf16Reader refuses broken text. The decoder of golang.org/x/text would replace it by U+FFFD.
+type utf16Reader struct {
+	in    *bufio.Reader
+	order binary.ByteOrder
+	text  bytes.Buffer // decoded, and not yet returned
+	err   error        // follows text
+}
+
+func (u *utf16Reader) Read(p []byte) (int, error) {
+	// Once there is something to return, do not wait for a pipe to deliver more.
+	for u.err == nil && u.text.Len() < len(p) && (u.text.Len() == 0 || u.in.Buffered() > 0) {
+		u.err = u.decodeRune()
+	}
+	if u.text.Len() == 0 {
+		return 0, u.err
+	}
+	return u.text.Read(p)
+}
+
+func (u *utf16Reader) decodeRune() error {
+	units, err := u.in.Peek(2)
+	if err == nil && utf16.IsSurrogate(rune(u.order.Uint16(units))) {
+		units, err = u.in.Peek(4)
+	}
+	if len(units) > 0 && errors.Is(err, io.EOF) {
+		return errBrokenUTF16
+	} else if err != nil {
 		return err
 	}
-	mark := 0
-	switch {
-	case bytes.HasPrefix(head, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(head, []byte{0, 0, 0xfe, 0xff}):
-		return fmt.Errorf("%w: the file is UTF-32; save it as UTF-8", ErrEncoding)
-	case bytes.HasPrefix(head, []byte{0xef, 0xbb, 0xbf}):
-		mark = 3
-	case bytes.HasPrefix(head, []byte{0xff, 0xfe}):
-		mark, d.order = 2, binary.LittleEndian
-	case bytes.HasPrefix(head, []byte{0xfe, 0xff}):
-		mark, d.order = 2, binary.BigEndian
-	case len(head) == 4 && (head[0] == 0) == (head[2] == 0) && (head[1] == 0) == (head[3] == 0) && (head[0] == 0) != (head[1] == 0):
-		return fmt.Errorf("%w: the file looks like UTF-16 without a byte order mark; save it as UTF-8", ErrEncoding)
+	r := rune(u.order.Uint16(units))
+	if len(units) == 4 {
+		if r = utf16.DecodeRune(r, rune(u.order.Uint16(units[2:]))); r == utf8.RuneError {
+			return errBrokenUTF16
+		}
 	}
-	_, err = d.in.Discard(mark)
+	u.text.WriteRune(r)
+	_, err = u.in.Discard(len(units))
 	return err
-}
-
-// decodeASCII moves the ASCII characters at the start of the buffer to pending, and reports whether
-// there were any. It is several times faster than decodeRune.
-func (d *decoder) decodeASCII() bool {
-	units, _ := d.in.Peek(d.in.Buffered()) // buffered bytes are there without a read
-	low := 0
-	if d.order == binary.BigEndian {
-		low = 1
-	}
-	n := 0
-	for ; n+1 < len(units) && units[n+1-low] == 0 && units[n+low] < utf8.RuneSelf; n += 2 {
-		if units[n+low] == '\n' {
-			d.line++
-		}
-		d.pending = append(d.pending, units[n+low])
-	}
-	_, _ = d.in.Discard(n)
-	return n > 0
-}
-
-// decodeRune moves one UTF-16 character to pending.
-func (d *decoder) decodeRune() error {
-	r, err := d.codeUnit()
-	if err != nil {
-		return err
-	}
-	if utf16.IsSurrogate(r) {
-		low, err := d.codeUnit()
-		if err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		if r = utf16.DecodeRune(r, low); r == utf8.RuneError {
-			return fmt.Errorf("line %d: %w: half of a UTF-16 surrogate pair", d.line, ErrEncoding)
-		}
-	}
-	if r == '\n' {
-		d.line++
-	}
-	d.pending = utf8.AppendRune(d.pending, r)
-	return nil
-}
-
-func (d *decoder) codeUnit() (rune, error) {
-	unit, err := d.in.Peek(2)
-	if len(unit) == 1 && errors.Is(err, io.EOF) {
-		return 0, fmt.Errorf("line %d: %w: the file ends in the middle of a UTF-16 character", d.line, ErrEncoding)
-	}
-	if err != nil {
-		return 0, err
-	}
-	r := rune(d.order.Uint16(unit))
-	_, err = d.in.Discard(2)
-	return r, err
 }

@@ -17,19 +17,19 @@ const blank = " \t\r\n"
 // limit bytes is refused with a [*LimitError], without reading the rest of r and without holding much
 // more than limit bytes.
 func Read(r io.Reader, limit int) ([]byte, error) {
-	var text blocks
+	var pieces [][]byte // growing one slice would leave several times its size to the garbage collector
 	in := NewReader(r)
 	buf := make([]byte, 16<<10)
-	for held := 0; ; {
+	for held, size := 0, 0; ; {
 		n, err := in.Read(buf[held:])
 		// A carriage return at the end waits for the next read, which may bring its line feed.
 		piece, waits := bytes.CutSuffix(buf[:held+n], []byte("\r"))
 		piece = dropCR(piece)
 		filled := len(bytes.TrimRight(piece, blank))
-		if filled > 0 && text.size+filled >= limit || text.size+len(piece)-blankAllowance > limit {
+		if filled > 0 && size+filled >= limit || size+len(piece)-blankAllowance > limit {
 			return nil, &LimitError{Limit: limit}
 		}
-		text.add(piece)
+		pieces, size = append(pieces, bytes.Clone(piece)), size+len(piece)
 		if held = 0; waits {
 			buf[0], held = '\r', 1
 		}
@@ -39,7 +39,7 @@ func Read(r io.Reader, limit int) ([]byte, error) {
 			return nil, err
 		}
 	}
-	all := endOnce(text.join())
+	all := endOnce(bytes.Join(pieces, nil))
 	if len(all) > limit {
 		return nil, &LimitError{Limit: limit}
 	}
@@ -49,17 +49,17 @@ func Read(r io.Reader, limit int) ([]byte, error) {
 // Decode is the first half of [Read]: it returns the text of r as UTF-8 without a byte order mark,
 // and leaves line endings as they are. Text of more than limit bytes is refused as by Read.
 func Decode(r io.Reader, limit int) ([]byte, error) {
-	var text blocks
+	var pieces [][]byte
 	in := NewReader(r)
 	buf := make([]byte, 16<<10)
-	for {
+	for size := 0; ; {
 		n, err := in.Read(buf)
-		if text.size+n > limit {
+		if size += n; size > limit {
 			return nil, &LimitError{Limit: limit}
 		}
-		text.add(buf[:n])
+		pieces = append(pieces, bytes.Clone(buf[:n]))
 		if errors.Is(err, io.EOF) {
-			return text.join(), nil
+			return bytes.Join(pieces, nil), nil
 		} else if err != nil {
 			return nil, err
 		}
@@ -95,30 +95,4 @@ func endOnce(text []byte) []byte {
 		return text[:filled+i+1]
 	}
 	return append(text, '\n')
-}
-
-// blocks collects text of unknown length. Growing one slice instead would leave several times its
-// size to the garbage collector.
-type blocks struct {
-	full [][]byte
-	last []byte
-	size int
-}
-
-func (b *blocks) add(p []byte) {
-	const blockSize = 1 << 20
-	if len(b.last)+len(p) > blockSize {
-		b.full, b.last = append(b.full, b.last), make([]byte, 0, blockSize)
-	}
-	b.last = append(b.last, p...)
-	b.size += len(p)
-}
-
-// join returns the text, with capacity for a final line feed.
-func (b *blocks) join() []byte {
-	text := make([]byte, 0, b.size+1)
-	for _, block := range b.full {
-		text = append(text, block...)
-	}
-	return append(text, b.last...)
 }

@@ -71,10 +71,10 @@ func TestUnreadableEncodings(t *testing.T) {
 		"\x00\x00\xfe\xff\x00\x00\x00a":      "UTF-32",
 		"a\x00b\x00":                         "without a byte order mark",
 		"\x00a\x00b":                         "without a byte order mark",
-		"\xff\xfea\x00\n\x00b":               "line 2: .*middle",
-		"\xff\xfe\n\x00\n\x00\x3d\xd8":       "line 3: .*surrogate",
-		"\xfe\xff\x00\n\xdc\x00\x00a\x00b":   "line 2: .*surrogate",
-		"\xfe\xff\x00a\xd8\x3d\x00\n\x00\n ": "line 1: .*surrogate",
+		"\xff\xfea\x00\n\x00b":               "not valid UTF-16",
+		"\xff\xfe\n\x00\n\x00\x3d\xd8":       "not valid UTF-16",
+		"\xfe\xff\x00\n\xdc\x00\x00a\x00b":   "not valid UTF-16",
+		"\xfe\xff\x00a\xd8\x3d\x00\n\x00\n ": "not valid UTF-16",
 	} {
 		_, err := textfile.Read(strings.NewReader(file), 100)
 		if !errors.Is(err, textfile.ErrEncoding) || !(savedtest.Form{Cause: want}).Names(err.Error()) {

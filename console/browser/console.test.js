@@ -595,7 +595,7 @@ story('saved files: pasted, chosen, armored and damaged', async ({ page, idle, s
   await page.setInputFiles('#file', notepad('forged.proof', plain.replace('"size":4', '"size":5')));
   await red('Verification failed');
   await page.setInputFiles('#file', notepad('mailed.proof', plain.replace('—', '-')));
-  await sees('#problem', /mailed.proof: line \d+: the em dash/);
+  await sees('#problem', /mailed.proof: line \d+: .*was reformatted/);
   await page.fill('#pasted', `Ada wrote:\n${armored.replace(/^/gm, '> ')}`);
   await press('Verify');
   await sees('#result .good', 'Verified');

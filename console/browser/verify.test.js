@@ -228,7 +228,7 @@ const gaps = [
   ...['forged.proof', 'forged-list.proof', 'forged.rows', 'forged-hidden.rows', 'forged-path.proof', 'grafted.custody', 'changed'].map((file) => ['red', 1, `${file} ${OLD}`]),
   ['red', 1, `plain0.proof ${OLD} --value other.txt`, 'does not match'], ['red', 1, `forged-signature.proof ${LOG} --min-size 100000`, 'is wrong'], ['red', 1, `resigned.proof ${LOG}`, 'is wrong'],
   ['amber', 1, `before.proof ${OLD} --handover handover.proof`, 'has replaced'], ['red', 1, `forged-before.proof ${OLD} --handover handover.proof`, 'is wrong'],
-  ['amber', 1, `plain0.proof ${OLD} --handover mailed.handover`, 'em dash'], ['red', 1, 'forged-handover.proof --vkey @impostor.vkey'],
+  ['amber', 1, `plain0.proof ${OLD} --handover mailed.handover`, 'was reformatted'], ['red', 1, 'forged-handover.proof --vkey @impostor.vkey'],
   ['amber', 1, `plain8.proof ${LOG} --old kept.checkpoint`, 'may be forged'], ['red', 1, `plain8.proof ${OLD} --old twin.checkpoint`, 'show different histories'],
   ['red', 1, `forged-mldsa.proof ${OLD} --cosigner @log.vkey`, 'is wrong'],
 
@@ -249,9 +249,9 @@ const gaps = [
 const wrap = (raw) => raw.replace(/.{72}(?=.)/g, '$&\n');
 const alter = (raw) => flipped(raw, raw.indexOf('\nproof ') + 200);
 const transit = [
-  ['amber', wrap, 'was wrapped'], ['amber', (raw) => raw.replace(/ (?=\S{72})/g, '\n')], ['amber', (raw) => raw.replaceAll('\n', ' \n'), 'white space'],
-  ['amber', (raw) => raw.replaceAll('\n', '\n\n'), 'blank lines'], ['amber', (raw) => `${raw}Regards, Ann\n`, 'other text follows'],
-  ['amber', (raw) => raw.replaceAll('=', '=3D').replace(/.{71,73}[^=\n]{2}(?=.)/g, '$&=\n'), 'quoted-printable'],
+  ['amber', wrap, 'was reformatted'], ['amber', (raw) => raw.replace(/ (?=\S{72})/g, '\n')], ['amber', (raw) => raw.replaceAll('\n', ' \n'), 'was reformatted'],
+  ['amber', (raw) => raw.replaceAll('\n', '\n\n'), 'was reformatted'], ['amber', (raw) => `${raw}Regards, Ann\n`, 'was reformatted'],
+  ['amber', (raw) => raw.replaceAll('=', '=3D').replace(/.{71,73}[^=\n]{2}(?=.)/g, '$&=\n'), 'was reformatted'],
   ['amber', (raw) => raw.slice(0, 300), 'truncated'], ['amber', (raw) => raw.slice(0, -6), 'truncated'],
   ['red', alter, 'checksum'], ['red', (raw) => wrap(alter(raw)), 'checksum'], ['red', (raw) => raw.replace(/^proof .*\n/m, ''), 'checksum'],
 ].flatMap(([colour, change, words], i) => ['timed0.proof', 'note.custody', ...(colour === 'amber' ? ['plain0.proof'] : [])].map((file) => {

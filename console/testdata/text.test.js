@@ -10,12 +10,10 @@ const western = Buffer.from('Frau M\xfcller,\r\n\r\n1.200 \x80 \x96 \x84netto\x9
 const read = (it) => readText(Buffer.from(it));
 
 test('a letter reads the same in every form', () => {
-  for (const [bytes, encoding, guessed] of [
-    [windows, 'UTF-8', false], [`\ufeff${windows}`, 'UTF-8 with a byte order mark', false],
-    [little(`\ufeff${windows}`), 'UTF-16LE with a byte order mark', false], [big(`\ufeff${windows}`), 'UTF-16BE with a byte order mark', false],
-    [little(windows), 'UTF-16LE', true], [big(windows), 'UTF-16BE', true], [western, 'Windows-1252', true],
-  ]) assert.deepEqual(read(bytes), { text: letter, encoding, guessed, lineEnds: 'Windows (CR LF)' });
-  assert.equal(read(little('only ASCII')).text, 'only ASCII'); // which is valid UTF-8 too
+  for (const [bytes, encoding] of [
+    [windows, 'UTF-8'], [`\ufeff${windows}`, 'UTF-8 with a byte order mark'],
+    [little(`\ufeff${windows}`), 'UTF-16LE with a byte order mark'], [big(`\ufeff${windows}`), 'UTF-16BE with a byte order mark'],
+  ]) assert.deepEqual(read(bytes), { text: letter, encoding, lossy: false, lineEnds: 'Windows (CR LF)' });
 });
 
 test('characters that could deceive stay in the text', () => {
@@ -24,7 +22,7 @@ test('characters that could deceive stay in the text', () => {
 });
 
 test('other files are not text', () => {
-  for (const hex of ['504b03041400', 'c32800', '61ff0161', '61818d61', 'cff0e8e2e5f220ece8f0', 'fffe000061000000', 'fffe00d86100', '010002000300', '6100620063', 'efbbbf61ff']) {
+  for (const hex of ['504b03041400', 'c32800', '61ff0161', 'fffe000061000000', '010002000300', '610062006300']) {
     assert.equal(read(Buffer.from(hex, 'hex')), null, hex);
   }
 });
@@ -35,14 +33,14 @@ test('the start of a file may end inside a character', () => {
 
 test('the viewer learns how a file was read', () => {
   assert.equal(describeForm(read(letter)), '');
-  assert.equal(describeForm(read(western)), 'The encoding was guessed to be Windows-1252, so some letters may be wrong. The file has Windows line ends.');
+  assert.equal(describeForm(read(western)), 'Some bytes are not valid UTF-8, and are shown as \ufffd. The file has Windows line ends.');
 });
 
 test('a difference of form is reported', () => {
   const same = 'The text is the same, but the files differ.';
   for (const [before, after, expected] of [
     [windows, letter, `${same} The line ends changed from Windows (CR LF) to Unix (LF).`],
-    [western, windows, `${same} The encoding changed from Windows-1252 (guessed) to UTF-8.`],
+    [western, windows, 'Some bytes are not valid UTF-8, and are shown as \ufffd. Changes to them may not show.'],
     [letter, `\ufeff${letter}`, `${same} The encoding changed from UTF-8 to UTF-8 with a byte order mark.`],
     ['a\r\nb\n', 'a\nb\r\n', `${same} Some line ends changed between Windows (CR LF) and Unix (LF).`],
     ['a\r\n', 'b\n', 'The line ends changed from Windows (CR LF) to Unix (LF).'],

@@ -1,7 +1,7 @@
 // "graven-verifier/saved" has the API of index.d.ts, for files that people have saved, pasted or mailed.
 // Its functions accept a byte order mark, CRLF, UTF-16 with a mark, a missing final newline and trailing
-// blank lines, and proofs in armor. Other damage is a ProofError with the code "format", a `line`, and a
-// `reason` such as "wrapped" or "truncated". The reason "malformed" means that no damage in transit explains it.
+// blank lines, and proofs in armor. A proof or a checkpoint that has lost its layout is a ProofError with the
+// code "format", a `line`, and a `reason` such as "reformatted" or "truncated".
 import type { Bytes, Checkpoint, Result } from "./index.js";
 
 export * from "./index.js";

@@ -1,7 +1,8 @@
 // The verifier for files that people have saved, pasted or mailed; saved.d.ts describes it. It undoes
 // what can be undone, and gives the exact bytes to the modules of index.js, which alone decide.
-import { ProofError, byte, bytesOf, need, orNull, rawOf, textOf } from "./bytes.js";
-import { Lines, damage, endsInsideSignature, filledLength, headerIndex, inspectCharacters, inspectCheckpoint, inspectContainer, inspectProof, isHeader, lineAt } from "./damage.js";
+import { ProofError, bytesOf, need, orNull, rawOf, textOf } from "./bytes.js";
+import { damage, endsInsideSignature, headerIndex, headerOf, inspectCheckpoint, inspectProof } from "./damage.js";
+import { decodeText } from "./decode.js";
 import * as exact from "./index.js";
 import { parseKey } from "./note.js";
 
@@ -11,19 +12,16 @@ export * from "./index.js";
 
 const MAX_PROOF = 256 << 20;
 const MAX_TEXT = 1 << 20;
-const MAX_KEY_LINE = 4 << 10;
 const MARK = "\xef\xbb\xbf";
 
-/** @type {(raw: string) => string} */
-function fromUTF16(raw) {
-  const low = raw[0] === "\xff" ? 0 : 1;
-  const units = Uint16Array.from({ length: (raw.length >> 1) - 1 }, (_, i) => raw.charCodeAt(2 * i + 2 + low) | (raw.charCodeAt(2 * i + 3 - low) << 8));
-  let text = "";
-  for (let i = 0; i < units.length; i += 8192) text += byte(...units.subarray(i, i + 8192));
-  const half = text.search(/\p{Cs}/u);
-  if (half >= 0) throw new ProofError("format", `line ${lineAt(text, half)}: half of a UTF-16 surrogate pair`);
-  if (raw.length % 2) throw new ProofError("format", `line ${lineAt(text, text.length)}: the file ends in the middle of a UTF-16 character`);
-  return rawOf(text);
+/**
+ * The length of `text` without trailing white space. A regular expression would take quadratic time.
+ * @param {string} text
+ */
+function filledLength(text) {
+  let end = text.length;
+  while (end > 0 && " \t\r\n".includes(text[end - 1])) end--;
+  return end;
 }
 
 /**
@@ -34,11 +32,13 @@ function fromUTF16(raw) {
 function read(file, limit) {
   need(!(file.length > limit), "format", `the file has more than ${limit} bytes`);
   const raw = rawOf(file);
-  const zeros = Array.from(raw.slice(0, 4), (c) => (c === "\0" ? "0" : "x")).join("");
-  need(!/^(\xff\xfe\0\0|\0\0\xfe\xff)/.test(raw), "format", "the file is UTF-32; save it as UTF-8");
-  const marked16 = /^(\xff\xfe|\xfe\xff)/.test(raw);
-  need(marked16 || (zeros !== "0x0x" && zeros !== "x0x0"), "format", "the file looks like UTF-16 without a byte order mark; save it as UTF-8");
-  const decoded = marked16 ? fromUTF16(raw) : raw.slice(raw.startsWith(MARK) ? MARK.length : 0);
+  let decoded = raw.slice(raw.startsWith(MARK) ? MARK.length : 0); // a proof may hold a part of a character, so UTF-8 is not checked
+  if (/^(\xff\xfe|\xfe\xff)/.test(raw)) {
+    const { text } = decodeText(bytesOf(raw));
+    if (text === null) throw new ProofError("format", "the file is not valid UTF-16, and may be truncated");
+    decoded = rawOf(text);
+  }
+  need(!decoded.slice(0, 2).includes("\0"), "format", "the file is UTF-32, or UTF-16 without a byte order mark; save it as UTF-8");
   const lines = `${decoded}\n`.replaceAll("\r\n", "\n");
   const filled = filledLength(lines);
   const text = filled === 0 ? "" : lines.slice(0, lines.indexOf("\n", filled) + 1);
@@ -62,34 +62,32 @@ function findBoundary(text, from, word) {
 /**
  * Decodes the one armored proof in a text. A plain proof is never searched, because the name of a key
  * in it may look like armor.
- * @type {(text: string) => { proof: string, line: number } | undefined}
+ * @type {(text: string) => { proof: string, begin: number } | undefined}
  */
 function findArmor(text) {
   const plain = headerIndex(text);
   if (plain === 0) return;
-  /** @type {(cause: import("./damage.js").Cause, offset: number) => ProofError} */
-  const at = (cause, offset) => damage(cause, lineAt(text, offset));
   const begin = findBoundary(text, 0, "BEGIN");
   const end = findBoundary(text, begin?.end ?? 0, "END");
-  if (!begin && end) throw at("noBegin", end.start);
+  if (!begin && end) throw damage("badArmor", text, end.start);
   if (!begin) return;
-  if (!begin.dashed) throw inspectContainer(text) ?? at("boundary", begin.start);
+  if (!begin.dashed) throw damage("badArmor", text, begin.start);
   const second = findBoundary(text, begin.end, "BEGIN");
   // A reader of the file would take a plain proof beside the armor for the one that was verified.
-  if (second || plain > 0) throw at("several", second?.start ?? Math.max(plain, begin.start));
-  if (!end) throw at("truncated", text.length - 1);
-  if (!end.dashed) throw at("boundary", end.start);
+  if (second || plain > 0) throw damage("several", text, second?.start ?? Math.max(plain, begin.start));
+  if (!end) throw damage("truncated", text, text.length - 1);
+  if (!end.dashed) throw damage("badArmor", text, end.start);
   const body = text.slice(begin.end, end.start);
   const wrong = body.search(/[^A-Za-z0-9+/= \t\r\n>\xc2\xa0]|\xc2(?!\xa0)|(?<!\xc2)\xa0/);
-  if (wrong >= 0) throw "<&".includes(body[wrong]) ? at("html", begin.end + wrong) : (inspectContainer(text) ?? at("notBase64", begin.end + wrong));
+  if (wrong >= 0) throw damage("badArmor", text, begin.end + wrong);
   const digits = body.replace(/=(3D|20)|[^A-Za-z0-9+/]/g, "");
   const proof = orNull(() => atob(digits));
-  if (proof === null || !btoa(proof).startsWith(digits)) throw at("incomplete", begin.start);
-  return { proof, line: lineAt(text, begin.start) };
+  if (proof === null || !btoa(proof).startsWith(digits)) throw damage("badArmor", text, begin.start);
+  return { proof, begin: begin.start };
 }
 
 /**
- * Any other error is a verdict on a file that parsed, and may be evidence, so no guess must replace it.
+ * Any other error is a verdict on a file that parsed, and may be evidence, so nothing must replace it.
  * @type {(error: unknown) => error is ProofError}
  */
 const mayBeDamage = (error) => error instanceof ProofError && ["format", "signature", "origin"].includes(error.code);
@@ -97,7 +95,7 @@ const mayBeDamage = (error) => error instanceof ProofError && ["format", "signat
 /** @type {<T>(file: Bytes, use: (bytes: Uint8Array) => T) => T} */
 export function readProof(file, use) {
   const { decoded, text, open } = read(file, MAX_PROOF);
-  if (isHeader(decoded.slice(0, decoded.indexOf("\n"))) && decoded.includes("\r\n")) {
+  if (headerOf(decoded) && decoded.includes("\r\n")) {
     try {
       return use(bytesOf(decoded)); // the first line was not converted, so the carriage return may be signed
     } catch (error) {
@@ -105,14 +103,14 @@ export function readProof(file, use) {
     }
   }
   const armor = findArmor(text);
-  if (!armor && open && endsInsideSignature(text)) throw inspectProof(text) ?? damage("truncated", lineAt(text, text.length - 1));
+  if (!armor && open && endsInsideSignature(text)) throw damage("truncated", text, text.length - 1);
   try {
     return use(bytesOf(armor?.proof ?? text));
   } catch (error) {
     // Half of the word in the second line would pass for a claim of a newer version.
     if (!mayBeDamage(error)) throw (/^.*\n.*\n$/.test(text) && inspectProof(text)) || error;
     if (!armor) throw inspectProof(text) ?? error;
-    throw error.code === "format" || inspectProof(armor.proof) ? Object.assign(damage("incomplete", armor.line), { cause: error }) : error;
+    throw error.code === "format" || inspectProof(armor.proof) ? Object.assign(damage("badArmor", text, armor.begin), { cause: error }) : error;
   }
 }
 
@@ -125,43 +123,23 @@ export function readText(file) {
 
 /** @type {(raw: string) => ReturnType<typeof parseKey> | null} */
 const keyOf = (raw) => orNull(() => parseKey(textOf(raw)));
-/** @type {(raw: string) => boolean} */
-const hasKey = (raw) => raw.length < MAX_KEY_LINE && raw.split(/[ \t]+/).some(keyOf);
-
-/**
- * Explains why the current line, trimmed to `key`, is not a key.
- * @type {(l: Lines, key: string) => ProofError | undefined}
- */
-function inspectKey(l, key) {
-  const cause = inspectCharacters(key);
-  if (key[0] === "{" || key.includes('": "')) return l.is("inJSON");
-  if (cause) return l.is(cause);
-  if (keyOf(key.replace(/^["'`]|["'`]$/g, ""))) return l.is("inQuotes");
-  if (keyOf(key.replace(/=([0-9A-F]{2})/g, (_, hex) => byte(parseInt(hex, 16))))) return l.is("quotedPrintable");
-  if (l.softBreak) return l.brokenOff();
-  for (let joined of [l.line, `${l.line} `]) {
-    for (const next = l.copy(); joined.length < MAX_KEY_LINE && next.next() && next.line !== ""; ) if (hasKey((joined += next.line))) return l.brokenOff();
-  }
-  if (hasKey(key)) return l.is(keyOf(key.split(/[ \t]/)[0]) ? "textAfter" : "textBefore");
-  const { length } = key.split("+").slice(2).join("+");
-  if (l.rest === "" && length !== 44 && length < 1752) return l.is("truncated");
-}
 
 /** @type {(file: Bytes, types?: number[]) => string} */
 export function readVKey(file, types) {
   const { text } = read(file, MAX_TEXT);
   /** @type {ProofError | undefined} */
   let broken, otherType;
-  for (const l = new Lines(text); l.next(); ) {
-    const line = rawOf(textOf(l.line)?.trim() ?? ""); // trim also removes a byte order mark
-    if (line.includes("PRIVATE+KEY+")) broken ??= new ProofError("format", `line ${l.number}: this is a signing key, which must stay private; use the matching verifier key`);
-    if (!/(\+|&#43;)[0-9a-f]{8}(\+|&#43;|$)/.test(line)) continue;
+  for (const [i, written] of text.split("\n").entries()) {
+    const line = rawOf(textOf(written)?.trim() ?? ""); // trim also removes a byte order mark
+    if (line.includes("PRIVATE+KEY+")) broken ??= new ProofError("format", `line ${i + 1}: this is a signing key, which must stay private; use the matching verifier key`);
+    if (!/\+[0-9a-f]{8}(\+|$)/.test(line)) continue;
     const key = keyOf(line) ?? keyOf(MARK + line); // the key's name may begin with U+FEFF
     if (key && (!types || types.includes(key.type))) return key.vkey;
-    if (key) otherType ??= new ProofError("format", `line ${l.number}: key ${key.id} has type ${key.type}, expected ${types?.join(" or ")}`);
-    else broken ??= inspectKey(l, line) ?? refusalOf(line, l.number);
+    if (key) otherType ??= new ProofError("format", `line ${i + 1}: key ${key.id} has type ${key.type}, expected ${types?.join(" or ")}`);
+    else broken ??= refusalOf(line, i + 1);
   }
-  throw inspectContainer(text) ?? broken ?? otherType ?? new ProofError("format", "line 1: expected a verifier key, NAME+HHHHHHHH+base64");
+  if (text === "") throw damage("empty", text, 0);
+  throw broken ?? otherType ?? new ProofError("format", "line 1: expected a verifier key, NAME+HHHHHHHH+base64");
 }
 
 /** @type {(raw: string, line: number) => ProofError | undefined} */
@@ -169,7 +147,7 @@ function refusalOf(raw, line) {
   try {
     parseKey(textOf(raw));
   } catch (error) {
-    if (error instanceof ProofError) return new ProofError(error.code, `line ${line}: ${error.message}`);
+    if (error instanceof ProofError) return new ProofError(error.code, `line ${line}: ${error.code === "format" ? "malformed verifier key: " : ""}${error.message}`);
   }
 }
 
@@ -184,7 +162,7 @@ export function verify(file, vkeys, { subject, actor, within, newOrigins } = {})
 export function openCheckpoint(note, vkeys) {
   const keys = vkeys.map((vkey) => readVKey(vkey));
   const { text, open } = read(note, MAX_TEXT);
-  if (open && endsInsideSignature(text)) throw inspectCheckpoint(text) ?? damage("truncated", lineAt(text, text.length - 1));
+  if (open && endsInsideSignature(text)) throw damage("truncated", text, text.length - 1);
   try {
     return exact.openCheckpoint(bytesOf(text), keys);
   } catch (error) {

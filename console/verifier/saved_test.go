@@ -12,6 +12,7 @@ import (
 	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/proof/saved"
+	"graven/textfile"
 )
 
 // savedVector is a saved file and what Go says of it. testdata/saved.js reads it.
@@ -58,6 +59,8 @@ func (c *savedCases) add(f savedFile, text string, forms []savedtest.Form, mayPa
 			v.Cause = form.Cause
 			if damage := (*saved.DamageError)(nil); errors.As(err, &damage) {
 				v.Damage = damage.Error()
+			} else if f.kind != "vkey" && !errors.Is(err, textfile.ErrEncoding) {
+				c.t.Errorf("%s: %v; expected a DamageError", v.Name, err)
 			}
 		}
 		c.vectors = append(c.vectors, v)

@@ -115,7 +115,7 @@ func TestAPI(t *testing.T) {
 // TestSize measures modules, one behind the other, in one stream of gzip -9: all that index.js may
 // load, and those that each optional entry point adds. Comments and layout do not count.
 func TestSize(t *testing.T) {
-	saved, encrypted, within := []string{"damage.js", "saved.js"}, []string{"encrypted.js"}, []string{"within.js"}
+	saved, encrypted, within := []string{"damage.js", "decode.js", "saved.js"}, []string{"encrypted.js"}, []string{"within.js"}
 	origin, events := []string{"origin.js"}, []string{"eventlines.js", "events.js"}
 	extra := []string{"third_party/noble-extra.js"} // only the console loads it
 	policy, history := []string{"policy.js"}, []string{"history.js"}

@@ -19,7 +19,7 @@ func Armor(file []byte) []byte {
 // armorBlock is a proof that was found in armor.
 type armorBlock struct {
 	proof []byte
-	line  int // of BEGIN
+	begin int // the offset of its first line
 }
 
 // findArmor decodes the one armored proof in text. A plain proof is never searched, because the name
@@ -31,27 +31,27 @@ func findArmor(text []byte) (block armorBlock, found bool, err error) {
 	begin, body, dashed := findBoundary(text, 0, "BEGIN")
 	if begin < 0 {
 		if end, _, _ := findBoundary(text, 0, "END"); end >= 0 {
-			return block, false, noBegin.at(lineAt(text, end))
+			return block, false, badArmor.at(text, end)
 		}
 		return block, false, nil
 	}
-	block.line = lineAt(text, begin)
+	block.begin = begin
 	if !dashed {
-		return block, false, firstOf(inspectContainer(text), boundary.at(block.line))
+		return block, false, badArmor.at(text, begin)
 	}
 	if second, _, _ := findBoundary(text, body, "BEGIN"); second >= 0 {
-		return block, false, several.at(lineAt(text, second))
+		return block, false, several.at(text, second)
 	}
 	// A reader of the file would take a plain proof beside the armor for the one that was verified.
 	if plain := headerIndex(text); plain >= 0 {
-		return block, false, several.at(lineAt(text, max(plain, begin)))
+		return block, false, several.at(text, max(plain, begin))
 	}
 	end, _, dashed := findBoundary(text, body, "END")
 	if end < 0 {
-		return block, false, truncatedAtEnd(text)
+		return block, false, truncated.at(text, len(text)-1)
 	}
 	if !dashed {
-		return block, false, boundary.at(lineAt(text, end))
+		return block, false, badArmor.at(text, end)
 	}
 	digits := make([]byte, 0, max(end-body, 0))
 	for at := body; at < end; {
@@ -60,24 +60,22 @@ func findArmor(text []byte) (block armorBlock, found bool, err error) {
 			at++
 		} else if n := fillerLen(text[at:]); n > 0 {
 			at += n
-		} else if c == '<' || c == '&' {
-			return block, false, html.at(lineAt(text, at))
 		} else {
-			return block, false, firstOf(inspectContainer(text), notBase64.at(lineAt(text, at)))
+			return block, false, badArmor.at(text, at)
 		}
 	}
 	if block.proof, err = base64.RawStdEncoding.Strict().AppendDecode(nil, digits); err != nil {
-		return block, false, incomplete.at(block.line)
+		return block, false, badArmor.at(text, begin)
 	}
 	return block, true, nil
 }
 
 // explain says that an error about the format refers to the decoded proof.
-func (b armorBlock) explain(err error) error {
+func (b armorBlock) explain(text []byte, err error) error {
 	if !errors.Is(err, proof.ErrFormat) && (!mayBeDamage(err) || inspectProof(b.proof) == nil) {
 		return err
 	}
-	return fmt.Errorf("%w (after decoding: %w)", incomplete.at(b.line), err)
+	return fmt.Errorf("%w (after decoding: %w)", badArmor.at(text, b.begin), err)
 }
 
 // findBoundary finds the first "-----WORD GRAVEN PROOF-----" at or after from, and returns its

@@ -2,16 +2,18 @@ package saved
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"regexp"
 
 	"graven/proof"
 )
 
-// DamageError reports a change to a file that cannot be undone. It wraps [proof.ErrFormat]. The cause
-// is inferred from the text, so it says nothing about whether the original file was valid.
+// DamageError reports a change to a file that cannot be undone. It wraps [proof.ErrFormat]. It says
+// nothing about whether the original file was valid.
 type DamageError struct {
 	Line   int    // of the file, from 1
-	Cause  string // what happened, in English
+	Cause  string // what is wrong, in English
 	Advice string // what to do about it
 }
 
@@ -22,135 +24,134 @@ func (e *DamageError) Error() string {
 // Unwrap returns [proof.ErrFormat].
 func (e *DamageError) Unwrap() error { return proof.ErrFormat }
 
-// damage is the cause of a DamageError. console/verifier/saved.js uses the same words, and a test
+// damage is the cause of a DamageError. console/verifier/damage.js uses the same words, and a test
 // compares them.
 type damage string
 
 const (
-	intact          damage = ""
-	empty           damage = "the file is empty"
-	truncated       damage = "the file is truncated"
-	wrapped         damage = "the line was wrapped"
-	quotedPrintable damage = "the text is encoded as quoted-printable"
-	quoted          damage = `the line is quoted with ">"`
-	indented        damage = "the line is indented"
-	trailingSpace   damage = "the line ends with white space"
-	lineEndings     damage = "the line endings are neither LF nor CRLF"
-	blankLines      damage = "blank lines were added or removed"
-	hyphen          damage = "the em dash before the signature was replaced by a hyphen"
-	charset         damage = "the em dash before the signature was garbled by a wrong character encoding"
-	curlyQuotes     damage = "the line has curly quotes"
-	noBreakSpace    damage = "the line has a no-break space"
-	invisible       damage = "the line has an invisible character"
-	html            damage = "the text is HTML"
-	richText        damage = "the file is an RTF, PDF or Word document"
-	inJSON          damage = "the text is inside JSON"
-	inQuotes        damage = "the key is in quotation marks"
-	textBefore      damage = "other text comes before the content"
-	textAfter       damage = "other text follows the content"
-	several         damage = "the file has more than one proof or checkpoint"
-	signingKey      damage = "this is a signing key, which must stay private"
-	malformed       damage = "the line does not follow the format"
-	boundary        damage = "the five hyphens around BEGIN or END were changed"
-	noBegin         damage = "the armored proof has no BEGIN line"
-	notBase64       damage = "the armored proof has a character that is not base64"
-	incomplete      damage = "the armored proof is incomplete or was changed"
+	empty       damage = "the file is empty"
+	truncated   damage = "the file is truncated"
+	reformatted damage = "the file is truncated, or was reformatted by a mail program or an editor"
+	several     damage = "the file has more than one proof"
+	signingKey  damage = "this is a signing key, which must stay private"
+	badArmor    damage = "the armored proof is incomplete or was changed"
 )
 
-// at returns the error for a line, or nil if the line is intact.
-func (d damage) at(line int) error {
-	if d == intact {
+// at returns the error for the line of text that has the byte at offset.
+func (d damage) at(text []byte, offset int) error {
+	advice := "get the original file"
+	switch d {
+	case several:
+		advice = "put each in a file of its own"
+	case signingKey:
+		advice = "check the name of the file"
+	}
+	return &DamageError{Line: lineAt(text, offset), Cause: string(d), Advice: advice}
+}
+
+// The shapes of lines. Those of a field and a signature are wider than the parser's, so that changed
+// content keeps the parser's verdict.
+const (
+	headerLine    = `(?:graven-(?:proof|rows|proposal) |c2sp\.org/tlog-proof@v)\d+\n`
+	fieldLine     = `[a-z]+ [\d ]*(?:\{(?:".*)?\}|[^\d {\n].*)?\n`
+	hashLine      = `[A-Za-z0-9+/].{42}=\n`
+	signatureLine = `— [^ \n]+ (?:[A-Za-z0-9+/]{4})*[A-Za-z0-9+/]{2}[A-Za-z0-9+/=]=\n`
+)
+
+var (
+	header = regexp.MustCompile(`\A` + headerLine)
+	// part is what may follow a header. The last alternative is a checkpoint up to its signatures.
+	part = regexp.MustCompile(`\A(?:(` + signatureLine + `)|` + fieldLine + `(?:` + headerLine + `)?|` + hashLine + `|\n[^ \t\n].*\n\d+\n` + hashLine + `(?:.+\n)*\n)`)
+)
+
+// headerIndex returns the offset of the first header of a file in text, or -1. The space in it may
+// have become a no-break space.
+func headerIndex(text []byte) int {
+	first := -1
+	for _, header := range []string{"graven-proof 1", "c2sp.org/tlog-proof@v1", "graven-rows 1", "graven-rows 2", "graven-rows 3", "graven-proposal 1"} {
+		for _, form := range [][]byte{[]byte(header), bytes.Replace([]byte(header), []byte(" "), []byte("\u00a0"), 1)} {
+			if i := bytes.Index(text, form); i >= 0 {
+				first, text = i, text[:i]
+			}
+		}
+	}
+	return first
+}
+
+// misfit returns the offset, at or after from, at which text stops having the layout of a proof, or -1.
+func misfit(text []byte, from int) int {
+	signed := false
+	for from < len(text) {
+		found := part.FindSubmatchIndex(text[from:])
+		if found == nil {
+			return from
+		}
+		from, signed = from+found[1], found[2] >= 0
+	}
+	if signed {
+		return -1
+	}
+	return len(text) - 1
+}
+
+// inspectProof returns the error for a plain proof that has lost its layout, or nil.
+func inspectProof(text []byte) error {
+	start := headerIndex(text)
+	if start < 0 || bytes.HasPrefix(text, []byte("graven-proposal 1\n")) {
+		return inspectOther(text)
+	}
+	if first := header.Find(text); first != nil {
+		start = misfit(text, len(first))
+	}
+	if start < 0 {
 		return nil
 	}
-	return &DamageError{Line: line, Cause: string(d), Advice: d.advice()}
+	return reformatted.at(text, start)
 }
 
-func (d damage) advice() string {
-	switch d {
-	case empty, truncated, noBegin, incomplete:
-		return "get the complete file"
-	case quotedPrintable:
-		return "save the text from a mail program, not from the source of the message"
-	case lineEndings:
-		return "save the file with LF or CRLF line endings"
-	case html, richText:
-		return "get the original file, as plain text"
-	case inJSON:
-		return "extract it with jq -r, or create the file without -o json"
-	case inQuotes:
-		return "remove them"
-	case textBefore, textAfter:
-		return "remove that text"
-	case signingKey:
-		return "check the name of the file"
-	case several:
-		return "put each in a file of its own"
+// inspectCheckpoint is inspectProof for a checkpoint.
+func inspectCheckpoint(text []byte) error {
+	if err := inspectOther(text); err != nil || header.Match(text) {
+		return err
 	}
-	return "get the original file"
-}
-
-func truncatedAtEnd(text []byte) error { return truncated.at(lineAt(text, len(text)-1)) }
-
-// inspectContainer recognizes a file that is not plain text at all.
-func inspectContainer(text []byte) error {
-	start := bytes.TrimLeft(text, " \t\n")
-	switch {
-	case len(start) == 0:
-		return empty.at(1)
-	case hasPrefix(start, `{\rtf`, "%PDF-", "PK\x03\x04"):
-		return richText.at(1)
-	case hasPrefix(bytes.ToLower(start[:min(len(start), 16)]), "<!doctype", "<html", "<head", "<meta", "<body", "<pre", "<div", "<span", "<p>", "<p "):
-		return html.at(1)
+	if at := misfit(append([]byte("\n"), text...), 0); at >= 0 { // as in a proof, after a blank line
+		return reformatted.at(text, max(at-1, 0))
 	}
 	return nil
 }
 
-// inspectCharacters looks for the traces that mail programs and word processors leave in a line. They
-// can also occur in the name of a key, so it is only for lines that are known to be wrong.
-func inspectCharacters(line []byte) damage {
-	switch {
-	case hasPrefix(line, "=E2=80=94") || hasSuffix(line, "=3D", "=20"):
-		return quotedPrintable
-	case hasPrefix(bytes.TrimLeft(line, " \t"), ">"):
-		return quoted
-	case contains(line, "<br", "</", "&quot;", "&gt;", "&nbsp;", "&mdash;", "&#"):
-		return html
-	case contains(line, "\r"):
-		return lineEndings
-	case contains(line, "\u00a0", "\u202f"):
-		return noBreakSpace
-	case hasPrefix(line, " ", "\t"):
-		return indented
-	case contains(line, "{“"): // in the JSON itself, so not in the name of a key
-		return curlyQuotes
-	case contains(line, "\u200b", "\u00ad", byteOrderMark, "\x00", "\x1a"):
-		return invisible
-	case contains(line, "“", "”", "„", "‘", "’"):
-		return curlyQuotes
-	case hasSuffix(line, " ", "\t"):
-		return trailingSpace
+// inspectOther returns the error for an empty file or a signing key, which a parser's error would quote.
+func inspectOther(text []byte) error {
+	if len(text) == 0 {
+		return empty.at(text, 0)
 	}
-	return intact
+	if at := bytes.Index(text, []byte(signingKeyPrefix)); at >= 0 {
+		return signingKey.at(text, at)
+	}
+	return nil
 }
 
-// breakOf says what broke off a line that other lines follow. Quoted-printable ends a line of at most
-// 76 characters with "=" (RFC 2045, section 6.7).
-func breakOf(line []byte) damage {
-	if len(line) > 72 && len(line) <= 76 && hasSuffix(line, "=") {
-		return quotedPrintable
-	}
-	return wrapped
-}
-
-func hasPrefix(text []byte, parts ...string) bool { return matches(bytes.HasPrefix, text, parts) }
-func hasSuffix(text []byte, parts ...string) bool { return matches(bytes.HasSuffix, text, parts) }
-func contains(text []byte, parts ...string) bool  { return matches(bytes.Contains, text, parts) }
-
-func matches(match func(text, part []byte) bool, text []byte, parts []string) bool {
-	for _, part := range parts {
-		if match(text, []byte(part)) {
-			return true
+// mayBeDamage reports whether a change in transit can explain err. Any other error is a verdict on a
+// file that parsed, and may be evidence against the log, so nothing must replace it.
+func mayBeDamage(err error) bool {
+	for _, verdict := range []error{proof.ErrUnknownVersion, proof.ErrTooLarge, proof.ErrDamaged, proof.ErrProof, proof.ErrQuorum, proof.ErrTooOld, proof.ErrSubject} {
+		if errors.Is(err, verdict) {
+			return false
 		}
 	}
-	return false
+	return err != nil
 }
+
+// endsInsideSignature reports whether the last line is a signature that lacks its end. With a final
+// newline added, the rest of an unknown key's signature would be well formed, and go unnoticed. The
+// signatures of Ed25519 and ML-DSA-44 all end with padding, in notes and in proposals.
+func endsInsideSignature(text []byte) bool {
+	text = bytes.TrimSuffix(text, []byte("\n"))
+	last := text[bytes.LastIndexByte(text, '\n')+1:]
+	signature := last[bytes.LastIndexByte(last, ' ')+1:]
+	isSignature := bytes.HasPrefix(last, []byte("— ")) || bytes.HasPrefix(last, []byte("sig "))
+	return isSignature && (len(signature)%4 != 0 || !bytes.HasSuffix(signature, []byte("=")))
+}
+
+// lineAt returns the number of the line that holds the byte at offset.
+func lineAt(text []byte, offset int) int { return bytes.Count(text[:offset], []byte("\n")) + 1 }

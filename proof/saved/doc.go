@@ -19,8 +19,8 @@
 //   - This package decides nothing about trust. A proof or a checkpoint is accepted only if the
 //     function that the caller passes accepts it.
 //   - Whatever that function accepts as it is, it also accepts through this package.
-//   - Other changes, such as wrapped lines, are never repaired by guessing. They are reported as a
-//     [*DamageError], with the line of the file.
+//   - Other changes, such as wrapped lines, are never repaired by guessing. A proof or a checkpoint
+//     that has lost its layout is reported as a [*DamageError], with the line of the file.
 //   - Input is read up to a limit, in linear time. A longer file is refused with an error that wraps
 //     [*textfile.LimitError].
 //   - Errors never quote a signing key.

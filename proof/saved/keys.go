@@ -1,12 +1,11 @@
 package saved
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"mime/quotedprintable"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -15,10 +14,10 @@ import (
 	"graven/textfile"
 )
 
-const (
-	signingKeyPrefix = "PRIVATE+KEY+"
-	maxKeyLine       = 4 << 10 // more than any key, with its name and a URL
-)
+const signingKeyPrefix = "PRIVATE+KEY+"
+
+// keyID tells a key, even a broken one, from the other lines of a file.
+var keyID = regexp.MustCompile(`\+[0-9a-f]{8}(\+|$)`)
 
 // ReadVKey returns the first verifier key in a file that has one of the given types, or any type if
 // none is given. Each key is on a line of its own, as "graven key" prints them, and other lines are
@@ -30,8 +29,8 @@ func ReadVKey(r io.Reader, types ...byte) (string, error) {
 	}
 	text := textfile.Normalize(f.text)
 	var broken, otherType, noKey error
-	for l := (lines{rest: text}); l.next(); {
-		line := string(trimKey(l.line))
+	for i, line := range strings.Split(string(text), "\n") {
+		line, number := trimKey(line), i+1
 		k, err := proof.ParseVKey(line)
 		if err != nil { // the key's name may begin with U+FEFF
 			if marked, again := proof.ParseVKey(byteOrderMark + line); again == nil {
@@ -42,19 +41,17 @@ func ReadVKey(r io.Reader, types ...byte) (string, error) {
 		case err == nil && (len(types) == 0 || slices.Contains(types, k.Type())):
 			return k.String(), nil
 		case err == nil:
-			otherType = cmp.Or(otherType, fmt.Errorf("line %d: %w verifier key: %s has type %d, expected one of %d", l.number, proof.ErrInvalid, k.KeyName(), k.Type(), types))
+			otherType = cmp.Or(otherType, fmt.Errorf("line %d: %w verifier key: %s has type %d, expected one of %d", number, proof.ErrInvalid, k.KeyName(), k.Type(), types))
 		case broken != nil || line == "":
 		case strings.Contains(line, signingKeyPrefix):
-			broken = fmt.Errorf("line %d: %w verifier key: this is a signing key, which must stay private; use the matching verifier key", l.number, proof.ErrFormat)
-		case errors.Is(err, proof.ErrUnknownVersion):
-			broken = fmt.Errorf("line %d: %w", l.number, err)
-		case hasKeyID(line):
-			broken = firstOf(l.inspectKey(isVKey), fmt.Errorf("line %d: %w", l.number, err))
+			broken = fmt.Errorf("line %d: %w verifier key: this is a signing key, which must stay private; use the matching verifier key", number, proof.ErrFormat)
+		case errors.Is(err, proof.ErrUnknownVersion), keyID.MatchString(line):
+			broken = fmt.Errorf("line %d: %w", number, err)
 		case noKey == nil:
-			noKey = fmt.Errorf("line %d: %w", l.number, err)
+			noKey = fmt.Errorf("line %d: %w", number, err)
 		}
 	}
-	return "", firstOf(inspectContainer(text), broken, otherType, noKey, empty.at(1))
+	return "", cmp.Or(broken, otherType, noKey, empty.at(text, 0))
 }
 
 // ReadSigningKey returns the signing key in a file that holds nothing else, for
@@ -65,110 +62,32 @@ func ReadSigningKey(r io.Reader) (string, error) {
 		return "", err
 	}
 	text := textfile.Normalize(f.text)
-	if key := trimKey(text); isSigningKey(key) {
-		return string(key), nil
+	if key := trimKey(string(text)); isSigningKey(key) {
+		return key, nil
 	}
-	if err := inspectContainer(text); err != nil {
-		return "", err
+	if len(text) == 0 {
+		return "", empty.at(text, 0)
 	}
-	for l := (lines{rest: text}); l.next(); {
-		switch key := trimKey(l.line); {
-		case !contains(key, signingKeyPrefix):
-		case !isSigningKey(key):
-			_, err := proof.NewMessageSigner(string(key))
-			if errors.Is(err, proof.ErrUnknownVersion) {
-				return "", fmt.Errorf("line %d: %w", l.number, err)
-			}
-			return "", firstOf(l.inspectKey(isSigningKey), fmt.Errorf("line %d: %w", l.number, err))
-		case len(l.rest) > 0:
-			return "", textAfter.at(l.number + 1)
-		default:
-			return "", textBefore.at(l.number)
+	for i, line := range strings.Split(string(text), "\n") {
+		if key := trimKey(line); isSigningKey(key) {
+			return "", fmt.Errorf("line %d: %w signing key: the file has other text too; remove that text", i+1, proof.ErrFormat)
+		} else if strings.Contains(key, signingKeyPrefix) {
+			_, err := proof.NewMessageSigner(key)
+			return "", fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
 	return "", fmt.Errorf("line 1: %w signing key: expected %sNAME+HHHHHHHH+base64", proof.ErrFormat, signingKeyPrefix)
 }
 
 // trimKey removes white space around a key, and the byte order mark that joining two files leaves.
-func trimKey(line []byte) []byte {
-	return bytes.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' })
+func trimKey(line string) string {
+	return strings.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' })
 }
 
-func isVKey(text []byte) bool {
-	_, err := proof.ParseVKey(string(text))
-	return err == nil
-}
-
-func isSigningKey(text []byte) bool {
-	if _, err := proof.NewMessageSigner(string(text)); err == nil {
+func isSigningKey(text string) bool {
+	if _, err := proof.NewMessageSigner(text); err == nil {
 		return true
 	}
-	_, err := proof.NewCosigner(string(text))
+	_, err := proof.NewCosigner(text)
 	return err == nil
-}
-
-// hasKeyID reports whether line has the +HHHHHHHH+ of a key, perhaps escaped for HTML.
-func hasKeyID(line string) bool {
-	for part := range strings.SplitSeq(strings.ReplaceAll(line, "&#43;", "+"), "+") {
-		if len(part) == 8 && len(part) < len(line) && strings.Trim(part, digits+"abcdef") == "" {
-			return true
-		}
-	}
-	return false
-}
-
-// inspectKey explains why the current line is not a key.
-func (l *lines) inspectKey(isKey func([]byte) bool) error {
-	line := trimKey(l.line)
-	switch cause := inspectCharacters(line); {
-	case hasPrefix(line, "{") || contains(line, `": "`):
-		return inJSON.at(l.number)
-	case cause != intact:
-		return cause.at(l.number)
-	case isKey(withoutQuotedPrintable(line)):
-		return quotedPrintable.at(l.number)
-	case isKey(bytes.Trim(line, "\"'`")):
-		return inQuotes.at(l.number)
-	case l.continues(isKey):
-		return l.brokenOff()
-	case len(line) <= maxKeyLine && slices.ContainsFunc(bytes.Fields(line), isKey):
-		if isKey(bytes.Fields(line)[0]) {
-			return textAfter.at(l.number)
-		}
-		return textBefore.at(l.number)
-	case len(l.rest) == 0 && !hasKeyLength(line):
-		return truncated.at(l.number)
-	}
-	return nil
-}
-
-// withoutQuotedPrintable decodes as much of line as is quoted-printable.
-func withoutQuotedPrintable(line []byte) []byte {
-	decoded, _ := io.ReadAll(quotedprintable.NewReader(bytes.NewReader(line)))
-	return decoded
-}
-
-// hasKeyLength reports whether the base64 at the end of a key is as long as that of a complete key.
-func hasKeyLength(key []byte) bool {
-	parts := bytes.SplitN(bytes.TrimPrefix(key, []byte(signingKeyPrefix)), []byte("+"), 3)
-	n := len(parts[len(parts)-1])
-	const ed25519, mldsa = 44, 1752
-	return n == ed25519 || n >= mldsa
-}
-
-// continues reports whether joining the next lines to the current one completes a key.
-func (l *lines) continues(isKey func([]byte) bool) bool {
-	if breakOf(l.line) == quotedPrintable && len(l.rest) > 0 {
-		return true
-	}
-	for _, gap := range []string{"", " "} {
-		joined := slices.Concat(l.line, []byte(gap))
-		for next := *l; len(joined) < maxKeyLine && next.next() && len(next.line) > 0; {
-			joined = append(joined, next.line...)
-			if len(joined) < maxKeyLine && slices.ContainsFunc(bytes.Fields(joined), isKey) {
-				return true
-			}
-		}
-	}
-	return false
 }

@@ -3,6 +3,7 @@ package saved
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -66,8 +67,7 @@ func ReadProof[T any](r io.Reader, verify func(file []byte) (T, error)) (T, erro
 	if err != nil {
 		return none, err
 	}
-	first, _, _ := bytes.Cut(f.text, []byte("\n"))
-	if isHeader(first) && bytes.Contains(f.text, []byte("\r\n")) {
+	if header.Match(f.text) && bytes.Contains(f.text, []byte("\r\n")) {
 		// The first line was not converted, so the carriage return may belong to a signed record.
 		exact := f.text
 		if bytes.HasSuffix(exact, []byte("\n\n")) { // psql adds one line feed
@@ -82,15 +82,15 @@ func ReadProof[T any](r io.Reader, verify func(file []byte) (T, error)) (T, erro
 		return none, err
 	} else if found {
 		result, err := verify(block.proof)
-		return result, block.explain(err)
+		return result, block.explain(text, err)
 	}
 	if f.open && endsInsideSignature(text) {
-		return none, firstOf(inspectProof(text), truncatedAtEnd(text))
+		return none, truncated.at(text, len(text)-1)
 	}
 	result, err := verify(text)
 	// A damaged second line would pass for a claim of another kind, or of a newer version.
-	if mayBeDamage(err) || err != nil && (bytes.Count(text, []byte("\n")) == 2 || hasPrefix(text, keyHeader+"1\n\n")) {
-		err = firstOf(inspectProof(text), locateInRows(text, err))
+	if mayBeDamage(err) || err != nil && (bytes.Count(text, []byte("\n")) == 2 || bytes.HasPrefix(text, []byte("graven-proof 1\n\n"))) {
+		err = cmp.Or(inspectProof(text), locateInRows(text, err))
 	}
 	return result, err
 }
@@ -105,7 +105,7 @@ func ReadCheckpoint[T any](r io.Reader, open func(note []byte) (T, error)) (T, e
 	}
 	text := textfile.Normalize(f.text)
 	if f.open && endsInsideSignature(text) {
-		return none, firstOf(inspectCheckpoint(text), truncatedAtEnd(text))
+		return none, truncated.at(text, len(text)-1)
 	}
 	result, err := open(text)
 	if err != nil && f.marked { // an origin may begin with U+FEFF
@@ -114,7 +114,7 @@ func ReadCheckpoint[T any](r io.Reader, open func(note []byte) (T, error)) (T, e
 		}
 	}
 	if mayBeDamage(err) {
-		err = firstOf(inspectCheckpoint(text), err)
+		err = cmp.Or(inspectCheckpoint(text), err)
 	}
 	return result, err
 }
@@ -127,48 +127,25 @@ func ReadProposal(r io.Reader) (*proof.Proposal, error) {
 	}
 	text := textfile.Normalize(f.text)
 	p, err := proof.ParseProposal(text)
-	if first, _, _ := bytes.Cut(text, []byte("\n")); errors.Is(err, proof.ErrUnknownVersion) && isHeader(first) {
+	if errors.Is(err, proof.ErrUnknownVersion) && header.Match(text) {
 		return nil, err
 	}
-	// The parser does not look into the document or the signatures, and nobody should sign half a
-	// document, so the lines are inspected even if it succeeds.
+	// The parser does not look into the document or the signatures, and nobody should sign half a document.
 	if err == nil && json.Valid(p.Text) && (!f.open || !endsInsideSignature(text)) {
 		return p, nil
 	}
-	const documentLine = 4
-	return nil, firstOf(inspectProposal(text), err, malformed.at(documentLine))
-}
-
-// mayBeDamage reports whether a change in transit can explain err. Any other error is a verdict on a
-// file that parsed, and may be evidence against the log, so no guess must replace it.
-func mayBeDamage(err error) bool {
-	for _, verdict := range []error{proof.ErrUnknownVersion, proof.ErrTooLarge, proof.ErrDamaged, proof.ErrProof, proof.ErrQuorum, proof.ErrTooOld, proof.ErrSubject} {
-		if errors.Is(err, verdict) {
-			return false
-		}
+	if err == nil || errors.Is(err, proof.ErrUnknownVersion) && headerIndex(text) >= 0 {
+		err = reformatted.at(text, len(text)-1)
 	}
-	return err != nil
+	return nil, cmp.Or(inspectOther(text), err)
 }
 
 // locateInRows says where the two proofs inside a proof of SQL rows begin, because their errors count
 // lines from there.
 func locateInRows(text []byte, err error) error {
 	schema, rows := bytes.Index(text, []byte("\nschema ")), bytes.Index(text, []byte("\nrows "))
-	if !bytes.HasPrefix(text, []byte(rowsHeader)) || !errors.Is(err, proof.ErrFormat) || schema < 0 || rows < 0 {
+	if !bytes.HasPrefix(text, []byte("graven-rows ")) || !errors.Is(err, proof.ErrFormat) || schema < 0 || rows < 0 {
 		return err
 	}
 	return fmt.Errorf("%w (the proofs of schema and rows count their own lines, and begin on lines %d and %d of the file)", err, lineAt(text, schema)+2, lineAt(text, rows)+2)
 }
-
-// firstOf returns the first error that is not nil.
-func firstOf(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// lineAt returns the number of the line that holds the byte at offset.
-func lineAt(text []byte, offset int) int { return bytes.Count(text[:offset], []byte("\n")) + 1 }

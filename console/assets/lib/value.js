@@ -134,9 +134,9 @@ export async function briefView(vault, version, show = briefText, headline = 'Er
   const type = previewType(bytes);
   if (type && version.key) return quiet(typeName(type), `, ${size(bytes.length)}`);
   const read = readText(bytes);
-  const text = read?.text ?? textOf(bytes);
+  const text = read && !read.lossy ? read.text : textOf(bytes);
   if (text === null) return [quiet(`${size(bytes.length)}, binary: `), code(Array.from(bytes.subarray(0, 16), hex).join(' ') + (bytes.length > 16 ? ' …' : ''))];
-  return read?.guessed ? [show(text), quiet(` (guessed to be ${read.encoding})`)] : show(text);
+  return show(text);
 }
 
 /** The lines of both, each with '-', '+' or ' ': by a longest common subsequence, if that is cheap enough. */

@@ -1,6 +1,6 @@
 // The layout that time proofs and chains of custody share: a header, lines of a name and a value, and a checksum.
 import { ProofError, Reader, base64, hash, hex, need } from '../bytes.js';
-import { Lines as Position, damage, lineAt } from '../damage.js';
+import { damage } from '../damage.js';
 
 const NAME = / (proof|stamp|anchor|checkpoint|path|support|handover|link|value-key|record|record-key|sum)(?= )/g;
 /** White space, no-break and invisible characters in UTF-8, and HTML line breaks. */
@@ -8,6 +8,13 @@ const SPACING = /[ \t\r\n]+|\xc2[\xa0\xad]|\xe2\x80[\x8b\xaf]|\xef\xbb\xbf|<br ?
 
 /** The last line of a file with this body. @param {string} body */
 export const sumLine = (body) => `sum ${hex(hash(body).slice(0, 8))}\n`;
+
+/** @type {(a: string, b: string) => number} */
+function firstDifference(a, b) {
+  let at = 0;
+  while (at < a.length && a[at] === b[at]) at++;
+  return at;
+}
 
 /**
  * Explains a wrong checksum as damage in transit: the file ends too early, or the checksum matches once its lines are
@@ -21,12 +28,8 @@ function inspectLayout(raw, header) {
     const end = fields.indexOf('\nsum ') + 1;
     const body = `${header} 1${fields.slice(0, end)}`;
     const [found, sum] = [fields.slice(end), sumLine(body).trimEnd()];
-    if (found.startsWith(sum)) {
-      const [saved, original] = [new Position(raw), new Position(body + sum)];
-      while (saved.next() && original.next()) if (saved.line !== original.line) return text === raw ? saved.blame('wrapped') : saved.is('quotedPrintable');
-      return saved.is('textAfter');
-    }
-    if (text === raw && (end === 0 || sum.startsWith(found))) return damage('truncated', lineAt(raw, raw.length - 1));
+    if (found.startsWith(sum)) return damage('reformatted', raw, firstDifference(raw, `${body}${sum}\n`));
+    if (text === raw && (end === 0 || sum.startsWith(found))) return damage('truncated', raw, raw.length - 1);
   }
 }
 

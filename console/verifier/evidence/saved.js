@@ -22,7 +22,7 @@ export function readSaved(bytes, name, recognise, use) {
     });
   } catch (error) {
     if (!(error instanceof ProofError) || error.code !== 'format') throw error;
-    const inTransit = 'reason' in error && error.reason !== 'malformed' && !error.cause;
+    const inTransit = 'reason' in error && !error.cause;
     throw inTransit || !recognised ? new Error(`${name}: ${error.message}.`) : new ProofError('format', `${name}: ${error.message}`);
   }
 }

@@ -23,7 +23,7 @@ function difference({ kind, file, vkeys, want, damage, cause }) {
 }
 
 assert.equal(readText(Buffer.from("\ufeffä\u{1F600}\r\nb", "utf16le")), "ä\u{1F600}\nb\n");
-assert.throws(() => readText(Buffer.from("\ufeffa\n\ud83d", "utf16le")), /line 2: half of a UTF-16 surrogate pair/);
+assert.throws(() => readText(Buffer.from("\ufeffa\n\ud83d", "utf16le")), /not valid UTF-16/);
 assert.throws(() => readText(Buffer.from([0xff, 0xfe, 0, 0])), /UTF-32/);
 assert.throws(() => readText(new Uint8Array((1 << 20) + 1)), /more than 1048576 bytes/);
 assert.throws(() => readVKey("> PRIVATE+KEY+a+12345678+c2VjcmV0"), (e) => /signing key/.test(e.message) && !e.message.includes("c2Vj"));

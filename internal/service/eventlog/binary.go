@@ -5,15 +5,10 @@ import (
 	"encoding/binary"
 )
 
-const (
-	utf32Text     = "UTF-32 text; convert it with iconv -f UTF-32 -t UTF-8 FILE"
-	packetCapture = "a packet capture (pcap); add the output of tcpdump -n -tttt -r FILE"
-)
+const packetCapture = "a packet capture (pcap); add the output of tcpdump -n -tttt -r FILE"
 
 // binaryFormats are inputs that would become lines of garbage, by their first bytes. No line of a log begins like them.
 var binaryFormats = []struct{ magic, what string }{
-	{"\xff\xfe\x00\x00", utf32Text},
-	{"\x00\x00\xfe\xff", utf32Text},
 	{"PK\x03\x04", "a zip archive; unpack it"},
 	{"PK\x05\x06", "an empty zip archive"},
 	{"7z\xbc\xaf\x27\x1c", "a 7z archive; unpack it"},

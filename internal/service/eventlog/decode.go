@@ -9,10 +9,10 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/gzip"
-	"golang.org/x/text/encoding/unicode"
 
 	"graven"
 	"graven/internal/service/eventlog/eventfiling"
+	"graven/textfile"
 )
 
 // ErrBinary means that an input has a format that is not text. It matches [graven.ErrInvalid].
@@ -90,8 +90,10 @@ func Decode(from io.Reader) (io.Reader, error) {
 	if what := binaryFormat(head); what != "" {
 		return nil, fmt.Errorf("%w: the input is %s", ErrBinary, what)
 	}
-	if order, is := utf16Order(head); is {
-		return unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(r), nil
+	if order, err := textfile.UTF16Order(head); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrBinary, err)
+	} else if order != nil { // other text is stored byte for byte
+		return textfile.NewReader(r), nil
 	}
 	return r, checkText(head)
 }
@@ -111,15 +113,4 @@ func checkText(head []byte) error {
 		return fmt.Errorf("%w: the input is binary, as MessagePack and Protocol Buffers are; write the events as JSON or text, or store a file with graven put KEY FILE", ErrBinary)
 	}
 	return nil
-}
-
-func utf16Order(head []byte) (order unicode.Endianness, is bool) {
-	isLetter := func(c byte) bool { return c >= ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\x1b' }
-	text := func(a, b int) bool {
-		return len(head) >= 4 && head[a] == 0 && head[a+2] == 0 && isLetter(head[b]) && isLetter(head[b+2])
-	}
-	if bytes.HasPrefix(head, []byte("\xff\xfe")) || text(1, 0) {
-		return unicode.LittleEndian, true
-	}
-	return unicode.BigEndian, bytes.HasPrefix(head, []byte("\xfe\xff")) || text(0, 1)
 }

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
+	"graven/textfile"
 )
 
 const byteOrderMark = "\xef\xbb\xbf"
@@ -57,7 +58,6 @@ func TestSavedFormsGiveTheCleanResult(t *testing.T) {
 		"clean": clean, "CRLF": crlf, "CR": a + "\r" + b + "\r", "no last newline": a + "\n" + b, "blank lines": "\n" + a + "\n \t\n\n" + b + "\n\n",
 		"mark": byteOrderMark + clean, "joined marks": byteOrderMark + a + "\n" + byteOrderMark + b,
 		"UTF-16LE": utf16(unicode.LittleEndian, unicode.UseBOM), "UTF-16BE": utf16(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16LE without a mark": utf16(unicode.LittleEndian, unicode.IgnoreBOM), "UTF-16BE without a mark": utf16(unicode.BigEndian, unicode.IgnoreBOM),
 		"gzip": gzipped(clean), "joined gzip": gzipped(a+"\n") + gzipped(b), "gzip of UTF-16": gzipped(utf16(unicode.LittleEndian, unicode.UseBOM)),
 		"zstd":  string(packer.EncodeAll([]byte(clean), nil)),
 		"array": "[" + a + "," + b + "]", "arrays": "[" + a + "]\n[]\n[" + b + "]\n", "indented array": byteOrderMark + "[\r\n" + indented + ",\r\n" + b + "\r\n]\r\n",
@@ -98,7 +98,8 @@ func TestBadLinesAreKept(t *testing.T) {
 func TestUnreadableInputsNameTheCause(t *testing.T) {
 	packed := gzipped("first\n" + strings.Repeat("second", 100))
 	for input, cause := range map[string]string{
-		"\xff\xfe\x00\x00{\x00\x00\x00}\x00\x00\x00": "UTF-32", "PK\x03\x04\x14\x00\x00\x00\x08\x00": "zip", "\xfd7zXZ\x00\x00\x04\xe6\xd6": "xz",
+		"\xff\xfe\x00\x00{\x00\x00\x00}\x00\x00\x00": "UTF-32", "{\x00}\x00\n\x00": "without a byte order mark", "\x00{\x00}\x00\n": "without a byte order mark",
+		"PK\x03\x04\x14\x00\x00\x00\x08\x00": "zip", "\xfd7zXZ\x00\x00\x04\xe6\xd6": "xz",
 		packed[:len(packed)-12]: "gzip data is damaged or cut off", packed[:5]: "gzip", gzipped(packed): "compressed twice",
 		"\x81\xa4user\xa3ann": "is binary", gzipped("\x0a\x04u-17\x10\x0a"): "is binary",
 		"ElfFile\x00\x00\x00": "evtx", gzipped("PAR1\x15\x04"): "Parquet", "SQLite format 3\x00": "SQLite", "\xd4\xc3\xb2\xa1\x02\x00": "pcap",
@@ -121,6 +122,18 @@ func TestALineOfAnOpenPipeComesAtOnce(t *testing.T) {
 		}()
 		if !errors.Is(err, io.EOF) {
 			t.Errorf("%q: %v", first, err)
+		}
+	}
+}
+
+func TestBrokenUTF16IsRefused(t *testing.T) {
+	const start = "\xff\xfea\x00\n\x00b\x00"
+	if got, err := eventsIn(strings.NewReader(start + "\x3d\xd8\x00\xde\xfd\xff")); got != "a\nb\U0001F600\ufffd\n" || err != nil {
+		t.Errorf("a pair of surrogates and U+FFFD give %q, %v", got, err)
+	}
+	for _, end := range []string{"c", "\x3d\xd8", "\x3d\xd8c\x00\n\x00"} {
+		if got, err := eventsIn(strings.NewReader(start + end)); !errors.Is(err, textfile.ErrEncoding) || !strings.HasPrefix("a\n", got) {
+			t.Errorf("%q gives %q, %v", end, got, err)
 		}
 	}
 }

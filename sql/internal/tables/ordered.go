@@ -4,24 +4,19 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/google/btree"
+	"github.com/tidwall/btree"
 )
 
 // Ordered is a map with sorted keys that is copied in constant time. A nil *Ordered is empty, and cannot be changed.
 // It is safe for concurrent use while nobody changes it.
 type Ordered[V any] struct {
-	tree    *btree.BTreeG[pair[V]]
-	cloning sync.Mutex // the tree's Clone writes a field that only Clone and changes read
-}
-
-type pair[V any] struct {
-	key   string
-	value V
+	tree    *btree.Map[string, V] // it takes no locks, and calls the method Copy of a V that has one
+	cloning sync.Mutex            // the tree's Copy writes a field that only Copy and changes read
 }
 
 func newOrdered[V any]() *Ordered[V] {
 	const degree = 8 // small, because the first change after a copy also copies the nodes on its path
-	return &Ordered[V]{tree: btree.NewWithFreeListG(degree, func(a, b pair[V]) bool { return a.key < b.key }, btree.NewFreeListG[pair[V]](0))}
+	return &Ordered[V]{tree: btree.NewMap[string, V](degree)}
 }
 
 func (m *Ordered[V]) clone() *Ordered[V] {
@@ -30,20 +25,19 @@ func (m *Ordered[V]) clone() *Ordered[V] {
 	}
 	m.cloning.Lock()
 	defer m.cloning.Unlock()
-	return &Ordered[V]{tree: m.tree.Clone()}
+	return &Ordered[V]{tree: m.tree.Copy()}
 }
 
-func (m *Ordered[V]) set(key string, value V) { m.tree.ReplaceOrInsert(pair[V]{key, value}) }
+func (m *Ordered[V]) set(key string, value V) { m.tree.Set(key, value) }
 
-func (m *Ordered[V]) delete(key string) { m.tree.Delete(pair[V]{key: key}) }
+func (m *Ordered[V]) delete(key string) { m.tree.Delete(key) }
 
 // Get returns the value of a key, or the zero value.
 func (m *Ordered[V]) Get(key string) (value V) {
-	if m == nil {
-		return value
+	if m != nil {
+		value, _ = m.tree.Get(key)
 	}
-	p, _ := m.tree.Get(pair[V]{key: key})
-	return p.value
+	return value
 }
 
 // All yields the keys with their values. The map must not change meanwhile.
@@ -60,20 +54,20 @@ func (m *Ordered[V]) Values() (list []V) {
 // between yields the keys in [from, to), which must not change meanwhile. An empty bound is open.
 func (m *Ordered[V]) between(from, to string, reverse bool) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		give := func(p pair[V]) bool {
-			if to != "" && p.key >= to {
+		give := func(key string, value V) bool {
+			if to != "" && key >= to {
 				return reverse
 			}
-			return p.key >= from && yield(p.key, p.value)
+			return key >= from && yield(key, value)
 		}
 		switch {
 		case m == nil:
 		case !reverse:
-			m.tree.AscendGreaterOrEqual(pair[V]{key: from}, give)
+			m.tree.Ascend(from, give)
 		case to == "":
-			m.tree.Descend(give)
+			m.tree.Reverse(give)
 		default:
-			m.tree.DescendLessOrEqual(pair[V]{key: to}, give)
+			m.tree.Descend(to, give)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/google/btree"
+	"github.com/tidwall/btree"
 
 	"graven"
 	"graven/record"
@@ -44,7 +44,7 @@ func (it item) entry() graven.Entry {
 
 // Store is the temporary keys of a session at one moment. It never changes. The zero value is empty.
 type Store struct {
-	tree  *btree.BTreeG[item]
+	tree  *btree.BTreeG[item] // without locks: only its session copies it
 	bytes int64
 }
 
@@ -56,9 +56,9 @@ func (s Store) Empty() bool { return s.tree == nil || s.tree.Len() == 0 }
 
 func (s Store) clone() Store {
 	if s.tree == nil {
-		s.tree = btree.NewG(32, func(a, b item) bool { return a.key < b.key })
+		s.tree = btree.NewBTreeGOptions(func(a, b item) bool { return a.key < b.key }, btree.Options{NoLocks: true})
 	} else {
-		s.tree = s.tree.Clone()
+		s.tree = s.tree.Copy()
 	}
 	return s
 }
@@ -73,7 +73,7 @@ func (s Store) Apply(writes map[string]*tables.Write) (Store, error) {
 			next.bytes -= old.size()
 		}
 		if !w.Deleted {
-			next.tree.ReplaceOrInsert(it)
+			next.tree.Set(it)
 			next.bytes += it.size()
 		}
 	}
@@ -88,14 +88,17 @@ func (s Store) Keep(keep func(number int64) bool) Store {
 	next := s.clone()
 	for from := ""; !s.Empty(); {
 		var first item
-		s.tree.AscendGreaterOrEqual(item{key: from}, func(it item) bool { first = it; return false })
+		s.tree.Ascend(item{key: from}, func(it item) bool { first = it; return false })
 		if first.key == "" {
 			break
 		}
 		number, prefix := tables.Owner(first.key)
 		from = string(tables.After([]byte(prefix)))
 		if number != 0 && !keep(number) {
-			s.tree.AscendRange(first, item{key: from}, func(it item) bool {
+			s.tree.Ascend(first, func(it item) bool {
+				if it.key >= from {
+					return false
+				}
 				next.tree.Delete(it)
 				next.bytes -= it.size()
 				return true
@@ -172,16 +175,16 @@ func (v view) own(q graven.Query) iter.Seq2[graven.Entry, error] {
 	return func(yield func(graven.Entry, error) bool) {
 		n := 0
 		give := func(it item) bool {
-			if it.key == to.key {
-				return true
+			if it.key >= to.key {
+				return q.Reverse
 			}
 			n++
 			return it.key >= from.key && yield(it.entry(), nil) && n != q.Limit
 		}
 		if q.Reverse {
-			v.store.tree.DescendLessOrEqual(to, give)
+			v.store.tree.Descend(to, give)
 		} else {
-			v.store.tree.AscendRange(from, to, give)
+			v.store.tree.Ascend(from, give)
 		}
 	}
 }

@@ -71,9 +71,7 @@ func (a *App) ReadVKey(ctx context.Context, s string, types ...byte) (string, er
 		if err != nil && s != "" && !strings.Contains(s, "+") { // every key has one
 			a.Talk("note: %q is not a verifier key, and there is no such file", Shortened(s))
 		}
-		if damaged := (*saved.DamageError)(nil); errors.As(err, &damaged) && s != "" {
-			return "", Usage("verifier key: %s; %s", strings.Replace(damaged.Cause, "the file", "the key", 1), "copy the key again, or give its file as @FILE")
-		} else if err != nil {
+		if err != nil {
 			return s, nil // the caller says what it expects
 		}
 		return key, nil

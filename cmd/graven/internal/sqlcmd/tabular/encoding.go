@@ -2,16 +2,15 @@ package tabular
 
 import (
 	"bufio"
-	"cmp"
+	"errors"
 	"io"
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+
+	"graven/textfile"
 )
 
 // otherFormats are the first bytes of files that are not text, with advice.
@@ -25,7 +24,10 @@ var otherFormats = [][2]string{
 
 // text decodes the file's bytes as their byte order mark says, or else as the options do.
 func (f *File) text(raw io.Reader) io.Reader {
-	return transform.NewReader(raw, unicode.BOMOverride(cmp.Or(f.encoding, encoding.Nop).NewDecoder()))
+	if f.encoding != nil {
+		return f.encoding.NewDecoder().Reader(raw)
+	}
+	return textfile.NewReader(raw)
 }
 
 // checkEncoding checks that all of the file is text in its encoding.
@@ -43,26 +45,25 @@ func (f *File) checkEncoding() error {
 		if err != nil {
 			return Errorf(0, "", "--encoding %q: expected a name such as utf-8, utf-16le, windows-1252, windows-1251 or shift_jis", f.opts.Encoding)
 		}
-		if name, _ := htmlindex.Name(e); name != "utf-8" {
+		order, _ := textfile.UTF16Order(head[:n]) // UTF-16 without a mark is what the flag is for
+		if name, _ := htmlindex.Name(e); name != "utf-8" && order == nil && !strings.HasPrefix(start, "\uFEFF") {
 			f.encoding = e
 		}
 	}
-	if _, isCodePage := f.encoding.(*charmap.Charmap); isCodePage && !strings.HasPrefix(start, "\uFEFF") && isWideUTF8(f.raw()) {
+	if _, isCodePage := f.encoding.(*charmap.Charmap); isCodePage && isWideUTF8(f.raw()) {
 		return Errorf(0, "", "the file is UTF-8, which --encoding %s would garble; remove that flag", f.opts.Encoding)
 	}
-	// A decoder writes U+FFFD for what it cannot read. In UTF-8, which passes unchanged, that is an ordinary character.
-	decoded := f.encoding != nil || strings.HasPrefix(start, "\xff\xfe") || strings.HasPrefix(start, "\xfe\xff")
 	in := bufio.NewReaderSize(f.text(f.raw()), 64<<10)
 	for line, last := 1, rune(0); ; {
 		r, size, err := in.ReadRune()
 		switch {
 		case isEOF(err):
 			return nil
-		case err != nil:
+		case err != nil && !errors.Is(err, textfile.ErrEncoding):
 			return err
-		case r == utf8.RuneError && decoded:
+		case r == utf8.RuneError && f.encoding != nil, err != nil && last != 0: // x/text writes U+FFFD for what it cannot read
 			return Errorf(line, "", "the text is not valid in the file's encoding; correct it, or set the right one with --encoding")
-		case r == utf8.RuneError && size == 1, r == 0 && line == 1:
+		case err != nil, r == utf8.RuneError && size == 1, r == 0 && line == 1:
 			return Errorf(line, "", "the text is not UTF-8; name its encoding with --encoding, such as windows-1252 (Western Europe), "+
 				"windows-1250 (Central Europe), windows-1254 (Turkey), windows-1251, shift_jis or utf-16le")
 		case r == '\r', r == '\n' && last != '\r':
