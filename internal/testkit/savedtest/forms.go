@@ -45,7 +45,7 @@ func Reversible() []Form {
 }
 
 // Unreadable matches the errors about a file that does not parse: those of package saved, and of the parsers.
-const Unreadable = `line \d+: the file is truncated|malformed|expected`
+const Unreadable = `line \d+: .*truncated|malformed|expected`
 
 // Damaging returns the forms that cannot be undone. A reader must give the clean file's result, which
 // it can if the format allows the change, or else say that it cannot read the file.
