@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -34,10 +35,10 @@ func transcode(ctx context.Context, request []byte, o *Options) ([]byte, error) 
 	if err := o.checkMessages(messages); err != nil {
 		return nil, err
 	}
-	if !json.Valid(request) {
+	if !jsontext.Value(request).IsValid(lenient()...) {
 		return nil, malformed("%v", json.Unmarshal(request, &struct{}{}))
 	}
-	t := &transcoder{pass: pass{ctx: ctx}, scanner: scanner{request}}
+	t := &transcoder{pass: pass{ctx: ctx}, scanner: newScanner(request)}
 	if t.peek() != '{' {
 		return nil, malformed("it is not an object")
 	}
@@ -61,7 +62,7 @@ func transcode(ctx context.Context, request []byte, o *Options) ([]byte, error) 
 
 // refuseOtherJSON is for a request without resources. It must not be acknowledged if it has members that would be dropped.
 func refuseOtherJSON(request []byte) error {
-	s := scanner{request}
+	s := newScanner(request)
 	for s.enter(); s.more(); s.value() {
 		if name := unquote(s.value()); string(name) != "resourceLogs" && string(name) != "resource_logs" {
 			return malformed("it has the member %.80q, but no resourceLogs", name)

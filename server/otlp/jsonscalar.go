@@ -6,12 +6,11 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-
-	"graven/internal/util/jsontext"
 )
 
 // maxNumber bounds the text of a number. The exact decimal form of any double is shorter.
@@ -42,7 +41,7 @@ func (t *transcoder) text(f protoreflect.FieldDescriptor, quoted []byte) bool {
 	var err error
 	start := t.begin(f)
 	if f.Kind() == protoreflect.StringKind {
-		t.out = jsontext.AppendUnquoted(t.out, quoted)
+		t.out, _ = jsontext.AppendUnquote(t.out, quoted) // broken Unicode becomes U+FFFD
 	} else {
 		text := unquote(quoted)
 		t.out, err = encodingOf(text).AppendDecode(t.out, text)

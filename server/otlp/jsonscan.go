@@ -4,62 +4,44 @@ import (
 	"bytes"
 	"unicode/utf8"
 
-	"graven/internal/util/jsontext"
+	"github.com/go-json-experiment/json/jsontext"
 )
 
-// scanner reads an object that is known to be valid JSON. Names are values to it, and commas and colons are white space.
-type scanner struct{ rest []byte }
-
-func isSeparator(c byte) bool { return c <= ' ' || c == ',' || c == ':' }
-
-func isClosing(c byte) bool { return c == '}' || c == ']' }
-
-// peek returns the first byte of the next token.
-func (s *scanner) peek() byte {
-	for isSeparator(s.rest[0]) {
-		s.rest = s.rest[1:]
-	}
-	return s.rest[0]
+// lenient accepts what the transcoder repairs.
+func lenient() []jsontext.Options {
+	return []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
 }
+
+// scanner reads a text that is known to be valid JSON, so its decoder returns no errors. Names are values to it.
+type scanner struct {
+	text []byte
+	in   *jsontext.Decoder
+}
+
+func newScanner(text []byte) scanner {
+	return scanner{text, jsontext.NewDecoder(bytes.NewBuffer(text), lenient()...)} // it reads a Buffer in place
+}
+
+// peek returns the kind of the next token.
+func (s scanner) peek() jsontext.Kind { return s.in.PeekKind() }
 
 // enter reads the opening bracket of an object or an array.
-func (s *scanner) enter() {
-	s.peek()
-	s.rest = s.rest[1:]
-}
+func (s scanner) enter() { _, _ = s.in.ReadToken() }
 
 // more reports whether another value follows. Otherwise it reads the closing bracket.
-func (s *scanner) more() bool {
-	if isClosing(s.peek()) {
-		s.rest = s.rest[1:]
-		return false
+func (s scanner) more() bool {
+	if next := s.peek(); next != '}' && next != ']' {
+		return true
 	}
-	return true
+	_, _ = s.in.ReadToken()
+	return false
 }
 
-// value returns the next value as it is written.
-func (s *scanner) value() []byte {
-	s.peek()
-	b, i := s.rest, 0
-	for depth := 0; i == 0 || depth > 0; i++ {
-		switch b[i] {
-		case '"':
-			for i++; b[i] != '"'; i++ {
-				if b[i] == '\\' {
-					i++
-				}
-			}
-		case '{', '[':
-			depth++
-		case '}', ']':
-			depth--
-		}
-	}
-	for !isSeparator(b[i]) && !isClosing(b[i]) { // the rest of a number or a word
-		i++
-	}
-	s.rest = b[i:]
-	return b[:i]
+// value returns the next value as it is written. Unlike the decoder's result, it stays valid.
+func (s scanner) value() []byte {
+	value, _ := s.in.ReadValue()
+	end := int(s.in.InputOffset())
+	return s.text[end-len(value) : end]
 }
 
 // unquote returns the content of a name, a number or base64. Those are ASCII, so it does not repair a text that is not UTF-8.
@@ -67,7 +49,8 @@ func unquote(quoted []byte) []byte {
 	if bytes.IndexByte(quoted, '\\') < 0 || !utf8.Valid(quoted) {
 		return quoted[1 : len(quoted)-1]
 	}
-	return jsontext.AppendUnquoted(make([]byte, 0, len(quoted)), quoted)
+	text, _ := jsontext.AppendUnquote(nil, quoted) // half of a surrogate pair becomes U+FFFD
+	return text
 }
 
 // countInvalid returns how many bytes of a text are not UTF-8.

@@ -3,7 +3,6 @@ package web
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,38 +10,35 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"graven/internal/envelope/wire"
-	"graven/internal/util/jsontext"
 	"graven/record"
 )
 
-// opsReader reads the body of POST /commits token by token. Decoding it into a struct would accept a
-// name in any case, take null for an absent field, and keep only the last of two fields with one name.
-type opsReader struct{ *json.Decoder }
+// opsReader reads the body of POST /commits token by token. Decoding it into a struct would take null for
+// an absent field. The decoder refuses broken Unicode, and two fields with one name.
+type opsReader struct{ *jsontext.Decoder }
 
 // fields maps the names that an object may have to the functions that read their values.
 type fields map[string]func() error
 
 func parseOps(body []byte) (ops []wire.Op, err error) {
-	if !jsontext.IsUnicode(body) {
-		return nil, invalid(`the body is not valid UTF-8, or has half of a surrogate pair; send other bytes as "value" in base64`)
-	}
-	d := opsReader{json.NewDecoder(bytes.NewReader(body))}
-	d.UseNumber()
+	d := opsReader{jsontext.NewDecoder(bytes.NewBuffer(body))}
 	if _, err := d.object(fields{"ops": func() error { ops, err = d.ops(); return err }}); err != nil {
 		return nil, invalid("the body: %v", err)
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+	if _, err := d.ReadToken(); !errors.Is(err, io.EOF) {
 		return nil, invalid("the body continues after its JSON object")
 	}
 	return ops, nil
 }
 
 func (d opsReader) ops() (ops []wire.Op, err error) {
-	if err := d.expect(json.Delim('[')); err != nil {
+	if err := d.expect(jsontext.BeginArray); err != nil {
 		return nil, err
 	}
-	for d.More() {
+	for d.PeekKind() != ']' {
 		if len(ops) == record.MaxOps {
 			return nil, fmt.Errorf("a transaction has at most %d ops", record.MaxOps)
 		}
@@ -56,7 +52,7 @@ func (d opsReader) ops() (ops []wire.Op, err error) {
 		}
 		ops = append(ops, op)
 	}
-	return ops, d.expect(json.Delim(']'))
+	return ops, d.expect(jsontext.EndArray)
 }
 
 func (d opsReader) put(op *wire.Op) error {
@@ -84,8 +80,8 @@ func (d opsReader) delete(op *wire.Op) error {
 func (d opsReader) condition(c *record.Cond) func() error {
 	return func() error {
 		names, err := d.object(fields{
-			"absent":  func() error { c.Kind = record.Absent; return d.expect(true) },
-			"present": func() error { c.Kind = record.Present; return d.expect(true) },
+			"absent":  func() error { c.Kind = record.Absent; return d.expect(jsontext.True) },
+			"present": func() error { c.Kind = record.Present; return d.expect(jsontext.True) },
 			"seq":     func() error { c.Kind = record.AtSeq; return d.seq(&c.Seq) },
 		})
 		if err == nil && len(names) != 1 {
@@ -97,10 +93,10 @@ func (d opsReader) condition(c *record.Cond) func() error {
 
 // object reads an object, and returns the names of the fields that it has.
 func (d opsReader) object(known fields) (names []string, err error) {
-	if err := d.expect(json.Delim('{')); err != nil {
+	if err := d.expect(jsontext.BeginObject); err != nil {
 		return nil, err
 	}
-	for d.More() {
+	for d.PeekKind() != '}' {
 		var name string
 		if err := d.text(&name)(); err != nil {
 			return nil, err
@@ -108,32 +104,27 @@ func (d opsReader) object(known fields) (names []string, err error) {
 		if known[name] == nil {
 			return nil, fmt.Errorf("unknown field %.100q; the fields are %q", name, slices.Sorted(maps.Keys(known)))
 		}
-		if slices.Contains(names, name) {
-			return nil, fmt.Errorf("the field %q appears twice", name)
-		}
 		if err := known[name](); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		names = append(names, name)
 	}
-	return names, d.expect(json.Delim('}'))
+	return names, d.expect(jsontext.EndObject)
 }
 
 func (d opsReader) text(to *string) func() error {
 	return func() error {
-		token, err := d.Token()
-		text, ok := token.(string)
-		if !ok {
+		token, err := d.ReadToken()
+		if token.Kind() != '"' {
 			return d.unexpected("a string", err)
 		}
-		*to = text
+		*to = token.String()
 		return nil
 	}
 }
 
 func (d opsReader) seq(to *uint64) error {
-	token, err := d.Token()
-	number, _ := token.(json.Number)
+	number, err := d.ReadValue()
 	seq, malformed := strconv.ParseUint(string(number), 10, 63)
 	if malformed != nil {
 		return d.unexpected("a record number", err)
@@ -142,9 +133,9 @@ func (d opsReader) seq(to *uint64) error {
 	return nil
 }
 
-func (d opsReader) expect(want json.Token) error {
-	if token, err := d.Token(); token != want {
-		return d.unexpected(fmt.Sprint(want), err)
+func (d opsReader) expect(want jsontext.Token) error {
+	if token, err := d.ReadToken(); token.Kind() != want.Kind() {
+		return d.unexpected(want.String(), err)
 	}
 	return nil
 }

@@ -8,7 +8,9 @@
 // The caller checks the text first, for example with [encoding/json.Valid]. It must be shorter than 2 GiB. The values of one
 // document are for one goroutine at a time.
 //
-// The package also examines JSON before encoding/json decodes it: for text that would silently become U+FFFD, and for its size.
+// [Count] bounds the size of JSON before encoding/json decodes it.
+//
+// Verifiers of SQL rows import this package, so it uses only the standard library.
 package jsontext
 
 import (

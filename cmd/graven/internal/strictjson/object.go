@@ -2,7 +2,7 @@ package strictjson
 
 import (
 	"bytes"
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,8 +11,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/util/jsontext"
 )
 
 // Object is a JSON object whose members are taken one by one. It is read strictly:
@@ -20,32 +21,31 @@ import (
 // name, null for nothing, and half of a surrogate pair for U+FFFD. What somebody
 // wrote and nobody reads must not look as if it held.
 type Object struct {
-	members map[string]json.RawMessage // not taken yet
-	known   []string                   // that were asked for
-	Err     error                      // the first
+	members map[string]jsontext.Value // not taken yet
+	known   []string                  // that were asked for
+	Err     error                     // the first
 }
 
 // maxMembers is more fields than any op has. It bounds the memory for one long line.
 const maxMembers = 64
 
-// ParseObject reads text that is one JSON object.
+// ParseObject reads text that is one JSON object. The result refers to text.
 func ParseObject(text []byte) (*Object, error) {
-	o := &Object{members: map[string]json.RawMessage{}}
-	if len(text) > 1<<20 && text[0] == '{' && !json.Valid(text) {
-		// The decoder would copy a long line several times before it found the error.
-		return nil, broken(json.Unmarshal(text, new(struct{})))
-	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+	o := &Object{members: map[string]jsontext.Value{}}
+	// Names that appear twice and broken Unicode are refused below, with the name of the field.
+	d := jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if t, _ := d.ReadToken(); t.Kind() != '{' {
 		return nil, cli.Usage("expected one JSON object {…}, got %s", cli.Shortened(text))
 	}
-	for d.More() {
-		t, err := d.Token()
-		name, _ := t.(string)
-		var value json.RawMessage
-		if err == nil {
-			err = d.Decode(&value)
+	for {
+		t, err := d.ReadToken()
+		if err != nil {
+			return nil, broken(err)
+		} else if t.Kind() == '}' {
+			break
 		}
+		name := t.String()
+		value, err := d.ReadValue()
 		if err != nil {
 			return nil, broken(err)
 		}
@@ -55,12 +55,9 @@ func ParseObject(text []byte) (*Object, error) {
 		if len(o.members) == maxMembers {
 			return nil, cli.Usage("the object has more than %d fields", maxMembers)
 		}
-		o.members[name] = value
+		o.members[name] = text[int(d.InputOffset())-len(value) : d.InputOffset()]
 	}
-	if _, err := d.Token(); err != nil {
-		return nil, broken(err)
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+	if _, err := d.ReadToken(); !errors.Is(err, io.EOF) {
 		return nil, cli.Usage("expected one JSON object with nothing after it")
 	}
 	return o, nil
@@ -70,11 +67,11 @@ func broken(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return cli.Usage("invalid JSON: the object is not closed")
 	}
-	return cli.Usage("invalid JSON: %w", err)
+	return cli.Usage("invalid JSON: %w", cmp.Or(errors.Unwrap(err), err))
 }
 
 // take removes a member; ok is false if it is not there.
-func (o *Object) take(name string) (value json.RawMessage, ok bool) {
+func (o *Object) take(name string) (value jsontext.Value, ok bool) {
 	o.known = append(o.known, name)
 	value, ok = o.members[name]
 	delete(o.members, name)
@@ -93,13 +90,13 @@ func (o *Object) Text(name string) *string {
 	if !ok {
 		return nil
 	}
-	var s string
-	if value[0] != '"' || json.Unmarshal(value, &s) != nil {
+	text, err := jsontext.AppendUnquote(nil, value)
+	if value.Kind() != '"' {
 		o.fail(name, "a string", value)
-	} else if !jsontext.IsUnicode(value) {
+	} else if err != nil {
 		o.fail(name, "valid Unicode text", value)
 	}
-	return &s
+	return new(string(text))
 }
 
 // Number takes a whole number; nil: it is not there.

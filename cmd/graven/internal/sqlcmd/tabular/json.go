@@ -2,88 +2,72 @@ package tabular
 
 import (
 	"encoding/json"
-	"regexp"
+	"errors"
+	"fmt"
 	"strings"
-)
 
-// escapes matches each escape of a JSON string. The group matches half of a surrogate pair alone,
-// which package json would replace without a word.
-var escapes = regexp.MustCompile(`(?i)\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2}|(\\ud[89a-f][0-9a-f]{2})|\\.`)
+	strict "github.com/go-json-experiment/json/jsontext"
+
+	"graven/internal/util/jsontext"
+)
 
 // object reads one line of JSON Lines.
 func (f *File) object(number int, line string) (Row, error) {
 	row := Row{Line: number}
 	line = strings.TrimSpace(strings.TrimPrefix(line, "\uFEFF")) // files that were joined have a mark in the middle
-	if !json.Valid([]byte(line)) {
-		return row, Errorf(number, "", "expected one JSON object on each line: %v", json.Unmarshal([]byte(line), new(any)))
+	if err := checkJSON([]byte(line)); err != nil {
+		return row, Errorf(number, "", "%v", err)
 	} else if line[0] != '{' {
 		return row, Errorf(number, "", "expected a JSON object, found %.40s", line)
 	}
-	if strings.Contains(line, `\u`) {
-		for _, m := range escapes.FindAllStringSubmatch(line, -1) {
-			if m[1] != "" {
-				return row, Errorf(number, "", "%s is half of a character; correct or remove it", m[1])
-			}
-		}
-	}
-	for rest := line[1:]; ; {
-		if rest = strings.TrimLeft(rest, " \t,"); rest[0] == '}' {
-			return row, nil
-		}
-		var key, value Cell
-		key, rest = cutValue(rest)
-		value, rest = cutValue(strings.TrimLeft(rest, " \t:"))
-		place, known := f.keys[key.Text]
+	for quoted, member := range jsontext.Of(line).Members() {
+		key, value := quoted.Unquote(), cellOf(member)
+		place, known := f.keys[key]
 		if !known {
 			place = len(f.Header)
 			if err := f.checkWidth(number, place+1); err != nil {
 				return row, err
 			}
-			name := strings.Clone(key.Text)
+			name := strings.Clone(key)
 			f.keys[name], f.Header = place, append(f.Header, name)
 		}
 		if missing := place + 1 - len(row.Cells); missing > 0 {
 			row.Cells = append(row.Cells, make([]Cell, missing)...)
 		}
 		if row.Cells[place].Kind != Missing {
-			return row, Errorf(number, key.Text, "the object has this key twice")
+			return row, Errorf(number, key, "the object has this key twice")
 		}
 		if f.opts.Trim {
 			value.Text = strings.TrimSpace(value.Text)
 		}
 		row.Cells[place] = value
 	}
+	return row, nil
 }
 
-// cutValue splits the first value off valid JSON text.
-func cutValue(text string) (Cell, string) {
-	end, depth := 0, 0
-	for inString := false; inString || depth > 0 || !strings.Contains(" \t,:]}", text[end:end+1]); end++ {
-		switch c := text[end]; {
-		case inString && c == '\\':
-			end++
-		case c == '"':
-			inString = !inString
-		case !inString && (c == '{' || c == '['):
-			depth++
-		case !inString && (c == '}' || c == ']'):
-			depth--
-		}
+// checkJSON also refuses half of a surrogate pair, which would become U+FFFD without a word.
+func checkJSON(line []byte) error {
+	switch {
+	case strict.Value(line).IsValid(strict.AllowDuplicateNames(true)):
+		return nil
+	case json.Valid(line):
+		return errors.New(`a \u escape is half of a character; correct or remove it`)
 	}
-	cell := Cell{Text: text[:end], Kind: Number}
-	switch text[0] {
-	case '"':
-		if cell = (Cell{text[1 : end-1], String}); strings.Contains(cell.Text, `\`) {
-			_ = json.Unmarshal([]byte(text[:end]), &cell.Text) // it is valid
-		}
-	case '{', '[':
-		cell.Kind = Nested
-	case 't', 'f':
-		cell.Kind = Boolean
-	case 'n':
-		cell = Cell{Kind: Null}
+	return fmt.Errorf("expected one JSON object on each line: %w", json.Unmarshal(line, new(any)))
+}
+
+func cellOf(v jsontext.Value) Cell {
+	switch v.Kind() {
+	case jsontext.String:
+		return Cell{v.Unquote(), String}
+	case jsontext.Number:
+		return Cell{v.Text(), Number}
+	case jsontext.Bool:
+		return Cell{v.Text(), Boolean}
+	case jsontext.Null:
+		return Cell{Kind: Null}
 	}
-	return cell, text[end:]
+	return Cell{v.Text(), Nested}
 }
 
 // Elements returns the elements of a cell that is a JSON array; false: it is none.
@@ -91,12 +75,8 @@ func (c Cell) Elements() (list []Cell, ok bool) {
 	if c.Kind != Nested || c.Text[0] != '[' {
 		return nil, false
 	}
-	for rest := c.Text[1:]; ; {
-		if rest = strings.TrimLeft(rest, " \t,"); rest[0] == ']' {
-			return list, true
-		}
-		var element Cell
-		element, rest = cutValue(rest)
-		list = append(list, element)
+	for _, element := range jsontext.Of(c.Text).Members() {
+		list = append(list, cellOf(element))
 	}
+	return list, true
 }
