@@ -61,7 +61,7 @@ func (p *pass) mayDestroy(earlier *index) (bool, error) {
 		return false, err
 	case evictor == nil:
 		p.claimed = false
-		for range p.evicted.Range { // by a release before 0.4.0, or before an operator deleted the object
+		for range p.evicted.Range { // evicted by a release before 0.4.0, which stored no such object, or an operator has deleted it
 			return true, p.claim(p.ctx)
 		}
 	case p.copiedNode:

@@ -37,8 +37,10 @@ const (
 
 const (
 	indexMagic = "graven-archive "
-	maxIndex   = 1 << 30 // bytes
-	maxLayers  = 4 << 30 // bytes of all layers of an index
+	// indexVersion is the version that is written. [readIndex] also reads the earlier ones.
+	indexVersion = 4
+	maxIndex     = 1 << 30 // bytes
+	maxLayers    = 4 << 30 // bytes of all layers of an index
 )
 
 // ErrIndex means that a vault has indexes in the archive, but that none is intact.
@@ -164,7 +166,6 @@ func (x *index) hasFloors() bool {
 }
 
 func (x *index) text() ([]byte, error) {
-	version, _ := x.format()
 	public := *x
 	public.Files = slices.Clone(x.Files)
 	if len(x.Layers) > 0 {
@@ -179,16 +180,11 @@ func (x *index) text() ([]byte, error) {
 		return nil, err
 	}
 	body = append(body, '\n')
-	text := append(fmt.Appendf(nil, "%s%d %x\n", indexMagic, version, sha256.Sum256(body)), body...)
+	text := append(fmt.Appendf(nil, "%s%d %x\n", indexMagic, indexVersion, sha256.Sum256(body)), body...)
 	if len(text) > maxIndex {
 		return nil, fmt.Errorf("%w: the index of the archive would have %d bytes, but can have at most %d", graven.ErrUnsupported, len(text), maxIndex)
 	}
 	return text, nil
-}
-
-// needsVersion4 reports whether release 0.2.0 could take an index that names an object for damaged, and restore an older one.
-func needsVersion4(o Object) bool {
-	return strings.HasPrefix(o.Key, lostFolder) || !isOwn(strings.TrimPrefix(o.Key, pieceFolder)) && !indexKey.MatchString(o.Key)
 }
 
 var indexHead = regexp.MustCompile(`^` + indexMagic + `(\d{1,9}) ([0-9a-f]{64})\n$`)

@@ -20,13 +20,18 @@ func vector(t testing.TB, name string) []byte {
 	return text
 }
 
+// inVersion4 returns an index of an earlier version as it is written today. Only the number differs.
+func inVersion4(text []byte) []byte {
+	return append([]byte(indexMagic+"4"), text[len(indexMagic)+1:]...)
+}
+
 func TestIndexVectors(t *testing.T) {
 	text := vector(t, "index-1.txt")
 	x, err := readIndex(bytes.NewReader(text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := x.text(); err != nil || !bytes.Equal(again, text) {
+	if again, err := x.text(); err != nil || !bytes.Equal(again, inVersion4(text)) {
 		t.Errorf("the index is written differently: %v\n%s", err, again)
 	}
 	log := x.file("log/log-0000000000000000.jsonl")
@@ -44,7 +49,7 @@ func TestIndexWithAFloor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := x.text(); err != nil || !bytes.Equal(again, text) || x.Files[0].Parts[0].Floor.Year() != 2046 {
+	if again, err := x.text(); err != nil || !bytes.Equal(again, inVersion4(text)) || x.Files[0].Parts[0].Floor.Year() != 2046 {
 		t.Errorf("the index is written differently: %v\n%s", err, again)
 	}
 }

@@ -162,7 +162,7 @@ func stack(old map[string]entry, layers int, values map[string]string) (entries 
 // storeManifest uploads the manifest, or the new layer and the list of layers. The other files must have their locks.
 func (p *pass) storeManifest() (err error) {
 	x, text := p.next, p.next.Manifest
-	if p.needsLayers() {
+	if len(p.next.Files) > p.layersAbove || p.last.index != nil && len(p.last.Layers) > 0 {
 		if text, err = p.storeLayer(); err != nil {
 			return err
 		}

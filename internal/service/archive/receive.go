@@ -111,7 +111,7 @@ func (p *pass) receive(from graven.BackupSource, source *backupwire.Watched, par
 	if p.BeforeIndex != nil {
 		p.BeforeIndex(p.ctx, p.next.Size)
 	}
-	if err := p.takeText(joinFile, p.script()); err != nil { // first, to find a bucket that takes nothing
+	if err := p.takeText(joinFile, joinScript); err != nil { // first, to find a bucket that takes nothing
 		return err
 	}
 	if err := p.takeAll(r, head.Files); err != nil {

@@ -13,9 +13,8 @@ import (
 
 // transfer fills p.next. It asks the source again if that could not read a file, or if a large upload has another step.
 func (p *pass) transfer(from graven.BackupSource) error {
-	var strictErr error
 	partial := p.last.index != nil && len(p.last.Missing) > 0
-	for mayChange := true; ; {
+	for {
 		p.nextStep = noStep
 		source := &backupwire.Watched{}
 		switch err := p.receive(from, source, partial); {
@@ -23,13 +22,8 @@ func (p *pass) transfer(from graven.BackupSource) error {
 			return p.ctx.Err()
 		case errors.Is(err, errAgain):
 			p.step = p.nextStep
-		case partial && source.Reader == nil && errors.Is(err, graven.ErrInvalid): // a server of release 0.2.0
-			if strictErr != nil {
-				return strictErr
-			}
-			partial, mayChange = false, false
-		case !partial && mayChange && source.Caused(err) && !errors.Is(err, graven.ErrConflict):
-			partial, strictErr = true, err
+		case !partial && source.Caused(err) && !errors.Is(err, graven.ErrConflict):
+			partial = true
 		default:
 			return err
 		}

@@ -230,7 +230,6 @@ func (p *pass) commit() error {
 	if err != nil {
 		return err
 	}
-	p.noteRaise()
 	p.last, p.self, p.pending = stored{index: p.next, Listed: Listed{Object: self.Object}}, self, slices.Clone(p.next.Release)
 	return cmp.Or(p.relockIndex(), p.tolerate(p.remind(owed)))
 }
