@@ -145,7 +145,6 @@ func TestTagOfALargeIndexBuild(t *testing.T) {
 	if _, tag, err := run(k.Session, "CREATE INDEX ON t (i)"); err != nil || tag != "CREATE INDEX" {
 		t.Errorf("the tag is %q, and the error %v", tag, err)
 	}
-	k.wantsFormat(1)
-	k.wants("0", "TRUNCATE t; SELECT count(*) FROM t") // too many rows to delete in one record
+	k.wants("0", "TRUNCATE t; SELECT count(*) FROM t")
 	k.wantsFormat(2)
 }

@@ -10,9 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/fence"
-	"graven/internal/format/formatgate"
 	"graven/record"
-	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -68,34 +66,9 @@ func (s *Session) record(ctx context.Context, r *tables.Reader) error {
 	}
 }
 
-// recordOnce commits the writes of a reader in the oldest version of the format that can hold them.
+// recordOnce commits the writes of a reader as one transaction.
 func (s *Session) recordOnce(ctx context.Context, r *tables.Reader) error {
-	if r.WritesVersion2() {
-		// These errors have written nothing, and may come from the additional keys alone.
-		err := s.recordInPlace(ctx, r)
-		if !errors.Is(err, tables.ErrNeedsVersion2) && !errors.Is(err, graven.ErrLimit) && !errors.Is(err, graven.ErrConflict) {
-			return err
-		}
-	}
-	return s.recordWith(ctx, r, &graven.Tx{Reason: r.Reason})
-}
-
-// recordInPlace commits the writes of a reader in version 1 of the format, which release 0.1.0 can read.
-func (s *Session) recordInPlace(ctx context.Context, r *tables.Reader) error {
-	tx, newest := &graven.Tx{Reason: r.Reason}, s.db.view().In(record.SpaceSQL)
-	before, err := s.catalogAt(newest)
-	if err != nil {
-		return err
-	}
-	r, err = r.InPlace(tx, newest, before, func(from, to types.Type) bool { return lineage.Widens(from, to) && lineage.SameKeys(from, to) })
-	if err != nil {
-		return err
-	}
-	return s.recordWith(ctx, r, tx)
-}
-
-// recordWith adds the writes of a reader to tx, and commits it.
-func (s *Session) recordWith(ctx context.Context, r *tables.Reader, tx *graven.Tx) error {
+	tx := &graven.Tx{Reason: r.Reason}
 	if r.WritesEarly() {
 		if s.largeTries++; ctx.Err() != nil {
 			return canceled(ctx)
@@ -110,7 +83,7 @@ func (s *Session) recordWith(ctx context.Context, r *tables.Reader, tx *graven.T
 		return err
 	}
 	tx.Actor = s.actor
-	receipt, err := s.db.ledger.Commit(formatgate.Listen(ctx, s.tellRaise), tx)
+	receipt, err := s.db.ledger.Commit(ctx, tx)
 	if err == nil {
 		s.written = receipt.Seq
 		s.warnings.add(receipt)

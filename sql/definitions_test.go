@@ -148,7 +148,7 @@ func TestUserObjectsInThePast(t *testing.T) {
 	}
 }
 
-// A vault in the locale C stays readable for release 0.1.0 until a definition needs version 2.
+// A vault in the locale C keeps version 1 until a definition needs version 2.
 func TestCatalogVersion(t *testing.T) {
 	for text, want := range map[string]int{
 		"CREATE INDEX ON t (a); CREATE VIEW v AS TABLE t; CREATE SEQUENCE s; ALTER TABLE t ADD b text DEFAULT 'x'": 1,
@@ -160,7 +160,7 @@ func TestCatalogVersion(t *testing.T) {
 		"COMMENT ON TABLE t IS 'x'":          2,
 		"ALTER TABLE t ADD ip inet":          2,
 		"ALTER TABLE t SET (append_only)":    2,
-		"TRUNCATE t; CREATE TABLE u (a int)": 1,
+		"TRUNCATE t; CREATE TABLE u (a int)": 2,
 	} {
 		k := newKitInC(t)
 		k.must("CREATE TABLE t (a int); " + text)

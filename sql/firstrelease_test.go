@@ -6,22 +6,10 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
-
-// goldenReplacements replace rows in version 1 of the format.
-var goldenReplacements = []string{
-	`CREATE TABLE a (id int PRIMARY KEY, m text UNIQUE) WITH (fillfactor = 90)`,
-	`CREATE TABLE b (id int PRIMARY KEY)`,
-	`INSERT INTO a VALUES (1, '007'); INSERT INTO b VALUES (1)`,
-	`TRUNCATE b`,
-	`ALTER TABLE a ALTER m TYPE int USING m::int`,
-	`ALTER TABLE a ADD b int REFERENCES b`,
-	`CREATE INDEX ON a (m DESC)`,
-}
 
 func (k *kit) wantsFormat(version int) {
 	k.t.Helper()
@@ -34,45 +22,7 @@ func (k *kit) wantsFormat(version int) {
 	}
 }
 
-// Statements of release 0.1.0 keep a vault at version 1, with the rows and the history that version 2 gives.
-func TestStatementsKeepVersion1(t *testing.T) {
-	tally.FromCI(t)
-	for text, rows := range map[string]string{
-		"TRUNCATE t": "",
-		"TRUNCATE t RESTART IDENTITY; INSERT INTO t (s) VALUES ('9')":                                                       "1|9",
-		"BEGIN; UPDATE t SET s = '3' WHERE id = 2; TRUNCATE t; INSERT INTO t VALUES (1, '07'); COMMIT":                      "1|07",
-		"BEGIN; TRUNCATE t; INSERT INTO t VALUES (5); TRUNCATE t; INSERT INTO t VALUES (6); COMMIT":                         `6|\N`,
-		"ALTER TABLE t ALTER s TYPE int USING s::int":                                                                       "1|7\n2|8",
-		"ALTER TABLE t ALTER id TYPE numeric":                                                                               "1|07\n2|8",
-		"ALTER TABLE t DROP CONSTRAINT t_pkey; ALTER TABLE t ADD PRIMARY KEY (s)":                                           "1|07\n2|8",
-		"ALTER TABLE t ADD n serial, ADD g int GENERATED ALWAYS AS (id * 2) STORED":                                         "1|07|1|2\n2|8|2|4",
-		"BEGIN; ALTER TABLE t ADD p int REFERENCES t; UPDATE t SET p = 1 WHERE id = 2; COMMIT":                              "1|07|\\N\n2|8|1",
-		"BEGIN; TRUNCATE t; ALTER TABLE t ADD p int REFERENCES t; INSERT INTO t VALUES (3, 'a', 3), (4, 'b', NULL); COMMIT": "3|a|3\n4|b|\\N",
-		"BEGIN; DROP TABLE t; CREATE TABLE t AS SELECT 4 AS id; ALTER TABLE t ADD PRIMARY KEY (id); COMMIT":                 "4",
-		"CREATE INDEX ON t (s DESC NULLS LAST) WITH (fillfactor = 70)":                                                      "1|07\n2|8",
-	} {
-		t.Run(text, func(t *testing.T) {
-			t.Parallel()
-			var history string
-			for i, first := range []string{"CREATE SCHEMA s", "CREATE SEQUENCE s", "CREATE SEQUENCE s; SET default_transaction_isolation = 'read committed'"} {
-				k := newKitInC(t)
-				k.db.opts.ReadCommitted = i == 2
-				k.must(first + "; CREATE TABLE t (id serial PRIMARY KEY, s text UNIQUE); INSERT INTO t VALUES (1, '07'), (2, '8');" + text)
-				k.wants(rows, "TABLE t ORDER BY id")
-				k.must("SELECT graven_check('t')")
-				const versions = "SELECT to_jsonb(h) - 'time' FROM t_history h ORDER BY id, seq"
-				if i == 0 {
-					history = strings.Join(k.must(versions), "\n")
-					continue
-				}
-				k.wants(history, versions)
-				k.wantsFormat(1)
-			}
-		})
-	}
-}
-
-func TestTruncateInPlaceLosesNoConcurrentRow(t *testing.T) {
+func TestTruncateLosesNoConcurrentRow(t *testing.T) {
 	t.Parallel()
 	k := newKitInC(t)
 	k.must("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); BEGIN; TRUNCATE t")
@@ -81,7 +31,6 @@ func TestTruncateInPlaceLosesNoConcurrentRow(t *testing.T) {
 	}
 	k.fails(sqlstate.SerializationFailure, "COMMIT")
 	k.wants("1\n2", "TABLE t ORDER BY id")
-	k.wantsFormat(1)
 }
 
 // editStored changes the document of a definition behind the back of SQL.

@@ -270,7 +270,14 @@ func TestGoldenTables(t *testing.T) {
 			t.Errorf("written are\n%s\nwanted\n%s", got, want)
 		}
 	})
-	for file, statements := range map[string][]string{"tables2.json": goldenStatements2, "tables3.json": goldenStatements3, "replaced.json": goldenReplacements, "defaults.json": goldenDefaults} {
+	t.Run("rows that were replaced in version 1", func(t *testing.T) { // frozen, because no statement writes that
+		var want goldenTables
+		if readGolden(t, "replaced.json", &want); len(want.Tables) != 2 {
+			t.Fatalf("there are %d tables", len(want.Tables))
+		}
+		readsGolden(t, want)
+	})
+	for file, statements := range map[string][]string{"tables2.json": goldenStatements2, "tables3.json": goldenStatements3, "defaults.json": goldenDefaults} {
 		t.Run(file, func(t *testing.T) {
 			now := writesGolden(t, statements)
 			if *update {
