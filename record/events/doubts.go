@@ -3,10 +3,6 @@ package events
 // A batch of version 1 or 2 keeps its times for good. A note in its key adds the doubts of version 3 (docs/format.md §54.7),
 // and programs that do not know the note still read the batch.
 
-// Revised reports whether a rule of version 3 took part in reading the event. If not, a batch of version 2 without further doubts
-// reads it alike. If so, it still may.
-func (e *Event) Revised() bool { return e.revised }
-
 // addDoubt makes an event of an earlier version unsure if version 3 doubts its time or finds another one. lead and next are
 // those of its line and of the next one, and the result replaces next.
 func (b *Batch) addDoubt(e *Event, lead, next Lead) Lead {
@@ -23,7 +19,7 @@ func (b *Batch) addDoubt(e *Event, lead, next Lead) Lead {
 	default:
 		return next
 	}
-	e.Unsure, e.revised = true, true
+	e.Unsure = true
 	if next.set && !e.Continued && !isIndented(e.Line) {
 		next.unsure = true
 	}

@@ -36,8 +36,7 @@ type Event struct {
 	// Continued is set if the event is text that has the time of the line before it.
 	Continued bool
 
-	revised bool     // see [Event.Revised]
-	rivals  [2]uint8 // see [Event.Rivals]
+	rivals [2]uint8 // see [Event.Rivals]
 
 	parsed, object bool
 	// members are those of the object, so that a field is found without reading the line again. If wide is set, the object has
@@ -80,18 +79,9 @@ func (e *Event) Set(line []byte, timeField string, arrived time.Time) {
 	}
 }
 
-// SameInVersion1 reports whether [Event.Set] would give the event the time that it has.
-func (e *Event) SameInVersion1(timeField string) bool {
-	nanos, zoneless, found := e.findTime(timeField)
-	if !found || e.Untimed {
-		return !found && e.Untimed
-	}
-	return nanos == e.Time.UnixNano() && zoneless == e.Zoneless && !e.Unsure && !e.Continued
-}
-
 // Clone returns an event that stays valid when e is set again. It shares the line.
 func (e *Event) Clone() Event {
-	return Event{Line: e.Line, Time: e.Time, Others: slices.Clone(e.Others), Possible: e.Possible, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Unsure: e.Unsure, Assumed: e.Assumed, Continued: e.Continued, revised: e.revised, rivals: e.rivals}
+	return Event{Line: e.Line, Time: e.Time, Others: slices.Clone(e.Others), Possible: e.Possible, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Unsure: e.Unsure, Assumed: e.Assumed, Continued: e.Continued, rivals: e.rivals}
 }
 
 // IsJSON reports whether the line is a JSON object.

@@ -44,15 +44,14 @@ type matcher struct {
 	written
 	text []byte
 	at   int
-	// version3 allows the rules of that version. revised is set once one of them has applied, also after a failure.
-	version3, revised bool
+	// version3 allows the rules of that version.
+	version3 bool
 }
 
 // matchLayout reads a layout at an offset, and then AM, PM or a zone if they follow.
 func (r *reading) matchLayout(layout string, text []byte, at int) (w written, end int, ok bool) {
 	m := matcher{text: text, at: at, version3: r.version3}
-	ok = m.match(layout)
-	if r.revised = r.revised || m.revised; !ok {
+	if !m.match(layout) {
 		return written{}, 0, false
 	}
 	return m.written, m.at, true

@@ -41,9 +41,9 @@ type reading struct {
 	found bool
 	// named is set while the stream's settings say where the time is. An implausible number counts only then.
 	named bool
-	// version3 allows the rules of that version, and revised is set once one of them has applied.
-	version3, revised bool
-	rivals            [2]uint8
+	// version3 allows the rules of that version.
+	version3 bool
+	rivals   [2]uint8
 }
 
 // offer reports whether a time is plausible, which ends the search.
@@ -184,7 +184,7 @@ func (b *Batch) read(e *Event, version3 bool, lead Lead) (next Lead) {
 	default:
 		r.text(head)
 	}
-	e.revised, e.rivals = r.revised, r.rivals
+	e.rivals = r.rivals
 	if !r.found && lead.set && !e.IsJSON() && canContinue(head) {
 		e.Time, e.Unsure, e.Zoneless, e.Continued = time.Unix(0, lead.nanos).UTC(), lead.unsure, lead.zoneless, true
 		if hasClock(head) {

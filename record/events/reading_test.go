@@ -159,7 +159,6 @@ func FuzzTimes(f *testing.F) {
 		for _, version := range []int{Version, BatchVersion} {
 			b := timeVector{Version: version}.batch(t)
 			b.Layout = layout
-			checkRevised(t, b, line)
 			if v := batchOf(&b, line); v.times(t) == nil {
 				t.Fatalf("%q is misfiled under %s", line, v.Key)
 			}

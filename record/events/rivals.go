@@ -111,7 +111,7 @@ func (r *reading) objectOfVersion3(e *Event) {
 
 // doubt makes the time unsure, and keeps an earlier reason for that.
 func (r *reading) doubt(why Assumption) {
-	if r.revised = true; !r.assumed.unsure() {
+	if !r.assumed.unsure() {
 		r.assumed = why
 	}
 }
@@ -119,7 +119,6 @@ func (r *reading) doubt(why Assumption) {
 // ranked offers the known fields, and compares the first plausible time with later ones. It returns the rank of its field, or -1.
 func (r *reading) ranked(members []member, set fieldSet) (rank int) {
 	set &^= hasBorrowed
-	r.revised = r.revised || set&(1<<serilogRank) != 0 && set != 1<<serilogRank
 	for rank = -1; set != 0 && rank < 0; set &= set - 1 {
 		if next := bits.TrailingZeros64(uint64(set)); r.field(members, next) {
 			rank = next
@@ -189,7 +188,7 @@ func (r *reading) inRecord(e *Event) (found bool) {
 	default:
 		return false
 	}
-	if r.found, r.revised = true, true; r.assumed == TwoFields { // --time-field cannot name a field in a string
+	if r.found = true; r.assumed == TwoFields { // --time-field cannot name a field in a string
 		r.assumed = Borrowed
 	}
 	if disputed {

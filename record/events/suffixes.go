@@ -37,7 +37,7 @@ func (m *matcher) oneOf(words []string) bool {
 func (m *matcher) wide() bool {
 	n := 0
 	for m.version3 && n < 3 && (m.peek(0) >= 0x80 || m.peek(0) == '\\') && m.oneOf(wideSpaces) {
-		n, m.revised = n+1, true
+		n++
 	}
 	return n > 0
 }
@@ -58,8 +58,8 @@ func (m *matcher) layoutSpace(before, after string) bool {
 		return true
 	}
 	beforeClock := strings.HasSuffix(before, "%Y") && strings.HasPrefix(after, "%T")
-	if beforeClock && m.oneOf([]string{",", " at"}) {
-		m.revised = true
+	if beforeClock {
+		m.oneOf([]string{",", " at"})
 	}
 	start := m.at
 	m.wide()
@@ -68,9 +68,7 @@ func (m *matcher) layoutSpace(before, after string) bool {
 	if m.at > start || strings.HasSuffix(before, " ") {
 		return true
 	}
-	optional := strings.HasPrefix(after, "%p")
-	m.revised = m.revised || optional
-	return optional
+	return strings.HasPrefix(after, "%p")
 }
 
 // latinHalf passes AM or PM in any case, with or without dots. It returns 'a' or 'p', or 0 after passing anything.
@@ -96,12 +94,12 @@ func (m *matcher) otherHalfOfDay() bool {
 		if dotted {
 			m.literal('.')
 		}
-		m.half, m.revised = half, true
+		m.half = half
 		return true
 	}
 	for i, words := range [...][]string{morningWords, eveningWords} {
 		if m.at = start; m.oneOf(words) && m.endsForeignWord() {
-			m.half, m.revised = "ap"[i], true
+			m.half = "ap"[i]
 			return true
 		}
 	}
@@ -195,11 +193,11 @@ func (m *matcher) zone() bool {
 	}
 	o := m.probeOffset()
 	if o.doubt {
-		m.doubt, m.revised = UnreadZone, true
+		m.doubt = UnreadZone
 	}
 	found := m.zoneOfVersion2()
 	if o.read && (!found || m.at != o.end || m.offset != o.minutes*60) {
-		m.at, m.offset, m.hasZone, m.zoneName, m.revised = o.end, o.minutes*60, true, nil, true
+		m.at, m.offset, m.hasZone, m.zoneName = o.end, o.minutes*60, true, nil
 	}
 	return found || o.read
 }
@@ -212,7 +210,6 @@ func (m *matcher) suffixes() {
 		if isOneOf(m.peek(0), ".,") && isDigit(m.peek(1)) {
 			m.at = skipDigits(m.text, m.at+1)
 		}
-		m.revised = true
 	}
 	clockEnd := m.at
 	if !hadHalf {
@@ -227,10 +224,10 @@ func (m *matcher) suffixes() {
 	}
 	attachedZone := m.hasZone && !hadZone && !isOneOf(byteAt(m.text, zoneStart), " \t,[(")
 	if m.half == 0 && !attachedZone && m.leavesHalf() {
-		m.doubt, m.revised = UnreadHalf, true
+		m.doubt = UnreadHalf
 	}
 	if m.leavesOffset() {
-		m.doubt, m.revised = UnreadZone, true
+		m.doubt = UnreadZone
 	}
 	if m.at == clockEnd {
 		m.at = start
@@ -244,10 +241,10 @@ func (m *matcher) farZone() {
 	start := m.at
 	m.skip(isSeparator, 4)
 	if o := m.probeOffset(); o.named && o.read {
-		m.revised = m.zone()
+		m.zone()
 		return
 	} else if o.named && o.doubt {
-		m.doubt, m.revised = UnreadZone, true
+		m.doubt = UnreadZone
 	}
 	m.at = start
 }

@@ -190,7 +190,6 @@ func (r *reading) calendarAt(text []byte, at int) (candidate, bool) {
 	case isOneOf(c, "JFMASOND"):
 		if r.version3 && mayHaveHalf(text[at:]) {
 			if c, ok := r.firstOf(halfLayouts, text, at); ok {
-				r.revised = true
 				return c, true
 			}
 		}

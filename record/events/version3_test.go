@@ -42,25 +42,6 @@ func mutations(t *testing.T, rounds int) iter.Seq2[*Batch, string] {
 	}
 }
 
-// checkRevised guards the writer's shortcut: it labels a batch without revised events as version 2, and reads it only once.
-func checkRevised(t *testing.T, b Batch, line string) {
-	var older, newer Event
-	b.Version, b.Doubted = BatchVersion, 0
-	next := b.Read(&newer, []byte(line), b.Lead)
-	b.Version = Version
-	same := b.Read(&older, []byte(line), b.Lead) == next && spellEvent(&older) == spellEvent(&newer) && older.Local == newer.Local
-	if !same && !newer.Revised() {
-		t.Errorf("%q has %s in version 2 and %s in version 3, but is not revised", line, spellEvent(&older), spellEvent(&newer))
-	}
-}
-
-func TestOnlyRevisedEventsDiffer(t *testing.T) {
-	for b, line := range mutations(t, 200) {
-		checkRevised(t, *b, line)
-		b.Lead = b.Read(new(Event), []byte(line), b.Lead)
-	}
-}
-
 func TestVersion3KeepsTheVectorsOfVersion2(t *testing.T) {
 	var e Event
 	for _, v := range timeVectors(t, Version) {

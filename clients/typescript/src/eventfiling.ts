@@ -82,9 +82,9 @@ function draftsOf(events: Pending[], stream: Stream, arrived: bigint): Draft[] {
   return drafts;
 }
 
-/** Reads the times of a draft as a verifier does if the batch has some version. */
-function timesIn({ events, rules }: Draft, version: number, doubted = 0): EventTime[] {
-  const as = { ...rules, version, doubted };
+/** Reads the times of a draft as a verifier does, with or without the doubts of version 3. */
+function timesIn({ events, rules }: Draft, doubted: number): EventTime[] {
+  const as = { ...rules, doubted };
   let lead: EventTime["lead"] = null;
   return events.map(({ event }) => {
     const read = readTime(event, as, lead);
@@ -93,21 +93,14 @@ function timesIn({ events, rules }: Draft, version: number, doubted = 0): EventT
   });
 }
 
-/** Returns the lowest version that gives the events their times, so that older programs can search them, and the key's notes. */
-function labelOf(draft: Draft, stream: Stream): { version: number; notes: string } {
+/** Returns the end of the key of a batch whose times follow from its rules. */
+function notesOf(draft: Draft): string {
   const { rules } = draft;
-  const own = draft.events.map(({ read }) => read);
-  const same = (a: EventTime[], b: EventTime[], ...members: (keyof EventTime)[]) => a.every((read, i) => members.every((name) => read[name] === b[i][name]));
-  let version = Math.min(rules.version, 2);
-  let times = timesIn(draft, version);
-  const needsRules = stream.compress || stream.zone || stream.layout || stream.year;
-  if (rules.version > version && !same(times, own, "time", "untimed")) [version, times] = [rules.version, own];
-  else if (version === 2 && !needsRules && same(times, timesIn(draft, 1), "time", "untimed", "unsure", "zoneless", "continued")) version = 1;
-
   const count = (all: EventTime[], name: keyof EventTime) => all.filter((read) => read[name]).length;
-  const doubted = version < 3 && count(own, "unsure") > 0 ? count(timesIn(draft, version, 1), "unsure") - count(times, "unsure") : 0;
+  const times = timesIn(draft, 0);
+  const doubted = rules.doubted ? count(timesIn(draft, 1), "unsure") - count(times, "unsure") : 0;
   const guesses = `_u${count(times, "untimed")}y${count(times, "unsure")}z${count(times, "zoneless")}`;
-  return { version, notes: [doubted > 0 && `_d${doubted}`, guesses, rules.offset && `o${rules.offset / SECOND}`, rules.repeated && "r"].filter(Boolean).join("") };
+  return [doubted > 0 && `_d${doubted}`, guesses, rules.offset && `o${rules.offset / SECOND}`, rules.repeated && "r"].filter(Boolean).join("");
 }
 
 /** Returns the end of the key of a batch that stores its times. */
@@ -116,8 +109,8 @@ function spanNoteOf({ hour, events }: Draft): string {
 }
 
 /** Returns the lines of a batch, its version and the notes of its key. */
-function contentOf(draft: Draft, stream: Stream): { lines: string[]; version: number; notes: string } {
-  if (!draft.storesTimes) return { lines: draft.events.map(({ event }) => `${event.line}\n`), ...labelOf(draft, stream) };
+function contentOf(draft: Draft): { lines: string[]; version: number; notes: string } {
+  if (!draft.storesTimes) return { lines: draft.events.map(({ event }) => `${event.line}\n`), version: draft.rules.version, notes: notesOf(draft) };
   const lines = draft.events.map(({ event, read: { time }, others }) => `${time}${others.length > 0 ? "," : ""}${spellRanges(rounded(others, SECOND), time, SECOND)}\t${event.line}\n`);
   return { lines, version: STORED_TIMES, notes: spanNoteOf(draft) };
 }
@@ -162,7 +155,7 @@ export async function fileEvents(events: Pending[], stream: Stream, id: string, 
   const name = `${spellTime(arrived).replace(/[-:]/g, "")}-${tagOf(id)}`;
   const batches: Batch[] = [];
   for (const draft of shared(drafts, stream, spanNoteOf)) {
-    const { version, notes, ...content } = contentOf(draft, stream);
+    const { version, notes, ...content } = contentOf(draft);
     const lines = bytesOf(content.lines.join(""));
     const packed = stream.compress && !draft.shared ? await compress(lines) : null;
     batches.push({

@@ -115,8 +115,6 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string, pointers map[streamHo
 		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "graven events add %[3]s FILE"`, base.ErrDenied, base.KeyText(op.Key), stream)
 	case isPointer && once:
 		return nil
-	case !b.Counted && needsNewerWriter(declared):
-		return fmt.Errorf("%w: the event stream %q has a zone, layout, year or list field; upgrade the program that adds events to 0.4.0", base.ErrUnsupported, stream)
 	case !fitsStream(&b, declared) || !once:
 		return fmt.Errorf("%w: the settings of the event stream %q have changed; file the events again", base.ErrConflict, stream)
 	case b.Shared && !v.SharesBatches():
@@ -128,7 +126,7 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string, pointers map[streamHo
 			"upgrade the program that adds them to 0.6.0", base.ErrUnsupported, stream)
 	}
 	if b.Version > v.NewestBatches() {
-		if err := v.replica.peers.Admit(batchFeatures[b.Version]); err != nil { // another node may have known more
+		if err := v.replica.peers.Admit(formatgate.StoredTimes); err != nil { // another node may have known more
 			return fmt.Errorf("%w: file the events again: %v", base.ErrConflict, err)
 		}
 	}
@@ -138,7 +136,7 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string, pointers map[streamHo
 	}
 	subject := cmp.Or(cmp.Or(c.secret, &secret{}).subject, tx.DataSubject)
 	err = checkBatchEvents(&b, value, subject)
-	if err == nil && b.Counted && b.Doubted > 0 { // older programs must find their own counts too
+	if err == nil && b.Counted && b.Doubted > 0 { // the key has both counts
 		err = checkBatchEvents(new(b.WithoutDoubts()), value, subject)
 	}
 	if errors.Is(err, events.ErrSeveralSubjects) {
@@ -150,15 +148,12 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string, pointers map[streamHo
 	return nil
 }
 
-var batchFeatures = map[int]*formatgate.Feature{events.BatchVersion: formatgate.EventBatches3, events.StoredTimes: formatgate.StoredTimes}
-
 // NewestBatches returns the newest version of batches that every replica is known to read.
 func (v *Vault) NewestBatches() int {
-	version := events.StoredTimes
-	for version > events.Version && v.replica.peers != nil && !v.replica.peers.Have(batchFeatures[version]) {
-		version--
+	if peers := v.replica.peers; peers != nil && !peers.Have(formatgate.StoredTimes) {
+		return events.BatchVersion
 	}
-	return version
+	return events.StoredTimes
 }
 
 func checkBatchEvents(b *events.Batch, value []byte, subject string) error {
@@ -177,7 +172,7 @@ func checkBatchEvents(b *events.Batch, value []byte, subject string) error {
 }
 
 // fitsStream reports whether a stream with a declared media type takes a batch. Compression is up to the writer. So is version 1,
-// which the programs of 0.3.0 write, unless the stream says how to read its times. Every stream takes the later
+// which the clients of 0.5.0 write, unless the stream says how to read its times. Every stream takes the later
 // versions.
 func fitsStream(b *events.Batch, declared string) bool {
 	settings, rules, err := events.ParseRules(declared)
@@ -190,12 +185,6 @@ func fitsStream(b *events.Batch, declared string) bool {
 	own := b.Rules
 	own.Version, own.Compress, own.Shared = rules.Version, rules.Compress, false
 	return own == rules
-}
-
-// needsNewerWriter reports whether a stream has a rule that a program of 0.3.0 would ignore, and so file events wrongly.
-func needsNewerWriter(declared string) bool {
-	_, rules, _ := events.ParseRules(declared) // fitsStream refuses another type
-	return !rules.Automatic() || rules.List != ""
 }
 
 // plaintext returns the bytes of a value that is not committed yet.

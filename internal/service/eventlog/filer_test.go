@@ -94,7 +94,7 @@ func TestEveryOrderOfLinesIsFiledCorrectly(t *testing.T) {
 				stream.Takes = events.BatchVersion
 			}
 			if round%3 == 1 {
-				stream.Takes = 0 // as a server of 0.4.0 describes it
+				stream.Takes = 0 // the batches then have version 2, as some of a client of 0.5.0 do
 			}
 			if round%6 == 2 && rules.Automatic() {
 				stream.Version, stream.Takes = 0, 0
@@ -145,13 +145,10 @@ func TestOldBatchesKeepTheirRules(t *testing.T) {
 	early, late, refused := f.file(access), f.file(access), f.file(access)
 	f.Must(f.commit(early...))
 	f.setRules(events.Rules{Version: events.Version})
-	f.Must(f.commit(late...)) // as a client of 0.3.0 files it
+	f.Must(f.commit(late...)) // it has version 1, as many batches of a client of 0.5.0 do
 	f.Must(f.commit(f.file(access)...))
 	if _, tally, err := f.search(events.Query{From: march, Before: march.AddDate(0, 1, 0)}); err != nil || tally.Matches != 3 || tally.Possible != 2 {
 		t.Errorf("%+v, %v", tally, err)
-	}
-	if tidy := f.file(event(1, "ann"))[0]; tidy.Type != events.MediaType {
-		t.Errorf("0.3.0 cannot search %s", tidy.Type)
 	}
 	f.stream.Takes = events.BatchVersion
 	hiding := f.file("text")[0]
@@ -162,10 +159,6 @@ func TestOldBatchesKeepTheirRules(t *testing.T) {
 	f.setRules(events.Rules{Version: events.Version, Zone: "+05:30"})
 	if err := f.commit(refused...); !errors.Is(err, graven.ErrConflict) {
 		t.Errorf("a batch that ignores the zone: %v", err)
-	}
-	refused[0].Key = bytes.TrimSuffix(refused[0].Key, []byte("_u1y0z0"))
-	if err := f.commit(refused...); !errors.Is(err, graven.ErrUnsupported) {
-		t.Errorf("such a batch of 0.3.0: %v", err)
 	}
 }
 

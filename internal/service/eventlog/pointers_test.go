@@ -23,7 +23,7 @@ func TestADoubtfulBatchRequiresItsPointer(t *testing.T) {
 		return batches
 	}
 	uncounted := filed(f.stream, event(1, "ann")).Finish()
-	uncounted[0].Key = bytes.TrimSuffix(uncounted[0].Key, []byte("_u0y0z0"))
+	uncounted[0].Key, uncounted[0].Type = bytes.TrimSuffix(uncounted[0].Key, []byte("_u0y0z0")), events.MediaType
 	for name, batches := range map[string][]eventfiling.Batch{
 		"no pointer":              filed(f.stream, zoneless).Finish()[:1],
 		"another hour":            changed("T09/", "T10/"),

@@ -151,14 +151,12 @@ func Create(s *events.Stream, isNew bool) {
 // Open returns a stream without its class. It declares a new or changed one, and makes its keys write-once. After a crash
 // between the two records, the vault takes no event until the next call has finished.
 //
-// While a member of a cluster runs an earlier release, a new stream gets no pointers. With 0.3.0, one that asks for nothing
-// of version 2 gets version 1.
+// While a member of a cluster runs 0.5.0, a new stream gets no pointers.
 func Open(ctx context.Context, v *graven.Vault, name string, change Change, by retention.Change) (*events.Stream, error) {
 	if err := lanes.RefuseDirectWrite(v); err != nil {
 		return nil, err
 	}
 	var conflict error
-	gated := false
 	for range 16 { // other writers may do the same, or change the policy
 		s, err := declared(v, name)
 		isNew := errors.Is(err, graven.ErrNotFound)
@@ -172,10 +170,6 @@ func Open(ctx context.Context, v *graven.Vault, name string, change Change, by r
 		if isNew && target.Pointers {
 			target.Pointers = v.NewestBatches() == events.StoredTimes && isEmpty(v, name)
 		}
-		onlyNewer := s.Version != events.Version && target.Rules == events.Rules{Version: events.Version}
-		if onlyNewer && gated {
-			target.Rules = events.Rules{}
-		}
 		switch {
 		case isNew, target != *s:
 			err = declare(ctx, v, &target, by, isNew)
@@ -185,8 +179,6 @@ func Open(ctx context.Context, v *graven.Vault, name string, change Change, by r
 			return s, nil
 		}
 		switch {
-		case errors.Is(err, graven.ErrReadOnly) && onlyNewer && !gated:
-			gated = true
 		case errors.Is(err, graven.ErrConflict):
 			conflict = err
 		case err != nil:

@@ -22,27 +22,26 @@ func filed(stream *events.Stream, lines ...string) *eventfiling.Filer {
 	return filer
 }
 
-func TestABatchHasTheLowestVersionWithItsTimes(t *testing.T) {
+func TestABatchHasTheVersionOfItsRules(t *testing.T) {
 	f := newFixture(t)
 	f.setRules(events.Rules{Version: events.Version})
-	of5, of4, ofVersion1 := *f.stream, *f.stream, events.Stream{Name: "app"}
-	of5.Takes, of4.Takes = events.BatchVersion, 0 // as the servers of 0.5.0 and 0.4.0 describe it
+	of5, ofVersion1 := *f.stream, events.Stream{Name: "app"}
+	of5.Takes = events.BatchVersion // as a server of 0.5.0 describes it
 	for _, c := range []struct {
 		stream                     *events.Stream
 		line, version, hour, notes string
 	}{
-		{f.stream, `{"@t":"2026-03-02T09:14:05Z","msg":"a"}`, "1", "03-02T09", "0_u0y0z0"},
-		{f.stream, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-03-02T09:14:05Z"}`, "1", "03-02T09", "0_u0y0z0"},
+		{f.stream, `{"@t":"2026-03-02T09:14:05Z","msg":"a"}`, "3", "03-02T09", "0_u0y0z0"},
+		{f.stream, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-03-02T09:14:05Z"}`, "3", "03-02T09", "0_u0y0z0"},
 		{f.stream, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-09-01T00:00:00Z"}`, "3", "03-02T09", "0_u0y0z0"},
-		{f.stream, "2026-03-02 09:14:05 GMT+0 a", "2", "03-02T09", "0_u0y0z0"},
-		{f.stream, "2026-03-02 09:14:05 a", "2", "03-02T09", "0_u0y0z1"},
+		{f.stream, "2026-03-02 09:14:05 GMT+0 a", "3", "03-02T09", "0_u0y0z0"},
+		{f.stream, "2026-03-02 09:14:05 a", "3", "03-02T09", "0_u0y0z1"},
 		{f.stream, "2026-03-02 17:14:05 GMT+8 a", "3", "03-02T09", "0_u0y0z0"},
 		{f.stream, twoTimes, "4", "03-02T09", "0_s-705~-705,0~0"},
 		{f.stream, "2026-03-02 09:14:05 GMT+25 a", "4", "03-02T09", "0_s-28~28"},
 		{f.stream, "no time", "4", "01-02T12", "0_s0~0"},
-		{&of5, twoTimes, "1", "03-02T09", "_d1_u0y0z0"},
-		{&of5, "2026-03-02 9:14:05?PM a", "2", "03-02T09", "_d1_u0y0z1"},
-		{&of4, "2026-03-02 17:14:05 GMT+8 a", "2", "03-02T17", "_d1_u0y0z0"},
+		{&of5, twoTimes, "3", "03-02T09", "0_u0y1z0"},
+		{&of5, "2026-03-02 9:14:05?PM a", "3", "03-02T09", "0_u0y1z1"},
 		{&ofVersion1, `{"@t":"2026-03-02T09:14:05Z","Time":"2026-09-01T00:00:00Z"}`, "1", "09-01T00", "_d1_u0y0z0"},
 	} {
 		b := filed(c.stream, c.line).Finish()[0]
@@ -56,9 +55,8 @@ func TestABatchHasTheLowestVersionWithItsTimes(t *testing.T) {
 func TestTheVaultChecksTheNoteOfDoubts(t *testing.T) {
 	f := newFixture(t)
 	f.setRules(events.Rules{Version: events.Version})
-	f.stream.Takes = events.BatchVersion
 	for _, c := range []struct{ version, notes string }{{"v1", "_d3_u0y0z0"}, {"v1", "_d1_u0y0z0"}, {"v2", "_d1_u0y1z0"}, {"v3", "_d2_u0y0z0"}, {"v3", "_u0y0z0"}} {
-		b := filed(f.stream, twoTimes, twoTimes).Finish()[0]
+		b := filed(&events.Stream{Name: "app"}, twoTimes, twoTimes).Finish()[0]
 		b.Key, b.Type = bytes.Replace(b.Key, []byte("_d2_u0y0z0"), []byte(c.notes), 1), strings.Replace(b.Type, "v1", c.version, 1)
 		if err := f.commit(b); !errors.Is(err, graven.ErrDenied) {
 			t.Errorf("%s with %s: %v", c.version, c.notes, err)

@@ -217,10 +217,10 @@ func TestAKilledProgram(t *testing.T) {
 	tally.Add(t, tally.Kills, kills)
 }
 
-func TestAServerOfRelease040(t *testing.T) {
+func TestAServerOfRelease050(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	program, err := proctest.BuildRelease(t.TempDir(), "0.4.0")
+	program, err := proctest.BuildRelease(t.TempDir(), "0.5.0")
 	if errors.Is(err, proctest.ErrNoHistory) {
 		t.Skip(err)
 	}

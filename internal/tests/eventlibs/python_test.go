@@ -295,19 +295,12 @@ func TestPythonAgreesWithGo(t *testing.T) {
 	must(t, err)
 }
 
-func TestPythonWithServersOfEarlierReleases(t *testing.T) {
+func TestPythonWithAServerOfRelease050(t *testing.T) {
 	tally.FromCI(t)
-	t.Parallel()
-	for _, release := range []string{"0.4.0", "0.5.0"} {
-		t.Run(release, func(t *testing.T) { testPythonWithRelease(t, release) })
-	}
-}
-
-func testPythonWithRelease(t *testing.T, release string) {
 	t.Parallel()
 	python := conformance.Python(t)
 	inputs.Tree(t, pythonClient)
-	program, err := proctest.BuildRelease(t.TempDir(), release)
+	program, err := proctest.BuildRelease(t.TempDir(), "0.5.0")
 	if errors.Is(err, proctest.ErrNoHistory) {
 		t.Skip(err)
 	}

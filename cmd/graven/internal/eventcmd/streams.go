@@ -71,9 +71,7 @@ func setCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if s.Version != events.Version {
-					a.Talk("warning: the stream keeps the time rules of 0.3.0; run this command again when every server has release 0.4.0")
-				} else if rules := describeRules(s); rules != "" {
+				if rules := describeRules(s); rules != "" {
 					a.Talk("note: later events have %s", rules)
 				}
 				if s.Year != "" {

@@ -188,7 +188,7 @@ func (c *Call) isStoredIn(ctx context.Context, v Vault, seq uint64) (bool, error
 		}
 	}
 	slices.SortFunc(stored, bytes.Compare)
-	// A batch has the oldest version that reads it alike, which may not be the version that decided about a missing time.
+	// A stored batch can have an earlier version that reads it alike, which may not be the version that decided about a missing time.
 	s := &events.Stream{Settings: first.Settings, Rules: first.Rules}
 	for _, s.Version = range []int{events.BatchVersion, events.Version, 0} {
 		own := Lines(s, c.Events, first.Arrived)

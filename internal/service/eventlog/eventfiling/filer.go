@@ -61,10 +61,6 @@ type draft struct {
 	lines       []byte
 	guesses     events.Guesses
 	first, next events.Lead // of its first line, and of the line after its last
-	// needsRules is set if version 1 would read the batch differently. Otherwise it gets that version, which 0.3.0 can search.
-	needsRules bool
-	// revised is set if a rule of version 3 took part. The batch is then read again to find its version.
-	revised bool
 
 	timings []timedLines
 	// storesTimes is set if the rules would give some event another timing. The lines then take at most so many more bytes.
@@ -141,7 +137,7 @@ func (f *Filer) Add(line []byte) {
 	differs := !t.equals(byRules)
 	d := f.open[at]
 	if d == nil || !f.fits(d, lead) || (differs || d.storesTimes) && len(d.lines)+d.timeBytes+len(line)+t.size() >= batchSize {
-		d = &draft{place: at, needsRules: f.rules.Compress || !f.rules.Automatic()}
+		d = &draft{place: at}
 		if usesLead(e) || e.Untimed {
 			d.first = lead
 		}
@@ -152,8 +148,7 @@ func (f *Filer) Add(line []byte) {
 	}
 	d.lines = slices.Grow(d.lines, len(line)+1)
 	d.lines, f.Size = append(append(d.lines, line...), '\n'), f.Size+len(line)+1
-	d.next, d.needsRules = f.lead, d.needsRules || !e.SameInVersion1(f.rules.TimeField)
-	d.revised = d.revised || e.Revised()
+	d.next = f.lead
 	d.guesses.Count(e)
 	d.storesTimes, d.timeBytes = d.storesTimes || differs, d.timeBytes+t.size()
 	if last := len(d.timings) - 1; last >= 0 && d.timings[last].equals(t) {

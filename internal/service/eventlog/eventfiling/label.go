@@ -1,7 +1,5 @@
 package eventfiling
 
-// A batch gets the lowest version that gives its events their times, so that older programs can search as many as possible.
-
 import (
 	"bytes"
 	"time"
@@ -10,8 +8,8 @@ import (
 	"graven/record/retention"
 )
 
-// readingRules returns how a filer reads the events of a stream. If the vault takes no batches of the newest version, the events
-// get the times of the stream's own version, and are unsure where the newest one differs.
+// readingRules returns how a filer reads the events of a stream. A vault of 0.5.0 can still have a stream of version 1. Its events
+// get the times of that version, and are unsure where version 3 differs.
 func readingRules(s *events.Stream) events.Batch {
 	b := events.Batch{Stream: s.Name, Settings: s.Settings, Rules: s.Rules}
 	if s.Version == events.Version && s.Takes >= events.BatchVersion {
@@ -22,50 +20,23 @@ func readingRules(s *events.Stream) events.Batch {
 	return b
 }
 
-// label gives a batch that has the filer's rules its version and its counts.
+// label gives a batch that has the filer's rules its counts.
 func (d *draft) label(b *events.Batch) {
-	needsRules := d.needsRules
-	b.Guesses, b.Doubted = d.guesses, 0
-	if d.revised {
-		older := *b
-		older.Version = min(b.Version, events.Version)
-		if b.Version == events.BatchVersion && !sameTimes(b, &older, d.lines) {
-			return
-		}
-		needsRules = older.Compress || !older.Automatic()
-		b.Guesses = countGuesses(&older, d.lines, func(e *events.Event) { needsRules = needsRules || !e.SameInVersion1(b.TimeField) })
-		older.Doubted = 1
-		plain := b.Guesses
-		b.Guesses = countGuesses(&older, d.lines, func(*events.Event) {})
-		b.Doubted = b.Guesses.Unsure - plain.Unsure
-	}
-	b.Version = min(b.Version, events.Version)
-	if !needsRules {
-		b.Rules = events.Rules{}
+	if b.Guesses = d.guesses; b.Doubted > 0 {
+		plain := *b
+		plain.Doubted = 0
+		b.Guesses = countGuesses(b, d.lines)
+		b.Doubted = b.Guesses.Unsure - countGuesses(&plain, d.lines).Unsure
 	}
 }
 
-func sameTimes(a, b *events.Batch, lines []byte) bool {
-	var inA, inB events.Event
-	leadA, leadB := a.Lead, b.Lead
-	for line := range bytes.Lines(lines) {
-		line = line[:len(line)-1]
-		leadA, leadB = a.Read(&inA, line, leadA), b.Read(&inB, line, leadB)
-		if !inA.Time.Equal(inB.Time) || inA.Untimed != inB.Untimed {
-			return false
-		}
-	}
-	return true
-}
-
-// countGuesses reads lines as a verifier of the batch does, and calls each with their events.
-func countGuesses(b *events.Batch, lines []byte, each func(*events.Event)) (guesses events.Guesses) {
+// countGuesses reads lines as a verifier of the batch does.
+func countGuesses(b *events.Batch, lines []byte) (guesses events.Guesses) {
 	var e events.Event
 	lead := b.Lead
 	for line := range bytes.Lines(lines) {
 		lead = b.Read(&e, line[:len(line)-1], lead)
 		guesses.Count(&e)
-		each(&e)
 	}
 	return guesses
 }

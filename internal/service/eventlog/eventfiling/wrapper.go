@@ -50,15 +50,15 @@ func (s *Splitter) wrapperOf(object []byte) (w wrapper, is bool) {
 		w = wrapper{stream: &s.stream, path: path}
 		return path != "" && w.read(object, at, "") && w.list != nil
 	}
-	released := s.stream.Version != events.Version // 0.3.0 unwraps only the list of Kubernetes, and drops its other members
-	if released && !isEventList(object, at) {
+	version1 := s.stream.Version != events.Version // such a stream unwraps only the list of Kubernetes, and drops its other members
+	if version1 && !isEventList(object, at) {
 		return w, false
 	}
 	if !try(s.stream.List) && !try(s.knownList(object, at)) {
 		return w, false
 	}
 	w.findInherited()
-	if released && w.subject == nil {
+	if version1 && w.subject == nil {
 		w.context, w.time = nil, nil
 	}
 	return w, true

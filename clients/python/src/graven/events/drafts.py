@@ -60,25 +60,18 @@ class Draft:
         notes = spell_note(self.span(), self.batch.hour)
         return self.batch.rules._replace(version=STORED_TIMES), notes, b"".join(lines)
 
-    def _read(self, rules: Rules, doubted: bool = False) -> list[Dated]:
-        batch, lead, times = replace(self.batch, rules=rules, doubted=doubted), None, []
+    def _read(self, doubted: bool) -> list[Dated]:
+        batch, lead, times = replace(self.batch, doubted=doubted), None, []
         for line in self.lines:
             dated, lead = batch.read(line, lead)
             times.append(dated)
         return times
 
     def by_rules(self) -> tuple[Rules, bytes, bytes]:
-        """Return the lowest version that gives the events their times, the notes of the key, and the value."""
-        rules, doubts = self.batch.rules, 0
-        times = self._read(rules)
-        older = rules._replace(version=min(rules.version, 2))
-        earlier = self._read(older) if older != rules else times
-        if [dated[:2] for dated in earlier] == [dated[:2] for dated in times]:
-            rules, times = older, earlier
-            doubts = sum(dated.unsure for dated in self._read(older, True)) - sum(dated.unsure for dated in times)
-            first = Rules(1, rules.time, rules.subject)
-            if not (rules.gzip or rules.zone or rules.layout or rules.year) and self._read(first) == times:
-                rules = first
+        """Return the rules, the notes and the value of a batch whose times follow from its rules."""
+        rules, times, doubts = self.batch.rules, self._read(False), 0
+        if self.batch.doubted:
+            doubts = sum(dated.unsure for dated in self._read(True)) - sum(dated.unsure for dated in times)
         notes = f"_d{doubts}" if doubts else ""
         notes += f"_u{sum(d.untimed for d in times)}y{sum(d.unsure for d in times)}z{sum(d.zoneless for d in times)}"
         notes += f"o{self.batch.offset // SECOND}" if self.batch.offset else ""
