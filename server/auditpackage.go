@@ -138,10 +138,6 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	if r.URL.Query().Has("folder") && !topFolder.MatchString(folder) {
 		return invalid("query parameter folder is %.40q; expected up to 100 ASCII letters, digits, dots, hyphens and underscores, with no dot at either end", folder)
 	}
-	// Every client that asks for a zip archive knows version 2.
-	options.PreferVersion1 = !zipped && !routes.Prefers(r.Header, routes.PreferPackage2)
-	options.PreferVersion2 = routes.Prefers(r.Header, routes.PreferPackage2) && !routes.Prefers(r.Header, routes.PreferPackage3)
-	options.PreferVersion3 = !routes.Prefers(r.Header, routes.PreferPackage4)
 	options.PreferVersion4 = !routes.Prefers(r.Header, routes.PreferPackage5)
 	asked := *r.URL
 	if subject := r.Header.Values(routes.SubjectHeader); subject != nil {

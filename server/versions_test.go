@@ -153,16 +153,12 @@ func TestZippedPackage(t *testing.T) {
 	}
 }
 
-func TestPackageOfVersion4OnlyOnRequest(t *testing.T) {
+func TestPackageHasVersion4WithAnyPreference(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{})
 	r.put(t, "Müller.eml", "one")
-	for prefer, name := range map[string]string{
-		"":                                   "-M_ller.eml.txt",
-		"graven-package-2, graven-package-3": "-M_ller.eml.txt",
-		"graven-package-4":                   "-Müller.eml",
-		"graven-package-2, graven-package-3, graven-package-4": "-Müller.eml",
-	} {
+	const name = "-Müller.eml"
+	for _, prefer := range []string{"", "graven-package-2", "graven-package-2, graven-package-3, graven-package-4"} {
 		_, body := r.do(t, "GET", "/packages/main?zip=true", nil, "Prefer", prefer)
 		archive, err := zip.NewReader(strings.NewReader(body), int64(len(body)))
 		if err != nil {

@@ -2,7 +2,6 @@ package export
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"graven"
@@ -30,9 +29,6 @@ type attacher struct {
 // attach returns those ops, and adds their records to the package.
 func (w *writer) attach() (named layout.Named, err error) {
 	named = layout.Named{}
-	if err := layout.NeedsVersion4(w.report.Selection); err != nil && !w.options.allowsVersion4() && w.plan.Version < 4 {
-		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
-	}
 	if !w.attaches() {
 		return named, nil
 	}
@@ -66,9 +62,7 @@ func (w *writer) attach() (named layout.Named, err error) {
 	return named, nil
 }
 
-func (w *writer) attaches() bool {
-	return w.report.Selection.OwnDates || w.report.Selection.Hold != "" && !w.options.PreferVersion1 && !w.options.PreferVersion2
-}
+func (w *writer) attaches() bool { return w.report.Selection.OwnDates || w.report.Selection.Hold != "" }
 
 func (a *attacher) record(seq uint64) error {
 	r, err := a.log.record(seq)

@@ -56,24 +56,11 @@ func TestAMatterHasTheWholeRecord(t *testing.T) {
 		}
 	}
 	f.export(pack.Selection{}, 0)
-	if r, err := Write(ctx, f.Vault, pack.Selection{Hold: "file"}, memory{}, Options{PreferVersion2: true}); err != nil || r.Version > 2 {
-		t.Errorf("an earlier client gets %+v, %v", r, err)
-	}
 }
 
 func TestVersion3Vector(t *testing.T) {
 	t.Parallel()
 	dir, f := filepath.Join(vectors, "v3"), newFixture(t)
-	if *update {
-		f := wholeRecords(t)
-		m, _ := f.export(pack.Selection{Hold: "file"}, 0)
-		m.set(layout.Page, "<!doctype html>\n")
-		m.set(layout.Readme, "A test vector.\n")
-		f.reseal(m, nil)
-		f.Must(os.RemoveAll(dir))
-		f.Must(os.CopyFS(filepath.Join(dir, "attached"), fstest.MapFS(m)))
-		f.Must(os.WriteFile(filepath.Join(dir, "log.vkey"), []byte(f.Vault.VKeys()[0]), 0o666))
-	}
 	vkey, err := os.ReadFile(filepath.Join(dir, "log.vkey"))
 	f.Must(err)
 	v, err := proof.NewVerifier(string(vkey))

@@ -64,19 +64,13 @@ type Options struct {
 	Progress func(files int, bytes int64)
 	// Share is called often with an estimate of how much of the work is done, from 0 to 1. It may be nil.
 	Share func(done float64)
-	// PreferVersion1 is for a recipient that knows only version 1 of the format. The package then lacks companions and S3
-	// deletes, and says so. It has version 2 all the same if version 1 cannot select its values.
-	PreferVersion1 bool
-	// PreferVersion2 is for a recipient that does not know version 3. The package of a matter then lacks later S3 tags, and
-	// the file metadata and the versions from before a binding that no scope selects.
-	PreferVersion2 bool
-	// PreferVersion3 is for a recipient that does not know version 4, as are the two above. A spreadsheet then reads negative
-	// numbers as text and some texts as numbers, and the names of files keep only ASCII letters and a few extensions.
-	PreferVersion3 bool
-	// PreferVersion4 is for a recipient that does not know version 5, as are the three above. A package that needs a shared
-	// batch of events then fails with [graven.ErrUnsupported]. None of the four applies to a search, which always has version 5.
+	// PreferVersion4 is for a recipient that does not know version 5 of the format. A package that needs a shared batch of
+	// events then fails with [graven.ErrUnsupported]. It does not apply to a search, which always has version 5.
 	PreferVersion4 bool
 }
+
+// baseVersion is the version of the format that a package has, unless it has a search or a shared batch of events.
+const baseVersion = 4
 
 // writer writes one package.
 type writer struct {
@@ -89,7 +83,6 @@ type writer struct {
 	stamps  *timestamps.Reader
 	basis   layout.Basis
 	plan    *layout.Plan
-	columns int     // of trail.csv; a package that 0.2.0 could select keeps its own, for scripts
 	wanted  *seqSet // the records that may have entries
 	sign    func(text []byte) ([]byte, error)
 	report  pack.Report
@@ -204,10 +197,8 @@ func (w *writer) writeSelection() (wanted *seqSet, err error) {
 	if err := w.put(w.sums, layout.BasisFile, w.basis.Encode()); err != nil {
 		return nil, err
 	}
-	if w.plan.Version > 1 {
-		if err := w.put(w.sums, layout.NamedFile, w.plan.Named.Encode()); err != nil {
-			return nil, err
-		}
+	if err := w.put(w.sums, layout.NamedFile, w.plan.Named.Encode()); err != nil {
+		return nil, err
 	}
 	if err := w.writeRoots(); err != nil {
 		return nil, err

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
@@ -23,19 +22,8 @@ func TestLostValues(t *testing.T) {
 	f.Put("a", []byte("kept"), "people", "ann")
 	restore := f.Lose(func() { f.Put("b", []byte("back"), "people", "bob") })
 	by := f.WriteOff().Records[0]
-	if _, r := f.export(prefix("a"), 0); r.Version != 1 {
-		t.Errorf("a package without lost values has version %d", r.Version)
-	}
 	m, _ := f.export(pack.Selection{}, 0)
 	expect(t, "the trail", m.outline("key", "content", "erased", "lost"), fmt.Sprintf("a kept\nb %d\n", by))
-	if dir := filepath.Join(vectors, "lost"); *update {
-		m.set(layout.Page, "<!doctype html>\n")
-		m.set(layout.Readme, "A test vector.\n")
-		f.reseal(m, nil)
-		f.Must(os.RemoveAll(dir))
-		f.Must(os.CopyFS(filepath.Join(dir, "whole"), fstest.MapFS(m)))
-		f.Must(os.WriteFile(filepath.Join(dir, "log.vkey"), []byte(f.Vault.VKeys()[0]), 0o666))
-	}
 	vkey, err := os.ReadFile(filepath.Join(vectors, "lost", "log.vkey"))
 	f.Must(err)
 	v, err := proof.NewVerifier(string(vkey))

@@ -56,7 +56,7 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 			return nil, err
 		}
 	}
-	if w.plan, err = layout.NewPlan(2, s, basis); err != nil {
+	if w.plan, err = layout.NewPlan(baseVersion, s, basis); err != nil {
 		return nil, err
 	}
 	if s.Hold != "" && len(w.plan.Scopes) == 0 {
@@ -77,7 +77,7 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 	if s.Events != nil {
 		return w.planSearch(basis)
 	}
-	w.plan, err = layout.NewPlan(2, s, basis)
+	w.plan, err = layout.NewPlan(baseVersion, s, basis)
 	return basis, err
 }
 

@@ -167,9 +167,9 @@ func (t *trail) writeDisclosure(s *step, sums *bytes.Buffer, e *entry, d *disclo
 
 // noteShared takes note that the package needs version 5 for a record, and refuses a recipient that does not know it.
 func (s *survey) noteShared(seq uint64) error {
-	if s.shared = true; s.report.Selection.Events == nil && (s.options.PreferVersion4 || !s.options.allowsVersion4()) {
+	if s.shared = true; s.report.Selection.Events == nil && s.options.PreferVersion4 {
 		return fmt.Errorf("%w: only Graven 0.6.0 or later can verify the shared batch of events in record %d; upgrade this program, "+
-			"or over HTTP send the preferences graven-package-2 to graven-package-5", graven.ErrUnsupported, seq)
+			"or over HTTP send the preference graven-package-5", graven.ErrUnsupported, seq)
 	}
 	return nil
 }

@@ -281,7 +281,7 @@ func TestAnEarlierRecipientOfASharedBatchMustUpgrade(t *testing.T) {
 	f.Put("note", nil, "audit", "zoe")
 	f.share(4, "ann", "bob", "dee", "eve")
 	zoe := f.person("zoe")
-	for _, o := range []Options{{PreferVersion1: true}, {PreferVersion2: true}, {PreferVersion3: true}, {PreferVersion4: true}} {
+	for _, o := range []Options{{PreferVersion4: true}} {
 		for _, s := range []pack.Selection{{}, f.person("ann"), {Pseudonym: zoe.Pseudonym, WithLog: true}} {
 			m := memory{}
 			if _, err := Write(ctx, f.Vault, s, m, o); !errors.Is(err, graven.ErrUnsupported) || !strings.Contains(err.Error(), "upgrade") || len(m) > 0 {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/fstest"
 
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
@@ -18,35 +17,8 @@ var update = flag.Bool("update", false, "write the golden packages again")
 
 const vectors = "../../../testdata/format/package"
 
-func writeVectors(t *testing.T) {
-	f := rich(t)
-	f.putMany("a/w/", 16)
-	f.Must(os.RemoveAll(vectors))
-	last := f.Vault.View().Seq()
-	for name, c := range map[string]struct {
-		selection pack.Selection
-		at        uint64
-	}{
-		"whole": {pack.Selection{}, last - 2},
-		"hold":  {pack.Selection{Hold: "case"}, 0},
-		"wide":  {prefix("a/w/001"), last - 1},
-	} {
-		m, _ := f.export(c.selection, c.at)
-		m.set(layout.Page, "<!doctype html>\n")
-		m.set(layout.Readme, "A test vector.\n")
-		f.reseal(m, nil)
-		f.Must(os.CopyFS(filepath.Join(vectors, name), fstest.MapFS(m)))
-	}
-	f.Must(os.Mkdir(filepath.Join(vectors, "future"), 0o777))
-	f.Must(os.WriteFile(filepath.Join(vectors, "future", pack.ReportFile), []byte("graven/audit-package/v6\n"), 0o666))
-	f.Must(os.WriteFile(filepath.Join(vectors, "log.vkey"), []byte(f.Vault.VKeys()[0]), 0o666))
-}
-
-// The verifier makes the trail, the tables and the pages again with the writer's code, so these pin both.
+// The vectors of versions 1 to 3 are frozen, because no writer makes those versions.
 func TestVectors(t *testing.T) {
-	if *update {
-		writeVectors(t)
-	}
 	vkey, err := os.ReadFile(filepath.Join(vectors, "log.vkey"))
 	if err != nil {
 		t.Fatal(err)

@@ -148,18 +148,6 @@ append reason main nurse tablet duplicate
 	f.hold("mail", retention.OfClass, "mail")
 	m, _ = f.export(pack.Selection{Hold: "mail"}, 0)
 	expect(t, "the bound class", m.outline(columns...), object+"put hold retention/hold/mail/class:mail main\n")
-
-	if _, r := f.export(prefix("lane"), 0); r.Version != 1 {
-		t.Errorf("a key without companions has version %d", r.Version)
-	}
-	for version, s := range map[int]pack.Selection{1: prefix("a/"), 2: {Hold: "mail"}} {
-		m := memory{}
-		_, err := Write(ctx, f.Vault, s, m, Options{PreferVersion1: true})
-		f.Must(err)
-		if r, err := f.verify(m, verify.Options{}); err != nil || r.Report.Version != version {
-			t.Errorf("%v for an old client: %+v, %v", s, r, err)
-		}
-	}
 }
 
 // No list leads to the companions in a wide transaction, or to a version that is named by a hash.
@@ -311,18 +299,6 @@ func TestVersion2Vectors(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	dir, f := filepath.Join(vectors, "v2"), newFixture(t)
-	if *update {
-		f, ann, since := accompanied(t)
-		f.Must(os.RemoveAll(dir))
-		for name, s := range map[string]pack.Selection{"companions": {Prefix: []byte("a/"), Dates: retention.Dates{Before: since.Add(time.Hour)}}, "subject": ann} {
-			m, _ := f.export(s, 0)
-			m.set(layout.Page, "<!doctype html>\n")
-			m.set(layout.Readme, "A test vector.\n")
-			f.reseal(m, nil)
-			f.Must(os.CopyFS(filepath.Join(dir, name), fstest.MapFS(m)))
-		}
-		f.Must(os.WriteFile(filepath.Join(dir, "log.vkey"), []byte(f.Vault.VKeys()[0]), 0o666))
-	}
 	vkey, err := os.ReadFile(filepath.Join(dir, "log.vkey"))
 	f.Must(err)
 	v, err := proof.NewVerifier(string(vkey))

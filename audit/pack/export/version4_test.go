@@ -131,51 +131,12 @@ func TestRespelledNames(t *testing.T) {
 	}
 }
 
-func TestVersion4OnlyWhereNeeded(t *testing.T) {
+func TestPlainPackageHasVersion4(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.putTyped("plain/a.PDF", "")
-	f.putTyped("plain/a.html", "")
-	f.put("plain/a €.2024", "v")
-	f.put("letters/ü", "v")
-	f.put("extension/a.eml", "v")
-	f.put("007", "v")
-	f.put(`\.`, "v")
-	f.put("\u22124", "v")
-	f.commit(func(tx *graven.Tx) {
-		tx.Actor = "4711"
-		putIn(tx, record.SpaceUser, "actor", "v", "")
-	})
-	f.commit(func(tx *graven.Tx) {
-		putIn(tx, record.SpaceUser, "reason", "v", "")
-		tx.Append(graven.Bytes([]byte("0815")), record.TypeReason)
-	})
-	f.sql(`CREATE TABLE plain (id int PRIMARY KEY, n numeric, item text, day date);
-		INSERT INTO plain VALUES (1, -1, '=1', '2024-01-02'), (2, 0, '-4', NULL); UPDATE plain SET n = 1;
-		CREATE TABLE refund (id int PRIMARY KEY, n numeric); INSERT INTO refund VALUES (1, 1), (2, -1);
-		CREATE TABLE code (id text PRIMARY KEY); INSERT INTO code VALUES ('007');
-		CREATE TABLE header ("2024" int)`)
-	table := func(name string) pack.Selection { return pack.Selection{Tables: []string{name}} }
-	for _, s := range []pack.Selection{prefix("plain/"), table("plain")} {
-		if _, r := f.export(s, 0); r.Version != 1 {
-			t.Errorf("%v has version %d", s, r.Version)
-		}
-	}
-	for _, s := range []pack.Selection{
-		prefix("letters/"), prefix("extension/"), prefix("007"), prefix(`\.`), prefix("\u2212"), prefix("actor"), prefix("reason"), table("refund"), table("code"), table("header"),
-	} {
-		if _, r := f.export(s, 0); r.Version != 4 {
-			t.Errorf("%v has version %d", s, r.Version)
-		}
-	}
-	for _, o := range []Options{{PreferVersion1: true}, {PreferVersion2: true}, {PreferVersion3: true}} {
-		m := memory{}
-		r, err := Write(ctx, f.Vault, pack.Selection{}, m, o)
-		f.Must(err)
-		_, err = f.verify(m, verify.Options{})
-		if err != nil || r.Version > 2 || m.text("tables/2-refund.csv") != "id,n\n1,1\n2,'-1\n" || !strings.Contains(m.text(layout.Sums), "-extension_a.eml.txt\n") {
-			t.Errorf("%+v gives version %d, %v, and the files\n%s", o, r.Version, err, m.text(layout.Sums))
-		}
+	f.put("plain", "v")
+	if m, r := f.export(pack.Selection{}, 0); r.Version != 4 || !strings.HasPrefix(m.text(layout.TrailCSV), string(layout.Header(layout.LossColumns))) {
+		t.Errorf("version %d has the trail\n%s", r.Version, m.text(layout.TrailCSV))
 	}
 }
 

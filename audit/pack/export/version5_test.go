@@ -171,7 +171,7 @@ func TestAPackageHasTheTermsOfASearch(t *testing.T) {
 func TestAnOldRecipientCannotAskForASearchByTimeAlone(t *testing.T) {
 	f, selection, _ := doubtful(t, true)
 	selection.Events.Any = [][]string{{"name=sure", "name=far"}}
-	report, err := Write(ctx, f.Vault, selection, memory{}, Options{PreferVersion1: true, PreferVersion2: true, PreferVersion3: true})
+	report, err := Write(ctx, f.Vault, selection, memory{}, Options{PreferVersion4: true})
 	if f.Must(err); report.Version != 5 || report.Possible != 1 {
 		t.Errorf("version %d has %+v", report.Version, report.Counts)
 	}

@@ -5,12 +5,10 @@ import (
 	"strings"
 )
 
-// The preferences (RFC 7240) by which a client says what it understands. Earlier servers ignore them.
+// The preferences (RFC 7240) by which a client says what it understands. A server ignores unknown ones.
 const (
 	PreferBoundClass = "graven-bound-class" // a record whose class comes from bindings
-	PreferPackage2   = "graven-package-2"   // version 2 of audit packages
-	PreferPackage3   = "graven-package-3"   // and version 3
-	PreferPackage4   = "graven-package-4"   // and version 4
+	PreferPackage4   = "graven-package-4"   // version 4 of audit packages
 	PreferPackage5   = "graven-package-5"   // and version 5
 	PreferMoves      = "graven-moves"       // disposals of version 2
 	PreferFreeing    = "graven-freeing"     // a class that frees expired clear text although the request does not say so

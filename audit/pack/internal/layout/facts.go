@@ -47,9 +47,6 @@ func (p *Plan) readRules(basis Basis) (err error) {
 	return err
 }
 
-// Bound reports whether a binding may have decided the class of a value.
-func (p *Plan) Bound() bool { return p.classes.EverBound() }
-
 // basisLog is for [retain.ReadClasses].
 type basisLog struct {
 	retain.Log

@@ -363,9 +363,6 @@ func printPackage(a *cli.App, dir string, r *pack.Report, request *packageReques
 	if r.Roots > 0 && r.Stamped < r.Values {
 		a.Talk("note: no time stamp covers %s yet; to include evidence, run graven timestamp now and export again", cli.CountOf(r.Values-r.Stamped, "value"))
 	}
-	if r.Version == 4 && proofs {
-		a.Talk("note: the package has version 4 of its format, for own dates, the names of its files or the cells of its CSV files; the recipient needs its index.html, or Graven 0.5.0 or later")
-	}
 	if r.Version == 5 && proofs {
 		a.Talk("note: the package has version 5 of its format, for batches of events that several persons share; the recipient needs its index.html, or Graven 0.6.0 or later")
 	}
