@@ -113,9 +113,6 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, tenant string) {
 		f.serve(w, r, name)
 		return
 	}
-	if c.redirectMoved(w, name) {
-		return
-	}
 	start := Path
 	if tenant != "" {
 		start = "/t/" + tenant + Path
