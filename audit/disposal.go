@@ -103,7 +103,7 @@ func (l wholeLog) Facts(prefix string) iter.Seq2[retain.Fact, error] {
 }
 
 // disposed returns the record of a later disposal that covers a value in its class, or 0. The search begins with the
-// record that the server has named. A server before 0.4.0 may name the disposal of equal bytes in another class.
+// record that the server has named. That may be the disposal of equal bytes in another class.
 func (l wholeLog) disposed(value *retain.Use, named uint64) (uint64, error) {
 	// A repeated value is in the block of its first record, and finding that means reading records. So that comes last.
 	for _, repeated := range []bool{false, true} {

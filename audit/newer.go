@@ -30,7 +30,7 @@ func (r *round) knowsPolicy(ctx context.Context, g proof.GroupRecord) error {
 		return nil
 	}
 	_, err = r.retains(ctx, rec)
-	// A public log and release 0.1.0 serve no policies. The watch asks again if it needs one.
+	// A public log serves no policies. The watch asks again if it needs one.
 	if r.retention.Since == 0 && refusesPolicies(err) {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (r *round) knowsPolicy(ctx context.Context, g proof.GroupRecord) error {
 
 func refusesPolicies(err error) bool {
 	switch connect.CodeOf(err) {
-	case connect.CodePermissionDenied, connect.CodeUnauthenticated, connect.CodeInvalidArgument, connect.CodeNotFound:
+	case connect.CodePermissionDenied, connect.CodeUnauthenticated, connect.CodeNotFound:
 		return true
 	}
 	return false

@@ -174,8 +174,6 @@ func (r *round) retains(ctx context.Context, rec *record.Record) (bool, error) {
 		return false, fmt.Errorf("%w: a newer release wrote the policy of record %d (%v); upgrade Graven", proof.ErrUnknownVersion, rec.Seq, err)
 	case errors.Is(err, record.ErrSyntax), errors.Is(err, record.ErrInvalid):
 		return false, found(Unsound, "the policy of record %d: %v", rec.Seq, err)
-	case connect.CodeOf(err) == connect.CodeInvalidArgument:
-		err = fmt.Errorf("%w; if the server runs Graven 0.1.0, upgrade it", err)
 	}
 	return false, fmt.Errorf("the policy of record %d, which says whether the retention rules apply: %w", rec.Seq, err)
 }

@@ -202,9 +202,10 @@ func TestEncryptedValues(t *testing.T) {
 	if r := passes(t, o); r.Values < 61 || r.Withheld != 0 {
 		t.Errorf("%d values were read and %d withheld, expected at least 61 and none", r.Values, r.Withheld)
 	}
-	s.show(editing(l, "/values/", func(b []byte) { b[len(b)-1] ^= 1 }))
+	many := fmt.Sprintf("/records/main/%d/", must(l.vault.View().Get([]byte("many/0"))).Seq)
+	s.show(editing(l, many, func(b []byte) { b[len(b)-1] ^= 1 }))
 	finds(t, copyOf(t, o), audit.Altered, `key "many/0"`)
-	s.show(except(l, "/values/", erasedBy(retention.ErasedError{Seq: shred.Seq, DataKey: shred.DataKey})))
+	s.show(except(l, many, erasedBy(retention.ErasedError{Seq: shred.Seq, DataKey: shred.DataKey})))
 	finds(t, o, audit.Lost, "a shred does not remove")
 }
 

@@ -171,7 +171,7 @@ func (r *round) valuesOf(ctx context.Context, seq uint64, rec *record.Record) (v
 
 // readValue fetches and hashes a value. It may be called concurrently.
 func (r *round) readValue(ctx context.Context, v valueOp) error {
-	value := r.storedValue(ctx, v.seq, v.tx, v.number, v.op)
+	value := r.storedValue(ctx, v.seq, v.number, v.op)
 	_, err := io.Copy(io.Discard, value)
 	return errors.Join(err, value.Close())
 }
@@ -195,14 +195,9 @@ func (r *round) countValue(ctx context.Context, v valueOp, err error) error {
 }
 
 // storedValue reads the bytes that op i of a record has stored. That needs no data key, and still works after a shred.
-func (r *round) storedValue(ctx context.Context, seq uint64, tx *record.Tx, i int, op *record.Op) io.ReadCloser {
-	byKey, byNumber := r.client.Value, r.client.ValueOf // servers of every version answer these
+func (r *round) storedValue(ctx context.Context, seq uint64, i int, op *record.Op) io.ReadCloser {
 	if op.Enc != "" {
-		byKey, byNumber = r.client.StoredValue, r.client.StoredValueOf
+		return r.client.StoredValueOf(ctx, seq, i, op)
 	}
-	if tx.Wide != nil && op.Kind == record.OpPut && op.Space == record.SpaceUser {
-		// By its number, a server before release 0.5.0 would read all the op lines again for each value.
-		return byKey(ctx, op.Key, proof.Version{Seq: seq, Value: op.Value, Size: op.Size, Enc: op.Enc})
-	}
-	return byNumber(ctx, seq, i, op)
+	return r.client.ValueOf(ctx, seq, i, op)
 }

@@ -16,6 +16,7 @@ import (
 
 	"graven/audit/pack"
 	"graven/audit/pack/verify"
+	"graven/internal/format/verdict"
 	"graven/record/events"
 )
 
@@ -99,11 +100,11 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	if r.DataSubject != "" {
 		r.Pseudonym = report.Selection.Pseudonym
 	}
-	if r.DataSubject != "" && r.Pseudonym == "" || !r.Dates.IsZero() && report.Version == 1 {
-		return nil, lie(errors.New("the package ignores the data subject or the dates; a server of release 0.2.0 cannot select by them"))
+	if report.Version < 4 {
+		return nil, verdict.OldServer(c.line.url)
 	}
-	if r.OwnDates && !report.Selection.OwnDates {
-		return nil, fmt.Errorf("%w: the server has not selected by own dates, which requires release 0.5.0; upgrade the server", errors.ErrUnsupported)
+	if r.DataSubject != "" && r.Pseudonym == "" {
+		return nil, lie(errors.New("the package ignores the data subject"))
 	}
 	if r.Events != nil && report.Version < 5 {
 		return nil, fmt.Errorf("%w: the server's proof of a search leaves out events whose time is uncertain; upgrade the server to 0.6.0", errors.ErrUnsupported)

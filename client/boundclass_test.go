@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -81,7 +80,7 @@ func TestBoundClassIsVerified(t *testing.T) {
 	expect(s.c, first, "logs") // a retry
 
 	s.lie.Store(new(func(w http.ResponseWriter, r *http.Request, honest http.Handler) {
-		r.Header.Del("Prefer") // as from the client of 0.2.0
+		r.Header.Set("Prefer", "graven-package-4") // as from a client that verifies no bindings
 		honest.ServeHTTP(w, r)
 	}))
 	expect(s.c, put("m/1", "v"), "")
@@ -99,20 +98,4 @@ func TestBoundClassIsVerified(t *testing.T) {
 			t.Errorf("a class for the unbound key %s: %v", key, err)
 		}
 	}
-}
-
-// A server of 0.2.0 refuses a header of Graven that it does not know.
-func TestAPlainCommitHasNoNewHeader(t *testing.T) {
-	s := serveRetention(t)
-	s.lie.Store(new(func(w http.ResponseWriter, r *http.Request, honest http.Handler) {
-		for name := range r.Header {
-			if rest, own := strings.CutPrefix(name, "Graven-"); own && !slices.Contains([]string{"After", "Consistency", "Stream"}, rest) {
-				t.Errorf("%s has the header %s", r.URL.Path, name)
-			}
-		}
-		r.Header.Add("Prefer", "return=minimal") // as a proxy may
-		honest.ServeHTTP(w, r)
-	}))
-	_, err := s.c.Commit(t.Context(), put("k", "v"))
-	s.Must(err)
 }

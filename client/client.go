@@ -287,8 +287,11 @@ func inOnePacket(r *http.Request) error {
 	return err
 }
 
-// userAgent tells the server that this client, unlike that of Graven 0.1.0, can verify encrypted values.
-const userAgent = "graven-client/2"
+// A server recognises this client by its User-Agent, and its release by its preferences. One of 0.5.0 needs them all.
+const (
+	userAgent   = "graven-client/2"
+	preferences = "graven-bound-class, graven-package-2, graven-package-3, graven-package-4, graven-package-5, graven-moves, graven-freeing"
+)
 
 // send shows the token with every request.
 func (l line) send(r *http.Request) (*http.Response, error) {
@@ -296,7 +299,7 @@ func (l line) send(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
 	r.Header.Set("User-Agent", userAgent)
-	prefer := "graven-bound-class, graven-package-2, graven-package-3, graven-package-4, graven-package-5, graven-moves, graven-freeing" // a server of 0.2.0 refuses a header or parameter of Graven that it does not know
+	prefer := preferences
 	if head := l.known(); head.Size > 0 && l.vault != "" && r.Method != http.MethodGet {
 		prefer += fmt.Sprintf(`, graven-known="%s %d %v"`, url.QueryEscape(l.vault), head.Size, head.Root)
 	}

@@ -49,7 +49,7 @@ func (c *Client) valuesOf(ctx context.Context, seq uint64) (*storedValues, error
 }
 
 // proveDisposal checks that record by is a disposal, and that a disposed block held the value of a stream. That block may
-// have another record: if several classes had the same bytes, a server before 0.4.0 names the disposal of any one.
+// have another record, because several classes can have the same bytes.
 // first is the server's hint at the first record with the value, or 0.
 func (c *Client) proveDisposal(ctx context.Context, by, first uint64, s *stream) error {
 	own, err := c.valuesOf(ctx, s.seq)

@@ -14,7 +14,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/record"
 )
@@ -149,9 +148,6 @@ func (d *Documents) Rotate(ctx context.Context) (now *proof.Handover, warning st
 		return nil, "", err
 	}
 	text, repeated, err := d.send(ctx, http.MethodPost, d.path("keys", fmt.Sprint("?after=", before.Number)), nil)
-	if connect.CodeOf(err) == connect.CodeInvalidArgument && errreason.LacksConditionalRotation(err.Error()) {
-		text, err = d.sendOnce(ctx, http.MethodPost, d.path("keys", ""), nil) // an older server has no conditional rotation
-	}
 	if err != nil && (!repeated || !errors.Is(err, ErrNotInForce)) { // else the first request may have succeeded
 		return nil, "", err
 	}

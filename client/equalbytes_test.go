@@ -3,11 +3,7 @@ package client_test
 import (
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -64,27 +60,6 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 			t.Error("a list gives an erased version the bytes of another")
 		}
 	}
-	s.answer(func(_ http.ResponseWriter, r *http.Request) bool { // as from a client of 0.3.0
-		r.Header.Set("Prefer", "graven-bound-class, graven-package-2")
-		return false
-	})
-	for _, key := range []string{"p/a", "p/moved"} {
-		found, err := s.c.Lookup(ctx, []byte(key), record.Moment{At: before})
-		s.Must(err)
-		_, err = s.c.Value(ctx, []byte(key), found.Version).Read(make([]byte, 1))
-		if errors.Is(err, client.ErrLie) || !strings.Contains(fmt.Sprint(err), "upgrade it") {
-			t.Errorf("an earlier client gets %v for %s", err, key)
-		}
-	}
-	ops, err := s.Vault.View().Ops(first)
-	s.Must(err)
-	_, audited := s.c.ValueOf(ctx, first, len(ops)-1, &ops[len(ops)-1]).Read(make([]byte, 1))
-	_, exported := s.c.AuditPackage(ctx, client.PackageRequest{}, func(io.Reader) (fs.FS, error) { return nil, errors.New("it got a package") })
-	for _, err := range []error{audited, exported} {
-		if errors.Is(err, client.ErrLie) || !strings.Contains(fmt.Sprint(err), "upgrade this program") {
-			t.Errorf("an earlier auditor gets %v", err)
-		}
-	}
 	for _, by := range []uint64{first, last} {
 		s.answer(claimErased(fmt.Sprint(dated, `"seq":`, by), nil))
 		if _, err := s.download(s.c, "p/kept"); !errors.Is(err, client.ErrNotDisposed) {
@@ -93,20 +68,12 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 	}
 }
 
-func TestOnlyACurrentClientSwitchesMovesOn(t *testing.T) {
+func TestPruningSwitchesMovesOn(t *testing.T) {
 	t.Parallel()
-	for _, current := range []bool{false, true} {
-		s := newRetaining(t)
-		s.answer(func(_ http.ResponseWriter, r *http.Request) bool {
-			if !current {
-				r.Header.Del("Prefer")
-			}
-			return false
-		})
-		_, err := s.c.Retention().SetClass(t.Context(), retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retention.Change{})
-		s.Must(err)
-		if policy, _ := s.Vault.Policy(); slices.Contains(policy.Features, "prune/2") != current {
-			t.Errorf("the client is current: %t, and the features are %q", current, policy.Features)
-		}
+	s := newRetaining(t)
+	_, err := s.c.Retention().SetClass(t.Context(), retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retention.Change{})
+	s.Must(err)
+	if policy, _ := s.Vault.Policy(); !slices.Contains(policy.Features, "prune/2") {
+		t.Errorf("the features are %q", policy.Features)
 	}
 }

@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-
-	"connectrpc.com/connect"
 
 	"graven/internal/format/verdict"
 	"graven/internal/service/signedwire"
@@ -40,8 +37,7 @@ func (c *Client) OpenEventStream(ctx context.Context, name string, settings *eve
 	return c.declareStream(ctx, name, settings, *settings, nil)
 }
 
-// SetEventStream is [Client.OpenEventStream], and also replaces the stream's rules by ones of the newest version. If they ask
-// for nothing else, a stream keeps version 1 on a server or in a cluster that runs 0.3.0.
+// SetEventStream is [Client.OpenEventStream], and also replaces the stream's rules by ones of the newest version.
 func (c *Client) SetEventStream(ctx context.Context, name string, settings events.Settings, rules events.Rules) (*events.Stream, error) {
 	rules.Version = events.Version
 	body := map[string]any{
@@ -49,13 +45,8 @@ func (c *Client) SetEventStream(ctx context.Context, name string, settings event
 		"zone": rules.Zone, "layout": rules.Layout, "year": rules.Year, "list": rules.List, "compress": rules.Compress,
 	}
 	s, err := c.declareStream(ctx, name, body, settings, &rules)
-	onlyVersion := rules == events.Rules{Version: events.Version}
-	refused := connect.CodeOf(err) == connect.CodeInvalidArgument // 0.3.0 refuses members that it does not know
-	switch {
-	case refused && onlyVersion:
-		return c.declareStream(ctx, name, settings, settings, &rules)
-	case err == nil && !onlyVersion && s.Rules != rules:
-		return nil, fmt.Errorf("%w: the server has not stored the rules of the stream %q, which require release 0.4.0; upgrade the server", errors.ErrUnsupported, name)
+	if err == nil && s.Rules != rules {
+		return nil, verdict.OldServer(c.line.url)
 	}
 	return s, err
 }

@@ -38,8 +38,8 @@ func (r *Retention) Approve(ctx context.Context, a retention.Action, until time.
 	return r.put(ctx, "approvals", q, expected...)
 }
 
-// Effect counts the stored values that an override or a release would make due. It requires the right to read all keys,
-// and a server of release 0.4.0 or later. The answer is unverified.
+// Effect counts the stored values that an override or a release would make due. It requires the right to read all keys.
+// The answer is unverified.
 func (r *Retention) Effect(ctx context.Context, a retention.Action) (*retention.Effect, error) {
 	query, effect := url.Values{"kind": {string(a.Kind)}, "target": {a.Target}}, &retention.Effect{}
 	if a.To != "" {

@@ -11,7 +11,7 @@ import (
 const maxPolicy = 4 << 20
 
 // Policy returns the policy that a genesis or policy record puts into force. The caller must have verified the record.
-// It requires the role audit. Graven 0.1.0 does not serve policies, and answers "invalid argument".
+// It requires the role audit.
 func (c *Client) Policy(ctx context.Context, rec *record.Record) (*record.Policy, error) {
 	want, ok := rec.PolicyID()
 	if !ok {

@@ -93,9 +93,6 @@ func (l *bodyLimit) fit(size int64) int64 {
 	return size
 }
 
-// errNoRequestUploads means that the server is Graven 0.1.0, which cannot take a request in parts.
-var errNoRequestUploads = errors.New("client: the server does not accept an uploaded request")
-
 // sendCommit sends a transaction. If it is too large for a proxy, the body of the request is uploaded
 // in parts first.
 func (c *Client) sendCommit(ctx context.Context, q *ledgerpb.CommitRequest) (*connect.Response[ledgerpb.CommitResponse], error) {
@@ -114,9 +111,6 @@ func (c *Client) sendCommit(ctx context.Context, q *ledgerpb.CommitRequest) (*co
 	a, err := c.commitUploaded(ctx, body)
 	if connect.CodeOf(err) == connect.CodeNotFound { // a server that restarted has lost the upload
 		a, err = c.commitUploaded(ctx, body)
-	}
-	if errors.Is(err, errNoRequestUploads) {
-		return c.api.Commit(ctx, connect.NewRequest(q)) // the proxy's refusal tells what to change
 	}
 	return a, err
 }

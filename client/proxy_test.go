@@ -8,8 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -86,34 +84,6 @@ func TestBehindProxy(t *testing.T) {
 		if refused := n.Refused.Load(); refused == 0 || refused > 4 {
 			t.Errorf("the proxy refused %d requests; the client should learn its limit once", refused)
 		}
-	}
-}
-
-// TestOldServer imitates Graven 0.1.0, which takes no key in the query and no uploaded request.
-func TestOldServer(t *testing.T) {
-	t.Parallel()
-	address, vkey := serve(t, filepath.Join(t.TempDir(), "store"))
-	to, _ := url.Parse(address)
-	forward := httputil.NewSingleHostReverseProxy(to)
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("key") {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusBadRequest)
-			fmt.Fprint(w, `{"code":"invalid_argument","message":"expected /values/VAULT/ followed by a path"}`)
-			return
-		}
-		r.Header.Del("Graven-Upload")
-		r.Header.Del("Graven-Body")
-		forward.ServeHTTP(w, r)
-	}))
-	defer old.Close()
-	c := dial(t, old.URL, vkey, "")
-	for _, key := range []string{"a//b", "..", "\xff"} {
-		roundTrip(t, c, key, []byte(key))
-	}
-	_, err := behind(t, &proxytest.Nginx{MaxBody: 100_000}, old.URL, vkey).Commit(t.Context(), manyValues())
-	if err == nil || !strings.Contains(err.Error(), "client_max_body_size") {
-		t.Errorf("a transaction that is too large for the proxy: %v", err)
 	}
 }
 

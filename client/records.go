@@ -9,7 +9,7 @@ import (
 
 // RecordsOptions say what comes with the records of [Client.Records].
 type RecordsOptions struct {
-	// Values asks a read ledger for the values of its records. Other vaults, and servers before release 0.5.0, send none.
+	// Values asks a read ledger for the values of its records. Other vaults send none.
 	Values bool
 }
 
@@ -39,7 +39,7 @@ func (c *Client) Records(ctx context.Context, from, end uint64, o RecordsOptions
 			}
 			page := RecordPage{First: m.First, Values: make(map[record.ID][]byte, len(m.Values))}
 			missing := end - m.First
-			for _, line := range m.Records[:min(uint64(len(m.Records)), missing)] { // an older server sends more
+			for _, line := range m.Records[:min(uint64(len(m.Records)), missing)] { // the server is not trusted to stop there
 				page.Lines = append(page.Lines, []byte(line))
 			}
 			for _, value := range m.Values {

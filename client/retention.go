@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven/internal/format/retain"
+	"graven/internal/format/verdict"
 	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
@@ -112,8 +113,9 @@ func (r *Retention) ShowPage(ctx context.Context, key []byte, before, limit uint
 			return nil, err
 		}
 		page := retentionwire.Each(a.Msg.Versions, retentionwire.FromVersion)
-		// A server before release 0.5.0 sends all versions.
-		page = slices.DeleteFunc(page, func(v retention.Version) bool { return before > 0 && v.Seq >= before })
+		if before > 0 && len(page) > 0 && page[0].Seq >= before {
+			return nil, verdict.OldServer(r.c.line.url)
+		}
 		if versions == nil {
 			versions = page
 		} else {

@@ -66,7 +66,7 @@ func (c *Client) send(ctx context.Context, up *upload) error {
 		if up.arrived > before { // what was read may be in a buffer of a line that is cut
 			tries.forget()
 		}
-		if up.err != nil || errors.Is(err, errNoRequestUploads) || !tries.again(ctx, err) {
+		if up.err != nil || !tries.again(ctx, err) {
 			return errors.Join(up.err, err, c.Discard(context.WithoutCancel(ctx), Content{upload: up.path}))
 		}
 	}
@@ -185,9 +185,6 @@ func (u *upload) create(ctx context.Context) error {
 		return lie(fmt.Errorf("the upload location %q is not under /uploads/ on this server", where))
 	}
 	u.path = "/uploads/" + u.vault + "/" + url.PathEscape(path.Base(to.Path))
-	if u.request && a.Header.Get("Graven-Upload") != "request" {
-		return errNoRequestUploads
-	}
 	return nil
 }
 

@@ -33,11 +33,10 @@ func (c *Client) Value(ctx context.Context, key []byte, v proof.Version) io.Read
 
 func (c *Client) valueStream(ctx context.Context, key []byte, v proof.Version) *stream {
 	path := fmt.Sprintf("/values/%s/%s?seq=%d", c.vault, escape(key), v.Seq)
-	s := c.newStream(ctx, path, v.Seq, v.Value, v.Size, v.Enc)
 	if !survivesProxy(key) {
-		s.path, s.oldPath = fmt.Sprintf("/values/%s?key=%s&seq=%d", c.vault, url.QueryEscape(string(key)), v.Seq), path
+		path = fmt.Sprintf("/values/%s?key=%s&seq=%d", c.vault, url.QueryEscape(string(key)), v.Seq)
 	}
-	return s
+	return c.newStream(ctx, path, v.Seq, v.Value, v.Size, v.Enc)
 }
 
 // ValueOf reads the value that an op of a record carries, as [Client.Value] does.
@@ -79,14 +78,12 @@ type stream struct {
 	ctx    context.Context
 	client *Client
 	path   string
-	// oldPath replaces path if the server refuses that. Graven 0.1.0 takes no key in the query.
-	oldPath string
-	seq     uint64 // the record that wrote the value
-	id      record.ID
-	size    uint64               // as stored; of the plaintext once key is set
-	enc     string               // how the value is encrypted; empty: it is not, or the caller has not said
-	stored  bool                 // yield ciphertext
-	key     *encryption.ValueKey // from the first response, if it is plaintext of an encrypted value
+	seq    uint64 // the record that wrote the value
+	id     record.ID
+	size   uint64               // as stored; of the plaintext once key is set
+	enc    string               // how the value is encrypted; empty: it is not, or the caller has not said
+	stored bool                 // yield ciphertext
+	key    *encryption.ValueKey // from the first response, if it is plaintext of an encrypted value
 
 	at    uint64 // bytes that have come
 	sum   hash.Hash
@@ -130,10 +127,6 @@ func (s *stream) Read(p []byte) (n int, err error) {
 func (s *stream) some(p []byte) (int, error) {
 	if s.body == nil {
 		a, err := s.request()
-		if hasStatus(err, http.StatusBadRequest) && s.oldPath != "" {
-			s.path, s.oldPath = s.oldPath, ""
-			return s.some(p)
-		}
 		if err != nil {
 			return 0, denied(err, true)
 		}

@@ -26,7 +26,7 @@ type VersionsOptions struct {
 type KeyVersion struct {
 	proof.Version
 	// Record is the verified line of the transaction that wrote it. It is nil if the server sent the history as one
-	// proof, as one before release 0.5.0 does.
+	// proof, as it does for keys that only an administrator may read.
 	Record []byte
 	// Content is the value, if it was asked for. An encrypted value is its plaintext.
 	Content []byte
@@ -91,7 +91,7 @@ func checkContinues(last proof.Version, page []KeyVersion) error {
 	return nil
 }
 
-// historyPage returns the newest versions of a history: up to length, or all if the server has no pages.
+// historyPage returns the newest versions of a history: up to length, or all if the server sends them as one proof.
 func (c *Client) historyPage(ctx context.Context, subject string, length uint64, values bool) ([]KeyVersion, error) {
 	r, answer, err := c.prove(ctx, subject, ProveOptions{Values: values}, length)
 	if err != nil {

@@ -48,7 +48,7 @@ func (s *Server) admit(next http.Handler) http.Handler {
 		if err == nil {
 			ctx, err = b.enter(who, term, want)
 		}
-		if err = cmp.Or(err, malformed, b.known.parse(r.Header)); err != nil {
+		if err = cmp.Or(err, refuseOldClient(r), malformed, b.known.parse(r.Header)); err != nil {
 			if strings.HasPrefix(r.Pattern, "/graven.") { // the observer will not see it
 				s.observe(r.Pattern, err, time.Now())
 			}

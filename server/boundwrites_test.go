@@ -66,17 +66,6 @@ func TestBoundKeysOverHTTP(t *testing.T) {
 	}
 }
 
-func TestOldClientAndBoundKeys(t *testing.T) {
-	r, f := startBound(t, false)
-	for key, refused := range map[string]bool{"p/k": true, "q/k": false} {
-		size, put := f.Vault.View().Size(), "\x0a\x04main\x1a\x0a\x0a\x08\x12\x03"+key+"\x22\x01v\x20\x01"
-		_, text := r.do(t, "POST", ledgerAPI+"Commit", strings.NewReader(put), "User-Agent", "connect-go/1.19.1 (go1.26)", "Content-Type", "application/proto")
-		if strings.Contains(text, "0.1.0 cannot verify") != refused || (f.Vault.View().Size() == size) != refused {
-			t.Errorf("%s: %q", key, text)
-		}
-	}
-}
-
 func TestReasonsOfAPrefixGrant(t *testing.T) {
 	r, f := startBound(t, false)
 	own := r.grant(t, server.Grant{Actor: "ann", Roles: []string{"append", "read"}, Prefix: "p/"})

@@ -23,7 +23,6 @@ const jsonLines = "application/jsonl"
 // be opened, so that no check or backup leaves one out in silence.
 func (s *Server) listVaults(r *http.Request) (any, error) {
 	ctx := context.WithValue(r.Context(), demandKey{}, demand{age: -1})
-	// The command of 0.3.0 always states "linearizable", and relies on a partial list to check a node without a majority.
 	current, err := s.requestedVaults(ctx, wantsComplete(r.Header), listWithin)
 	if err != nil {
 		return nil, err

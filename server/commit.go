@@ -97,11 +97,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 		}
 		return nil, d.Hush(err)
 	}
-	var readBack uint64
-	if b.encrypted && r.Prove && readsBack(ctx) {
-		readBack = receipt.Seq
-	}
-	b.taken(ctx, readBack)
+	b.taken(ctx)
 	receipt, w, err := l.s.confirmReceipt(ctx, v, receipt, r.KnownSize)
 	if err != nil {
 		return nil, err
@@ -153,9 +149,6 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 	}
 	if b.tx.Len() == 0 {
 		return nil, invalid("ops: at least one op is required")
-	}
-	if b.encrypted && r.Prove && r.Class == "" && r.DataSubject == "" && isOldCall(ctx) { // that client can name neither
-		return nil, errOldClient
 	}
 	b.tx.FixedClass = b.tx.Sign != nil || r.Prove && !b.verifiesBindings(ctx)
 	if isProbe(ops) {

@@ -8,14 +8,12 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 
 	"graven"
 	"graven/internal/format/ending"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
-	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 )
 
@@ -126,29 +124,4 @@ func plainDigest(value *valueReader, size int64) *record.ID {
 		return nil
 	}
 	return new(record.ID(sum.Sum(nil)))
-}
-
-// errOldClient answers the Go client of Graven 0.1.0, which would compare plaintext with a proof about ciphertext and
-// report that the server lies. Later clients have a User-Agent of their own.
-var errOldClient = fmt.Errorf("%w: the value is in an encrypted class, which the client of Graven 0.1.0 cannot verify; upgrade it, "+
-	"or if this is another Go program, give it a User-Agent of its own", graven.ErrUnsupported)
-
-// isOldCall reports whether a call of the typed API that asks for a proof comes from that client.
-func isOldCall(ctx context.Context) bool {
-	r := bodyOf(ctx).request
-	return strings.HasPrefix(r.UserAgent(), "connect-go/") && r.Header.Get("Content-Type") == "application/proto"
-}
-
-// readsBack reports whether a call comes from the Go client of Graven 0.2.0. That client ignores the provisional key of an
-// upload. If its file is closed, it downloads the value to verify the receipt, and then deletes the upload.
-func readsBack(ctx context.Context) bool {
-	r := bodyOf(ctx).request
-	return r.UserAgent() == "graven-client/2" && !routes.Prefers(r.Header, routes.PreferBoundClass)
-}
-
-// isOldDownload reports whether a request for a value comes from that client.
-func isOldDownload(r *http.Request) bool {
-	q := r.URL.Query()
-	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Range") == "bytes=0-" && !q.Has("form") &&
-		(q.Has("seq") || strings.HasPrefix(r.URL.Path, "/records/"))
 }

@@ -120,30 +120,6 @@ func TestEncryptedOverHTTP(t *testing.T) {
 	}
 }
 
-// TestOldClientIsTold sends what the Go client of Graven 0.1.0 sends.
-func TestOldClientIsTold(t *testing.T) {
-	r, f := startRetaining(t)
-	f.Class("main", "none", retention.Governance, true)
-	seq := f.Put("k", []byte("v"), "", "")
-	size := f.Vault.View().Size()
-	call := []string{"User-Agent", "connect-go/1.19.1 (go1.26)", "Content-Type", "application/proto"}
-	for _, c := range []struct {
-		method, url, body string
-		headers           []string
-	}{
-		{"GET", fmt.Sprint("/values/main/k?seq=", seq), "", []string{"Range", "bytes=0-"}},
-		{"POST", ledgerAPI + "Get", "\x0a\x04main\x1a\x01k\x28\x01", call},                             // key64, prove
-		{"POST", ledgerAPI + "Commit", "\x0a\x04main\x1a\x08\x0a\x06\x12\x01k\x22\x01v\x20\x01", call}, // a put, prove
-	} {
-		if _, text := r.do(t, c.method, c.url, strings.NewReader(c.body), c.headers...); !strings.Contains(text, "0.1.0 cannot verify") {
-			t.Errorf("%s: %q", c.url, text)
-		}
-	}
-	if f.Vault.View().Size() != size {
-		t.Error("the refused commit was written")
-	}
-}
-
 func TestRightsOnFacts(t *testing.T) {
 	r, f := startRetaining(t)
 	f.Put("p/a", []byte(secretText(20)), "people", "c-4711")

@@ -9,7 +9,6 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"iter"
 	"regexp"
 	"slices"
@@ -45,9 +44,6 @@ func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Ent
 	erased, is := errors.AsType[*retention.ErasedError](cause)
 	if !is {
 		return cause
-	}
-	if erased.DataKey == "" && predatesMoves(bodyOf(ctx).request) && wentWithMove(ctx, v.View(), e, erased.Seq) {
-		return fmt.Errorf("%w: record %d erased the value, but only a client of Graven 0.4.0 or later can verify that; upgrade it", graven.ErrUnsupported, erased.Seq)
 	}
 	d, err := s.desk(ctx, v.Name())
 	if err != nil {

@@ -62,11 +62,10 @@ func (s *Server) openStream(ctx context.Context, v *graven.Vault, d *desk, r *ht
 	stream, err := eventlog.Find(v, name)
 	if change != nil || errors.Is(err, graven.ErrNotFound) {
 		knows := r.Header.Get(signedwire.EventsHeader)
-		signsOnlyVersion1 := d.author(ctx).Sign != nil && knows == ""
 		// A client that files events itself opens its stream with an empty request. Before 0.6.0 it writes no pointers.
 		lacksPointers := knows == "2" || knows == "" && r.Method == http.MethodPost && r.ContentLength == 0
 		edit := func(stream *events.Stream, isNew bool) {
-			if eventlog.Create(stream, isNew && !signsOnlyVersion1); isNew && lacksPointers {
+			if eventlog.Create(stream, isNew); isNew && lacksPointers {
 				stream.Pointers = false
 			}
 			if change != nil {

@@ -125,7 +125,6 @@ func forPeer(ctx context.Context, r *http.Request) *http.Request {
 		out.Header.Del(name)
 	}
 	out.Header.Set(connectionHeader, connection.Encode())
-	out.Header.Set("User-Agent", r.UserAgent()) // even if it is empty: Go's default stands for the client of 0.1.0
 	return out.WithContext(ctx)
 }
 

@@ -42,7 +42,7 @@ func (k *knownHead) parse(h http.Header) error {
 	return nil
 }
 
-// knownSizeKey is the context key for the field known_size of a transaction. Clients up to 0.2.0 send nothing else.
+// knownSizeKey is the context key for the field known_size of a transaction.
 type knownSizeKey struct{}
 
 // checkKnowledge refuses a request whose client knows records that the vault lacks.

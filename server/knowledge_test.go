@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/http/httptest"
-	"path"
 	"strings"
 	"testing"
 
@@ -86,32 +85,5 @@ func TestALaggingNodeCatchesUpBeforeItRefuses(t *testing.T) {
 		if end, _ := r.ask(t, token, ledgerAPI+"Commit", fmt.Sprintf(`{"vault":"main","knownSize":%d,%s}`, r.vault.View().Size()+ahead, putOp)); end.Code != code {
 			t.Errorf("%d records ahead: %v", ahead, end)
 		}
-	}
-}
-
-func TestReleasedClientReadsBackItsUpload(t *testing.T) {
-	r, f := startBound(t, false)
-	grant, value := server.Grant{Actor: "ann", Roles: []string{"append"}}, secretText(300<<10)
-	own, other := r.grant(t, grant), r.grant(t, grant)
-	for agent, status := range map[string]int{"graven-client/2": 200, "graven-python": 403} {
-		as := []string{"Authorization", "Bearer " + own, "User-Agent", agent, "Tus-Resumable", "1.0.0"}
-		made, _ := r.do(t, "POST", "/uploads/main", strings.NewReader(value), append(as, "Upload-Length", fmt.Sprint(len(value)), "Content-Type", "application/offset+octet-stream")...)
-		id := path.Base(made.Header.Get("Location"))
-		_, text := r.do(t, "POST", ledgerAPI+"Commit", strings.NewReader(`{"vault":"main","prove":true,"ops":[{"put":{"key":"p/k","upload":"`+id+`"}}]}`), append(as, "Content-Type", "application/json")...)
-		e, err := f.Vault.View().Get([]byte("p/k"))
-		if err != nil {
-			t.Fatal(err, text)
-		}
-		expect := func(status int, secret string, seq uint64) {
-			t.Helper()
-			if a, got := r.do(t, "GET", fmt.Sprintf("/records/main/%d/0", seq), nil, "Authorization", "Bearer "+secret); a.StatusCode != status || (got == value) != (status == 200) {
-				t.Errorf("%s, record %d: %s", agent, seq, a.Status)
-			}
-		}
-		expect(status, own, e.Seq)
-		expect(403, other, e.Seq)
-		expect(403, own, e.Seq-2)
-		r.do(t, "DELETE", "/uploads/main/"+id, nil, as...)
-		expect(403, own, e.Seq)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"graven"
@@ -45,15 +44,9 @@ func (s *Server) uploadRoutes() http.Handler {
 	asWriter("POST /taken", func(_ http.ResponseWriter, r *http.Request, v *graven.Vault, who uploads.Owner) error {
 		up, err := s.uploads.Whole(r.Context(), v, who, r.FormValue("id"))
 		if err == nil {
-			seq, _ := strconv.ParseUint(r.FormValue("seq"), 10, 64) // 0 allows nothing
 			up.Taken()
-			up.AllowReadBack(seq)
 		}
 		return err
-	})
-	asWriter("POST /read-back", func(w http.ResponseWriter, r *http.Request, v *graven.Vault, who uploads.Owner) error {
-		seq, _ := strconv.ParseUint(r.FormValue("seq"), 10, 64) // likewise
-		return json.NewEncoder(w).Encode(s.uploads.MayReadBack(v, who, seq))
 	})
 	// The node that asks has checked the caller's rights, and records the read.
 	mux.Handle("POST /multipart", answerJSON(func(r *http.Request) (any, error) {
@@ -200,11 +193,10 @@ func (b *builder) dropCopies() {
 	}
 }
 
-// taken notes that the uploads are in a durable transaction. Their caller may read back record seq, unless that is 0.
-func (b *builder) taken(ctx context.Context, seq uint64) {
+// taken notes that the uploads are in a durable transaction.
+func (b *builder) taken(ctx context.Context) {
 	for _, up := range b.sent {
 		up.Taken()
-		up.AllowReadBack(seq)
 	}
 	if b.copies == nil {
 		return
@@ -214,27 +206,18 @@ func (b *builder) taken(ctx context.Context, seq uint64) {
 	for id := range b.copies {
 		if owner := b.s.ownerOf(uploadService, id); owner != nil {
 			// An owner that misses this counts the upload against its limits until it is deleted or expires.
-			if answer, err := askPeer(ctx, owner, "/taken", url.Values{"vault": {b.vault.Name()}, "id": {id}, "seq": {fmt.Sprint(seq)}}); err == nil {
+			if answer, err := askPeer(ctx, owner, "/taken", url.Values{"vault": {b.vault.Name()}, "id": {id}}); err == nil {
 				_ = answer.Close() // it is empty
 			}
 		}
 	}
 }
 
-// mayReadBack is [uploads.Set.MayReadBack] for the uploads of all nodes.
-func (s *Server) mayReadBack(ctx context.Context, v *graven.Vault, seq uint64) bool {
-	if may := s.uploads.MayReadBack(v, callerOf(ctx), seq); may || v == nil || !readsBack(ctx) {
-		return may
-	}
-	answers, _ := askAll[bool](ctx, s.region, "/read-back", url.Values{"vault": {v.Name()}, "seq": {fmt.Sprint(seq)}})
-	return slices.Contains(answers, true)
-}
-
 // otherUploads implements [s3.Options.OtherUploads]. A node that is down does not fail the list.
 func (s *Server) otherUploads(ctx context.Context, id record.VaultID, prefix string) (list []s3.Upload, warnings []string) {
 	lists, silent := askAll[[]s3.Upload](ctx, s.region, "/multipart", url.Values{"vault": {id.String()}, "prefix": {prefix}})
 	for _, name := range silent {
-		warnings = append(warnings, fmt.Sprintf("the uploads of node %q are not listed, because it is down or runs an older release", name))
+		warnings = append(warnings, fmt.Sprintf("the uploads of node %q are not listed, because it is down", name))
 	}
 	return slices.Concat(lists...), warnings
 }

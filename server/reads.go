@@ -153,8 +153,6 @@ func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest
 	out.Value, out.ValueKey, err = readValue(sealed(w.Value(e)))
 	if !r.Msg.Prove {
 		out.ValueKey = ""
-	} else if out.ValueKey != "" && isOldCall(ctx) {
-		return nil, errOldClient
 	}
 	return connect.NewResponse(out), err
 }

@@ -161,10 +161,7 @@ func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bo
 }
 
 func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	if !routes.Prefers(r.Header(), routes.PreferMoves) {
-		ctx = retain.DecliningMoves(ctx)
-	}
-	if r.Header().Get("User-Agent") == "graven-client/2" && !routes.Prefers(r.Header(), routes.PreferFreeing) {
+	if r.Header().Get("User-Agent") == goClient && !routes.Prefers(r.Header(), routes.PreferFreeing) {
 		ctx = retain.DecliningFreeing(ctx)
 	}
 	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {

@@ -54,7 +54,7 @@ func TestTusRules(t *testing.T) {
 		{"PATCH of another version", "PATCH", "", "cd", tusPart(2, "Tus-Resumable", "2.0.0"), 412, []string{"Tus-Version", "1.0.0"}, 2},
 		{"DELETE of another version", "DELETE", "", "", []string{"Tus-Resumable", "2.0.0"}, 412, []string{"Tus-Version", "1.0.0"}, 2},
 		{"HEAD", "HEAD", "", "", tus(), 200, []string{"Upload-Offset", "2", "Upload-Length", "6", "Cache-Control", "no-store", "Upload-Metadata", metadata}, 2},
-		{"HEAD as 0.1.0 sends it", "HEAD", "", "", nil, 200, []string{"Upload-Offset", "2"}, 2},
+		{"HEAD without Tus-Resumable", "HEAD", "", "", nil, 200, []string{"Upload-Offset", "2"}, 2},
 		{"HEAD of no upload", "HEAD", create + "/none", "", tus(), 404, []string{"Upload-Offset", "", "Cache-Control", "no-store"}, 2},
 		{"HEAD with a checksum", "HEAD", "", "", tus("Upload-Checksum", sha1Checksum("")), 200, nil, 2},
 		{"PATCH", "PATCH", "", "cd", tusPart(2), 204, []string{"Upload-Offset", "4", "Upload-Expires", "*"}, 4},
@@ -129,24 +129,19 @@ func TestTusEmptyUpload(t *testing.T) {
 	}
 }
 
-// TestTusLocationBehindProxy covers both kinds of client: one resolves the location as a URL, and
-// Graven 0.1.0 appends it to the server's address.
 func TestTusLocationBehindProxy(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{})
 	front := httptest.NewServer(&proxytest.Nginx{Upstream: r.Listener.Addr().String(), Prefix: "/a/b"})
 	defer front.Close()
 	proxied := &running{Server: front}
-	a, _ := proxied.do(t, "POST", "/a/b/uploads/main", nil, tus("Upload-Length", "1", "User-Agent", "another-client")...)
+	a, _ := proxied.do(t, "POST", "/a/b/uploads/main", nil, tus("Upload-Length", "1")...)
 	resolved, err := a.Location()
 	if err != nil {
 		t.Fatal(err)
 	}
-	old, _ := proxied.do(t, "POST", "/a/b/uploads/main", nil, tus("Upload-Length", "1")...)
-	for _, upload := range []string{resolved.Path, "/a/b" + old.Header.Get("Location")} {
-		if a, text := proxied.do(t, "PATCH", upload, strings.NewReader("x"), tusPart(0)...); a.StatusCode != http.StatusNoContent {
-			t.Errorf("%s: %s: %s", upload, a.Status, text)
-		}
+	if a, text := proxied.do(t, "PATCH", resolved.Path, strings.NewReader("x"), tusPart(0)...); a.StatusCode != http.StatusNoContent {
+		t.Errorf("%s: %s: %s", resolved.Path, a.Status, text)
 	}
 }
 

@@ -119,9 +119,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *graven.Va
 	}
 	size := int64(e.Size)
 	if key != nil {
-		if size -= encryption.Overhead; isOldDownload(r) {
-			err = errOldClient
-		}
+		size -= encryption.Overhead
 	}
 	if err != nil {
 		fail(w, s.withEvidence(r.Context(), v, e, err))
@@ -188,9 +186,7 @@ func (s *Server) opsOf(r *http.Request, only *uint64) (v *graven.Vault, seq uint
 		return nil, 0, nil, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path)
 	}
 	if v, err = d.vault(read, nil); err != nil {
-		if v = d.Granted(); only == nil || !s.mayReadBack(r.Context(), v, seq) {
-			return nil, 0, nil, err
-		}
+		return nil, 0, nil, err
 	}
 	view := v.View()
 	if err := reserve(r.Context(), opsMemory(view, seq)); err != nil {
@@ -262,9 +258,6 @@ func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *graven.Vault
 	state := conditional.State{ETag: etag(op.Value), OnlyChange: func() bool { return true }}
 	if state.Modified, err = timeOfRecord(v, seq); err == nil && !op.HasValue() {
 		_, err = open(true) // says why there is none
-	}
-	if err == nil {
-		err = refuseOldAuditor(r, v.View(), seq, &op)
 	}
 	if err != nil {
 		fail(w, err)

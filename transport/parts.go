@@ -27,9 +27,6 @@ func isTooLarge(err error) bool {
 
 // sendParts sends a delta in several requests like q, and leaves the server's report in answer. It halves
 // the size of the parts while a proxy refuses them.
-//
-// Graven 0.1.0 ignores the parameters that join the parts. It treats the first part as a delta that was
-// cut off, keeps its bytes and reports an interruption, so [Sync] still advances one part at a time.
 func (r *Remote) sendParts(ctx context.Context, q request, delta *bufio.Reader, answer *bytes.Buffer) error {
 	route, id := q.path, rand.Text()
 	var pending []byte // read from delta, but not yet accepted

@@ -69,14 +69,6 @@ func TestSyncBehindProxy(t *testing.T) {
 		}
 		same(t, edge, centre)
 	})
-	t.Run("to Graven 0.1.0", func(t *testing.T) {
-		centre := siteOn(t, fsx.NewMem())
-		must(Sync(t.Context(), edge.main(), behindProxy(t, centre, func(_ http.ResponseWriter, r *http.Request) bool {
-			r.URL.RawQuery = "" // it ignores the parameters of a part
-			return false
-		}), Options{Patience: time.Minute}))
-		same(t, edge, centre)
-	})
 }
 
 func TestPartsOutOfOrder(t *testing.T) {

@@ -57,7 +57,7 @@ type vaultLog struct {
 
 func authorized[T any](token string, message *T) *connect.Request[T] {
 	r := connect.NewRequest(message)
-	r.Header().Set("User-Agent", "graven-anchor") // with Connect's own, a server refuses to write to an encrypted class
+	r.Header().Set("User-Agent", "graven-anchor") // with Connect's own, a server of 0.5.0 refuses to write to an encrypted class
 	if token != "" {
 		r.Header().Set("Authorization", "Bearer "+token)
 	}

@@ -142,7 +142,7 @@ type Version struct {
 	Erased *ErasedError `json:"erased,omitempty"`
 	// Lost is set while the data key is written off and missing. The rules still apply.
 	Lost *ErasedError `json:"lost,omitempty"`
-	// State and Cause are as in [Whereabouts]. A server before 0.4.0 leaves them empty.
+	// State and Cause are as in [Whereabouts].
 	State State  `json:"state,omitempty"`
 	Cause string `json:"cause,omitempty"`
 }

@@ -1,6 +1,6 @@
 // The versions of a key, in pages.
 import { showKey } from "./bytes.js";
-import { NotFoundError, checked } from "./errors.js";
+import { NotFoundError, UnsupportedError, checked } from "./errors.js";
 import type { When } from "./input.js";
 import type { Asking, Session } from "./session.js";
 import { type RecordedVersion, type Result, type StoredVersion, bytesOf, historyPage, subjects } from "./verifier.js";
@@ -9,7 +9,7 @@ import { type Deletion, type Version, versionOf } from "./version.js";
 /** The most versions that a server sends in one answer. */
 const MAX_PAGE = 1000;
 
-/** Returns the newest `limit` versions. A server before release 0.5.0 sends all in one proof. */
+/** Returns the newest `limit` versions. */
 export async function history(session: Session, key: string, when: When, asking: Asking, limit = Infinity): Promise<(Version | Deletion)[]> {
   const versions: StoredVersion[] = [];
   let last: RecordedVersion | undefined;
@@ -17,11 +17,7 @@ export async function history(session: Session, key: string, when: When, asking:
     const subject = subjects.history(bytesOf(key), last ? { at: last.seq - 1 } : when);
     const pageLength = Math.min(limit - versions.length, MAX_PAGE);
     const { result, file, answer } = await session.prove(subject, { ...asking, pageLength });
-    if (result.kind === "history") {
-      const rest = [...versions, ...result.versions];
-      if (rest.length === 0) throw new NotFoundError(showKey(key), file, null);
-      return rest.slice(0, limit).map(versionOf);
-    }
+    if (result.kind === "history") throw new UnsupportedError("the server is too old to send a history in pages; upgrade it to 0.5.0 or later");
     const ops: Result[] = [];
     for (const op of answer.texts("versions")) ops.push(await session.trust.verify(op, 0, asking.signal));
     const page = checked(() => historyPage(result, file, ops, last));

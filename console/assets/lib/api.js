@@ -13,18 +13,8 @@ export class ApiError extends Error {
   }
 }
 
-// A node of 0.3.0, to which a request may be forwarded, sends no reasons.
-const releasedWords = {
-  'after-commit': 'statements after COMMIT', 'needs-approval': 'graven retention approve ',
-  'no-signing-key': 'the report cannot be signed', 'result-too-large': 'the result exceeds',
-};
-
-/** Whether the header Graven-Refusal gave this reason. @param {unknown} error @param {keyof typeof releasedWords} reason */
-export function refusedFor(error, reason) {
-  if (!(error instanceof ApiError)) return false;
-  if (error.refusal) return error.refusal.split(', ').includes(reason);
-  return error.message.replace(/"(\\.|[^"\\])*"/g, '').includes(releasedWords[reason]);
-}
+/** Whether the header Graven-Refusal gave this reason. @param {unknown} error @param {string} reason */
+export const refusedFor = (error, reason) => error instanceof ApiError && (error.refusal ?? '').split(', ').includes(reason);
 
 /** Who the viewer is, for as long as this tab lives. */
 export const session = {

@@ -15,7 +15,6 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/pace"
 	"graven/internal/fence"
-	"graven/internal/format/retain"
 )
 
 // committer gives transactions their order and makes them durable. Its loop is the only goroutine that moves the
@@ -123,7 +122,6 @@ func (v *Vault) commit(ctx context.Context, tx *Tx, inherited inheritance) (*Rec
 	if err != nil {
 		return nil, err
 	}
-	r.noMoves = r.retention && retain.DeclinesMoves(ctx)
 	if v.replica.shared != nil {
 		r.fence = fence.Token(ctx)
 	}

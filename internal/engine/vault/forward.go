@@ -37,14 +37,13 @@ type forwarded struct {
 	DataKeys  []retain.DataKey `json:"bindings,omitempty"`
 	Shared    []sharedBatch    `json:"shared,omitempty"`
 	Fence     string           `json:"fence,omitempty"`
-	NoMoves   bool             `json:"noMoves,omitempty"`
 	Inherited inheritance      `json:"inherited,omitzero"`
 }
 
 // forward lets the leader commit a request, and waits until this replica has it. unanswered says that this
 // call has already made an attempt, so a record that exists may be its own.
 func (rep *replication) forward(ctx context.Context, r *Request, unanswered bool) (*Receipt, error) {
-	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys, Shared: r.shared, Fence: r.fence, NoMoves: r.noMoves, Inherited: r.inherited}
+	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys, Shared: r.shared, Fence: r.fence, Inherited: r.inherited}
 	var blocks []record.Block
 	for i := range r.Ops {
 		if r.absentOK[i] {
@@ -131,7 +130,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if err != nil {
 		return 0, err
 	}
-	r.fence, r.noMoves = head.Fence, head.NoMoves
+	r.fence = head.Fence
 	receipt, err := v.committer.transact(ctx, r, nil)
 	if err != nil {
 		return 0, err

@@ -84,7 +84,7 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 	next, err := judge()
 	if err == nil && (r.retention || tip.Policy.LacksFeature(r.Ops)) {
 		before := tip.Next
-		if !r.noMoves && !tip.Policy.Prunes() { // a vault that already prunes may have clients and auditors of 0.3.0
+		if !tip.Policy.Prunes() { // in a vault that already prunes, moves are its owner's choice
 			offerMoves(r, func(feature string) error { return c.allowClasses(g, feature, next, known) })
 		}
 		if err = c.allowClasses(g, retain.FeatureFor(r.Ops), next, known); err == nil && tip.Next != before { // the classes name their records

@@ -288,8 +288,6 @@ type Request struct {
 	dated        time.Time       // when the committer judged its facts; zero without any
 	verdict      *retain.Verdict // on what it destroys; nil: the committer reads the values
 
-	noMoves bool // see [retain.DecliningMoves]
-
 	fence string // the token of the locks that it relies on, if any
 	unpin func() // lets them be released; set by the committer
 

@@ -55,7 +55,7 @@ type ArchiveHead struct {
 	Survey bool            `json:"survey"`
 	// Unsurveyed is the damage that has kept the vault from computing Keeps. It requires [Request.Partial].
 	Unsurveyed string `json:"unsurveyed,omitempty"`
-	// Copy tells this copy of the vault from others. Releases before 0.4.0 send none.
+	// Copy tells this copy of the vault from others.
 	Copy       Copy `json:"copy,omitzero"`
 	CopiedNode bool `json:"copiedNode,omitempty"` // see [NodeFolderFile]
 }

@@ -4,7 +4,6 @@ package retain
 // (docs/format.md §52.4).
 
 import (
-	"context"
 	"encoding/hex"
 	"slices"
 	"sort"
@@ -73,7 +72,7 @@ func (d Disposal) Spares(value record.ID) bool {
 	return d.Moves(value)
 }
 
-// Version returns that of the disposal's format. Releases before 0.4.0 take version 2 for a forgery.
+// Version returns that of the disposal's format.
 func (d Disposal) Version() int {
 	if d.OfCopy() || d.Moved != "" {
 		return 2
@@ -91,17 +90,6 @@ func moves(log Log) bool {
 
 // Moves implements [Moving].
 func (w *watchedLog) Moves() bool { return moves(w.VaultLog) }
-
-type declineKey struct{}
-
-// DecliningMoves returns a context in which a rule of pruning does not switch [MoveFeature] on, because its author could
-// not verify a move.
-func DecliningMoves(ctx context.Context) context.Context {
-	return context.WithValue(ctx, declineKey{}, true)
-}
-
-// DeclinesMoves reports whether a context comes from [DecliningMoves].
-func DeclinesMoves(ctx context.Context) bool { return ctx.Value(declineKey{}) != nil }
 
 // Survivor is an artifact that a disposal moves within its class.
 type Survivor struct {

@@ -12,6 +12,7 @@ package verdict
 import (
 	"errors"
 	"fmt"
+	"net/url"
 
 	"graven/proof"
 )
@@ -41,4 +42,13 @@ func Blame(accusation, err error) error {
 // Newer returns the error for a server's answer in a format that this program does not know.
 func Newer(err error) error {
 	return fmt.Errorf("client: the server's answer has the format of a newer release, and was not used; upgrade this client: %w", err)
+}
+
+// OldServer returns the error for an answer which shows that the server at a URL is older than the oldest supported
+// release. It matches [errors.ErrUnsupported].
+func OldServer(address string) error {
+	if u, err := url.Parse(address); err == nil {
+		address = u.Redacted()
+	}
+	return fmt.Errorf("%w: the server at %s is too old for this client; upgrade it to 0.5.0 or later", errors.ErrUnsupported, address)
 }

@@ -43,11 +43,7 @@ func receiveWith(ctx context.Context, from Source, target fsx.Disk, owner string
 	if !t.held.source.Caused(err) || !errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrBusy) {
 		return report, err
 	}
-	partial, partialErr := dir.partially(ctx, func(t *receivingDir) (*Report, error) { return receive(ctx, from, t.held, t, o) })
-	if errors.Is(partialErr, base.ErrInvalid) { // a server of release 0.2.0
-		return report, err
-	}
-	return partial, partialErr
+	return dir.partially(ctx, func(t *receivingDir) (*Report, error) { return receive(ctx, from, t.held, t, o) })
 }
 
 // BeginReceiving is [Begin] without a store.

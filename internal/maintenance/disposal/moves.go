@@ -35,7 +35,7 @@ const (
 	disposalSize = 200
 )
 
-const movesAdvice = `some blocks stay only for values that could be moved; "graven policy set --moves" allows that, but releases before 0.4.0 then open the vault read-only`
+const movesAdvice = `some blocks stay only for values that could be moved; "graven policy set --moves" allows that`
 
 // survivors are the values that keep a block. A survey has them for all blocks, so each takes only four bytes.
 type survivors struct {

@@ -80,7 +80,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 // Found implements [vault.Task].
 func (s *Scrubber) Found(f base.Finding) { s.find(f) }
 
-// Report implements [vault.Task]. The findings include the register's, because older clients look only there.
+// Report implements [vault.Task]. The findings include the register's.
 func (s *Scrubber) Report(st *vault.Status) {
 	st.Scrub = s.status()
 	for _, e := range st.Damage {

@@ -90,35 +90,13 @@ func HideCauses(report *ledgerpb.Safeguards) {
 	}
 }
 
-// ChecksOf returns the checks in a server's status, and reports as unknown the kinds that an older server lacks. The status
-// of a release up to 0.3.0 has none. It shows some failures and successes, but never that a safeguard works now.
+// ChecksOf returns the checks in a server's status. It adds the kinds that the server lacks as unknown, so that the status of
+// an unsupported release never looks healthy.
 func ChecksOf(status *ledgerpb.GetStatusResponse) []*ledgerpb.Safeguard {
-	sent := status.GetSafeguards().GetChecks()
-	checks, byKind := slices.Clone(sent), map[string]*ledgerpb.Safeguard{}
+	checks := slices.Clone(status.GetSafeguards().GetChecks())
 	for _, k := range table {
-		kind := k.Name
-		if !slices.ContainsFunc(sent, func(c *ledgerpb.Safeguard) bool { return c.Kind == kind }) {
-			byKind[kind] = check{state: unknown, detail: "the server is too old to say more"}.message(kind)
-			checks = append(checks, byKind[kind])
-		}
-	}
-	if len(sent) > 0 {
-		return checks
-	}
-	byKind[backup].LastSuccess, byKind[scrub].LastSuccess = status.GetSafeguards().GetBackup().GetTime(), status.ScrubFinished
-	if len(status.Damage) > 0 {
-		byKind[scrub].State, byKind[scrub].Failure = failing, knownDamage
-	}
-	for _, one := range status.GetSafeguards().GetAttesters() {
-		c := byKind[one.Kind]
-		if c == nil {
-			continue
-		}
-		if one.Time.AsTime().After(c.LastSuccess.AsTime()) {
-			c.LastSuccess = one.Time
-		}
-		if one.Problem == failing || one.Problem == disputes {
-			c.State, c.Failure = failing, "the last request failed"
+		if !slices.ContainsFunc(checks, func(c *ledgerpb.Safeguard) bool { return c.Kind == k.Name }) {
+			checks = append(checks, check{state: unknown, detail: "the server is too old; upgrade it to 0.5.0 or later"}.message(k.Name))
 		}
 	}
 	return checks

@@ -15,7 +15,7 @@ type Peer func(context.Context) *ledgerpb.Safeguards
 func IsUnknown(c *ledgerpb.Safeguard) bool { return c.State == unknown }
 
 // AskLeader completes a follower's report from one answer of the vault's leader, which is among the peers. Safeguards
-// stay unknown if the leader is too old, or does not answer before ctx ends.
+// stay unknown if the leader does not answer before ctx ends.
 func AskLeader(ctx context.Context, peers map[string]Peer, report *ledgerpb.Safeguards) {
 	if !slices.ContainsFunc(report.Checks, IsUnknown) {
 		return

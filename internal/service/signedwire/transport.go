@@ -107,7 +107,7 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		round.Header.Set(header, author.Encode())
 		answer, err := t.Next.RoundTrip(round)
 		if err == nil && answer.StatusCode == http.StatusNotFound && answer.Header.Get(header) == "" {
-			return nil, errors.Join(refusal(connect.CodeUnimplemented, "the server does not accept signed writes, and nothing was written; upgrade it"), answer.Body.Close())
+			return nil, errors.Join(refusal(connect.CodeUnimplemented, "the server does not accept signed writes, and nothing was written; upgrade it to 0.5.0 or later"), answer.Body.Close())
 		}
 		if err != nil || answer.StatusCode != http.StatusPreconditionRequired {
 			return answer, err

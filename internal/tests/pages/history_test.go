@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -117,6 +118,7 @@ func TestRetentionPagesEqualTheWholeAnswer(t *testing.T) {
 	commitAll(t.Context(), f.vault, randomWrites(random, 40))
 	f.putVersions("long", paging.MaxVersions+1)
 	c := f.dial(f.vault)
+	refused := 0
 	for round := range 40 {
 		key, before, limit := []byte("a"), random.Uint64N(60), random.Uint64N(8)
 		if round < 2 {
@@ -129,12 +131,20 @@ func TestRetentionPagesEqualTheWholeAnswer(t *testing.T) {
 			}
 		}
 		f.old.Store(round%2 == 1)
-		for _, v := range must(c.Retention().ShowPage(t.Context(), key, before, limit)) {
+		page, err := c.Retention().ShowPage(t.Context(), key, before, limit)
+		if f.old.Load() && errors.Is(err, errors.ErrUnsupported) && strings.Contains(err.Error(), "upgrade it to 0.5.0 or later") {
+			refused++
+			continue
+		}
+		for _, v := range must(page, err) {
 			actual = append(actual, v.Seq)
 		}
 		if !slices.Equal(actual, expected) {
 			t.Fatalf("%s before %d, limit %d: got %v, expected %v", key, before, limit, actual, expected)
 		}
+	}
+	if refused == 0 {
+		t.Error("a server that ignores Graven-Before was never refused")
 	}
 }
 

@@ -66,8 +66,7 @@ func (u *Set) failUpload(w http.ResponseWriter, err error) {
 // uploader returns a vault to which the caller may upload values. Keys are checked against the
 // caller's prefix later, when they are written.
 //
-// A request without Tus-Resumable counts as version 1.0.0, because Graven 0.1.0 omits the header in
-// HEAD and DELETE.
+// A request without Tus-Resumable counts as version 1.0.0, so that plain HTTP clients work.
 func (u *Set) uploader(r *http.Request) (*graven.Vault, Owner, error) {
 	if v, given := headerValue(r, "Tus-Resumable"); given && v != tusVersion {
 		return nil, nil, fmt.Errorf("%w: Tus-Resumable %.40q: expected %s", graven.ErrConflict, v, tusVersion)
@@ -137,13 +136,10 @@ func (u *Set) describeUpload(r *http.Request) (up *Upload, first io.Reader, err 
 // uploadLocation is the Location of a new upload.
 //
 // Behind a proxy it is relative, so that it resolves under a path prefix that the server cannot see.
-// Graven 0.1.0 instead appends it to the server's URL and requires it to begin with /uploads/. That
-// client is recognized by Go's default User-Agent. The tenant gateway rewrites the location itself.
+// The tenant gateway rewrites the location itself.
 func (u *Set) uploadLocation(r *http.Request, id string) string {
 	location := "/uploads/" + r.PathValue("vault") + "/" + id
-	oldClient := strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header["Upload-Metadata"] == nil
-	plain := r.Header["Tus-Resumable"] == nil // a script that appends the location to its URL, as it could with 0.1.0
-	if !proxy.Forwarded(r) || oldClient || plain || u.host.BehindGateway {
+	if !proxy.Forwarded(r) || u.host.BehindGateway {
 		return location
 	}
 	return proxy.Relative(r.URL.EscapedPath(), location)
@@ -263,7 +259,7 @@ func (u *Set) PatchUpload(w http.ResponseWriter, r *http.Request) {
 }
 
 func (up *Upload) patch(w http.ResponseWriter, r *http.Request) error {
-	// A caller without Tus-Resumable is a plain HTTP client, from which Graven 0.1.0 accepted any type.
+	// A caller without Tus-Resumable is a plain HTTP client, which may send any type.
 	if r.Header["Tus-Resumable"] != nil && !hasTusType(r) {
 		return &statusError{http.StatusUnsupportedMediaType, invalid("Content-Type %.80q: expected %s", r.Header.Get("Content-Type"), TusType)}
 	}

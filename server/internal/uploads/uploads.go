@@ -70,8 +70,6 @@ type Upload struct {
 	offset int64 // bytes that have arrived
 	last   time.Time
 	used   bool // a durable transaction has the value; it stays for who sends that again
-
-	readBack uint64 // guarded by mu: see AllowReadBack
 }
 
 // begin registers up, whose description the caller has filled in, and starts to store its bytes.
@@ -312,25 +310,6 @@ func (up *Upload) Taken() {
 	defer up.mu.Unlock()
 	up.used = true
 	up.end()
-}
-
-// AllowReadBack lets the owner read the values that it has sent for record seq, until the upload ends.
-func (up *Upload) AllowReadBack(seq uint64) {
-	up.mu.Lock()
-	defer up.mu.Unlock()
-	up.readBack = seq
-}
-
-// MayReadBack reports whether [Upload.AllowReadBack] applies to a caller and a record.
-func (u *Set) MayReadBack(v *graven.Vault, who Owner, seq uint64) (may bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for _, up := range u.list {
-		up.mu.Lock()
-		may = may || up.vault == v && up.owner == who && up.readBack == seq
-		up.mu.Unlock()
-	}
-	return may && seq > 0
 }
 
 func (up *Upload) at() int64 {

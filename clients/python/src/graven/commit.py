@@ -92,7 +92,7 @@ class _Commit:
         return {request.name: message}
 
     def _send(self, fields: dict[str, object]) -> Message:
-        given = {name: value for name, value in fields.items() if value}  # release 0.1.0 refuses newer fields
+        given = {name: value for name, value in fields.items() if value}
         body = self._transport.encode({**given, "prove": True})
         vault, known = self._transport.vault, self._session.state.newest
         headers = {"Prefer": f'graven-known="{vault} {known.size} {encode64(known.root)}"'} if known else {}

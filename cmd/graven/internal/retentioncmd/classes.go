@@ -79,9 +79,6 @@ func setCommand(a *cli.App) *cobra.Command {
 			if err := retention.CheckClassName(argv[0]); err != nil {
 				return cli.Usage("%w", err)
 			}
-			if o.fromOwnDate || o.freeExpired {
-				defer func() { err = ifOldServer(a, err) }()
-			}
 			if o.override && strings.TrimSpace(o.reason) == "" {
 				return cli.Usage("--override requires --reason TEXT")
 			}

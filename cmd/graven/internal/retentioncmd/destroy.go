@@ -53,7 +53,7 @@ func destroy(ctx context.Context, a *cli.App, disposer retention.Disposer, r ret
 	case errors.Is(err, graven.ErrDenied):
 		return cli.WithHint(err, "Nothing was destroyed.")
 	}
-	return notFound(ifOldServer(a, err), "Nothing was destroyed. List the versions with: graven history KEY")
+	return notFound(err, "Nothing was destroyed. List the versions with: graven history KEY")
 }
 
 func printDestruction(w io.Writer, versions []retention.KeyVersion, r *retention.DisposeReport) {

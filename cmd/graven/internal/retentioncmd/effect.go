@@ -22,7 +22,7 @@ type forecaster interface {
 }
 
 // forecast is what a change of the rules does to existing data, or why that is unknown. A change does not depend on it,
-// because an older server cannot say, and the caller may lack the right to read.
+// because the caller may lack the right to read.
 type forecast struct {
 	effect *retention.Effect
 	err    error

@@ -124,7 +124,7 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 	})
 }
 
-// inventoryOf makes an error a warning, because an older server has no inventory, and a reader may not see it.
+// inventoryOf makes an error a warning, because a reader may not see the inventory.
 func inventoryOf(ctx context.Context, v target.Ledger) (inv *retention.Inventory, warnings []string) {
 	inv, err := target.QuickInventory(ctx, v.Retention().(retention.Recoverer))
 	if err != nil {

@@ -55,10 +55,7 @@ func dialSession(ctx context.Context, a *cli.App, parameters map[string]string) 
 	stream, err := client.DialSQL(s.alive, o)
 	if err != nil {
 		s.close(nil)
-		if err = target.Answered(err); errors.Is(err, graven.ErrUnsupported) {
-			err = cli.Usage("%s has no SQL sessions, so graven sql can only read there; upgrade the server, or write with psql at its --sql-listen address", o.URL)
-		}
-		return nil, err
+		return nil, target.Answered(err)
 	}
 	s.stream, s.in = stream, pgproto3.NewFrontend(stream, nil)
 	s.in.SetMaxBodyLen(1 << 30)

@@ -2,7 +2,6 @@ package target
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -10,8 +9,6 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"graven"
-	"graven/internal/format/errreason"
 	"graven/internal/service/signedwire"
 	"graven/record"
 	"graven/server"
@@ -54,10 +51,7 @@ func (r *Remote) grantAccessKey(ctx context.Context, g server.Grant) (_ server.G
 	}})
 	a, err := r.desk.CreateGrant(ctx, connect.NewRequest(&ledgerpb.CreateGrantRequest{Vault: r.Name(), Grant: m}))
 	if err != nil {
-		if err = Answered(err); errors.Is(err, graven.ErrInvalid) && errreason.LacksAccessKeys(err.Error()) {
-			err = fmt.Errorf("%w: the server is too old for S3 access keys; upgrade it", graven.ErrUnsupported)
-		}
-		return g, "", err
+		return g, "", Answered(err)
 	}
 	g.Credential, g.Seq = a.Msg.Grant.GetCredential(), a.Msg.Grant.GetSeq()
 	if id, ok := strings.CutPrefix(g.Credential, server.S3Credential); !ok || !accesskey.Valid(id) || !plainSecret.MatchString(a.Msg.Token) {

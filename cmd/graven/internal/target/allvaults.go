@@ -84,7 +84,7 @@ func AuditedVaults(ctx context.Context, a *cli.App) (VaultList, map[string]maint
 type servedList struct {
 	names     []string
 	elsewhere []string // values of errkind.ElsewhereHeader
-	// Both are false if the server has not said which, as 0.3.0 does not.
+	// Both are false if the server has not said which.
 	complete, partial bool
 }
 

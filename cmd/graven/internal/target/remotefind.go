@@ -20,11 +20,11 @@ import (
 type remoteFinder struct {
 	view    *remoteView
 	summary *ledgerpb.FindSummary // of the last answer
-	scanner scanner               // for a server that sends no summary, such as release 0.1.0
+	scanner scanner               // for a server that has fewer records than the view
 }
 
 // ask returns the records that the server names, in ascending order. f.summary is nil afterwards if the server's answer
-// cannot be complete: it ignored the newer fields of the request, or it has fewer records than the view.
+// cannot be complete, because it has fewer records than the view.
 func (f *remoteFinder) ask(ctx context.Context, r *ledgerpb.FindRequest) (seqs []uint64, err error) {
 	r.Vault, r.AllSpaces, r.Summary = f.view.Name(), true, true
 	ctx, cancel := context.WithCancel(ctx)

@@ -374,6 +374,6 @@ func tablesGranted(asked, granted *ledgerpb.Grant) error {
 	if len(asked.Tables) == 0 || len(granted.GetTables()) > 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: the server does not support grants on tables, and record %d grants only the roles to %s; revoke that grant, and upgrade the server",
+	return fmt.Errorf("%w: the server does not support grants on tables, and record %d grants only the roles to %s; revoke that grant, and upgrade the server to 0.5.0 or later",
 		graven.ErrUnsupported, granted.GetSeq(), granted.GetCredential())
 }

@@ -39,8 +39,6 @@ type window struct {
 	logwindow.Window
 	last uint64 // the record that was asked for last
 
-	singleFetches int // of values that were expected ahead
-
 	version client.KeyVersion // the one that a history has yielded last
 }
 
@@ -277,19 +275,7 @@ func (w *remoteView) ValueOf(seq uint64, number int, op *record.Op) (Value, erro
 	if value, ahead := w.window.value(seq, op.Value); ahead && op.Enc == "" {
 		return value, nil
 	}
-	w.noteSingleFetch()
 	return fetch(w.ctx, w.Client.ValueOf(w.ctx, seq, number, op))
-}
-
-// noteSingleFetch warns if a server does not send the values of its read ledger ahead. A few are too large for that in any case.
-func (w *remoteView) noteSingleFetch() {
-	const many = 50
-	if !w.window.Values {
-		return
-	}
-	if w.window.singleFetches++; w.window.singleFetches == many {
-		w.App.Warn("the server sends these events one by one, and records each as a further read, for good; if it is older than 0.5.0, interrupt this and upgrade it first")
-	}
 }
 
 // Locate implements [View].
