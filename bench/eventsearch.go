@@ -157,7 +157,7 @@ func writeEventFile(name string, n uint64) (size int64, err error) {
 func (s *eventStore) searchHour(ctx context.Context) ([]cost, error) {
 	end := min(s.hour+eventsPerHour, s.events)
 	costs, err := s.searchBothWays(ctx, hourRuns, s.matches(s.hour, end),
-		"--from", timeOfEvent(s.hour).Format(eventTime), "--to", timeOfEvent(end-1).Format(eventTime))
+		"--since", timeOfEvent(s.hour).Format(eventTime), "--until", timeOfEvent(end-1).Format(eventTime))
 	if err != nil {
 		return nil, err
 	}

@@ -86,7 +86,7 @@ func (p *gravenEvents) search(ctx context.Context, remote bool, flags ...string)
 	target := []string{"--store", p.store}
 	if remote {
 		key := filepath.Join(p.store, "vaults", "main", "meta", "keys", "pub", "log.vkey")
-		target = []string{"--server", p.node.urls[0], "--token-file", filepath.Join(p.shell.dir, "token"), "--log-key", "@" + key}
+		target = []string{"--server", p.node.urls[0], "--token-file", filepath.Join(p.shell.dir, "token"), "--vkey", "@" + key}
 	}
 	return p.shell.measure(ctx, p.shell.graven, slices.Concat([]string{"events", "search", eventStream}, target, flags), "")
 }

@@ -50,9 +50,9 @@ func TestWitnessedClusterUnderLoad(t *testing.T) {
 	load.during("the rotation", func() {
 		// The witnesses learn the new key before it signs, as docs/prove/cosigning.md advises.
 		follower, proposal := (c.leader(0)+1)%3, c.path("keys.proposal")
-		c.ask(follower, "--log-key", firstKey, "authority", "propose", "--new-keys", "--out", proposal)
+		c.ask(follower, "--vkey", firstKey, "authority", "propose", "--new-keys", "--out", proposal)
 		panel.learn(proposedLogKey(t, proposal))
-		c.ask(follower, "--log-key", firstKey, "authority", "apply", proposal)
+		c.ask(follower, "--vkey", firstKey, "authority", "apply", proposal)
 	})
 	killed := c.leader(0)
 	survivors := []int{(killed + 1) % 3, (killed + 2) % 3}

@@ -108,7 +108,7 @@ func TestAnchorInAnotherVault(t *testing.T) {
 	says(s, cli.ExitUnavailable, "GRAVEN_ANCHOR_TOKEN", set...)
 	t.Setenv("GRAVEN_ANCHOR_TOKEN", granted.Token)
 	says(s, cli.ExitUnavailable, "--log-vault", "anchor", "set", "--log", url, "--anchor-key", notaryKey)
-	says(s, cli.ExitUsage, "--anchor-key", "anchor", "set", "--log", url, "--log-key", notaryKey)
+	says(s, cli.ExitUsage, "--anchor-key", "anchor", "set", "--log", url, "--vkey", notaryKey)
 	says(s, cli.ExitNotFound, "graven anchor set", "anchor", "now")
 	s.ok("", set...)
 	s.ok("value", "put", "a")
@@ -146,7 +146,7 @@ func TestAnchoringThroughAServer(t *testing.T) {
 	url, handler := serveAnchoring(t, s)
 	remote := func(code int, text string, words ...string) {
 		t.Helper()
-		expectRun(t, code, text, append(words, "--server", url, "--log-key", key)...)
+		expectRun(t, code, text, append(words, "--server", url, "--vkey", key)...)
 	}
 	awaitMetric := func(line string) {
 		t.Helper()

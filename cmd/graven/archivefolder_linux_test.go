@@ -124,7 +124,7 @@ func TestTenantArchiveFolder(t *testing.T) {
 	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
 	m := startTenants(t, []string{"acme"}, nil, "--archive", dir+"/ledger", "--archive-every", "1h", "--key-backup", dir+"/keys", "--recovery-key", public)
 	remote := func(args ...string) string {
-		return mustRun(t, "", append([]string{"--server", m.URL + "/t/acme", "--log-key", m.vkeys["acme"]}, args...)...)
+		return mustRun(t, "", append([]string{"--server", m.URL + "/t/acme", "--vkey", m.vkeys["acme"]}, args...)...)
 	}
 	m.await(t, "/t/acme/readyz", http.StatusOK)
 	awaitRecoveryPoint(t, m.cmd, "", func() string { return remote("status", "-o", "json") })
@@ -171,7 +171,7 @@ func TestTenantArchiveFolderHasTheKeys(t *testing.T) {
 	dir := t.TempDir()
 	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
 	m := startTenants(t, []string{"acme"}, nil, "--archive", dir+"/ledger", "--archive-every", "1h", "--recovery-key", recoveryPub)
-	remote := []string{"--server", m.URL + "/t/acme", "--log-key", m.vkeys["acme"]}
+	remote := []string{"--server", m.URL + "/t/acme", "--vkey", m.vkeys["acme"]}
 	m.await(t, "/t/acme/readyz", http.StatusOK)
 	awaitRecoveryPoint(t, m.cmd, "", func() string { return mustRun(t, "", append(remote, "status", "-o", "json")...) })
 	mustRun(t, "", append(remote, "retention", "set", "main", "--encrypt")...)
@@ -192,7 +192,7 @@ func TestAServerSavesItsKeysForABackup(t *testing.T) {
 	token := saveFile(t, "token", fixtureToken)
 	_, at := startServer(t, s.dir, "serve", "--listen", "127.0.0.1:0", "--drain", "0s", "--token-file", token,
 		"--key-backup", dir+"/keys", "--recovery-key", recoveryPub, "--archive-every", "1h")
-	remote := []string{"--server", at.URL, "--token-file", token, "--log-key", logKeyOf(s)}
+	remote := []string{"--server", at.URL, "--token-file", token, "--vkey", logKeyOf(s)}
 	mustRun(t, "", append(remote, "backup", dir+"/ledger")...) // so the first round of the keys is over
 	mustRun(t, "", append(remote, "put", "trade", saveFile(t, "value", "buy 100"))...)
 	mustRun(t, "", append(remote, "backup", dir+"/ledger")...)
@@ -238,7 +238,7 @@ func TestTenantsThatStopBehindTheirArchiveFail(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "ledger")
 	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
 	m := startTenants(t, []string{"acme"}, nil, "--archive", folder, "--archive-every", "1h", "--recovery-key", recoveryPub)
-	remote := []string{"--server", m.URL + "/t/acme", "--log-key", m.vkeys["acme"]}
+	remote := []string{"--server", m.URL + "/t/acme", "--vkey", m.vkeys["acme"]}
 	m.await(t, "/t/acme/readyz", http.StatusOK)
 	awaitRecoveryPoint(t, m.cmd, "", func() string { return mustRun(t, "", append(remote, "status", "-o", "json")...) })
 	cli.Must(os.Rename(folder, folder+"-unmounted"))

@@ -114,7 +114,7 @@ func (s *auditedStore) sql(text string) string {
 
 // places returns the flags that select the store, and those that select its server.
 func (s *auditedStore) places() [][]string {
-	return [][]string{{"--store", s.dir}, {"--server", s.http.URL, "--log-key", s.vault.VKeys()[0]}}
+	return [][]string{{"--store", s.dir}, {"--server", s.http.URL, "--vkey", s.vault.VKeys()[0]}}
 }
 
 // ask runs a command on the store and on the server, and returns the output that both must have.

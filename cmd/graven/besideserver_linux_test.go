@@ -105,7 +105,7 @@ func TestALostAnswerIsExplained(t *testing.T) {
 		forward.ServeHTTP(w, r)
 	}))
 	defer proxy.Close()
-	said, code := tryRun(t, "", "dispose", "--server", proxy.URL, "--token-file", token, "--log-key", logKeyOf(s))
+	said, code := tryRun(t, "", "dispose", "--server", proxy.URL, "--token-file", token, "--vkey", logKeyOf(s))
 	if code != cli.ExitUnavailable || !strings.Contains(said, "may be in force") {
 		t.Errorf("exit code %d: %s", code, said)
 	}

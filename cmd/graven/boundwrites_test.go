@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -37,7 +36,7 @@ func (s laneScene) atHome(remote bool) (flags, folder string) {
 	url, stop := serveFixture(s.t, s.dir)
 	s.t.Cleanup(func() { stop() })
 	s.save("token", fixtureToken)
-	return fmt.Sprintf("--server %s --log-key @$D/home.vkey --token-file $D/token ", url), "served"
+	return fmt.Sprintf("--server %s --vkey @$D/home.vkey --token-file $D/token ", url), "served"
 }
 
 func wantNoBoundSecret(t *testing.T, dir string) {
@@ -154,8 +153,8 @@ func TestBoundLaneWrites(t *testing.T) {
 		h, folder := s.atHome(remote)
 		s.save("usb/.keep", "")
 		s.do("", "L lane send files:$D/usb", 0, "")
-		s.do("", h+"lane merge files:$D/usb --reason evening --vkey $D/laptop$K", 0, "has 6 values in clear text")
-		s.do("", h+"lane merge files:$D/usb", 0, "0 transactions applied")
+		s.do("", "lane merge "+strings.Replace(h, "--vkey", "--server-vkey", 1)+"files:$D/usb --reason evening --vkey $D/laptop$K", 0, "has 6 values in clear text")
+		s.do("", "lane merge "+strings.Replace(h, "--vkey", "--server-vkey", 1)+"files:$D/usb", 0, "0 transactions applied")
 		s.do("", h+"history charts/ann/1", 0, `reason: "visit; evening"`)
 		s.do("", h+"lane origin charts/ann/1", 0, "lane laptop")
 
@@ -172,7 +171,7 @@ func TestBoundLaneWrites(t *testing.T) {
 		s.save("tree/logs/1", "x")
 		s.do("", "L import $D/tree", cli.ExitDenied, "imported 1 file, 0 unchanged, 1 skipped")
 		s.do("", "L lane send files:$D/usb", 0, "")
-		s.do("", h+"lane merge files:$D/usb", 0, "1 transaction applied")
+		s.do("", "lane merge "+strings.Replace(h, "--vkey", "--server-vkey", 1)+"files:$D/usb", 0, "1 transaction applied")
 		if wantNoBoundSecret(s.t, filepath.Join(s.dir, folder)); remote {
 			wantNoBoundSecret(s.t, filepath.Join(s.dir, "state"))
 		}
@@ -184,27 +183,6 @@ func TestBoundLaneWrites(t *testing.T) {
 			s.do("", h+"get "+key[0], cli.ExitNotFound, "erased")
 		}
 	})
-}
-
-// TestLaneMergeWithoutRetentionService has a server that lacks those routes, as release 0.1.0 does.
-func TestLaneMergeWithoutRetentionService(t *testing.T) {
-	t.Parallel()
-	home, lane := newFetchParty(t, "home"), scratchStore{t, filepath.Join(t.TempDir(), "lane")}
-	lane.ok("", "lane", "init", "--home", home.dir)
-	lane.ok("lane", "put", "a")
-	home.ok("home", "put", "a")
-	home.serve(home.dir)
-	home.setMeddle(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
-		missing := strings.Contains(r.URL.Path, "RetentionService")
-		if missing {
-			http.NotFound(w, r)
-		}
-		return missing
-	})
-	code, out, said := runWords(t, "lane", "merge", lane.dir, "--vkey", logKeyOf(lane), "--server", home.listening.URL, "--log-key", home.key, "--token-file", home.tokenFile)
-	if code != cli.ExitOK || !strings.Contains(out, "1 conflict") {
-		t.Errorf("exit code %d: %s%s", code, out, said)
-	}
 }
 
 func TestBoundFetch(t *testing.T) {

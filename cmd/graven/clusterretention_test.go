@@ -18,7 +18,7 @@ import (
 
 // at runs a command against a node, and returns its exit code and all that it printed.
 func (m *machines) at(node string, args ...string) (int, string) {
-	out, code := tryRun(m.t, "", append(args, "--server", "http://"+m.nodes[node].api, "--token-file", m.path("token"), "--log-key", m.vkey)...)
+	out, code := tryRun(m.t, "", append(args, "--server", "http://"+m.nodes[node].api, "--token-file", m.path("token"), "--vkey", m.vkey)...)
 	return code, out
 }
 

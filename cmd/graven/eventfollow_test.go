@@ -127,7 +127,7 @@ func TestAFeedOutlastsItsServer(t *testing.T) {
 	front.Config.Protocols.SetUnencryptedHTTP2(true)
 	front.Start()
 	t.Cleanup(front.Close)
-	p := proctest.Start(t, command(t, s.store, "events", "search", "app", "--follow", "--server", front.URL, "--log-key", s.vkey, "--token-file", s.path("token")))
+	p := proctest.Start(t, command(t, s.store, "events", "search", "app", "--follow", "--server", front.URL, "--vkey", s.vkey, "--token-file", s.path("token")))
 	awaitText(t, p, p.Logged, "events=3\n")
 	server.Kill()
 	awaitText(t, p, p.Logged, "trying again")
@@ -311,7 +311,7 @@ func TestALiveSearchIsRecordedAsOneFeed(t *testing.T) {
 	mustRun(t, s.store, "events", "add", "app", s.write("rows", logRows("first", 10, 1)))
 	server, at := startServer(t, s.store, "serve", "--listen", "127.0.0.1:0", "--drain", "0s")
 	setEnv(t, "GRAVEN_TOKEN", at.Token)
-	remote := []string{"--server", at.URL, "--log-key", s.vkey}
+	remote := []string{"--server", at.URL, "--vkey", s.vkey}
 	p := proctest.Start(t, command(t, s.store, append([]string{"events", "search", "app", "--follow"}, remote...)...))
 	awaitText(t, p, p.Logged, "events=1\n")
 	const arrivals = 10

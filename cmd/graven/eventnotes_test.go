@@ -43,7 +43,7 @@ func (s *eventStore) serveHere() *eventServer {
 	})
 	setEnv(s.t, "GRAVEN_TOKEN", fixtureToken)
 	setEnv(s.t, "XDG_STATE_HOME", s.path("state"))
-	e.now = []string{"--server", now.URL, "--log-key", s.vkey}
+	e.now = []string{"--server", now.URL, "--vkey", s.vkey}
 	return e
 }
 

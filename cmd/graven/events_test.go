@@ -57,7 +57,7 @@ func (s *eventStore) write(name, text string) string {
 func (s *eventStore) serve() []string {
 	_, at := startServer(s.t, s.store, "serve", "--listen", "127.0.0.1:0", "--drain", "0s")
 	setEnv(s.t, "GRAVEN_TOKEN", at.Token)
-	return []string{"--server", at.URL, "--log-key", s.vkey}
+	return []string{"--server", at.URL, "--vkey", s.vkey}
 }
 
 // await waits until the stream has as many events as a text has lines, and requires that they are the same.
@@ -125,7 +125,7 @@ func TestEventSearchesEqualJQ(t *testing.T) {
 			}
 		}
 		place, proof := [][]string{nil, remote}[round/6], s.path(fmt.Sprint("proof", round))
-		search := []string{"events", "search", "app", "--from", from.Format(time.RFC3339), "--to", to.Format(time.RFC3339), c.flag, c.term, "--prove", proof}
+		search := []string{"events", "search", "app", "--since", from.Format(time.RFC3339), "--until", to.Format(time.RFC3339), c.flag, c.term, "--prove", proof}
 		found := mustRun(t, s.store, append(search, place...)...)
 		saved, err := os.ReadFile(filepath.Join(proof, "matches.jsonl"))
 		s.must(err)
@@ -147,16 +147,16 @@ func TestEventOutputs(t *testing.T) {
 	const a, b = `{"time":"2027-03-01T10:00:00Z","id":1,"user":{"id":"=ann"},"tags":["x","y"]}`, `{"time":"2027-03-01T11:00:00Z","id":2,"tags":["x"]}`
 	mustRun(t, s.store, "events", "add", "app", s.write("input", a+"\n"+a+"\n"+b+"\n2027-03-01T12:00:00Z plain\n"))
 	for flags, expected := range map[string]string{
-		"--count":                               "4\n",
-		"--count --unique id":                   "3\n",
-		"--count-by tags":                       "3\tx\n2\ty\n1\t(none)\n",
-		"--count-by user.id -o json":            `{"count":2,"value":"=ann"}` + "\n" + `{"count":2,"value":null}` + "\n",
-		"--fields user.id,tags -n 1":            `{"user.id":"=ann","tags":["x","y"]}` + "\n",
-		"--fields user.id,tags -n 1 -o csv":     "user.id,tags\r\n'=ann,\"x, y\"\r\n",
-		"--text plain -o json":                  `"2027-03-01T12:00:00Z plain"` + "\n",
-		"--text plain -o csv":                   "time,record,event\r\n2027-03-01T12:00:00Z,6,2027-03-01T12:00:00Z plain\r\n",
-		"--to 2027-02-28 -o csv":                "time,record,event,possible\r\n",
-		"--from 2027-03-01 --where tags!=y -n1": b + "\n",
+		"--count":                                "4\n",
+		"--count --unique id":                    "3\n",
+		"--count-by tags":                        "3\tx\n2\ty\n1\t(none)\n",
+		"--count-by user.id -o json":             `{"count":2,"value":"=ann"}` + "\n" + `{"count":2,"value":null}` + "\n",
+		"--fields user.id,tags -n 1":             `{"user.id":"=ann","tags":["x","y"]}` + "\n",
+		"--fields user.id,tags -n 1 -o csv":      "user.id,tags\r\n'=ann,\"x, y\"\r\n",
+		"--text plain -o json":                   `"2027-03-01T12:00:00Z plain"` + "\n",
+		"--text plain -o csv":                    "time,record,event\r\n2027-03-01T12:00:00Z,6,2027-03-01T12:00:00Z plain\r\n",
+		"--until 2027-02-28 -o csv":              "time,record,event,possible\r\n",
+		"--since 2027-03-01 --where tags!=y -n1": b + "\n",
 	} {
 		if got := mustRun(t, s.store, append([]string{"events", "search", "app"}, strings.Fields(flags)...)...); got != expected {
 			t.Errorf("%s prints %q, expected %q", flags, got, expected)
@@ -174,7 +174,7 @@ func TestEventOutputs(t *testing.T) {
 	mustRun(t, s.store, "policy", "set", "--once", "events/") // as the manual advises for many streams
 	mustRun(t, s.store, "events", "add", "second", s.path("input"))
 	for args, expected := range map[string]int{
-		"search ap": 3, "search app --where user": 2, "search app --from 2027-03-02 --to 2027-03-01": 2, "search app --follow --count": 2, "search a/b": 2,
+		"search ap": 3, "search app --where user": 2, "search app --since 2027-03-02 --until 2027-03-01": 2, "search app --follow --count": 2, "search a/b": 2,
 		"add app - --follow": 2, "add app " + s.dir: 2, "add app " + s.write("x.zip", "PK\x03\x04 and more"): 2, "set app --class none": 3, "set app --subject-field user": 2,
 	} {
 		if out, code := tryRun(t, s.store, append([]string{"events"}, strings.Fields(args)...)...); code != expected {
@@ -437,7 +437,7 @@ func TestFollowerWaitsForItsServer(t *testing.T) {
 	serve := []string{"serve", "--listen", proctest.Address(t), "--drain", "0s", "--token-file", s.path("token")}
 	first, at := startServer(t, s.store, serve...)
 	s.must(first.Stop())
-	p := proctest.Start(t, command(t, s.store, "events", "add", "app", s.write("app.log", line), "--follow", "--server", at.URL, "--log-key", s.vkey, "--token-file", s.path("token")))
+	p := proctest.Start(t, command(t, s.store, "events", "add", "app", s.write("app.log", line), "--follow", "--server", at.URL, "--vkey", s.vkey, "--token-file", s.path("token")))
 	p.Await(t, func() error {
 		if !strings.Contains(p.Logged(), "trying again") {
 			return errors.New("it does not wait")

@@ -179,7 +179,7 @@ func TestFetchFromLyingSource(t *testing.T) {
 	a.serve(a.dir)
 	a.set("k", "true")
 	b.wantNoWrite([]string{"fetch", a.listening.URL, "k", "--source-token-file", a.tokenFile}, cli.ExitUsage, "source's verifier key")
-	b.wantNoWrite([]string{"fetch", a.listening.URL, "k", "--source-token-file", a.tokenFile, "--log-key", c.key}, cli.ExitDamage)
+	b.wantNoWrite([]string{"fetch", a.listening.URL, "k", "--source-token-file", a.tokenFile, "--vkey", c.key}, cli.ExitDamage)
 	b.ok("", a.fetch("k", "--as", "honest")...)
 	a.setMeddle(func(w http.ResponseWriter, r *http.Request, honest http.Handler) bool {
 		if !strings.HasPrefix(r.URL.Path, "/values/") {
@@ -221,7 +221,7 @@ func TestFetchKeepsCredentialsApart(t *testing.T) {
 	savedKey := "@" + saveFile(t, "a.vkey", "\ufeff"+strings.ReplaceAll(string(key), "\n", "\r\n"))
 	try := func(code int, text string, words ...string) {
 		t.Helper()
-		got, stdout, stderr := runWords(t, append([]string{"fetch", a.listening.URL + "/log/main", "k", "--log-key", savedKey}, words...)...)
+		got, stdout, stderr := runWords(t, append([]string{"fetch", a.listening.URL + "/log/main", "k", "--vkey", savedKey}, words...)...)
 		if got != code || !strings.Contains(stdout+stderr, text) {
 			t.Errorf("%q: exit code %d, expected %d and %q in:\n%s%s", words, got, code, text, stdout, stderr)
 		}

@@ -112,7 +112,7 @@ func (p *fetchParty) set(pairs ...string) {
 
 // fetch is a command line that fetches from the party.
 func (p *fetchParty) fetch(words ...string) []string {
-	return append([]string{"fetch", p.listening.URL, "--log-key", p.key, "--source-token-file", p.tokenFile}, words...)
+	return append([]string{"fetch", p.listening.URL, "--vkey", p.key, "--source-token-file", p.tokenFile}, words...)
 }
 
 // custody returns the file with the chain of custody of a key.

@@ -7,15 +7,15 @@ import (
 	"graven/cmd/graven/internal/cli"
 )
 
-func TestOldFlagNamesSetTheCurrentOnes(t *testing.T) {
+func TestOldFlagNamesAreRefused(t *testing.T) {
 	t.Parallel()
-	for _, r := range renamedFlags {
-		cmd, _, err := rootCommand(&cli.App{}).Find(strings.Fields(r.command))
-		if err == nil {
-			err = cmd.ParseFlags([]string{"--" + r.old, "7"})
-		}
-		if f := cmd.Flags().Lookup(r.current); err != nil || !f.Changed || f.Value.String() != "7" {
-			t.Errorf("graven %s --%s 7 gives --%s %s: %v", r.command, r.old, r.current, f.Value, err)
+	for _, line := range []string{
+		"get --log-key", "fetch --log-key", "fetch --server-log-key", "events search --from", "events search --to",
+		"lane origin --out", "load --data-subject-column", "log --number", "reads --proofs", "vault close --proof",
+	} {
+		words := strings.Fields(line)
+		if code, _, said := runWords(t, append(words, "7")...); code != cli.ExitUsage || !strings.Contains(said, "unknown flag") || !strings.Contains(said, words[len(words)-1]) {
+			t.Errorf("graven %s 7 exits with %d: %s", line, code, said)
 		}
 	}
 }
@@ -27,13 +27,10 @@ func TestWhoseVerifierKey(t *testing.T) {
 	for line, want := range map[string][3]string{ // the setting, the command's --vkey, and the flag that messages name
 		"get":                                 {"setting", "", "--vkey"},
 		"get --vkey a":                        {"a", "a", "--vkey"},
-		"--log-key a get":                     {"a", "a", "--vkey"},
-		"get --log-key=":                      {"", "", "--vkey"},
-		"--log-key a verify --vkey b":         {"a", "b", "--vkey"},
+		"--vkey a get":                        {"a", "a", "--vkey"},
+		"get --vkey=":                         {"", "", "--vkey"},
 		"--vkey b restore":                    {"setting", "b", "--vkey"},
 		"fetch --vkey b":                      {"setting", "b", "--server-vkey"},
-		"--log-key b fetch":                   {"setting", "b", "--server-vkey"},
-		"lane merge --log-key a --vkey b":     {"a", "b", "--server-vkey"},
 		"lane merge --server-vkey a --vkey b": {"a", "b", "--server-vkey"},
 	} {
 		conf := cli.Config{Env: envOf(t)}

@@ -109,7 +109,7 @@ func newFlagFixture(t *testing.T) flagFixture {
 	do("policy set --reads strict")
 	url, stop := serveFixture(t, dir)
 	for _, key := range []string{"a", "tree/gone"} {
-		words := []string{"get", key, "--server", url, "--log-key", strings.TrimSpace(vkey), "--token-file", filepath.Join(dir, "secret")}
+		words := []string{"get", key, "--server", url, "--vkey", strings.TrimSpace(vkey), "--token-file", filepath.Join(dir, "secret")}
 		if code, _, stderr := runWords(t, words...); code != cli.ExitOK {
 			t.Fatal(stderr)
 		}

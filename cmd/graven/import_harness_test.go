@@ -74,7 +74,7 @@ func (l *treeLab) serve() {
 		l.check(s.Close())
 	})
 	l.Setenv("GRAVEN_TOKEN", token)
-	l.global = []string{"--server", listening.URL, "--log-key", vkey}
+	l.global = []string{"--server", listening.URL, "--vkey", vkey}
 }
 
 func (l *treeLab) check(errs ...error) {

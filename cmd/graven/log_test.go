@@ -64,7 +64,7 @@ func TestLogFilters(t *testing.T) {
 	for _, line := range []string{
 		"log --kind txs", "log --kind=", "log --since=", "log --table=", "log --since yesterday", "log --from 5 --to 4",
 		"log --since 2026-03-03 --until 2026-03-02", "show 2 --raw --all", "show 2 --raw -o csv", "diff a/ --table t --from 1",
-		"reads --never --since 1h", "reads --receipt f --limit 1", "reads --summary --limit 1", "reads --limit -1", "reads k --proofs d -o csv",
+		"reads --never --since 1h", "reads --receipt f --limit 1", "reads --summary --limit 1", "reads --limit -1", "reads k --prove d -o csv",
 	} {
 		if code, stdout, _ := runWords(t, append(strings.Fields(line), "--store", s.dir)...); code != cli.ExitUsage || stdout != "" {
 			t.Errorf("graven %s: exit code %d and output %q, expected a usage error", line, code, stdout)

@@ -50,7 +50,7 @@ func TestChangedRowsTakeFewRequests(t *testing.T) {
 	for _, updates := range []int{1, 50} {
 		s.sql(strings.Repeat("UPDATE t SET n = n + 1;", updates))
 		requests.Store(0)
-		_, out, said := runWords(t, "diff", "--table", "t", "--from", from, "--server", counting.URL, "--log-key", s.vault.VKeys()[0])
+		_, out, said := runWords(t, "diff", "--table", "t", "--from", from, "--server", counting.URL, "--vkey", s.vault.VKeys()[0])
 		if strings.Count(out, "(id=") != 200 || requests.Load() > 40 {
 			t.Errorf("after %d updates, the diff takes %d requests:\n%.200s%s", updates, requests.Load(), out, said)
 		}

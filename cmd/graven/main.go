@@ -93,7 +93,7 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 		return checkCommandLine(a, cmd, args)
 	}
 	if len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd) {
-		completeOldFlags(root)
+		root.Flag("json").Hidden = false // the help leaves it out, but a shell offers it
 	}
 	addCommandAliases(root, args)
 	root.SetArgs(args)

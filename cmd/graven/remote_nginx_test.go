@@ -131,7 +131,7 @@ func TestNginx(t *testing.T) {
 	s.graven("--store", edge, "put", "large", large)
 	for name, url := range map[string]string{"minimal": s.minimal + "/ledger", "recommended": s.recommended + "/ledger"} {
 		remote := func(args ...string) string {
-			return s.graven(append([]string{"--server", url, "--log-key", s.vkey}, args...)...)
+			return s.graven(append([]string{"--server", url, "--vkey", s.vkey}, args...)...)
 		}
 		key := name + "://a/../%2F?b"
 		if remote("put", key, large); remote("get", key) != string(value) {

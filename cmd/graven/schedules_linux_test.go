@@ -41,7 +41,7 @@ func TestTenantsShredOnSchedule(t *testing.T) {
 	m.await(t, "/t/a/readyz", 200)
 	token := filepath.Join(t.TempDir(), "token")
 	cli.Must(os.WriteFile(token, []byte(tenantsToken), 0o600))
-	remote := []string{"--server", m.URL + "/t/a", "--token-file", token, "--log-key", m.vkeys["a"]}
+	remote := []string{"--server", m.URL + "/t/a", "--token-file", token, "--vkey", m.vkeys["a"]}
 	mustRun(t, "", append(remote, "retention", "set", "brief", "--keep", "1s", "--encrypt")...)
 	mustRun(t, "", append(remote, "put", "value", token, "--class", "brief")...)
 	m.awaitLog(t, "shredded expired data keys")

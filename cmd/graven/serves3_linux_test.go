@@ -33,7 +33,7 @@ func TestS3ForTenants(t *testing.T) {
 	for _, name := range []string{"acme", "zeta"} {
 		m.await(t, "/t/"+name+"/status", http.StatusOK)
 	}
-	acme := parseS3Key(t, mustRun(t, "", "--server", m.URL+"/t/acme", "--token-file", token, "--log-key", m.vkeys["acme"], "grant", "ann", "--role", "admin", "--s3"))
+	acme := parseS3Key(t, mustRun(t, "", "--server", m.URL+"/t/acme", "--token-file", token, "--vkey", m.vkeys["acme"], "grant", "ann", "--role", "admin", "--s3"))
 	long := strings.Repeat("long", 10_000) // takes another way to the worker
 	expectS3(t, acme.sign("PUT", bucket+"a//b%20c", long), http.StatusOK, "")
 	expectS3(t, zeta.sign("GET", bucket+"a//b%20c", ""), http.StatusNotFound, "NoSuchKey")

@@ -162,7 +162,7 @@ func TestS3InCluster(t *testing.T) {
 			return nil
 		})
 	}
-	key := parseS3Key(t, m.ask("a", "--log-key", m.vkey, "grant", "ann", "--role", "append,read", "--s3"))
+	key := parseS3Key(t, m.ask("a", "--vkey", m.vkey, "grant", "ann", "--role", "append,read", "--s3"))
 	first := key.sign("PUT", at("b")+"k", "first")
 	expectS3(t, first, http.StatusOK, "")
 	for _, pair := range [][2]string{{"a", "c"}, {"b", "a"}, {"c", "b"}} {
@@ -174,7 +174,7 @@ func TestS3InCluster(t *testing.T) {
 	expectS3(t, key.sign("GET", at("a")+"k", ""), http.StatusOK, "from c")
 	expectS3(t, first, http.StatusOK, "") // a repeat within the signature's lifetime is a new version, as in S3
 	expectS3(t, key.sign("GET", at("a")+"k", ""), http.StatusOK, "first")
-	m.ask("b", "--log-key", m.vkey, "grant", "revoke", "s3:"+key.id)
+	m.ask("b", "--vkey", m.vkey, "grant", "revoke", "s3:"+key.id)
 	expectS3(t, key.sign("PUT", at("c")+"k", "late"), http.StatusForbidden, "")
 }
 

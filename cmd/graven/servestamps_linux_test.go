@@ -16,7 +16,7 @@ func TestTenantPackage(t *testing.T) {
 	m := startTenants(t, []string{"acme"}, nil)
 	_, root := loopbackAuthority(t)
 	dir := filepath.Join(t.TempDir(), "package")
-	remote := []string{"--server", m.URL + "/t/acme", "--log-key", m.vkeys["acme"]}
+	remote := []string{"--server", m.URL + "/t/acme", "--vkey", m.vkeys["acme"]}
 	mustRun(t, "", append(remote, "put", "root.pem", root)...)
 	mustRun(t, "", append(remote, "export", dir, "--audit-package")...)
 	mustRun(t, "", "verify", dir, "--vkey", m.vkeys["acme"])

@@ -85,7 +85,7 @@ var signedWrites = []struct{ command, args string }{
 	{"import", "$TREE"},
 	{"events add", "app $FILE"},
 	{"events set", "app --time-field at"},
-	{"fetch", "$OTHER a --as fetched --log-key $OTHER_KEY --source-token-file $TOKEN"},
+	{"fetch", "$OTHER a --as fetched --vkey $OTHER_KEY --source-token-file $TOKEN"},
 	{"lane merge", "$DIR/lane --vkey $LANE_KEY"},
 	{"lane resolve", "$CONFLICT --take lane"},
 	{"grant", "reader --role read --cert host --expires 1d --table t=insert"},
@@ -166,7 +166,7 @@ func (v *signingVault) prepare() {
 	v.vars["TREE"] = filepath.Dir(saveFile(t, "leaf", "leaf"))
 	v.vars["SQL"] = "CREATE TABLE t (id int PRIMARY KEY)"
 	v.vars["ROWS"] = "CREATE TABLE people (id int PRIMARY KEY, name text) WITH (class = 'people', data_subject = name); INSERT INTO people VALUES (1, 'ann')"
-	v.vars["LANE_KEY"] = v.must("--store $DIR/lane lane init --home $GRAVEN_STORE --log-key " + logKeyOf(v.scratchStore))
+	v.vars["LANE_KEY"] = v.must("--store $DIR/lane lane init --home $GRAVEN_STORE --vkey " + logKeyOf(v.scratchStore))
 	v.must("--store $DIR/lane put b $FILE") // it will conflict with the row of apply
 	v.must("retention set people --keep 0d --mode governance --encrypt" + asOfficer)
 	v.must("put lost $FILE --class people" + asOfficer)

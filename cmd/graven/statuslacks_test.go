@@ -124,7 +124,7 @@ func TestStatusAdviceThroughAServer(t *testing.T) {
 	url, _ := serveAnchoring(t, s)
 	setEnv(t, "GRAVEN_TOKEN", fixtureToken)
 	setEnv(t, "XDG_STATE_HOME", t.TempDir())
-	remote, local := newAdviceFollower(t, "--server", url, "--log-key", key), newAdviceFollower(t, "--store", s.dir)
+	remote, local := newAdviceFollower(t, "--server", url, "--vkey", key), newAdviceFollower(t, "--store", s.dir)
 	if got := local.expect("backup", "key_backup", "attestation")[2].Commands[1]; got != "graven timestamp now --server URL" {
 		t.Errorf("while a server has the store, the advice is %q", got)
 	}

@@ -50,7 +50,7 @@ func TestTenantBackups(t *testing.T) {
 		"--recovery-key", in("public"), "--master-key-command", `sh -c 'cat "$KEY_SERVICE/$GRAVEN_TENANT"'`)
 	defer m.end(t)
 	remote := func(tenant string, args ...string) string {
-		return mustRun(t, "", append([]string{"--server", m.URL + "/t/" + tenant, "--log-key", m.vkeys[tenant]}, args...)...)
+		return mustRun(t, "", append([]string{"--server", m.URL + "/t/" + tenant, "--vkey", m.vkeys[tenant]}, args...)...)
 	}
 	awaitPoint := func(tenant, heldBack string) {
 		t.Helper()

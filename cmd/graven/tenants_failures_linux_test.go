@@ -28,7 +28,7 @@ func TestTenantConnections(t *testing.T) {
 	m := startTenants(t, []string{"acme"}, nil, "--allow-connect-file", allowed)
 	defer m.end(t)
 	stamp := func() ([]byte, error) {
-		remote := []string{"--server", m.URL + "/t/acme", "--log-key", m.vkeys["acme"], "timestamp"}
+		remote := []string{"--server", m.URL + "/t/acme", "--vkey", m.vkeys["acme"], "timestamp"}
 		if out, err := command(t, "", append(remote, "set", "--tsa", url, "--tsa-root", root)...).CombinedOutput(); err != nil {
 			return out, err
 		}

@@ -66,8 +66,8 @@ func TestEveryCommandUsesTheTrustedKey(t *testing.T) {
 		} else if samples == nil {
 			t.Errorf("%s needs a call in flagSamples, or a reason in keylessCommands", name)
 		}
-		flag := "--log-key=" + trusted // unlike --vkey, it is never the key of another party
-		if name == "fetch" {
+		flag := "--vkey=" + trusted
+		if name == "fetch" || name == "lane merge" { // their --vkey is the key of another party
 			flag = "--server-vkey=" + trusted
 		}
 		t.Run(name, func(t *testing.T) {

@@ -57,9 +57,17 @@ func checkUnusedSettings(a *cli.App, cmd *cobra.Command) error {
 	return nil
 }
 
+// flagOfSetting returns the flag of cmd that does the same as a setting, or nil.
+func flagOfSetting(cmd *cobra.Command, setting string) *pflag.Flag {
+	if setting == "log-key" {
+		return cmd.Root().Flag("vkey")
+	}
+	return cmd.Flag(setting)
+}
+
 // droppedProtection returns the protective flag of cmd that an unused variable names or misspells, or nil.
 func droppedProtection(cmd *cobra.Command, s cli.GivenSetting) *pflag.Flag {
-	f := cmd.Flag(cli.Similar(s.Name, strings.Fields(protections)))
+	f := flagOfSetting(cmd, cli.Similar(s.Name, strings.Fields(protections)))
 	if f == nil || s.InFile || f.Changed || !affects(cli.Resolve(f), cmd) {
 		return nil
 	}
@@ -97,7 +105,7 @@ func isForeign(name, value string) bool {
 
 // unusedGlobal judges a setting that all commands have.
 func unusedGlobal(cmd *cobra.Command, s cli.GivenSetting) string {
-	if cmd != cli.ServiceOf(cmd) || affects(cli.Resolve(cmd.Root().Flag(s.Name)), cmd) {
+	if cmd != cli.ServiceOf(cmd) || affects(flagOfSetting(cmd.Root(), s.Name), cmd) {
 		return ""
 	}
 	shared := s.InFile || listsFlag(ambientSettings, s.Name) || s.Origin == cli.Variable(cmd.Name()+"-socket")

@@ -51,7 +51,7 @@ async function serveGuarded() {
 
 story('each broken safeguard shows everywhere, until it is repaired', async ({ t, page, resume, visit, picture }) => {
   const { server, vkey, witness, authority } = await serveGuarded();
-  const graven = (words) => sh(`graven --server ${server.url} --log-key '${vkey}' ${words}`);
+  const graven = (words) => sh(`graven --server ${server.url} --vkey '${vkey}' ${words}`);
   const names = { backup: 'backup', key_backup: 'key backup', witness: 'witness', timestamp: 'time stamp', scrub: 'scrub', schedules: 'schedules' };
   const metrics = async () => (await fetch(`${server.debug}/metrics`)).text();
   const shows = async (kind = '') => {

@@ -86,7 +86,7 @@ func byLane(s *sample) error {
 	if s.direct {
 		home = []string{"--home", s.entry.store}
 	}
-	key := s.local(s.t, append(append(device, "lane", "init", "--name", strings.ReplaceAll(s.id, "_", "-"), "--log-key", s.vkey), home...)...)
+	key := s.local(s.t, append(append(device, "lane", "init", "--name", strings.ReplaceAll(s.id, "_", "-"), "--vkey", s.vkey), home...)...)
 	if err := s.feed(s.value, append(device, "put", s.key(), "--reason", s.remark())); err != nil {
 		return err
 	}
@@ -115,12 +115,12 @@ func byFetch(s *sample) error {
 	source.succeeds(http.MethodPut, "/values/"+source.vault+"/"+s.file(s.id), s.value)
 	args := []string{
 		"fetch", source.entry.url + "/log/" + source.vault, s.file(s.id), "--as", s.key(),
-		"--log-key", source.vkey, "--source-token-file", "token", "--reason", s.remark(),
+		"--vkey", source.vkey, "--source-token-file", "token", "--reason", s.remark(),
 	}
 	if s.direct {
 		return s.graven("", args...)
 	}
-	return s.feed("", append(args, "--server", s.entry.url, "--token-file", "token", "--vault", s.vault, "--server-log-key", s.vkey))
+	return s.feed("", append(args, "--server", s.entry.url, "--token-file", "token", "--vault", s.vault, "--server-vkey", s.vkey))
 }
 
 func byHTTP(s *sample) error {

@@ -79,7 +79,7 @@ func removeMirror(c *cell, e edge) {
 	c.contains(c.fails(exitConflict, sync...), "removed")
 	c.contains(c.failsAt(c.entry, exitDenied, "get", "small"), "A mirror has no record of its removal")
 	c.admin(remove...)
-	c.admin("vault", "close", e.name, "--proof", "again.proof")
+	c.admin("vault", "close", e.name, "--prove", "again.proof")
 	c.contains(c.local(c.t, "verify", "again.proof", "--vkey", e.vkey), "closed at record")
 }
 

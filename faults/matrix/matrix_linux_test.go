@@ -113,7 +113,11 @@ func firstLine(text string) string {
 
 // through returns the arguments of a command for a node, with the token in a file.
 func (c *cell) through(n *node, tokenFile string, args []string) []string {
-	return append([]string{"--server", n.url, "--token-file", tokenFile, "--vault", c.vault, "--log-key", c.vkey}, args...)
+	where := []string{"--server", n.url, "--token-file", tokenFile, "--vault", c.vault}
+	if i := slices.Index(args, "merge"); i > 0 && args[i-1] == "lane" { // its --vkey is the lane's key
+		return slices.Concat(where, args, []string{"--server-vkey", c.vkey})
+	}
+	return slices.Concat(where, []string{"--vkey", c.vkey}, args)
 }
 
 // at runs a command through a node. It must succeed.

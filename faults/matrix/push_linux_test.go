@@ -257,7 +257,7 @@ func mergeLane(c *cell) {
 		return c.local(c.t, append([]string{"--store", "phone", "--token-file", "token"}, args...)...)
 	}
 	c.admin("put", "list", c.write(c.t, "list", "milk"))
-	key := device("lane", "init", "--home", c.entry.url+"/log/"+c.vault, "--log-key", c.vkey)
+	key := device("lane", "init", "--home", c.entry.url+"/log/"+c.vault, "--vkey", c.vkey)
 	large := randomText(300_000)
 	device("put", "photo", c.write(c.t, "photo", large))
 	device("put", "list", c.write(c.t, "list", "milk, tea"))

@@ -239,12 +239,12 @@ func ruleLanes(c *cell) {
 	must(c.t, c.entry.server.Stop())
 	c.vault = "device"
 	home := firstLine(c.local(c.t, "--store", "home", "--vault", c.vault, "init"))
-	c.vkey = firstLine(c.local(c.t, "--store", c.entry.store, "--vault", c.vault, "lane", "init", "--home", "home", "--log-key", home))
+	c.vkey = firstLine(c.local(c.t, "--store", c.entry.store, "--vault", c.vault, "lane", "init", "--home", "home", "--vkey", home))
 	c.start(c.t, c.entry)
 	as := c.login("clerk", "append", "read")
 	c.eachWay(func(c *cell, w way) {
 		if w.name == "lane_merge" { // no lane can have a lane as its home
-			out, _ := c.run(c.t, "--store", "second", "--vault", c.vault, "--token-file", "token", "lane", "init", "--home", c.entry.url, "--log-key", c.vkey)
+			out, _ := c.run(c.t, "--store", "second", "--vault", c.vault, "--token-file", "token", "lane", "init", "--home", c.entry.url, "--vkey", c.vkey)
 			c.contains(out, "home is itself a lane")
 			return
 		}

@@ -98,7 +98,7 @@ var ways = []way{
 	{
 		name: "lane_merge", codes: exitCodes, covers: []string{"cmd/graven/internal/lanecmd", "internal/service/lanes"},
 		prepare: func(c *cell, name string) {
-			key := c.local(c.t, "--store", c.file(name), "--vault", c.vault, "--token-file", "token", "lane", "init", "--name", "device", "--home", c.entry.url, "--log-key", c.vkey)
+			key := c.local(c.t, "--store", c.file(name), "--vault", c.vault, "--token-file", "token", "lane", "init", "--name", "device", "--home", c.entry.url, "--vkey", c.vkey)
 			c.write(c.t, c.file(name+".vkey"), key)
 			c.local(c.t, "--store", c.file(name), "--vault", c.vault, "put", name, c.write(c.t, c.file(name+".txt"), "a value"))
 		},

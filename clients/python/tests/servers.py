@@ -35,7 +35,7 @@ class Store:
         self.key = self.run("key") if folder else self.run("init")
 
     def run(self, *arguments):
-        remote = ["--server", self.url, "--log-key", self.key.split()[0]] if self.process else []
+        remote = ["--server", self.url, "--vkey", self.key.split()[0]] if self.process else []
         done = subprocess.run(
             [BINARY, *arguments, *remote], cwd=self.folder, env=self.environment, capture_output=True, timeout=120
         )

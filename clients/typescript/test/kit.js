@@ -77,6 +77,6 @@ export async function serve({ store, logKey }, { port = 0, flags = [] } = {}) {
     stop,
     port: new URL(url).port,
     client: (options) => new graven.Client(url, { token, logKey, state: join(newFolder(), "checkpoint"), ...options }),
-    command: (...args) => run(...args, "--server", url, "--log-key", logKey),
+    command: (...args) => run(...args, "--server", url, "--vkey", logKey),
   };
 }

@@ -60,7 +60,7 @@ func (s *site) local(args ...string) *exec.Cmd {
 
 // command returns one that uses the server at an address, which may be that of a proxy.
 func (s *site) command(url string, args ...string) *exec.Cmd {
-	return s.local(append(args, "--server", url, "--log-key", s.vkey)...)
+	return s.local(append(args, "--server", url, "--vkey", s.vkey)...)
 }
 
 func output(t testing.TB, cmd *exec.Cmd) []byte {

@@ -226,7 +226,7 @@ func TestArchiveFromAServer(t *testing.T) {
 	u.run(2, "serve", "--listen", "127.0.0.1:0", "--tenants", "tenants", "--evict-above", "0")
 	u.bucket.stop()
 	said, kill := u.serve(append(keyBackupFlags(), "--archive", archivePlace, "--archive-every", "50ms")...)
-	remote := []string{"--server", said["url"], "--token-file", "token", "--log-key", "@log.vkey"}
+	remote := []string{"--server", said["url"], "--token-file", "token", "--vkey", "@log.vkey"}
 	u.put("a", "written in an outage", remote...)
 	u.awaitMetric(said["debug"], "failures_total", false)
 	u.awaitMetric(said["debug"], "lag_records", false)

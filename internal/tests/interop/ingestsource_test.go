@@ -293,6 +293,6 @@ func (p *ingestPair) serve(address string) (server *ingestProcess, at string) {
 	server = startIngestProcess(p.T, p.command("serve", "--listen", address, "--token-file", token, "--drain", "0s"))
 	_, at, _ = strings.Cut(server.await(p.T, "url "), "http://")
 	p.server = "http://" + at
-	p.where = []string{"--server", p.server, "--token-file", token, "--log-key", key}
+	p.where = []string{"--server", p.server, "--token-file", token, "--vkey", key}
 	return server, at
 }

@@ -126,7 +126,7 @@ func (g *s3Graven) remote(t *testing.T, args ...string) string {
 
 // remoteArgs returns the arguments with which remote runs a command.
 func (g *s3Graven) remoteArgs(args ...string) []string {
-	flags := []string{"--server", g.api, "--token-file", "token", "--log-key", "@log.vkey"}
+	flags := []string{"--server", g.api, "--token-file", "token", "--vkey", "@log.vkey"}
 	if g.cert != "" {
 		flags = append(flags, "--server-ca", g.cert)
 	}

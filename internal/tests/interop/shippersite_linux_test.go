@@ -118,7 +118,7 @@ func (s *shipperSite) shell(line string) string {
 	s.t.Helper()
 	flags := "--store disk/acme"
 	if s.server != nil {
-		flags = "--server https://" + s.address + s.path + " --server-ca ca.pem --token-file token --log-key @log.vkey"
+		flags = "--server https://" + s.address + s.path + " --server-ca ca.pem --token-file token --vkey @log.vkey"
 	}
 	p := sure(proctest.Launch(s.command("sh", "-c", `graven() { "$0" `+flags+` "$@"; }; `+line, program)))
 	if err := p.Wait(); err != nil {

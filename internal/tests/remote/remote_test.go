@@ -34,7 +34,7 @@ func (u user) serve(flags ...string) user {
 	var at struct{ URL string }
 	proctest.Start(u.T, u.command(append([]string{"serve", "--listen=127.0.0.1:0", "--token-file=token", "-o", "json"}, flags...)...)).Decode(u.T, &at)
 	u.url = at.URL
-	return u.with("--server="+at.URL, "--token-file=token", "--log-key=@log.vkey")
+	return u.with("--server="+at.URL, "--token-file=token", "--vkey=@log.vkey")
 }
 
 func (u user) with(flags ...string) user {

@@ -43,7 +43,7 @@ func (s *site) url() string {
 
 func (c client) ask(input string, args ...string) string {
 	c.t.Helper()
-	return c.pods[0].run(input, append([]string{"--server", c.url(), "--log-key", c.logKey}, args...)...)
+	return c.pods[0].run(input, append([]string{"--server", c.url(), "--vkey", c.logKey}, args...)...)
 }
 
 func (c client) put(key string, flags ...string) {

@@ -197,15 +197,14 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	c.ActorGiven = k.Exists("actor") || cmd.Flags().Changed("actor")
 	// Neither the default of the flag counts, nor the flag of prove, which means something else.
 	consistency := k.String("consistency")
-	logKey := k.String("log-key") // a flag of that name is an alias, and may be one of the command's own --vkey
 	c.noteSourceOfKey()
 	if err := k.Load(posflag.Provider(cmd.Flags(), ".", k), nil); err != nil {
 		return Usage("flags: %w", err)
 	}
 	if f := cmd.Root().PersistentFlags().Lookup("vkey"); f != nil && f.Changed {
-		logKey, c.LogKeySetting, c.LogKeyInStore = f.Value.String(), "", false
+		c.LogKeySetting, c.LogKeyInStore = "", false
+		Must(k.Set("log-key", f.Value.String()))
 	}
-	Must(k.Set("log-key", logKey))
 	if f := cmd.Root().PersistentFlags().Lookup("consistency"); f != nil && f.Changed {
 		consistency = f.Value.String()
 	}
