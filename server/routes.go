@@ -194,7 +194,7 @@ func (s *Server) dataRoutes() []routes.Route {
 			Takes: []string{"query position: the position of the mirror; if omitted, the mirror is taken to be empty"}, Status: "200", Gives: anyBytes,
 		},
 		{Pattern: "GET /sync/{vault}/files/{path...}", Handler: s.getFile, Does: "Returns a log or block file as it is stored, unverified, for use in a repair. A path that ends with a slash lists a folder. Requires the audit role. Range is supported.", Status: "200", Gives: anyBytes},
-		{Pattern: "GET /status", Handler: s.getStatus, Does: "Returns the server's problems, if any, and how its process is isolated from those of other tenants (null if it is not isolated).", Takes: []string{releaseQuery}, Status: "200", Gives: anyJSON},
+		{Pattern: "GET /status", Handler: s.getStatus, Does: "Returns the server's problems, if any, and how its process is isolated from those of other tenants (null if it is not isolated).", Status: "200", Gives: anyJSON},
 		{Pattern: "GET /cluster/status", Handler: s.manage, Does: "Returns the state of the cluster as this node sees it: nodes, groups, and the location of each vault. All /cluster routes require the server's own token.", Status: "200", Gives: anyJSON},
 		{Pattern: "POST /cluster/nodes", Handler: s.manage, Does: "Adds a node. Returns its id and the list of all nodes, which the new node needs in order to start.", Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"name", "address", "api", "region", "bound"}, Status: "200", Gives: anyJSON},
 		{Pattern: "PUT /cluster/nodes/{name}", Handler: s.manage, Does: "Changes the addresses of a node: address for its peers and, if given, api for clients.", Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"name", "address", "api"}, Status: "200", Gives: anyJSON},
