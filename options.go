@@ -75,10 +75,6 @@ type Options struct {
 	// permissions. An existing keyring changes its protection with [Keyring.Rotate].
 	MasterKey func(vault record.VaultID) ([32]byte, error)
 
-	// Raised, if it is set, is called when a vault is closed that needs a later release than when it was opened. The
-	// notice is a sentence for the operator. Calls may be concurrent.
-	Raised func(notice string)
-
 	// Recovering, if it is set, is called often while a vault replays its log after a crash. done of total steps are
 	// complete. If it returns an error, opening the vault fails with that error; nothing is lost, and the next startup
 	// recovers the vault. The last call has done == total, also after a failure, and its result is ignored. Calls for
@@ -95,7 +91,7 @@ func (o *Options) engine() *base.Options {
 		BatchOps: o.BatchOps, BatchBytes: o.BatchBytes, Queue: o.Queue, CacheBytes: o.CacheBytes, Memory: o.Memory,
 		SnapshotCommits: o.SnapshotCommits, SnapshotEvery: o.SnapshotEvery, SnapshotKeep: o.SnapshotKeep,
 		ScrubPeriod: o.ScrubPeriod, ScrubRate: o.ScrubRate,
-		OpenKey: o.OpenKey, SealKey: o.SealKey, MasterKey: o.MasterKey, Signer: o.Signer, Logger: o.Logger, Raised: o.Raised,
+		OpenKey: o.OpenKey, SealKey: o.SealKey, MasterKey: o.MasterKey, Signer: o.Signer, Logger: o.Logger,
 		Recovering: o.Recovering,
 	}
 }

@@ -446,3 +446,7 @@ func proofOf(file []byte, err error) ([]byte, error) { return file, public(err) 
 func (w *View) Resource(path string) (body []byte, contentType string, err error) {
 	return prove.Resource(w.engine(), path)
 }
+
+// Supported returns [ErrUnsupported] if a newer release has given the vault a policy or SQL tables that this program
+// cannot use.
+func (w *View) Supported() error { return w.engine().Supported() }

@@ -161,21 +161,6 @@ func (n *Node) newerVaults() (count int) {
 	return count
 }
 
-// OldestRelease is [graven.Store.OldestRelease] for the store of this node, after it has caught up.
-func (n *Node) OldestRelease(ctx context.Context) (graven.OldestRelease, error) {
-	limited, cancel := context.WithTimeout(ctx, releaseTicks*n.opts.Tick)
-	defer cancel()
-	behind := slices.ContainsFunc(n.shardIDs(), func(id groups.GroupID) bool {
-		index, err := n.readIndex(limited, id)
-		return err != nil || n.shard(id).await(limited, index) != nil
-	})
-	o, err := storeEngine(n.store).OldestRelease(ctx, n.guard.Enforced())
-	if behind {
-		o.Unchecked = append(o.Unchecked, "the newest records, because this node may be behind; ask another node")
-	}
-	return graven.OldestRelease(o), err
-}
-
 // needsUpgrade returns the refusal for a request that a peer does not know.
 func (n *Node) needsUpgrade(peer groups.NodeID) error {
 	p, _, _ := n.directory.snapshot()

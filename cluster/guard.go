@@ -12,11 +12,10 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/engine/store"
 )
 
 // membershipFile holds the newest signed membership, so that it counts from the first moment of a restart.
-const membershipFile = store.MembershipFile
+const membershipFile = "membership.json"
 
 // authority is a Network that knows the cluster's id and the keys of its authority. Without one, a
 // node can verify no signed membership.

@@ -46,7 +46,6 @@ func TestServerWithNewerTablesIsNotReady(t *testing.T) {
 		}
 	}
 	expect("/readyz", http.StatusServiceUnavailable, "newer release")
-	expect("/status?release=true", http.StatusOK, `"release":"newer than`)
 	if _, err := store.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"}); err != nil {
 		t.Fatal(err)
 	}

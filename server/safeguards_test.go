@@ -213,10 +213,10 @@ func TestWhatEachRoleLearnsOfSafeguards(t *testing.T) {
 			status := g.status(token)
 			learns := []bool{
 				checkOf(status.Safeguards, "witness").State == "failing", status.NewestStamp != nil,
-				strings.Contains(status.String(), errOutage.Error()), status.OldestRelease != nil,
+				strings.Contains(status.String(), errOutage.Error()),
 			}
-			if want := []bool{true, rank > 0, rank > 1, rank > 2}; !slices.Equal(learns, want) {
-				t.Errorf("caller %d learns the failure, the stamp, the cause and the release: %v, expected %v", rank, learns, want)
+			if want := []bool{true, rank > 0, rank > 1}; !slices.Equal(learns, want) {
+				t.Errorf("caller %d learns the failure, the stamp and the cause: %v, expected %v", rank, learns, want)
 			}
 		}
 	})

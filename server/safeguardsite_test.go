@@ -208,7 +208,7 @@ func (g *guarded) alter(from, to string) {
 
 func (g *guarded) post(token, path, body string) []byte {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, path, strings.NewReader(body))
-	r.Header = http.Header{"Content-Type": {"application/json"}, "Graven-Oldest-Release": {"true"}}
+	r.Header = http.Header{"Content-Type": {"application/json"}}
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}

@@ -44,12 +44,6 @@ type Options struct {
 	Token string
 	// PublicLogs lets everybody read the logs. They hold keys, and no values.
 	PublicLogs bool
-	// NewStore says that this release created the store. The server then does not announce that a write has made it
-	// unusable for older releases. A cluster ignores this, because its other nodes may be older.
-	NewStore bool
-	// CreatedBy is the release that created the store, such as "0.4.0", or empty if that is not known. The server
-	// announces only writes that need a later release. NewStore overrides it, and a cluster ignores it.
-	CreatedBy string
 	// Edges says who may keep mirrors here now, besides who shows Token. It is called for each
 	// request, concurrently. Nil: nobody.
 	Edges func() []Edge
@@ -282,7 +276,7 @@ const tenantHeader = "Graven-Tenant"
 
 // exposed are the response headers that pages of other origins may read.
 const exposed = "Accept-Ranges, Content-Digest, Content-Range, ETag, Graven-Address, Graven-Chunks, Graven-Complete, Graven-Elsewhere, Graven-Error, Graven-Node, Graven-Position, Graven-Read, " +
-	"Graven-Read-Checkpoint, Graven-Refusal, Graven-Release-Raised, Graven-Seq, Graven-Upload, Graven-Value-Key, Graven-Provisional-Key, Graven-Warning, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
+	"Graven-Read-Checkpoint, Graven-Refusal, Graven-Seq, Graven-Upload, Graven-Value-Key, Graven-Provisional-Key, Graven-Warning, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
 	"Tus-Checksum-Algorithm, Tus-Extension, Tus-Resumable, Tus-Version, Upload-Expires, Upload-Length, Upload-Metadata, Upload-Offset"
 
 // lets tells a browser which pages may talk to the server. It reports whether that was all that

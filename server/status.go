@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven/internal/service/keybackup/recovery"
-	"graven/internal/service/optional"
 	"graven/internal/service/safeguards"
 	"graven/internal/service/storesocket"
 	"graven/server/internal/access"
@@ -54,14 +53,7 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 	if _, denied := d.May(access.Manage, nil); denied != nil && !d.Root {
 		safeguards.HideCauses(out.Safeguards)
 	}
-	if d.Root && r.Header().Get(safeguards.ReleaseHeader) == "true" {
-		out.OldestRelease = oldestReleaseOf(ctx, l.s.store)
-	}
-	answer := connect.NewResponse(out)
-	if l.s.opts.storeCreator().Covers(out.OldestRelease.GetRelease()) {
-		answer.Header().Set(safeguards.NewStoreHeader, "true")
-	}
-	return answer, nil
+	return connect.NewResponse(out), nil
 }
 
 // onlyChecks completes the status that the store's owner has read from the files. It is no recorded read, because it shows
@@ -73,17 +65,4 @@ func (l *ledger) onlyChecks(ctx context.Context, d *desk) (*connect.Response[led
 	}
 	report := l.s.assessor.withLeader(ctx, v, l.s.assessor.situation(ctx, v, v.Status()))
 	return connect.NewResponse(&ledgerpb.GetStatusResponse{Safeguards: report}), nil
-}
-
-// oldestReleaseOf returns nil if the store cannot tell. The rest of a status does not depend on the other vaults.
-func oldestReleaseOf(ctx context.Context, store Store) *ledgerpb.OldestRelease {
-	surveyor, can := store.(optional.ReleaseSurveyor)
-	if !can {
-		return nil
-	}
-	oldest, err := surveyor.OldestRelease(ctx)
-	if err != nil {
-		return nil
-	}
-	return &ledgerpb.OldestRelease{Release: oldest.Release, Because: oldest.Because, Unchecked: oldest.Unchecked}
 }

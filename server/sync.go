@@ -123,10 +123,7 @@ func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		// What came before the line broke is applied all the same.
-		report, err = s.readDelta(watchedMirror{m, s, r.PathValue("vault")}, r)
-		if notice, raised := s.deltas.raised.LoadAndDelete(r.PathValue("vault")); raised {
-			s.announceRaise(r.Context(), notice.(string))
-		}
+		report, err = s.readDelta(m, r)
 	}
 	if errors.Is(err, errMoreParts) {
 		w.WriteHeader(http.StatusAccepted)

@@ -21,8 +21,6 @@ type deltaTransfers struct {
 	mu       sync.Mutex
 	byMirror map[string]*deltaTransfer
 	closed   bool
-
-	raised sync.Map // name of a mirror → the notice of a [watchedMirror]
 }
 
 type deltaTransfer struct {

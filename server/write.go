@@ -50,11 +50,7 @@ func (s *Server) write(ctx context.Context, v *graven.Vault, kind writeKind, app
 		}
 	}
 	defer s.metrics.wrote(time.Now())
-	before := v.View()
 	err := apply()
-	if notice := v.View().Raised(before); notice != "" {
-		s.announceRaise(ctx, notice)
-	}
 	s.position(ctx, v.View().Size())
 	return err
 }

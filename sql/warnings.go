@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"graven"
-	"graven/internal/format/formatgate"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
@@ -48,9 +47,4 @@ func (s *Session) tellWarnings(r *tables.Reader) {
 			}
 		}
 	}
-}
-
-// tellRaise passes on a server's notice that a commit has raised the oldest release of the vault.
-func (s *Session) tellRaise(notice string) {
-	s.tell("NOTICE", sqlstate.New(formatgate.RaisedState, "%s", notice))
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"graven"
-	"graven/cmd/graven/internal/cli"
 	"graven/local"
 	"graven/server"
 	"graven/sql"
@@ -37,7 +36,7 @@ func scriptServe(ts *testscript.TestScript, _ bool, args []string) {
 	v, err := s.Vault(context.Background(), "main")
 	ts.Check(err)
 	token := server.NewToken()
-	h, err := server.New(s, server.Options{Token: token, Retention: sql.Retention, CreatedBy: string(cli.StoreCreator(ts.MkAbs(args[0])))})
+	h, err := server.New(s, server.Options{Token: token, Retention: sql.Retention})
 	ts.Check(err)
 	listening, secure := httptest.NewServer(h), httptest.NewTLSServer(h)
 	ts.Setenv("TLSURL", secure.URL)

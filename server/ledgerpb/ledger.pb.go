@@ -3385,8 +3385,6 @@ type GetStatusResponse struct {
 	Safeguards    *Safeguards            `protobuf:"bytes,28,opt,name=safeguards,proto3" json:"safeguards,omitempty"`                            // absent if the server is too old to report them
 	Node          string                 `protobuf:"bytes,29,opt,name=node,proto3" json:"node,omitempty"`                                        // the node of a cluster that answered
 	NewestStamp   *TimeStamp             `protobuf:"bytes,30,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"`       // absent if there is none, or if the caller may not read keys
-	// Only with the header "Graven-Oldest-Release: true" and the server's own token. It reads from every vault.
-	OldestRelease *OldestRelease `protobuf:"bytes,31,opt,name=oldest_release,json=oldestRelease,proto3" json:"oldest_release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3627,13 +3625,6 @@ func (x *GetStatusResponse) GetNode() string {
 func (x *GetStatusResponse) GetNewestStamp() *TimeStamp {
 	if x != nil {
 		return x.NewestStamp
-	}
-	return nil
-}
-
-func (x *GetStatusResponse) GetOldestRelease() *OldestRelease {
-	if x != nil {
-		return x.OldestRelease
 	}
 	return nil
 }
@@ -7469,7 +7460,7 @@ type Safeguards struct {
 	Attesters     []*Attester  `protobuf:"bytes,4,rep,name=attesters,proto3" json:"attesters,omitempty"`
 	Lacks         []*Lack      `protobuf:"bytes,5,rep,name=lacks,proto3" json:"lacks,omitempty"`
 	Closed        bool         `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"` // the vault accepts no new data
-	Checks        []*Safeguard `protobuf:"bytes,7,rep,name=checks,proto3" json:"checks,omitempty"`  // one of each kind; none from servers up to release 0.3.0
+	Checks        []*Safeguard `protobuf:"bytes,7,rep,name=checks,proto3" json:"checks,omitempty"`  // one of each kind
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7970,67 +7961,6 @@ func (x *TimeStamp) GetSeq() uint64 {
 	return 0
 }
 
-// OldestRelease names the oldest release that can use the whole store.
-type OldestRelease struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Release       string                 `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
-	Because       []string               `protobuf:"bytes,2,rep,name=because,proto3" json:"because,omitempty"`     // the features that earlier releases lack
-	Unchecked     []string               `protobuf:"bytes,3,rep,name=unchecked,proto3" json:"unchecked,omitempty"` // what was not read, and may need a later release
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *OldestRelease) Reset() {
-	*x = OldestRelease{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[101]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *OldestRelease) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*OldestRelease) ProtoMessage() {}
-
-func (x *OldestRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[101]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use OldestRelease.ProtoReflect.Descriptor instead.
-func (*OldestRelease) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{101}
-}
-
-func (x *OldestRelease) GetRelease() string {
-	if x != nil {
-		return x.Release
-	}
-	return ""
-}
-
-func (x *OldestRelease) GetBecause() []string {
-	if x != nil {
-		return x.Because
-	}
-	return nil
-}
-
-func (x *OldestRelease) GetUnchecked() []string {
-	if x != nil {
-		return x.Unchecked
-	}
-	return nil
-}
-
 var File_server_ledgerpb_ledger_proto protoreflect.FileDescriptor
 
 const file_server_ledgerpb_ledger_proto_rawDesc = "" +
@@ -8287,7 +8217,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x18ProveConsistencyResponse\x12\x16\n" +
 	"\x06proofs\x18\x01 \x03(\tR\x06proofs\"(\n" +
 	"\x10GetStatusRequest\x12\x14\n" +
-	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xc4\b\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\x99\b\n" +
 	"\x11GetStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -8323,8 +8253,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"safeguards\x18\x1c \x01(\v2\x15.graven.v1.SafeguardsR\n" +
 	"safeguards\x12\x12\n" +
 	"\x04node\x18\x1d \x01(\tR\x04node\x127\n" +
-	"\fnewest_stamp\x18\x1e \x01(\v2\x14.graven.v1.TimeStampR\vnewestStamp\x12?\n" +
-	"\x0eoldest_release\x18\x1f \x01(\v2\x18.graven.v1.OldestReleaseR\roldestRelease\"u\n" +
+	"\fnewest_stamp\x18\x1e \x01(\v2\x14.graven.v1.TimeStampR\vnewestStampJ\x04\b\x1f\x10 R\x0eoldest_release\"u\n" +
 	"\bEviction\x12\x16\n" +
 	"\x06blocks\x18\x01 \x01(\x04R\x06blocks\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1f\n" +
@@ -8678,11 +8607,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x10\n" +
 	"\x03url\x18\a \x01(\tR\x03url\x12\x1c\n" +
 	"\tauthority\x18\b \x01(\tR\tauthority\x12\x10\n" +
-	"\x03seq\x18\t \x01(\x04R\x03seq\"a\n" +
-	"\rOldestRelease\x12\x18\n" +
-	"\arelease\x18\x01 \x01(\tR\arelease\x12\x18\n" +
-	"\abecause\x18\x02 \x03(\tR\abecause\x12\x1c\n" +
-	"\tunchecked\x18\x03 \x03(\tR\tunchecked2\x92\b\n" +
+	"\x03seq\x18\t \x01(\x04R\x03seq2\x92\b\n" +
 	"\rLedgerService\x12N\n" +
 	"\n" +
 	"ListVaults\x12\x1c.graven.v1.ListVaultsRequest\x1a\x1d.graven.v1.ListVaultsResponse\"\x03\x90\x02\x01\x12=\n" +
@@ -8733,7 +8658,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -8837,8 +8762,7 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*Lack)(nil),                           // 99: graven.v1.Lack
 	(*Safeguard)(nil),                      // 100: graven.v1.Safeguard
 	(*TimeStamp)(nil),                      // 101: graven.v1.TimeStamp
-	(*OldestRelease)(nil),                  // 102: graven.v1.OldestRelease
-	(*timestamppb.Timestamp)(nil),          // 103: google.protobuf.Timestamp
+	(*timestamppb.Timestamp)(nil),          // 102: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
@@ -8854,9 +8778,9 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
-	103, // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	102, // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	103, // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	102, // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	20,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	19,  // 18: graven.v1.GetResponse.note:type_name -> graven.v1.VersionNote
@@ -8869,151 +8793,150 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	16,  // 25: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	16,  // 26: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	27,  // 27: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	103, // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	102, // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
 	32,  // 29: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
 	19,  // 30: graven.v1.FindResponse.note:type_name -> graven.v1.VersionNote
 	37,  // 31: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
 	19,  // 32: graven.v1.ProveResponse.notes:type_name -> graven.v1.VersionNote
-	103, // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	103, // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	103, // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	102, // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	102, // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	102, // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
 	44,  // 36: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
 	43,  // 37: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
 	42,  // 38: graven.v1.GetStatusResponse.eviction:type_name -> graven.v1.Eviction
 	96,  // 39: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
 	101, // 40: graven.v1.GetStatusResponse.newest_stamp:type_name -> graven.v1.TimeStamp
-	102, // 41: graven.v1.GetStatusResponse.oldest_release:type_name -> graven.v1.OldestRelease
-	103, // 42: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
-	103, // 43: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
-	45,  // 44: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
-	103, // 45: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	46,  // 46: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,   // 47: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	46,  // 48: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	103, // 49: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	56,  // 50: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	55,  // 51: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	55,  // 52: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	55,  // 53: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	63,  // 54: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	103, // 55: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	68,  // 56: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	69,  // 57: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	103, // 58: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	63,  // 59: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	73,  // 60: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	103, // 61: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	103, // 62: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	74,  // 63: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	75,  // 64: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	75,  // 65: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
-	64,  // 66: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	103, // 67: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	103, // 68: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	64,  // 69: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	103, // 70: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	64,  // 71: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	64,  // 72: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	64,  // 73: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	82,  // 74: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	64,  // 75: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	103, // 76: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	103, // 77: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	86,  // 78: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	86,  // 79: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	86,  // 80: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	86,  // 81: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	85,  // 82: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
-	74,  // 83: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	75,  // 84: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	84,  // 85: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 86: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	92,  // 87: graven.v1.DisposeRequest.versions:type_name -> graven.v1.KeyVersion
-	103, // 88: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	84,  // 89: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	94,  // 90: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	94,  // 91: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	95,  // 92: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	85,  // 93: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
-	85,  // 94: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
-	74,  // 95: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	97,  // 96: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
-	98,  // 97: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
-	99,  // 98: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
-	100, // 99: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
-	103, // 100: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
-	103, // 101: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
-	103, // 102: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
-	103, // 103: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
-	103, // 104: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
-	103, // 105: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
-	1,   // 106: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 107: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 108: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 109: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	21,  // 110: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	23,  // 111: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	28,  // 112: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	30,  // 113: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	25,  // 114: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	33,  // 115: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	35,  // 116: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	38,  // 117: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	40,  // 118: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	47,  // 119: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	49,  // 120: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	51,  // 121: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	53,  // 122: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	57,  // 123: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	59,  // 124: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	61,  // 125: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	66,  // 126: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	70,  // 127: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	71,  // 128: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	76,  // 129: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	77,  // 130: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	78,  // 131: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	79,  // 132: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	80,  // 133: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	83,  // 134: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	91,  // 135: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	87,  // 136: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 137: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 138: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 139: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 140: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	22,  // 141: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	24,  // 142: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	29,  // 143: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	31,  // 144: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	26,  // 145: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	34,  // 146: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	36,  // 147: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	39,  // 148: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	41,  // 149: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	48,  // 150: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	50,  // 151: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	52,  // 152: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	54,  // 153: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	58,  // 154: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	60,  // 155: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	62,  // 156: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	67,  // 157: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	65,  // 158: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	72,  // 159: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	65,  // 160: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	65,  // 161: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	65,  // 162: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	65,  // 163: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	81,  // 164: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	84,  // 165: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	93,  // 166: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	65,  // 167: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	137, // [137:168] is the sub-list for method output_type
-	106, // [106:137] is the sub-list for method input_type
-	106, // [106:106] is the sub-list for extension type_name
-	106, // [106:106] is the sub-list for extension extendee
-	0,   // [0:106] is the sub-list for field type_name
+	102, // 41: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
+	102, // 42: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
+	45,  // 43: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
+	102, // 44: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	46,  // 45: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 46: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	46,  // 47: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	102, // 48: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	56,  // 49: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	55,  // 50: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	55,  // 51: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	55,  // 52: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	63,  // 53: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	102, // 54: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	68,  // 55: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	69,  // 56: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	102, // 57: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	63,  // 58: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	73,  // 59: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	102, // 60: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	102, // 61: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	74,  // 62: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	75,  // 63: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	75,  // 64: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
+	64,  // 65: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	102, // 66: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	102, // 67: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	64,  // 68: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	102, // 69: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	64,  // 70: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	64,  // 71: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	64,  // 72: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	82,  // 73: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	64,  // 74: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	102, // 75: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	102, // 76: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	86,  // 77: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	86,  // 78: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	86,  // 79: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	86,  // 80: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	85,  // 81: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
+	74,  // 82: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	75,  // 83: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	84,  // 84: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 85: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	92,  // 86: graven.v1.DisposeRequest.versions:type_name -> graven.v1.KeyVersion
+	102, // 87: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	84,  // 88: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	94,  // 89: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	94,  // 90: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	95,  // 91: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	85,  // 92: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
+	85,  // 93: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
+	74,  // 94: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	97,  // 95: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
+	98,  // 96: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
+	99,  // 97: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
+	100, // 98: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
+	102, // 99: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
+	102, // 100: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
+	102, // 101: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
+	102, // 102: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
+	102, // 103: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
+	102, // 104: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
+	1,   // 105: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 106: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 107: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 108: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	21,  // 109: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	23,  // 110: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	28,  // 111: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	30,  // 112: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	25,  // 113: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	33,  // 114: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	35,  // 115: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	38,  // 116: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	40,  // 117: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	47,  // 118: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	49,  // 119: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	51,  // 120: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	53,  // 121: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	57,  // 122: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	59,  // 123: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	61,  // 124: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	66,  // 125: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	70,  // 126: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	71,  // 127: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	76,  // 128: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	77,  // 129: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	78,  // 130: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	79,  // 131: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	80,  // 132: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	83,  // 133: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	91,  // 134: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	87,  // 135: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 136: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 137: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 138: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 139: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	22,  // 140: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	24,  // 141: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	29,  // 142: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	31,  // 143: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	26,  // 144: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	34,  // 145: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	36,  // 146: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	39,  // 147: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	41,  // 148: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	48,  // 149: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	50,  // 150: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	52,  // 151: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	54,  // 152: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	58,  // 153: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	60,  // 154: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	62,  // 155: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	67,  // 156: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	65,  // 157: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	72,  // 158: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	65,  // 159: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	65,  // 160: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	65,  // 161: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	65,  // 162: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	81,  // 163: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	84,  // 164: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	93,  // 165: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	65,  // 166: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	136, // [136:167] is the sub-list for method output_type
+	105, // [105:136] is the sub-list for method input_type
+	105, // [105:105] is the sub-list for extension type_name
+	105, // [105:105] is the sub-list for extension extendee
+	0,   // [0:105] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -9055,7 +8978,7 @@ func file_server_ledgerpb_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   102,
+			NumMessages:   101,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -98,9 +98,6 @@ type Options struct {
 	// MasterKey returns the external key that protects a vault's keyring. It may be nil.
 	MasterKey func(vault record.VaultID) ([32]byte, error)
 
-	// Raised, if it is set, is called when a vault is closed that needs a later release than when it was opened. The
-	// notice is a sentence for the operator. Calls may be concurrent.
-	Raised func(notice string)
 	// Recovering is [graven.Options.Recovering].
 	Recovering func(vault string, done, total uint64) error
 

@@ -116,7 +116,6 @@ func (led *Ledger) LinkOf(key []byte, seq uint64, edit *state.Edit) (rules.Link,
 // through here. A replay passes over what segments hold already, and has no edit
 // where the state's pages hold it.
 func (l *Ledger) ApplyOps(edit *state.Edit, seq uint64, ops []record.Op, digests []merkle.Hash, chain []rules.Link, touched *[][]byte) error {
-	l.noteMarks(seq, ops)
 	bulk := bulkApplier{ledger: l, edit: edit, seq: seq, touched: touched}
 	if touched != nil {
 		*touched = slices.Grow(*touched, len(ops))

@@ -4,22 +4,10 @@ package ledger
 
 import (
 	"iter"
-	"slices"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/formatgate"
-	"graven/record"
 )
-
-// noteMarks remembers a record that may add a feature, so that [View.Raised] costs nothing after other writes.
-func (l *Ledger) noteMarks(seq uint64, ops []record.Op) {
-	for i := range ops {
-		if formatgate.Watches(&ops[i]) {
-			l.lastMarked.Store(seq)
-			return
-		}
-	}
-}
 
 // DocumentFeatures returns the features that the policy, the authority and the witnesses show.
 func (w *View) DocumentFeatures(inCluster bool) (features []*formatgate.Feature) {
@@ -83,51 +71,4 @@ func (w *View) Supported() error {
 		return base.Newer("the SQL tables")
 	}
 	return err
-}
-
-// Raised returns a notice if the vault needs a later release in this view than in an earlier one, which is nil
-// for a new vault.
-func (w *View) Raised(earlier *View) string {
-	inCluster := w.ledger.Host.Share != nil
-	if earlier == nil {
-		return w.RaisedSince(0, nil, w.DocumentFeatures(inCluster))
-	}
-	sameDocuments := w.policy == earlier.policy && w.authority == earlier.authority && w.witnesses == earlier.witnesses
-	if sameDocuments && w.ledger.lastMarked.Load() <= earlier.pos {
-		return ""
-	}
-	return w.RaisedSince(earlier.pos, earlier.DocumentFeatures(inCluster), w.DocumentFeatures(inCluster))
-}
-
-// RaisedSince is [View.Raised] for a position. had and has are the features without a mark, then and now. Keys that
-// cannot be read show no feature: the write has succeeded, and the read has registered the damage.
-func (w *View) RaisedSince(seq uint64, had, has []*formatgate.Feature) string {
-	earlier, err := w.At(seq)
-	if err != nil {
-		return ""
-	}
-	sure := slices.DeleteFunc(slices.Clone(formatgate.Marked), func(f *formatgate.Feature) bool { return f.Mark.Unsure })
-	before, _ := formatgate.Needs(had)
-	for _, f := range sure {
-		if w.ledger.lastMarked.Load() <= seq || !before.Before(f.Since) {
-			continue
-		}
-		in := w.In(f.Mark.Space)
-		if added, _ := in.anyShows(f.Mark, in.ListChanged(earlier, Query{Prefix: []byte(f.Mark.Prefix)})); added {
-			has = append(has, f)
-		}
-	}
-	now, because := formatgate.Needs(has)
-	if !before.Before(now) {
-		return ""
-	}
-	for _, f := range slices.Concat(because, sure) { // the vault most likely had the same feature before
-		if f.Mark == nil || f.Since.Before(now) {
-			continue
-		}
-		if there, _ := earlier.HasMark(f.Mark); there {
-			return ""
-		}
-	}
-	return formatgate.VaultNotice(w.ledger.Name, because...)
 }

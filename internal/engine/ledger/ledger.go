@@ -80,8 +80,7 @@ type Ledger struct {
 	lastKeys      atomic.Pointer[recordKeys]  // see View.encryptionOf
 	lastRetention atomic.Pointer[retentionAt] // see View.Retention
 
-	rescueUpdated atomic.Bool   // see UpdateRescueFiles
-	lastMarked    atomic.Uint64 // see noteMarks
+	rescueUpdated atomic.Bool // see UpdateRescueFiles
 
 	Condemned condemned // derived files that were found damaged
 	Mending   mending   // for those of the index

@@ -66,7 +66,6 @@ func Open(c Config) (*Vault, error) {
 		return nil, errors.Join(v.ledger.Damaged(err), v.closeRooms())
 	}
 	v.rememberAbsentBlocks()
-	v.reportRaise = v.watchRelease()
 	v.start()
 	v.damage.Clear(func(e damage.Entry) bool { // this also logs the entries
 		return slices.ContainsFunc(v.ledger.Notes.Remade, func(f base.Finding) bool { return f.File == e.File })

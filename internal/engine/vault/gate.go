@@ -130,21 +130,3 @@ func (v *Vault) unmarkedFeatures(inCluster bool) ([]*formatgate.Feature, error) 
 	}
 	return features, err
 }
-
-// watchRelease returns a function that calls Options.Raised if the vault needs a later release than it does now.
-// added are features that the startup itself has written.
-func (v *Vault) watchRelease(added ...*formatgate.Feature) (report func()) {
-	tell, inCluster := v.ledger.Options.Raised, v.ledger.Host.Share != nil
-	if tell == nil || v.ledger.Options.ReadOnly {
-		return nil
-	}
-	seq := v.View().Seq()
-	had, _ := v.unmarkedFeatures(inCluster) // a notice is no reason to fail
-	had = slices.DeleteFunc(had, func(f *formatgate.Feature) bool { return formatgate.Has(added, f) })
-	return func() {
-		has, _ := v.unmarkedFeatures(inCluster)
-		if notice := v.View().RaisedSince(seq, had, has); notice != "" {
-			tell(notice)
-		}
-	}
-}

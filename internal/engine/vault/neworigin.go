@@ -12,7 +12,6 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/format/formatgate"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -58,7 +57,6 @@ func NewOrigin(c Config, o NewOriginOptions) (*NewOriginReport, error) {
 		return nil, errors.Join(v.ledger.Damaged(err), v.closeRooms())
 	}
 	report := &NewOriginReport{Vault: c.Name}
-	first := v.ledger.OriginUnder(v.ledger.Tip.Authority) == v.ledger.Genesis.Origin
 	if err = v.Writable(); err == nil && v.recovery.leavingOrigin() {
 		report.Proposal, err = v.recovery.leaveOrigin(o)
 	}
@@ -70,9 +68,6 @@ func NewOrigin(c Config, o NewOriginOptions) (*NewOriginReport, error) {
 	}
 	v.start()
 	w := v.View()
-	if first {
-		v.reportRaise = v.watchRelease(formatgate.NewOrigin)
-	}
 	report.Head, report.Epoch, report.Witnessed = w.Head(), w.Epoch(), w.Witnesses() != nil && w.Witnesses().Any()
 	report.VKeys, report.Loss = slices.Clone(w.Authority().Vkeys), *w.Authority().Predecessor
 	if err := errors.Join(v.publisher.Settle(), v.Close()); err != nil {

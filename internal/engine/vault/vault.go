@@ -45,8 +45,6 @@ type Vault struct {
 
 	unclaimed atomic.Int64 // see BeginUpload
 
-	reportRaise func() // fixed: nil unless Options.Raised asks for it
-
 	mirror    string // fixed: what it is a mirror of, for people; empty: it is none
 	following bool   // fixed: a mirror, open for a sync, which alone adds to it
 	front     bool   // fixed: it is what readers have of such a one, whose stores it shares; see newFront
@@ -155,9 +153,6 @@ func (v *Vault) Close() error {
 	v.ledger.Stop()
 	<-v.committer.stopped
 	v.removed.Store(v.Removed())
-	if v.reportRaise != nil {
-		v.reportRaise()
-	}
 	<-v.publisher.settlerGone
 	v.compactor.keepers.Wait()
 	v.tasks.Wait()

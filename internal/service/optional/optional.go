@@ -24,18 +24,12 @@ type VaultRemover interface {
 	Tombstone(name string) (*retention.End, error)
 }
 
-// ReleaseSurveyor is a store that knows which releases can use it.
-type ReleaseSurveyor interface {
-	OldestRelease(ctx context.Context) (graven.OldestRelease, error)
-}
-
 // Upgrading is a cluster that knows whether the nodes of a vault have been upgraded.
 type Upgrading interface {
 	Upgraded(vault string) error
 }
 
 var (
-	_ VaultCreator    = (*graven.Store)(nil)
-	_ VaultRemover    = (*graven.Store)(nil)
-	_ ReleaseSurveyor = (*graven.Store)(nil)
+	_ VaultCreator = (*graven.Store)(nil)
+	_ VaultRemover = (*graven.Store)(nil)
 )

@@ -5,13 +5,6 @@ import (
 	"graven/server/ledgerpb"
 )
 
-// ReleaseHeader, with the value "true", asks GetStatus for the store's oldest release. It is not a field of the request,
-// because older servers refuse unknown fields.
-const ReleaseHeader = "Graven-Oldest-Release"
-
-// NewStoreHeader is "true" in the answer of GetStatus if the store's creator is known and the answer names no later release.
-const NewStoreHeader = "Graven-New-Store"
-
 // StampMessage returns a stamp for a server's status, or nil for nil.
 func StampMessage(s *stamping.Stamp) *ledgerpb.TimeStamp {
 	if s == nil {

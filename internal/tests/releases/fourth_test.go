@@ -32,7 +32,6 @@ func TestAdditionsOfRelease040(t *testing.T) {
 		"archive":    testRestoreOfFolderArchive,
 		"key-backup": testKeyBackupKnowsItsOwner,
 		"evictor":    testArchiveKnowsItsEvictor,
-		"notes":      testNotesAboutReleases,
 		"cluster":    func(t *testing.T, f fixture) { f.checkVaults(t, "cluster/a", "cluster/c") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -145,15 +144,4 @@ func testArchiveKnowsItsEvictor(t *testing.T, f fixture) {
 		t.Errorf("the backup does not mention the copy that evicted: %v\n%s", err, output)
 	}
 	must(t, bucket.Stop())
-}
-
-// testNotesAboutReleases checks that a store of 0.4.0 gets a note about releases only once it uses a later feature.
-func testNotesAboutReleases(t *testing.T, f fixture) {
-	if status := f.run(t, 0, "status"); strings.Contains(status, "\nrelease ") {
-		t.Errorf("status names the oldest release:\n%s", status)
-	}
-	f.run(t, 0, "vault", "create", "fresh")
-	if r := f.exec(t, "store", "--vault", "fresh", "events", "set", "app", "--compress"); r.code != 0 || !strings.Contains(r.stderr, "is now 0.6.0") {
-		t.Errorf("a new stream has pointers, so its note must name 0.6.0: exit code %d\n%s", r.code, r.stderr)
-	}
 }

@@ -12,7 +12,6 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
-	"graven/internal/format/formatgate"
 	s3archive "graven/internal/service/archive"
 	"graven/proof"
 	"graven/record"
@@ -115,9 +114,6 @@ func (p *restorePartial) report(r *restoreRun, v *graven.RestoreReport) {
 	}
 	if len(p.lost) > 0 {
 		item["lostValues"] = p.lost
-	}
-	if len(p.lost) > 0 && r.Drill == nil {
-		r.a.NoteRaise(formatgate.VaultNotice(v.Vault, formatgate.LostValues))
 	}
 	for _, l := range p.lost {
 		lines = append(lines, strings.TrimSuffix(fmt.Sprintf("  lost: record %d, %s %s", l.Seq, l.Kind, l.Key), " "))

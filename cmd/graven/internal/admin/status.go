@@ -13,7 +13,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
-	"graven/internal/format/formatgate"
 )
 
 func statusCommand(a *cli.App) *cobra.Command {
@@ -26,9 +25,6 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
 			"written to, the output says why and what to do. It also warns of a wrong clock, of data keys that\n" +
 			"have no backup, and of time stamps that are late or about to expire.\n\n" +
-			"The line \"release\" names the oldest release that can still use the whole store, and the reasons. Read it\n" +
-			"before a rollback. A server tells it only to a caller with its own token. For a store that this\n" +
-			"release created, only -o json has it.\n\n" +
 			"If a server backs the vault up, the recovery point says how many records would survive a total loss.\n\n" +
 			"Each line \"safeguard\" gives the state, the last success and the present failure of one of these:\n" +
 			safeguardTitles() + ".\n" +
@@ -108,9 +104,6 @@ func (s *vaultStatus) json() map[string]any {
 	if why := notWritable(s.Status); why != "" {
 		out["not_writable"] = why
 	}
-	if s.Oldest != nil {
-		out["oldest_release"] = s.Oldest
-	}
 	if s.Lacks != nil {
 		out["lacks"] = s.Lacks
 	}
@@ -119,10 +112,6 @@ func (s *vaultStatus) json() map[string]any {
 
 func (s *vaultStatus) print(w io.Writer) {
 	s.printContents(w)
-	needsNewer := s.Oldest != nil && !formatgate.Release(s.Oldest.Release).Valid()
-	if needsNewer || !s.NewStore {
-		printOldestRelease(w, s.Oldest)
-	}
 	s.printHealth(w)
 	if s.Node != "" {
 		fmt.Fprintf(w, "node       %s\n", cli.OneLine(s.Node))
@@ -218,26 +207,6 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 		if s.Point.HeldBack != "" {
 			fmt.Fprintf(w, "held back  %s\n", cli.OneLine(s.Point.HeldBack))
 		}
-	}
-}
-
-func printOldestRelease(w io.Writer, o *graven.OldestRelease) {
-	switch {
-	case o == nil:
-		fmt.Fprintln(w, "release    not known; use the server's own token, or run graven status on its store")
-		return
-	case !formatgate.Release(o.Release).Valid():
-		fmt.Fprintf(w, "release    only a release %s can use this store; upgrade the program\n", cli.OneLine(o.Release))
-	case len(o.Unchecked) > 0:
-		fmt.Fprintf(w, "release    %s is the oldest that can use this store, except for what was not checked\n", o.Release)
-	default:
-		fmt.Fprintf(w, "release    %s is the oldest that can use this store\n", o.Release)
-	}
-	for _, feature := range o.Because {
-		fmt.Fprintf(w, "  because  of %s\n", cli.OneLine(feature))
-	}
-	for _, what := range o.Unchecked {
-		fmt.Fprintf(w, "  unchecked  %s\n", cli.OneLine(what))
 	}
 }
 

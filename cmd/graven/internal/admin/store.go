@@ -71,7 +71,6 @@ func initCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			cli.MarkNewStore(a.Conf.Store, v.Name())
 			if a.Conf.LogKey != "" && a.Conf.LogKeySetting == "" {
 				a.Talk("note: --vkey has no effect on a new vault, which has a new key")
 			}

@@ -215,12 +215,11 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 	}
 	if to.dir != "" {
 		undo := cli.Undoing(to.dir)
-		raised := a.CopyRaises(to.dir)
 		defer func() { undo(err) }()
 		if owner.Keep(to.dir); from.dir != "" {
 			a.PrepareCopy(from.dir, to.dir)
 		}
-		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.LockWait(), Raised: raised})); errors.Is(err, graven.ErrLocked) {
+		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.LockWait()})); errors.Is(err, graven.ErrLocked) {
 			return adviseSync(err)
 		} else if err != nil {
 			return err

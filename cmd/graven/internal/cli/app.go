@@ -33,7 +33,6 @@ type App struct {
 	Waited   time.Duration        // of --lock-wait, while the run looked for that server
 	warnings warnings
 	short    shortfalls
-	raises   raises
 	line     commandLine
 
 	keyWarnings warnings

@@ -123,7 +123,6 @@ func Code(err error) int {
 
 // Finish reports how a run of cmd ended and returns its exit code.
 func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
-	a.printRaises()
 	defer a.printPipedCommands()
 	var u *UsageError
 	var s SignalError

@@ -108,7 +108,6 @@ func initLane(ctx context.Context, a *cli.App, where, name string) (err error) {
 	}
 	undo := cli.Undoing(dir)
 	defer func() { undo(err) }()
-	o.Raised = a.NoteRaise
 	s, err := local.OpenForSync(ctx, dir, o)
 	if err != nil {
 		return err

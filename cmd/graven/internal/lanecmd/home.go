@@ -72,7 +72,7 @@ func (h *home) withInbox(ctx context.Context, mirror string, fn func(s *graven.S
 		return err
 	}
 	dir := filepath.Join(state, mirror)
-	s, err := local.OpenForSync(ctx, dir, target.WithMemory(ctx, h.a, graven.Options{LockWait: h.a.LockWait(), Raised: h.a.NoteRaise}))
+	s, err := local.OpenForSync(ctx, dir, target.WithMemory(ctx, h.a, graven.Options{LockWait: h.a.LockWait()}))
 	if err != nil {
 		return err
 	}

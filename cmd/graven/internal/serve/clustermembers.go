@@ -21,7 +21,6 @@ import (
 	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/format/formatgate"
 	"graven/internal/fsx/private"
 )
 
@@ -155,9 +154,6 @@ func clusterSignChangesCommand(a *cli.App) *cobra.Command {
 			}
 			if err != nil {
 				return err
-			}
-			if !v.signed() {
-				a.NoteRaise(formatgate.Notice("the membership of this cluster", formatgate.SignedMembership))
 			}
 			slices.SortFunc(v.Nodes, func(a, b cluster.Member) int { return cmp.Compare(a.Name, b.Name) })
 			a.Talk("Membership changes now require --authority. Keep a copy of %s, away from the nodes.", dir)

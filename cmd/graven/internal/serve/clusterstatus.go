@@ -130,9 +130,6 @@ func (st *clusterHealth) printReleases(w io.Writer) {
 		default:
 			fmt.Fprintf(w, "release %s, %s\n", m.Name, release)
 		}
-		if needed := st.TooOld[m.Name]; needed != "" {
-			fmt.Fprintf(w, "        %s is too old for its vaults, which need %s: upgrade it\n", m.Name, cli.OneLine(needed))
-		}
 	}
 }
 

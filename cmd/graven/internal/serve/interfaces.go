@@ -9,10 +9,9 @@ import (
 
 // The server asks for these interfaces at run time, and does without the feature if one is missing.
 var (
-	_ server.Region            = (*node)(nil)
-	_ server.MirrorCluster     = (*node)(nil)
-	_ optional.Upgrading       = (*node)(nil)
-	_ optional.VaultRemover    = (*node)(nil)
-	_ optional.ReleaseSurveyor = (*node)(nil)
-	_ inspect.Store            = (*graven.Store)(nil)
+	_ server.Region         = (*node)(nil)
+	_ server.MirrorCluster  = (*node)(nil)
+	_ optional.Upgrading    = (*node)(nil)
+	_ optional.VaultRemover = (*node)(nil)
+	_ inspect.Store         = (*graven.Store)(nil)
 )

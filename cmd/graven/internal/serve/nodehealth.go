@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"sync"
 
 	"graven"
 	"graven/cluster"
-	"graven/internal/format/formatgate"
 	"graven/internal/service/health"
 	"graven/server"
 )
@@ -70,8 +68,6 @@ type clusterHealth struct {
 	// Peers is what the other nodes say of themselves, by name. Those of release 0.1.0 say nothing.
 	Peers      map[string]cluster.Readiness `json:"peers,omitempty"`
 	Membership *membershipStatus            `json:"membership,omitempty"`
-	// TooOld has, for each node of this region that cannot use all its vaults, the release that they need.
-	TooOld map[string]string `json:"tooOld,omitempty"`
 }
 
 // survey answers graven cluster status.
@@ -86,30 +82,7 @@ func (n *node) survey(ctx context.Context) (clusterHealth, error) {
 			all.Silent = append(all.Silent, m)
 		}
 	}
-	all.TooOld = n.tooOld(ctx, st)
 	return all, err
-}
-
-// tooOld reads the vaults only while a node is older than this one, and while the disk answers.
-func (n *node) tooOld(ctx context.Context, st cluster.Status) map[string]string {
-	before := func(release formatgate.Release) []cluster.Member {
-		return slices.DeleteFunc(slices.Clone(st.Nodes), func(m cluster.Member) bool {
-			theirs := formatgate.Release(st.Releases[m.Name])
-			return m.Region != st.Self.Region || theirs == "" || !theirs.Before(release)
-		})
-	}
-	if !st.Ready || len(before(formatgate.Current)) == 0 {
-		return nil
-	}
-	oldest, err := n.OldestRelease(ctx)
-	if err != nil { // graven status reports it
-		return nil
-	}
-	needs := map[string]string{}
-	for _, m := range before(formatgate.Release(oldest.Release)) {
-		needs[m.Name] = oldest.Release
-	}
-	return needs
 }
 
 // openWatched opens a standalone store, and lets the server report on its disk and its signer.

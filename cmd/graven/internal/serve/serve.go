@@ -347,7 +347,7 @@ func sayServed(a *cli.App, said map[string]string) error {
 
 // servedBy is what the flags say of who may ask, and how.
 func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.Options, secure *tls.Config, err error) {
-	options = server.Options{PublicLogs: o.publicLogs, Rate: o.rate, Origins: o.origins, S3Domains: o.s3Domains, CreatedBy: string(cli.StoreCreator(a.Conf.Store))}
+	options = server.Options{PublicLogs: o.publicLogs, Rate: o.rate, Origins: o.origins, S3Domains: o.s3Domains}
 	if options.Token, err = target.ReadToken(o.tokenFile); err != nil {
 		return options, nil, err
 	}

@@ -12,7 +12,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
-	"graven/internal/format/formatgate"
 	"graven/internal/service/errkind"
 	"graven/reads"
 	"graven/server"
@@ -130,10 +129,6 @@ func notifier(a *cli.App) func(severity string, what *sqlstate.Error) {
 }
 
 func notify(a *cli.App, severity string, what *sqlstate.Error) {
-	if what.Code == formatgate.RaisedState { // as for a local store
-		a.NoteRaise(what.Message)
-		return
-	}
 	a.Talk("%s", cli.OneLine(severity+": "+strings.TrimSuffix(what.Error(), " ("+what.Code+")")))
 }
 

@@ -39,7 +39,6 @@ func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store,
 	if err := OfNoCluster(a.Conf.Store); err != nil && !o.ReadOnly {
 		return nil, err
 	}
-	o.Raised = a.NoteStoreRaise
 	return local.OpenWithArchive(ctx, a.Conf.Store, ArchiveReader(ctx), o)
 }
 

@@ -11,7 +11,6 @@ import (
 	"net/http"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/format/formatgate"
 )
 
 // roundTripper sends all requests of a command. It says with each how new the answer must be, and what it is for, and
@@ -32,9 +31,6 @@ func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	extra, _ := r.Context().Value(headerKey{}).(http.Header)
 	maps.Copy(r.Header, extra)
 	answer, err := t.RoundTripper.RoundTrip(r)
-	if err == nil {
-		t.a.NoteRaise(answer.Header.Get(formatgate.RaisedHeader))
-	}
 	if e, is := errors.AsType[tls.RecordHeaderError](err); is && string(e.RecordHeader[:]) == "HTTP/" {
 		return nil, fmt.Errorf("%s does not speak TLS: give the server a certificate, or use http://", r.URL.Host)
 	}

@@ -2,7 +2,6 @@ package target
 
 import (
 	"context"
-	"net/http"
 	"path/filepath"
 	"strings"
 
@@ -42,11 +41,9 @@ type Report struct {
 	Evicted      graven.Eviction
 	Stamp        *stamping.Stamp // the newest; nil if there is none, or if it cannot be read
 	Safeguards   []*ledgerpb.Safeguard
-	Lacks        []Lack                // nil if a server is too old to tell
-	Oldest       *graven.OldestRelease // nil if a server does not tell this caller
-	Problems     []Problem             // of this vault, and of all others unless the user has chosen one
-	Counts       *KeyCounts            // only for a person, and nil if they are not known
-	NewStore     bool                  // Oldest is no later than the release that created the store
+	Lacks        []Lack     // nil if a server is too old to tell
+	Problems     []Problem  // of this vault, and of all others unless the user has chosen one
+	Counts       *KeyCounts // only for a person, and nil if they are not known
 }
 
 // WithReport calls fn with the report on the chosen vault. writable says whether a local vault with a status would accept
@@ -81,7 +78,7 @@ func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bo
 	}
 	return withVaultAndStore(ctx, a, true, func(s *graven.Store, v *graven.Vault) error {
 		stored := Stored{v, a}
-		r, err := stored.report(ctx, s, writable)
+		r, err := stored.report(ctx, writable)
 		if err != nil {
 			return err
 		}
@@ -92,12 +89,8 @@ func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bo
 	})
 }
 
-func (v Stored) report(ctx context.Context, s *graven.Store, writable func(graven.Status) bool) (*Report, error) {
-	oldest, err := s.OldestRelease(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r := &Report{Oldest: &oldest, NewStore: cli.StoreCreator(v.App.Conf.Store).Covers(oldest.Release), Point: recovery.PointOf(v.Vault)}
+func (v Stored) report(ctx context.Context, writable func(graven.Status) bool) (r *Report, err error) {
+	r = &Report{Point: recovery.PointOf(v.Vault)}
 	if r.Status, err = v.Status(); err != nil {
 		return nil, err
 	}
@@ -115,9 +108,7 @@ func (v Stored) report(ctx context.Context, s *graven.Store, writable func(grave
 }
 
 func (r *Remote) report(ctx context.Context) (*Report, error) {
-	request := connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: r.Name()})
-	request.Header().Set(safeguards.ReleaseHeader, "true")
-	answer, err := r.api.GetStatus(ctx, request)
+	answer, err := r.api.GetStatus(ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: r.Name()}))
 	if err != nil {
 		return nil, Answered(err)
 	}
@@ -127,26 +118,8 @@ func (r *Remote) report(ctx context.Context) (*Report, error) {
 		Evicted:    graven.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
 		Safeguards: safeguards.ChecksOf(m), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
 	}
-	report.NewStore = answer.Header().Get(safeguards.NewStoreHeader) == "true"
-	if o := m.OldestRelease; o != nil {
-		report.Oldest = &graven.OldestRelease{Release: o.Release, Because: o.Because, Unchecked: o.Unchecked}
-	}
-	if len(m.GetSafeguards().GetChecks()) == 0 {
-		r.askOlderServer(ctx, report)
-	}
 	report.Status, err = statusOf(m)
 	return report, err
-}
-
-// askOlderServer adds what a server up to release 0.3.0 tells only in other answers. It may lack or deny both routes.
-func (r *Remote) askOlderServer(ctx context.Context, report *Report) {
-	var node struct{ OldestRelease *graven.OldestRelease }
-	if err := AskNode(ctx, r.App, http.MethodGet, "/status?release=true", nil, &node); err == nil {
-		report.Oldest = node.OldestRelease
-	}
-	if stamps, err := r.Timestamps().Status(ctx); err == nil {
-		report.Stamp = stamps.Newest
-	}
 }
 
 // lacksOf puts server into the advised commands. It returns nil for nil, and an empty list if nothing is lacking.
