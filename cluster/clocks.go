@@ -27,15 +27,13 @@ const comparisonLasts = 10 * time.Second
 type peerClock struct {
 	Now     time.Time `json:"now"`
 	Vouched time.Time `json:"vouched,omitzero"` // the time by its anchor, if its clock is steady
-	// Protection tells a peer of release 0.3.0 that this node knows [graven.FeatureProtection].
-	Protection bool `json:"protection,omitempty"`
 
 	node groups.NodeID
 }
 
 func serveClock(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
 	now := engine(v).Clock()
-	c := peerClock{Now: now.Now, Protection: true}
+	c := peerClock{Now: now.Now}
 	if now.Steady() {
 		c.Vouched = now.Expected
 	}

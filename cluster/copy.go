@@ -23,7 +23,7 @@ import (
 )
 
 // A node that does not have a vault copies a peer's files and verifies them; see package transfer. It replays the
-// ledger from its first record only if the peer runs release 0.1.0, or if no peer has intact files.
+// ledger from its first record only if no peer has intact files.
 
 // silentFor is how long a peer may send nothing before a copy gives it up.
 const silentFor = 20 * time.Second
@@ -51,9 +51,7 @@ func (s *shard) hasOtherGenesis(r *replica) bool {
 // obtain makes the vault of a replica that has none, from a peer. With replay it avoids the peer's index and state.
 func (s *shard) obtain(r *replica, e *elder, replay bool) error {
 	if !replay {
-		if err := s.copyVault(r, e, false); !errors.Is(err, errOldRelease) {
-			return err
-		}
+		return s.copyVault(r, e, false)
 	}
 	f, err := e.founding(s.node.ctx)
 	if err == nil {
@@ -106,7 +104,7 @@ type copySource struct{ *elder }
 
 func (c copySource) Listing(ctx context.Context) (*transfer.Listing, error) {
 	query := url.Values{}
-	if c.node.opts.Evicts { // release 0.2.0 ignores it, and has no evicted blocks
+	if c.node.opts.Evicts {
 		query.Set("evicted", "1")
 	}
 	body, err := c.watched(ctx, http.MethodGet, "listing", query, nil)

@@ -32,8 +32,6 @@ type plan struct {
 	PerRegion int `json:"perRegion"`
 	// Signed is the authority's signature of Nodes and Gone. Once there is one, only the next one changes them.
 	Signed *SignedMembership `json:"signed,omitempty"`
-	// Endings are the nodes that have told a node of release 0.3.0 that they can close and remove vaults.
-	Endings []groups.NodeID `json:"endings,omitempty"`
 	// Releases has the release that each member ran when it last answered. See releases.go.
 	Releases map[groups.NodeID]formatgate.Release `json:"releases,omitempty"`
 }
@@ -63,9 +61,7 @@ type directoryCommand struct {
 	// Former goes with a Node or a Signed that moves a node. It needs no signature, because a peer
 	// must show its certificate at either address.
 	Former string `json:"former,omitempty"`
-	// Endings are added to those of the plan. An earlier release ignores the command, and so only knows less.
-	Endings []groups.NodeID `json:"endings,omitempty"`
-	// Releases replace those of the same nodes in the plan. Releases before 0.4.0 ignore the command.
+	// Releases replace those of the same nodes in the plan.
 	Releases map[groups.NodeID]formatgate.Release `json:"releases,omitempty"`
 }
 
@@ -145,9 +141,6 @@ func (p *plan) apply(c directoryCommand) {
 				break
 			}
 		}
-	case c.Endings != nil:
-		all := slices.DeleteFunc(slices.Concat(p.Endings, c.Endings), func(id groups.NodeID) bool { return !hasMember(p.Nodes, id) })
-		p.Endings = slices.Compact(slices.Sorted(slices.Values(all)))
 	case c.Releases != nil:
 		p.Releases = p.withReleases(c.Releases)
 	case c.Move != nil:

@@ -24,7 +24,6 @@ import (
 	"sync"
 
 	"graven"
-	"graven/internal/format/formatgate"
 	"graven/internal/maintenance/removal"
 	"graven/record"
 	"graven/record/retention"
@@ -64,8 +63,8 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 
 func (n *Node) recordRemoval(ctx context.Context, v *graven.Vault, r retention.RemoveRequest) (*retention.RemovalReport, error) {
 	mirror := engine(v).Mirror() != ""
-	if engine(v).View().Policy().Closed() && (mirror || !v.Removed()) {
-		if err := n.mayRemove(ctx, v.Name(), r.DryRun); err != nil {
+	if !r.DryRun && engine(v).View().Policy().Closed() && (mirror || !v.Removed()) {
+		if err := n.mayRemove(ctx, v.Name()); err != nil {
 			return nil, err
 		}
 	}
@@ -98,13 +97,9 @@ func (n *Node) isRemoved(name string) bool {
 	return n.departedForGood(name) != nil || storeEngine(n.store).IsRemoved(name)
 }
 
-// mayRemove returns an error unless every node of the region can remove vaults. Unless it is a dry run, those that
-// answer must also be able to delete this one.
-func (n *Node) mayRemove(ctx context.Context, name string, dryRun bool) error {
+// mayRemove returns an error unless every node of the region that answers is able to delete a vault.
+func (n *Node) mayRemove(ctx context.Context, name string) error {
 	nodes := n.regionMembers()
-	if err := n.admit(ctx, nodes, formatgate.Closed); err != nil || dryRun {
-		return err
-	}
 	limited, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	errs := make([]error, len(nodes))
@@ -123,16 +118,14 @@ func (n *Node) mayRemove(ctx context.Context, name string, dryRun bool) error {
 	return nil
 }
 
-// serveEnding answers mayRemove. A peer of release 0.3.0 also asks without a vault, before it closes one.
+// serveEnding answers mayRemove.
 func (n *Node) serveEnding(w http.ResponseWriter, r *http.Request) error {
-	if name := r.URL.Query().Get("vault"); name != "" {
-		store := storeEngine(n.store)
-		if err := store.BeginRemoval(name); err != nil {
-			return err
-		}
-		if err := store.CancelRemoval(name); err != nil {
-			return err
-		}
+	name, store := r.URL.Query().Get("vault"), storeEngine(n.store)
+	if err := store.BeginRemoval(name); err != nil {
+		return err
+	}
+	if err := store.CancelRemoval(name); err != nil {
+		return err
 	}
 	return json.NewEncoder(w).Encode(true)
 }

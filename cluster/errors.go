@@ -25,8 +25,8 @@ var (
 	errSuperseded = fmt.Errorf("a new leader replaced the proposal: %w", graven.ErrNotLeader)
 	// errNotHere: the vault belongs to this node, which has not caught up with it yet.
 	errNotHere = fmt.Errorf("the replica on this node is not ready yet: %w", graven.ErrBusy)
-	// errOldRelease: the peer does not know the request.
-	errOldRelease = errors.New("the node runs an older release")
+	// errUnknownRoute: the peer does not know the request.
+	errUnknownRoute = errors.New("it does not know this request")
 )
 
 // hallError makes an error of package groups one that vaults know.
@@ -114,7 +114,7 @@ func readError(r *http.Response) error {
 		return err
 	}
 	if r.StatusCode == http.StatusNotFound {
-		return errOldRelease
+		return errUnknownRoute
 	}
 	var text errorText
 	if json.Unmarshal(b, &text) != nil {

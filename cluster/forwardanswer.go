@@ -10,8 +10,7 @@ import (
 	"graven/internal/engine/vault"
 )
 
-// The leader's answer to a forwarded transaction is two JSON values: the record, and whether it existed before. Release
-// 0.2.0 and earlier write and read only the first.
+// The leader's answer to a forwarded transaction is two JSON values: the record, and whether it existed before.
 
 // answerForwarded commits a transaction of another replica, and writes the answer.
 func answerForwarded(ctx context.Context, w io.Writer, v *graven.Vault, tx []byte) error {
@@ -31,7 +30,7 @@ func readForwardAnswer(ctx context.Context, body io.Reader) (seq uint64, err err
 	if err := in.Decode(&seq); err != nil {
 		return 0, err
 	}
-	if err := in.Decode(&replayed); err != nil && !errors.Is(err, io.EOF) {
+	if err := in.Decode(&replayed); err != nil {
 		return 0, err
 	}
 	vault.NoteReplay(ctx, replayed)

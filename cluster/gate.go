@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,9 +15,6 @@ import (
 )
 
 var _ formatgate.Peers = (*replica)(nil)
-
-// errUnknownRelease is part of a refusal that may end when a member is back.
-var errUnknownRelease = errors.New("may run an older release")
 
 // Admit implements [formatgate.Peers].
 func (r *replica) Admit(features ...*formatgate.Feature) error {
@@ -40,65 +36,50 @@ func (n *Node) regionMembers() []Member {
 	return slices.DeleteFunc(p.Nodes, func(m Member) bool { return m.Region != region })
 }
 
-// admit returns [graven.ErrReadOnly] unless all the members run a release that has the features.
+// admit returns [graven.ErrReadOnly] unless all the members run the floor or a later release, and can read the features.
 func (n *Node) admit(ctx context.Context, members []Member, features ...*formatgate.Feature) error {
-	needed, because := formatgate.Needs(features)
-	if needed == formatgate.V010 {
-		return nil
+	newest := &formatgate.Feature{Since: formatgate.Floor, What: "this cluster"}
+	for _, f := range features {
+		if newest.Since.Before(f.Since) {
+			newest = f
+		}
 	}
 	silent := n.releases.refresh(ctx, members)
 	known := n.releases.known()
 	var old, states, unknown []string
 	for _, m := range members {
+		if err := n.releases.refusal(m.ID); err != nil {
+			return fmt.Errorf("%w: %w", graven.ErrReadOnly, err)
+		}
 		switch release := known[m.ID]; {
+		case release == "" && m.Cosigner == "": // it has never run, and is asked before it gets a vote
 		case release == "":
-			if n.releases.atLeast(ctx, m).Before(needed) {
-				unknown = append(unknown, m.Name)
-			}
-		case !release.Before(needed):
+			unknown = append(unknown, m.Name)
+		case !release.Before(newest.Since):
 		case hasMember(silent, m.ID):
 			old, states = append(old, m.Name), append(states, fmt.Sprintf("%s does not answer, and last ran %s", m.Name, release))
 		default:
 			old, states = append(old, m.Name), append(states, fmt.Sprintf("%s runs %s", m.Name, release))
 		}
 	}
-	refusal := fmt.Errorf("%w: every node needs release %s for %s", graven.ErrReadOnly, needed, formatgate.Describe(because))
+	refusal := fmt.Errorf("%w: every node needs release %s for %s", graven.ErrReadOnly, newest.Since, newest.What)
 	switch {
 	case len(old) > 0:
 		return fmt.Errorf("%w, but the nodes %q run a release without it (%s); upgrade them first", refusal, old, strings.Join(states, "; "))
 	case len(unknown) > 0:
-		return fmt.Errorf("%w, but the nodes %q do not answer, and %w; upgrade and start them, or remove them from the cluster", refusal, unknown, errUnknownRelease)
+		return fmt.Errorf("%w, but the nodes %q do not answer, and may run an older release; upgrade and start them, or remove them from the cluster", refusal, unknown)
 	}
 	return nil
 }
 
-// stopping returns those of the features that an older node could not follow.
-func stopping(features []*formatgate.Feature) []*formatgate.Feature {
-	return slices.DeleteFunc(features, func(f *formatgate.Feature) bool { return f.Effect != formatgate.Stops })
-}
-
-// admitMirrors refuses the first mirror of a region unless all its nodes can follow mirrors.
-func (n *Node) admitMirrors(ctx context.Context) error {
-	for _, id := range n.shardIDs() {
-		if s := n.shard(id); s != nil && s.hasMirrors() {
-			return nil
-		}
-	}
-	err := n.admit(ctx, n.regionMembers(), formatgate.ClusterMirrors)
-	if errors.Is(err, errUnknownRelease) { // a device repeats only this kind
-		return fmt.Errorf("%w: %s", graven.ErrBusy, err.Error())
-	}
-	return err
-}
-
 // admitVault postpones the import of a vault until the other nodes of the region can follow it.
 func (n *Node) admitVault(ctx context.Context, v *vault.Vault) error {
-	features, _, err := v.Features(false)
-	if err != nil {
+	features, err := v.Features()
+	if err != nil || len(features) == 0 {
 		return err
 	}
 	peers := slices.DeleteFunc(n.regionMembers(), func(m Member) bool { return m.ID == n.ID() })
-	if err := n.admit(ctx, peers, stopping(features)...); err != nil {
+	if err := n.admit(ctx, peers, features...); err != nil {
 		n.complain(fmt.Sprintf("cannot import vault %q into the cluster yet", v.Name()), err)
 		return fmt.Errorf("%w: %w", graven.ErrBusy, err)
 	}
@@ -108,22 +89,17 @@ func (n *Node) admitVault(ctx context.Context, v *vault.Vault) error {
 // mayVote reports whether a new member can follow all that a group carries. An older release may ignore what it does
 // not know, and so say that it has everything.
 func (n *Node) mayVote(g groups.GroupID, peer groups.NodeID) bool {
-	s := n.shard(g)
-	if s == nil {
-		return true
-	}
 	var features []*formatgate.Feature
-	if s.hasMirrors() {
-		features = append(features, formatgate.ClusterMirrors)
-	}
-	for _, r := range s.replicas() {
-		if v := r.vault.Load(); v != nil {
-			has, _, _ := engine(v).Features(true) // damage on this node must not keep out the node that replaces it
-			features = append(features, stopping(has)...)
+	if s := n.shard(g); s != nil {
+		for _, r := range s.replicas() {
+			if v := r.vault.Load(); v != nil {
+				has, _ := engine(v).Features() // damage on this node must not keep out the node that replaces it
+				features = append(features, has...)
+			}
 		}
 	}
-	members := slices.DeleteFunc(n.regionMembers(), func(m Member) bool { return m.ID != peer })
-	err := n.admit(n.ctx, members, features...)
+	p, _, _ := n.directory.snapshot()
+	err := n.admit(n.ctx, slices.DeleteFunc(p.Nodes, func(m Member) bool { return m.ID != peer }), features...)
 	if err != nil {
 		n.complain("a new node cannot vote", err)
 	}
@@ -159,20 +135,4 @@ func (n *Node) newerVaults() (count int) {
 		}
 	}
 	return count
-}
-
-// needsUpgrade returns the refusal for a request that a peer does not know.
-func (n *Node) needsUpgrade(peer groups.NodeID) error {
-	p, _, _ := n.directory.snapshot()
-	m, _ := findMember(slices.Concat(p.Nodes, p.Gone), peer)
-	return fmt.Errorf("%w: node %q runs a release without this feature; upgrade it first", graven.ErrReadOnly, m.Name)
-}
-
-// commitRoute returns where a forwarded request goes. A leader of release 0.1.0 could not read a document, so documents
-// take a route that it does not know.
-func commitRoute(request []byte) string {
-	if bytes.HasPrefix(request, []byte(vault.DocumentPrefix)) {
-		return "commit-facts"
-	}
-	return "commit"
 }

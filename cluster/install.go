@@ -344,7 +344,7 @@ func (s *shard) catchUp(r *replica, from groups.NodeID, replay bool) error {
 	}
 	if r.held.Load() && r.moves == 0 {
 		// It is being taken in, and may be written once a majority has its records. So its keys come first.
-		if _, err := e.pullKeys(s.node.ctx, v); err != nil && !errors.Is(err, errOldRelease) {
+		if _, err := e.pullKeys(s.node.ctx, v); err != nil {
 			return fmt.Errorf("copying the keyring of vault %q: %w", r.name, err)
 		}
 	}

@@ -71,7 +71,6 @@ type contact struct {
 	Member
 	expiry mesh.Expiry
 	silent bool
-	old    bool // it runs release 0.1.0
 	astray bool // it answers, but not at its address
 }
 
@@ -85,8 +84,8 @@ func (n *Node) contacts(ctx context.Context, nodes []Member) []contact {
 		} else {
 			err = n.getJSON(ctx, m.ID, membershipPath, nil, &r)
 		}
-		c := contact{Member: m, expiry: r.Expiry, old: errors.Is(err, errOldRelease)}
-		if c.silent = err != nil && !c.old; !c.silent && m.Former != "" {
+		c := contact{Member: m, expiry: r.Expiry}
+		if c.silent = err != nil; !c.silent && m.Former != "" {
 			err := n.probe(ctx, m, m.Address)
 			c.astray = err != nil && !errors.Is(err, errors.ErrUnsupported)
 		}
@@ -96,13 +95,16 @@ func (n *Node) contacts(ctx context.Context, nodes []Member) []contact {
 	return list
 }
 
-// Warnings returns what an operator should know about the members: certificates that expire soon,
-// and nodes that do not answer at their address. It asks all nodes, and takes a second at most.
+// Warnings returns what an operator should know about the members: certificates that expire soon, nodes that are too
+// old, and nodes that do not answer at their address. It asks all nodes, and takes a second at most.
 func (n *Node) Warnings(ctx context.Context) (warnings []string) {
 	p, _, _ := n.directory.snapshot()
 	for _, c := range n.contacts(ctx, p.Nodes) {
 		if text := c.expiry.Warning(n.host.Now()); text != "" {
 			warnings = append(warnings, fmt.Sprintf("node %s: %s", c.Name, text))
+		}
+		if err := n.releases.refusal(c.ID); err != nil {
+			warnings = append(warnings, err.Error())
 		}
 		if c.astray {
 			warnings = append(warnings, fmt.Sprintf("node %s does not answer at its address %s, and is still reached at %s; restart it at the new address, or correct that with graven cluster address", c.Name, c.Address, c.Former))
@@ -180,15 +182,10 @@ func (n *Node) canMove(ctx context.Context, p *plan, m Member) (former string, e
 	if slices.ContainsFunc(contacts, func(c contact) bool { return c.ID == m.ID && c.silent }) {
 		return former, nil // the cluster is without it already
 	}
-	// A cluster of one or two nodes can only move a node that runs. The former address makes that safe,
-	// unless a node of release 0.1.0 ignores it.
-	off, _, short := n.withoutMajority(contacts, m, true)
-	switch {
-	case short && len(off) > 0:
+	// A cluster of one or two nodes can only move a node that runs. The former address makes that safe.
+	if off, _, short := n.withoutMajority(contacts, m, true); short && len(off) > 0 {
 		return "", fmt.Errorf("node %q: %w: it is running, but does not answer at %s, and without it there would be no majority, because other nodes are down or not at their address (%s); check the name and the address, or bring those nodes back first",
 			m.Name, graven.ErrInvalid, m.Address, strings.Join(off, ", "))
-	case short && slices.ContainsFunc(contacts, func(c contact) bool { return c.old }):
-		return "", fmt.Errorf("node %q: %w: it does not answer at %s, and without it there would be no majority; upgrade all nodes first", m.Name, graven.ErrInvalid, m.Address)
 	}
 	return former, nil
 }

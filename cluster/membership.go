@@ -44,7 +44,7 @@ func signedParts(members []Member) (parts []Member) {
 	return parts
 }
 
-// sameMember compares what is signed, except Bound: release 0.1.0 drops that from its directory.
+// sameMember compares what is signed, except Bound, which a directory that release 0.1.0 stored lacks.
 func sameMember(a, b Member) bool {
 	a.Bound = b.Bound
 	return a.signedPart() == b.signedPart()

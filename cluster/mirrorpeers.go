@@ -18,7 +18,6 @@ import (
 
 // What the nodes of a region ask each other about mirrors. Each request is a POST of a mirrorRequest:
 //
-//	/mirrors/supported   nothing; a peer of release 0.3.0 asks before a region's first mirror
 //	/mirrors/intact      an error unless the peer's copy covers the head, without known damage
 //	/mirrors/delta       a delta from the position to the head, or further
 //	/mirrors/hold        from the leader: answers when the peer has copied the head from it
@@ -56,9 +55,6 @@ func (n *Node) askMirror(ctx context.Context, peer groups.NodeID, what string, q
 
 func (n *Node) serveMirror(peer groups.NodeID, w http.ResponseWriter, r *http.Request) error {
 	what := r.PathValue("what")
-	if what == "supported" {
-		return nil
-	}
 	var q mirrorRequest
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxMirrorRequest)).Decode(&q); err != nil {
 		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
@@ -180,9 +176,6 @@ func (m *mirrorCopy) hold(ctx context.Context, leader groups.NodeID, head mirror
 func (m *mirrorCopy) offer(ctx context.Context, head mirrorHead) error {
 	n := m.node
 	if _, placed := n.directory.place(m.name); !placed {
-		if err := n.admitMirrors(ctx); err != nil {
-			return err
-		}
 		if err := n.tell(ctx, directoryCommand{Place: &placement{Name: m.name, Region: n.regionNow()}}); err != nil {
 			return err
 		}

@@ -195,8 +195,10 @@ func (n *Node) start(ctx context.Context) error {
 		return fmt.Errorf("cluster/node.json: %w", err)
 	}
 	h, err := groups.Open(groups.Options{
-		Hears: func(from groups.NodeID, g groups.GroupID) bool { return n.directory.hears(from, g) },
-		Node:  id.ID, Log: id.Log, Dir: n.dir.Sub("log"), Rand: n.host.Rand, FileBytes: n.opts.LogBytes, Logger: n.opts.Logger, HoldCommits: true,
+		Hears: func(from groups.NodeID, g groups.GroupID) bool {
+			return n.releases.refusal(from) == nil && n.directory.hears(from, g)
+		},
+		Node: id.ID, Log: id.Log, Dir: n.dir.Sub("log"), Rand: n.host.Rand, FileBytes: n.opts.LogBytes, Logger: n.opts.Logger, HoldCommits: true,
 		Full: n.watchdog.logFull,
 	})
 	if err != nil {

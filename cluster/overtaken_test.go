@@ -17,7 +17,7 @@ func TestAForwardedWriteInheritsFromTheVersionThatOvertookIt(t *testing.T) {
 		var overtake atomic.Pointer[func()]
 		l := begin(t, 69, func(o *Options, _ *graven.Options) {
 			o.Network = filtered{o.Network, func(_ groups.NodeID, r *http.Request) bool {
-				if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/"+commitRoute(nil)) {
+				if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/commit") {
 					if first := overtake.Swap(nil); first != nil {
 						(*first)()
 					}

@@ -16,6 +16,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/cluster/mesh"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
@@ -36,7 +37,7 @@ import (
 //	POST /groups/{group}/held                   holding: answers when the peer has as much of a group
 //	POST /groups/{group}/leader                 hand the group over to who asks
 //	POST /vaults/{vault}/commit                 a transaction, to the leader; its record
-//	POST /vaults/{vault}/commit-facts           the same, for a document; release 0.1.0 lacks this route
+//	POST /vaults/{vault}/commit-facts           the same; a node of release 0.5.0 sends documents here
 //	POST /shards/{shard}/vaults                 graven.CreateOptions: found a vault, as the leader
 //	POST /shards/{shard}/taken                  takenText: take a vault in, as the leader
 //	GET  /ending?vault=                         an error unless the peer can remove that vault, or any; see end.go
@@ -90,6 +91,9 @@ type ended struct {
 
 // request asks a peer. The body of the answer must be closed.
 func (n *Node) request(ctx context.Context, to groups.NodeID, method, path string, query url.Values, body io.Reader) (io.ReadCloser, int64, error) {
+	if err := n.releases.refusal(to); err != nil && path != releasePath {
+		return nil, 0, fmt.Errorf("%w: %w", mesh.ErrUnsent, err)
+	}
 	u := url.URL{Scheme: "https", Host: "peer", Path: path, RawQuery: query.Encode()}
 	r, err := http.NewRequestWithContext(ctx, method, u.String(), body)
 	if err != nil {

@@ -39,8 +39,7 @@ func (n *Node) MirrorNode(ctx context.Context, mirror string) (node string, unti
 // [Node.MirrorNode] names. ReadDelta succeeds when a majority has verified and stored the delta, and a [Node.Barrier] on
 // any node shows it from then on.
 //
-// [graven.ErrBusy] says that the sync should be repeated, perhaps on another node. A new mirror is refused with
-// [graven.ErrReadOnly] while a node of the region runs release 0.2.0.
+// [graven.ErrBusy] says that the sync should be repeated, perhaps on another node.
 func (n *Node) Mirror(name string, o graven.SyncOptions) graven.Target { return pushTarget{n, name, o} }
 
 type pushTarget struct {
@@ -178,7 +177,7 @@ func (n *Node) pushShard(ctx context.Context, name string) (*shard, error) {
 	if p.Moves > 0 || s.carries(name) {
 		return nil, errNoMirror(name)
 	}
-	return s, n.admitMirrors(ctx)
+	return s, nil
 }
 
 func (s *shard) hasMirrors() bool {

@@ -18,7 +18,7 @@ func (l *lab) readLedger(m *machine) *recorded.Ledger {
 	l.t.Helper()
 	n := m.now().node.Load()
 	ledger, err := recorded.OpenOnNode(context.Background(), "main", recorded.Node{
-		Name: m.member.Name, Vault: n.Vault, Barrier: n.Barrier, Upgraded: n.Upgraded, Now: time.Now, After: time.After, Run: rand.Text(),
+		Name: m.member.Name, Vault: n.Vault, Barrier: n.Barrier, Now: time.Now, After: time.After, Run: rand.Text(),
 		Create: func(ctx context.Context, name string) (*graven.Vault, error) {
 			if err := n.CreateVault(ctx, graven.CreateOptions{Vault: name}); err != nil {
 				return nil, err

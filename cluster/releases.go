@@ -3,8 +3,13 @@ package cluster
 // Every node asks its peers for their releases now and then, and has the directory remember the answers. Before a vault
 // gets a new feature, the members of its region are asked again, because one may have been rolled back. The memory
 // counts only for a member that does not answer.
+//
+// A peer that answers with a release before the floor is refused until it answers with a later one: this node drops its
+// Raft messages, and exchanges no other requests with it. To Raft that is a partition, so nothing is lost. The memory
+// refuses no peer, because all nodes may have been stopped and upgraded since it was written.
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,16 +33,37 @@ const (
 
 // releaseWatch knows which release each member runs.
 type releaseWatch struct {
-	node *Node
+	node     *Node
+	refusals sync.Map // groups.NodeID → error; see refusal
 
 	mu   sync.Mutex
 	news map[groups.NodeID]formatgate.Release // guarded by mu: answers that the directory may not have yet
 }
 
+// note takes a peer's answer. The release is empty if the peer is too old to say it.
 func (w *releaseWatch) note(id groups.NodeID, release formatgate.Release) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.news[id] = release
+	if !release.Before(formatgate.Floor) {
+		w.refusals.Delete(id)
+		return
+	}
+	p, _, _ := w.node.directory.snapshot()
+	m, _ := findMember(slices.Concat(p.Nodes, p.Gone, w.node.opts.Known), id)
+	err := fmt.Errorf("node %q runs %s, which cannot be in a cluster with %s; upgrade it to %s first",
+		cmp.Or(m.Name, fmt.Sprint(id)), cmp.Or(release, "a release before "+formatgate.Floor), formatgate.Current, formatgate.Floor)
+	if _, known := w.refusals.Swap(id, err); !known {
+		w.node.opts.Logger.Error("this node refuses a peer", "err", err)
+	}
+}
+
+// refusal returns an error if a peer's last answer in this run of the process was a release before the floor. It takes
+// no lock of the node, because every Raft message asks.
+func (w *releaseWatch) refusal(id groups.NodeID) error {
+	stored, _ := w.refusals.Load(id)
+	err, _ := stored.(error)
+	return err
 }
 
 // known returns the release that each member ran when it last answered.
@@ -60,28 +86,16 @@ func (w *releaseWatch) serve(peer groups.NodeID, answer http.ResponseWriter, r *
 	return json.NewEncoder(answer).Encode(formatgate.Current)
 }
 
-// ask returns a peer's release. Releases before 0.4.0 do not say it, and are recognised by a route that they added.
+// ask returns a peer's release, or "" if the peer is so old that it lacks the route.
 func (w *releaseWatch) ask(ctx context.Context, peer groups.NodeID) (release formatgate.Release, err error) {
 	err = w.node.getJSON(ctx, peer, releasePath, url.Values{"own": {string(formatgate.Current)}}, &release)
-	if err == nil && !release.Valid() {
+	switch {
+	case errors.Is(err, errUnknownRoute):
+		return "", nil
+	case err == nil && !release.Valid():
 		return "", fmt.Errorf("%w: node %d calls its release %.40q", graven.ErrInvalid, peer, release)
 	}
-	if !errors.Is(err, errOldRelease) {
-		return release, err
-	}
-	for _, added := range []struct {
-		route string
-		in    formatgate.Release
-	}{{"/ending", formatgate.V030}, {membershipPath, formatgate.V020}} {
-		err := w.node.getJSON(ctx, peer, added.route, nil, new(json.RawMessage))
-		if errors.As(err, new(*peerError)) { // it has the route, but only for its own region
-			err = nil
-		}
-		if !errors.Is(err, errOldRelease) {
-			return added.in, err
-		}
-	}
-	return formatgate.V010, nil
+	return release, err
 }
 
 // refresh asks some members, and returns those that did not answer.
@@ -159,25 +173,4 @@ func (w *releaseWatch) byName(members []Member) map[string]string {
 		}
 	}
 	return named
-}
-
-// atLeast returns a lower bound for a member that has been down since before any node remembered releases.
-func (w *releaseWatch) atLeast(ctx context.Context, m Member) formatgate.Release {
-	p, _, _ := w.node.directory.snapshot()
-	var sentMarks bool // release 0.1.0 sends none
-	err := w.node.loop.askWithin(ctx, func(h *groups.Host) error {
-		marks, err := h.Marks()
-		_, sentMarks = marks.Peers[m.ID]
-		return err
-	})
-	switch {
-	case err != nil:
-	case slices.Contains(p.Endings, m.ID):
-		return formatgate.V030
-	case sentMarks:
-		return formatgate.V020
-	case m.Cosigner == "": // it has never run, and so has no release yet
-		return formatgate.Current
-	}
-	return formatgate.V010
 }

@@ -406,7 +406,7 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 			}
 		}
 		e := elder{peer: peer, vault: r.id}
-		body, _, err := n.request(limited, peer, http.MethodPost, e.path(commitRoute(tx)), nil, bytes.NewReader(tx))
+		body, _, err := n.request(limited, peer, http.MethodPost, e.path("commit"), nil, bytes.NewReader(tx))
 		var said *peerError
 		var conflict *graven.ConflictError
 		switch {
@@ -415,8 +415,6 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 			seq, err = readForwardAnswer(ctx, body)
 		case errors.As(err, &said), errors.As(err, &conflict):
 			return err
-		case errors.Is(err, errOldRelease):
-			return n.needsUpgrade(peer)
 		case errors.Is(err, mesh.ErrUnsent):
 			return fmt.Errorf("%w: %w", graven.ErrBusy, err)
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -112,9 +111,6 @@ func (w *watchdog) exchange(ctx context.Context, peer groups.NodeID, readiness b
 		query["readiness"] = []string{"1"}
 	}
 	body, _, err := n.request(ctx, peer, http.MethodPost, "/health", query, bytes.NewReader(text))
-	if errors.Is(err, errOldRelease) { // it cannot tell, and counts as fit
-		return theirs, nil
-	}
 	if err != nil {
 		return theirs, err
 	}
@@ -205,7 +201,7 @@ type Readiness struct {
 }
 
 // Survey asks all other nodes how they are, and takes two seconds at most. A node that does not answer is not in the
-// result. One that runs release 0.1.0 cannot tell, and is there with nil.
+// result.
 func (n *Node) Survey(ctx context.Context) map[groups.NodeID]*Readiness {
 	p, _, _ := n.directory.snapshot()
 	var (

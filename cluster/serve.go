@@ -23,7 +23,9 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	mux := http.NewServeMux()
 	handle := func(pattern string, serve func(w http.ResponseWriter, r *http.Request) error) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if err := serve(w, r); err != nil {
+			if err := n.releases.refusal(who(r)); err != nil && r.URL.Path != releasePath {
+				refuse(w, fmt.Errorf("%w: %w", graven.ErrBusy, err))
+			} else if err := serve(w, r); err != nil {
 				refuse(w, err)
 			}
 		})

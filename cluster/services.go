@@ -19,9 +19,6 @@ const (
 	servedHeader = "Graven-Served"
 )
 
-// ErrNoServices means that a node runs release 0.2.0 or earlier. It has not acted on the request.
-var ErrNoServices = errors.New("it runs a release that does not accept forwarded requests; upgrade it")
-
 // ID returns this node's id.
 func (n *Node) ID() groups.NodeID { return n.opts.Self.ID }
 
@@ -34,7 +31,7 @@ func (n *Node) RegisterService(name string, h http.Handler) { n.services.Store(n
 // gets the request's method, Host, path, query and headers. Bodies stream in both directions at once; RoundTrip returns
 // when the handler first flushes.
 //
-// Every response is the handler's own. Errors name the node, and may wrap [ErrNoServices],
+// Every response is the handler's own. Errors name the node, and may wrap
 // [graven/cluster/mesh.ErrUnsent], or [graven.ErrBusy] if the name is not registered there.
 func (n *Node) Service(name string, to groups.NodeID) http.RoundTripper {
 	return serviceTransport{n, name, to}
@@ -49,7 +46,7 @@ type serviceTransport struct {
 // RoundTrip implements [http.RoundTripper].
 func (t serviceTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	n := t.node
-	if err := n.directory.admit(t.to, n.regionNow()); err != nil { // before any data leaves
+	if err := errors.Join(n.directory.admit(t.to, n.regionNow()), n.releases.refusal(t.to)); err != nil { // before any data leaves
 		if r.Body != nil {
 			_ = r.Body.Close() // a RoundTripper must
 		}
@@ -69,9 +66,7 @@ func (t serviceTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return resp, nil
 	default:
 		defer resp.Body.Close()
-		if err = readError(resp); errors.Is(err, errOldRelease) {
-			err = ErrNoServices
-		}
+		err = readError(resp)
 	}
 	p, _, _ := n.directory.snapshot()
 	m, _ := findMember(p.Nodes, t.to)

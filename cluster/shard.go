@@ -113,7 +113,7 @@ type content struct {
 	Size  uint64         `json:"size"`
 	Moves uint64         `json:"moves,omitempty"` // how often it had moved when it came here
 	Held  bool           `json:"held,omitempty"`  // too few nodes have it, so nobody may write
-	// Genesis is the leaf hash of the vault's first record. Release 0.1.0 leaves it out.
+	// Genesis is the leaf hash of the vault's first record. A snapshot that release 0.1.0 stored lacks it.
 	Genesis record.ID `json:"genesis,omitzero"`
 }
 

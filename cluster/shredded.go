@@ -84,13 +84,7 @@ func (s *shredState) pending(node string, seq uint64, err error) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("node %q has not confirmed the shred (%v); it shreds the keys when it has caught up, so run this again then", node, err)}
 	}
-	copies := s.Copies
-	if copies == nil { // from a node of release 0.2.0
-		for _, b := range s.Keyring.Backups {
-			copies = append(copies, datakeys.Copy{KeyringBackup: b})
-		}
-	}
-	pending := append(pendingAside(node, s.Aside), datakeys.PendingCopies(copies, seq, node)...)
+	pending := append(pendingAside(node, s.Aside), datakeys.PendingCopies(s.Copies, seq, node)...)
 	if s.Keyring.Files > 0 && s.Keyring.Rotated < seq {
 		pending = append(pending, fmt.Sprintf(`freed disk sectors of node %q may hold an earlier version of the keyring; run "graven keyring rotate" there too`, node))
 	}

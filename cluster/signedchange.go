@@ -12,7 +12,6 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
-	"graven/internal/format/formatgate"
 )
 
 // maxMembership bounds a signed membership in JSON, in bytes. A node takes about 150.
@@ -93,9 +92,6 @@ func (n *Node) allVerify(ctx context.Context, p *plan, signed *SignedMembership)
 	}
 	if leaving := n.stillCounted(p); len(leaving) > 0 {
 		return fmt.Errorf("%w: node %q is still being removed; try again when graven cluster status no longer lists it", graven.ErrBusy, leaving[0].Name)
-	}
-	if err := n.admit(ctx, p.Nodes, formatgate.SignedMembership); err != nil && !errors.Is(err, errUnknownRelease) {
-		return err
 	}
 	errs := n.askEach(ctx, p.Nodes, func(ctx context.Context, _ int, m Member) error {
 		if m.ID == n.opts.Self.ID {

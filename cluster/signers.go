@@ -32,11 +32,7 @@ func (s *shard) onEveryPeer(ctx context.Context, ask func(context.Context, group
 	errs := make([]error, len(peers))
 	var asked sync.WaitGroup
 	for i, peer := range peers {
-		asked.Go(func() {
-			if errs[i] = ask(ctx, peer); errors.Is(errs[i], errOldRelease) {
-				errs[i] = s.node.needsUpgrade(peer)
-			}
-		})
+		asked.Go(func() { errs[i] = ask(ctx, peer) })
 	}
 	asked.Wait()
 	if err := errors.Join(errs...); err != nil {

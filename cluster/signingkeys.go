@@ -21,7 +21,6 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/format/formatgate"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -97,9 +96,6 @@ func (r *replica) SpreadSigningKeys(ctx context.Context, authority uint64, keys 
 
 // mayRotate returns the refusal of a peer that answers and could not follow a rotation.
 func (r *replica) mayRotate(ctx context.Context) error {
-	if err := r.Admit(formatgate.ClusterAuthority); err != nil {
-		return err
-	}
 	n := r.shard.node
 	peers, err := r.shard.peers()
 	if err != nil {
@@ -111,10 +107,7 @@ func (r *replica) mayRotate(ctx context.Context) error {
 	var asked sync.WaitGroup
 	for i, peer := range peers {
 		asked.Go(func() {
-			switch err := n.getJSON(ctx, peer, r.at(peer).path("signing-keys"), nil, new(struct{})); {
-			case errors.Is(err, errOldRelease):
-				refusals[i] = n.needsUpgrade(peer)
-			case errors.Is(err, graven.ErrInvalid):
+			if err := n.getJSON(ctx, peer, r.at(peer).path("signing-keys"), nil, new(struct{})); errors.Is(err, graven.ErrInvalid) {
 				refusals[i] = err
 			}
 		})

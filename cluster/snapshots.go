@@ -84,9 +84,6 @@ func (r *replica) snapshotAt(ctx context.Context, leader groups.NodeID) (seq uin
 		err = json.NewDecoder(io.LimitReader(body, 4096)).Decode(&seq)
 	case errors.As(err, new(*peerError)):
 		return 0, err
-	case errors.Is(err, errOldRelease):
-		m, _ := r.shard.node.Leader(r.name) // without its name the advice still holds
-		return 0, fmt.Errorf("%w: the vault's leader %q runs a release without snapshots in a cluster; upgrade it, or run graven cluster transfer there", graven.ErrInvalid, m.Name)
 	case errors.Is(err, mesh.ErrUnsent):
 		return 0, fmt.Errorf("%w: %w", graven.ErrBusy, err)
 	}
@@ -124,7 +121,7 @@ func (r *replica) tellPeers(ctx context.Context, method string, q url.Values, wa
 			if err == nil {
 				err = body.Close()
 			}
-			if err != nil && !errors.Is(err, errOldRelease) {
+			if err != nil {
 				n.opts.Logger.Warn(warning, "vault", r.name, "peer", peer, "err", err)
 			}
 		})
@@ -143,7 +140,7 @@ func (r *replica) FetchManifest(ctx context.Context, number uint64, hash record.
 		if err == nil && record.IDOf(text) == hash {
 			return text, nil
 		}
-		if err != nil && !errors.Is(err, graven.ErrNotFound) && !errors.Is(err, errOldRelease) {
+		if err != nil && !errors.Is(err, graven.ErrNotFound) {
 			unanswered = err
 		}
 	}

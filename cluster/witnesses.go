@@ -219,9 +219,8 @@ func (n *Node) askLeader(ctx context.Context, vault string, here func(context.Co
 		if now.leader == n.opts.Self.ID {
 			return here(ctx, r, v)
 		}
-		if err = there(ctx, r.at(now.leader)); errors.Is(err, errOldRelease) {
-			return n.needsUpgrade(now.leader)
-		} else if said, ok := errors.AsType[*peerError](err); ok {
+		err = there(ctx, r.at(now.leader))
+		if said, ok := errors.AsType[*peerError](err); ok {
 			return said
 		} else if err != nil {
 			return repeatable(err)

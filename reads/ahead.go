@@ -61,9 +61,6 @@ type owed struct {
 // no receipt.
 func (l *Ledger) RecordAhead(ctx context.Context, actor string, e *Event) (*graven.Receipt, error) {
 	o := owed{actor, e.kept(), l.node.nextID()}
-	if l.node != nil && !l.node.mayLeaveAhead(l.own.Name()) {
-		return l.write(ctx, o, nil)
-	}
 	if left, err := l.leave(ctx, o); left || err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,8 +21,6 @@ type Node struct {
 	Barrier func(ctx context.Context, name string) (*graven.Vault, error)
 	// Create founds a vault.
 	Create func(ctx context.Context, name string) (*graven.Vault, error)
-	// Upgraded returns an error while a node that holds the vault cannot read the windows of nodes. It may be nil.
-	Upgraded func(name string) error
 	// Now is the node's clock.
 	Now func() time.Time
 	// After is a timer, such as [time.After].
@@ -37,18 +34,12 @@ const (
 	commitWithin = 10 * time.Second
 	// replicaPause is the wait before a replica that was not ready is tried again.
 	replicaPause = 50 * time.Millisecond
-	// upgradeEvery is how often a node asks whether the last node of an older release is gone.
-	upgradeEvery = 10 * time.Second
 )
 
 // member is the state of a ledger on a node.
 type member struct {
 	Node
 	sent atomic.Uint64 // ids so far
-
-	mu       sync.Mutex // guards what follows
-	upgraded bool
-	asked    time.Time // when Upgraded last failed
 }
 
 // OpenOnNode is [Open] for a replicated vault. The ledger outlasts changes of the leader and of the node's replicas.
@@ -98,16 +89,6 @@ func (m *member) newest(ctx context.Context, name string) (v *graven.Vault, err 
 		return err
 	})
 	return v, err
-}
-
-// mayLeaveAhead reports whether all nodes understand the windows of nodes. Until then reads are strict.
-func (m *member) mayLeaveAhead(vault string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.upgraded && (m.asked.IsZero() || m.Now().Sub(m.asked).Abs() >= upgradeEvery) {
-		m.upgraded, m.asked = m.Upgraded == nil || m.Upgraded(vault) == nil, m.Now()
-	}
-	return m.upgraded
 }
 
 // commit commits to one of the ledger's two vaults. On a node it uses the present replica.

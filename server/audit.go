@@ -22,7 +22,6 @@ import (
 	"graven"
 	"graven/internal/format/retain"
 	"graven/internal/service/errkind"
-	"graven/internal/service/optional"
 	"graven/internal/service/retentionwire"
 	"graven/reads"
 	"graven/record"
@@ -102,9 +101,6 @@ func (s *Server) openReadLedger(ctx context.Context, name string) (*reads.Ledger
 	}
 	if c := s.opts.Cluster; c != nil {
 		node := reads.Node{Name: c.Name(), Vault: s.store.Vault, Barrier: c.Barrier, Create: create, Now: s.now, After: time.After, Run: rand.Text()[:16]}
-		if releases, ok := c.(optional.Upgrading); ok {
-			node.Upgraded = releases.Upgraded
-		}
 		return reads.OpenOnNode(ctx, name, node)
 	}
 	of, err := s.find(ctx, name)

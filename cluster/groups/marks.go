@@ -22,7 +22,7 @@ import (
 // before it looks at the frame's messages: it never votes or follows on the word of a peer that
 // knows of its loss. A mark carries a MAC, so a peer cannot invent one to stop the node.
 //
-// Marks travel as heartbeat responses of two reserved groups, which release 0.1.0 ignores.
+// Marks travel as heartbeat responses of two reserved groups.
 const (
 	markGroup GroupID = 1<<64 - 1 // the sender's mark
 	echoGroup GroupID = 1<<64 - 2 // the receiver's mark, as the sender remembers it

@@ -3,44 +3,18 @@ package ledger
 // This file finds the features of package formatgate in a vault.
 
 import (
-	"iter"
-
 	"graven/internal/engine/base"
 	"graven/internal/format/formatgate"
 )
 
-// DocumentFeatures returns the features that the policy, the authority and the witnesses show.
-func (w *View) DocumentFeatures(inCluster bool) (features []*formatgate.Feature) {
-	for _, name := range w.policy.Features {
-		features = append(features, formatgate.OfPolicy(name))
-	}
-	if w.head.Origin != w.ledger.Genesis.Origin {
-		features = append(features, formatgate.NewOrigin)
-	}
-	if inCluster && w.authority.Number > 0 {
-		features = append(features, formatgate.ClusterAuthority)
-	}
-	if inCluster && w.witnesses.Any() {
-		features = append(features, formatgate.ClusterWitnesses)
-	}
-	if inCluster && w.policy.Reads == "bounded" {
-		features = append(features, formatgate.ReadWindows)
-	}
-	return features
-}
-
 // HasMark reports whether a live key shows a feature.
 func (w *View) HasMark(m *formatgate.Mark) (bool, error) {
 	in := w.In(m.Space)
-	return in.anyShows(m, in.List(Query{Prefix: []byte(m.Prefix)}))
-}
-
-func (w *View) anyShows(m *formatgate.Mark, entries iter.Seq2[Entry, error]) (bool, error) {
-	for e, err := range entries {
+	for e, err := range in.List(Query{Prefix: []byte(m.Prefix)}) {
 		if err != nil {
 			return false, err
 		}
-		if !m.Covers(e.Key) || !m.CoversType(e.Type) {
+		if !m.Covers(e.Key, e.Type) {
 			continue
 		}
 		if m.Test == nil {
@@ -49,7 +23,7 @@ func (w *View) anyShows(m *formatgate.Mark, entries iter.Seq2[Entry, error]) (bo
 		if e.Size > formatgate.MaxMarked {
 			continue
 		}
-		value, err := w.StoredValue(e)
+		value, err := in.StoredValue(e)
 		if err != nil {
 			return false, err
 		}

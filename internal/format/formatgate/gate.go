@@ -1,41 +1,33 @@
-// Package formatgate says which release introduced each stored feature, and so which releases can use a vault.
+// Package formatgate answers one question about versions: can every member of a cluster read this?
 //
 // # Model
 //
-// [Table] has a row for each feature. A row also says how the feature shows in a ledger: the policy lists its name, or
-// it has a [Mark] in keys and values. The engine tests every write against the rows, so no way of writing can go around
-// the gate. The same rows find what a vault already has, so no floor is stored, and the answer is also right for what
-// earlier releases wrote.
+// Every member runs [Floor] or a later release, so only features that are newer than the floor have a row in [Table]. A
+// row says how the feature shows in a ledger: the policy lists its name, or it has a [Mark] in keys and values. The engine
+// tests every write against the rows, so no way of writing can go around the gate.
 //
 // # Invariants
 //
-//   - A cluster stores a feature that [Stops] older releases only if all members that hold the vault have that release.
+//   - A cluster stores a feature of the table only if [Peers.Admit] finds its release on all members that hold the vault.
 //   - A feature that this program does not know is of a [Later] release.
 //
 // To add a format, add its row here and on the compatibility page, and its scenario to internal/tests/upgrade. Routine
-// work may write it only where the vault already needs its release.
+// work may write it only to a vault that already has it.
 package formatgate
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 )
 
-// Release is a version of Graven, such as "0.3.0". The empty one is not known, and is before all others.
+// Release is a version of Graven, such as "0.5.0". The empty one is not known, and is before all others.
 type Release string
 
-// The releases.
 const (
-	V010 Release = "0.1.0"
-	V020 Release = "0.2.0"
-	V030 Release = "0.3.0"
-	V040 Release = "0.4.0"
-	V050 Release = "0.5.0"
-	V060 Release = "0.6.0"
+	// Floor is the oldest release whose clients, servers and cluster members work with this one.
+	Floor Release = "0.5.0"
 	// Current is the release that this source tree is, or will become.
-	Current = V060
+	Current Release = "0.6.0"
 	// Later stands for a release that this program does not know. It is after all others.
 	Later Release = "newer than " + Current
 )
@@ -61,26 +53,11 @@ func (r Release) Before(other Release) bool {
 	return slices.Compare(r.numbers(), other.numbers()) < 0
 }
 
-// Effect is what a feature means for the releases before its own.
-type Effect int
-
-const (
-	// Ignored features leave the store usable for them.
-	Ignored Effect = iota
-	// Outside features are in files that are not part of a store, such as proofs and backups.
-	Outside
-	// Limits means that they cannot use all of the store. A node of theirs still applies the vault's records.
-	Limits
-	// Stops means in addition that such a node could not apply the record, serve the vault, or keep the feature's rule.
-	Stops
-)
-
-// Feature is a row of [Table].
+// Feature is something that a vault can store, and that releases before Since cannot read.
 type Feature struct {
-	Name   string // as in a policy, and on the compatibility page
-	Since  Release
-	Effect Effect
-	What   string // for messages
+	Name  string // as in a policy, and on the compatibility page
+	Since Release
+	What  string // for messages
 	// InPolicy says that a vault has the feature when its policy lists Name.
 	InPolicy bool
 	// Mark finds the feature among keys. It is nil if keys do not show it.
@@ -89,54 +66,29 @@ type Feature struct {
 
 // Peers are the other replicas of a vault.
 type Peers interface {
-	// Admit returns an error unless every replica can apply the features. It names the nodes that cannot.
+	// Admit returns an error unless every replica can read the features. It names the nodes that cannot.
 	Admit(features ...*Feature) error
-	// Have reports whether every replica is known to have a feature. It asks none of them, so it suits every request.
+	// Have is Admit by the replicas' last answers. It asks none of them, so it suits a choice that every request makes.
 	Have(f *Feature) bool
 }
 
-// Needs returns the oldest release that can use all the features, and those of them that this release introduced.
-func Needs(features []*Feature) (oldest Release, because []*Feature) {
-	oldest = V010
-	for _, f := range features {
-		switch {
-		case f.Effect < Limits:
-		case oldest.Before(f.Since):
-			oldest, because = f.Since, []*Feature{f}
-		case oldest == f.Since && !Has(because, f):
-			because = append(because, f)
+// OfPolicy returns the features that are newer than the floor among those that a policy lists.
+func OfPolicy(names ...string) (features []*Feature) {
+	for _, name := range names {
+		if i := slices.IndexFunc(Table, func(f *Feature) bool { return f.InPolicy && f.Name == name }); i >= 0 {
+			features = append(features, Table[i])
+		} else if !slices.Contains(floorPolicies, name) {
+			features = append(features, &Feature{Name: name, Since: Later, What: "the feature " + name, InPolicy: true})
 		}
 	}
-	return oldest, because
-}
-
-// Has reports whether a feature is in a list.
-func Has(features []*Feature, f *Feature) bool {
-	return slices.ContainsFunc(features, func(other *Feature) bool { return other.Name == f.Name })
-}
-
-// Describe names features in a message.
-func Describe(features []*Feature) string {
-	var texts []string
-	for _, f := range features {
-		texts = append(texts, cmp.Or(f.What, f.Name))
-	}
-	return strings.Join(texts, "; ")
-}
-
-// OfPolicy returns the feature that a policy lists under a name.
-func OfPolicy(name string) *Feature {
-	for _, f := range Table {
-		if f.InPolicy && f.Name == name {
-			return f
-		}
-	}
-	return &Feature{Name: name, Since: Later, Effect: Stops, What: "the feature " + name, InPolicy: true}
+	return features
 }
 
 // Known reports whether this program applies a feature that a policy lists. A release announces new rules and new kinds
 // of records with such a feature, so that older readers know what they cannot judge.
-func Known(name string) bool { return OfPolicy(name).Since != Later }
+func Known(name string) bool {
+	return !slices.ContainsFunc(OfPolicy(name), func(f *Feature) bool { return f.Since == Later })
+}
 
 // Unknown returns those features of a policy that this program does not apply.
 func Unknown(names []string) []string { return slices.DeleteFunc(slices.Clone(names), Known) }

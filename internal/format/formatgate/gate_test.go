@@ -5,14 +5,13 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"graven/record"
 )
 
 func TestReleasesAreOrderedByNumber(t *testing.T) {
-	order := []Release{"", "0.1.0", "0.2.0", "0.2.1", "0.10.0", "1.0.0", Later}
+	order := []Release{"", "0.4.0", Floor, "0.5.1", "0.10.0", "1.0.0", Later}
 	for i, a := range order {
 		for j, b := range order {
 			if a.Before(b) != (i < j) {
@@ -32,30 +31,22 @@ func TestTableMatchesTheCompatibilityPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	documented, row := map[string]bool{}, regexp.MustCompile("`([a-z0-9-]+/[0-9]+)` (stops|limits|ignored|outside)")
-	for _, section := range strings.Split(string(page), "#### Added in ")[1:] {
-		release, rest, _ := strings.Cut(section, "\n")
-		for _, m := range row.FindAllStringSubmatch(rest, -1) {
-			documented[m[1]+" "+release+" "+m[2]] = true
-		}
+	var documented, gated []string
+	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z0-9-]+/[0-9]+)` \\| ([0-9.]+) \\|").FindAllStringSubmatch(string(page), -1) {
+		documented = append(documented, m[1]+" "+m[2])
 	}
-	effects := map[Effect]string{Stops: "stops", Limits: "limits", Ignored: "ignored", Outside: "outside"}
 	for _, f := range Table {
-		line := f.Name + " " + string(f.Since) + " " + effects[f.Effect]
-		if f.Since != V010 && !documented[line] {
-			t.Errorf("the page lacks %s, or the table has it twice", line)
-		}
-		delete(documented, line)
+		gated = append(gated, f.Name+" "+string(f.Since))
 	}
-	if len(documented) > 0 {
-		t.Errorf("the table lacks %q", slices.Sorted(maps.Keys(documented)))
+	if !slices.Equal(documented, gated) {
+		t.Errorf("the page has %q, and the table %q", documented, gated)
 	}
 }
 
-// A new row under a released version would let a cluster store a feature that the nodes of that version lack.
+// A new feature under a released version would let a cluster store what the nodes of that version lack.
 func TestReleasedFeaturesAreFrozen(t *testing.T) {
-	released := map[Release]int{V010: 6, V020: 27, V030: 29, V040: 8, V050: 6}
-	rows := map[Release]int{}
+	released := map[Release]int{Floor: 16}
+	rows := map[Release]int{Floor: len(floorPolicies)}
 	for _, f := range Table {
 		if f.Since != Current {
 			rows[f.Since]++
@@ -66,37 +57,36 @@ func TestReleasedFeaturesAreFrozen(t *testing.T) {
 	}
 }
 
-// Watches has a shortcut for keys that no mark is about today.
-func TestEveryMarkIsWatched(t *testing.T) {
-	for _, f := range Marked {
-		if !Watches(&record.Op{Kind: record.OpPut, Space: f.Mark.Space, Key: []byte(f.Mark.Prefix)}) {
-			t.Errorf("a put of %s is not watched", f.Name)
+func TestPolicyFeaturesAroundTheFloor(t *testing.T) {
+	for name, since := range map[string]Release{"retention/2": "", "retention/3": "0.6.0", "retention/4": Later, "events/4": Later} {
+		var gated Release
+		for _, f := range OfPolicy(name) {
+			gated = f.Since
+		}
+		if gated != since || Known(name) != (since != Later) {
+			t.Errorf("%s needs %q, expected %q; known: %v", name, gated, since, Known(name))
 		}
 	}
 }
 
-func TestDefinitionsThatNeedANewerDialect(t *testing.T) {
-	const columns = `"columns":[{"name":"d","type":"date"},{"name":"N x","type":"numeric(8,2)"},{"name":"s","type":"text"}]`
-	for doc, want := range map[string]bool{
-		`{"columns":[{"type":"date","default":"'infinity'"}]}`:                      true,
-		`{"columns":[{"type":"date[]","default":"'{2020-01-01, -Infinity}'"}]}`:     true,
-		`{"columns":[{"type":"date","default":"'10000-01-01'"}]}`:                   true,
-		`{"type":"real","checks":[{"check":"(value <> 'NaN')"}]}`:                   true,
-		`{` + columns + `,"checks":[{"check":"(\"N x\" <> 'nan')"}]}`:               true,
-		`{` + columns + `,"indexes":[{"where":"D > '0044-03-15 BC'"}]}`:             true,
-		`{` + columns + `,"indexes":[{"keys":[{"key":"coalesce(d,'infinity')"}]}]}`: true,
-		`{"columns":["a"],"query":"SELECT * FROM t FOR SYSTEM_TIME ALL"}`:           true,
-		`{"query":"SELECT 'infinity'::timestamptz"}`:                                true,
-
-		`{"columns":[{"type":"double precision","default":"'Infinity'"}]}`:  false,
-		`{"columns":[{"type":"date","default":"'9999-12-31'"}]}`:            false,
-		`{"columns":[{"type":"text","default":"'NaN'"}]}`:                   false,
-		`{` + columns + `,"checks":[{"check":"s IN ('infinity','date')"}]}`: false,
-		`{"query":"SELECT 'for system_time'"}`:                              false,
+func TestPutsThatNeedTheGate(t *testing.T) {
+	for _, c := range []struct {
+		space                       byte
+		key, mediaType, value, want string
+	}{
+		{record.SpaceSQL, "/catalog", "", `{"v":4}`, ""},
+		{record.SpaceSQL, "/catalog", "", `{"v":5}`, "sql/later"},
+		{record.SpaceSQL, "/catalogs", "", `{"v":5}`, ""},
+		{record.SpaceUser, "/catalog", "", `{"v":5}`, ""},
+		{record.SpaceSystem, "events/app", "application/vnd.graven.events.v2", "", ""},
+		{record.SpaceSystem, "events/app", "application/vnd.graven.events.v4", "", "events/4"},
 	} {
-		features := OfPut(&record.Op{Kind: record.OpPut, Space: record.SpaceSQL, Key: []byte("/table 't ")}, []byte(doc))
-		if release, _ := Needs(features); (release == V030) != want {
-			t.Errorf("%s needs %s", doc, release)
+		var got string
+		for _, f := range OfPut(&record.Op{Kind: record.OpPut, Space: c.space, Key: []byte(c.key), Type: c.mediaType}, []byte(c.value)) {
+			got += f.Name
+		}
+		if got != c.want {
+			t.Errorf("%+v needs %q", c, got)
 		}
 	}
 }

@@ -24,11 +24,6 @@ type VaultRemover interface {
 	Tombstone(name string) (*retention.End, error)
 }
 
-// Upgrading is a cluster that knows whether the nodes of a vault have been upgraded.
-type Upgrading interface {
-	Upgraded(vault string) error
-}
-
 var (
 	_ VaultCreator = (*graven.Store)(nil)
 	_ VaultRemover = (*graven.Store)(nil)

@@ -98,9 +98,6 @@ func (s *removal) EvictedTo() (map[record.ID]string, error) {
 	return archives, err
 }
 
-// HasEvictionMark reports whether the folder has the file that keeps release 0.1.0 from opening it.
-func (s *removal) HasEvictionMark() (bool, error) { return s.dir.Exists(evictionMark) }
-
 // HasLost reports whether a salvage has left a block incomplete, and no repair has completed it. Load the blocks first.
 func (s *removal) HasLost() bool {
 	if !s.marked {

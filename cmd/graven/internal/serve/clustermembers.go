@@ -28,8 +28,8 @@ const authorityUsage = "authority directory that graven cluster new created"
 
 // membersView is what the commands that change members need of a node's status.
 type membersView struct {
-	Nodes      []cluster.Member  `json:"nodes"`
-	Membership *membershipStatus `json:"membership"` // nil: the node runs release 0.1.0
+	Nodes      []cluster.Member `json:"nodes"`
+	Membership membershipStatus `json:"membership"`
 }
 
 // askMembers asks the --server node for its members, and refuses the authority of another cluster.
@@ -37,13 +37,13 @@ func askMembers(ctx context.Context, a *cli.App, ca *authority) (v membersView, 
 	if err := target.AskNode(ctx, a, http.MethodGet, "/cluster/status", nil, &v); err != nil {
 		return v, err
 	}
-	if m := v.Membership; m != nil && (m.Cluster != ca.cluster || !slices.ContainsFunc(m.Authorities, func(key ed25519.PublicKey) bool { return key.Equal(ca.public()) })) {
+	if m := v.Membership; m.Cluster != ca.cluster || !slices.ContainsFunc(m.Authorities, func(key ed25519.PublicKey) bool { return key.Equal(ca.public()) }) {
 		return v, cli.Usage("--authority %s: this is the authority of cluster %s, and %s, a node of cluster %s, does not trust it", ca.dir, ca.cluster, a.Conf.Server, m.Cluster)
 	}
 	return v, nil
 }
 
-func (v membersView) signed() bool { return v.Membership != nil && v.Membership.Signed != nil }
+func (v membersView) signed() bool { return v.Membership.Signed != nil }
 
 // changeSigned signs the membership that change makes of the current one, and sends it. A node may be
 // a moment behind, so it starts over if the node reports a newer membership after a conflict.
@@ -133,7 +133,7 @@ func clusterSignChangesCommand(a *cli.App) *cobra.Command {
 		Long: "Sign the current list of nodes with the cluster's authority. From then on every node refuses to add,\n" +
 			"remove or move a node without the authority's signature, so one stolen node cannot remove or redirect\n" +
 			"the others. This cannot be undone, and without DIR the members can never change again. All nodes\n" +
-			"must be running a release that has this command. The command prints the nodes that it signed.",
+			"must be running. The command prints the nodes that it signed.",
 		Example: "  graven --server http://localhost:7410 cluster sign-changes --authority c/authority",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -145,8 +145,6 @@ func clusterSignChangesCommand(a *cli.App) *cobra.Command {
 			switch {
 			case err != nil:
 				return err
-			case v.Membership == nil:
-				return withoutVaultHint(fmt.Errorf("%w: %s runs a release that cannot verify signed changes; upgrade all nodes first", graven.ErrDenied, a.Conf.Server))
 			case v.signed():
 				_, err = v.Membership.Signed.Verify(ca.cluster, ca.public())
 			default:

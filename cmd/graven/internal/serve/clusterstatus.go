@@ -77,8 +77,6 @@ func clusterStatusText(a *cli.App, st clusterHealth) error {
 				fmt.Fprintf(w, "peer    %s, %s for reads only: %s\n", m.Name, state, why)
 			case known:
 				fmt.Fprintf(w, "peer    %s, %s: %s\n", m.Name, a.Bold(state), why)
-			case m.ID != st.Self.ID && !st.silent(m):
-				fmt.Fprintf(w, "peer    %s answers, but its release does not say whether it is ready\n", m.Name)
 			}
 		}
 		for _, m := range st.Silent {
@@ -118,11 +116,10 @@ func clusterStatusText(a *cli.App, st clusterHealth) error {
 	})
 }
 
-// printReleases has lines of its own, because scripts parse those of the nodes. A node before 0.4.0 reports no releases.
+// printReleases has lines of its own, because scripts parse those of the nodes.
 func (st *clusterHealth) printReleases(w io.Writer) {
 	for _, m := range slices.SortedFunc(slices.Values(st.Nodes), func(a, b cluster.Member) int { return cmp.Compare(a.Name, b.Name) }) {
 		switch release := cli.OneLine(st.Releases[m.Name]); {
-		case st.Releases == nil:
 		case release == "":
 			fmt.Fprintf(w, "release %s, not known\n", m.Name)
 		case st.silent(m):
@@ -189,9 +186,7 @@ func clusterStatusCSV(a *cli.App, st clusterHealth) error {
 		rows = append(rows, []any{"vault", v.Name, v.Region, v.Shard, v.State})
 	}
 	for _, m := range st.Nodes {
-		if st.Releases != nil {
-			rows = append(rows, []any{"release", m.Name, m.Region, nil, cmp.Or(st.Releases[m.Name], "not known")})
-		}
+		rows = append(rows, []any{"release", m.Name, m.Region, nil, cmp.Or(st.Releases[m.Name], "not known")})
 	}
 	own := withReason(st.own())
 	if st.Removed {

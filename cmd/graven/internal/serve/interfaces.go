@@ -11,7 +11,6 @@ import (
 var (
 	_ server.Region         = (*node)(nil)
 	_ server.MirrorCluster  = (*node)(nil)
-	_ optional.Upgrading    = (*node)(nil)
 	_ optional.VaultRemover = (*node)(nil)
 	_ inspect.Store         = (*graven.Store)(nil)
 )

@@ -65,9 +65,9 @@ func (n *node) withCertificates(others func() []server.Certificate) func() []ser
 type clusterHealth struct {
 	cluster.Status
 	Silent []cluster.Member `json:"silent,omitempty"` // nodes that do not answer the one that was asked
-	// Peers is what the other nodes say of themselves, by name. Those of release 0.1.0 say nothing.
+	// Peers is what the other nodes say of themselves, by name.
 	Peers      map[string]cluster.Readiness `json:"peers,omitempty"`
-	Membership *membershipStatus            `json:"membership,omitempty"`
+	Membership membershipStatus             `json:"membership,omitzero"`
 }
 
 // survey answers graven cluster status.

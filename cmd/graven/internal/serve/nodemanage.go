@@ -38,15 +38,12 @@ func (n *node) membershipStatus(ctx context.Context) *membershipStatus {
 	return m
 }
 
-// Print writes the lines of graven cluster status. A node of release 0.1.0 reports nil.
+// Print writes the lines of graven cluster status.
 func (m *membershipStatus) Print(w io.Writer) {
-	if m == nil || m.Signed == nil {
+	if m.Signed == nil {
 		fmt.Fprintln(w, "members changes are not signed, so any one node can remove the others; see graven cluster sign-changes")
 	} else {
 		fmt.Fprintln(w, "members changes are signed by the authority")
-	}
-	if m == nil {
-		return
 	}
 	fmt.Fprintf(w, "        this node's certificate is valid until %s\n", m.Expires.UTC().Format(time.DateOnly))
 	for _, text := range m.Warnings {
@@ -66,7 +63,7 @@ func (n *node) Manage(r *http.Request) (any, error) {
 		membership := make(chan *membershipStatus, 1)
 		go func() { membership <- n.membershipStatus(ctx) }()
 		all, err := n.survey(ctx)
-		all.Membership = <-membership
+		all.Membership = *<-membership
 		return all, err
 	case "PUT /cluster/membership":
 		var signed cluster.SignedMembership

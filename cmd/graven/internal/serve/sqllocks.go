@@ -53,9 +53,6 @@ func (d replicatedDatabase) DialLocks(ctx context.Context) (life context.Context
 	default:
 		conn, err = dialStream(ctx, life, d.node.Service(lockService, leader), "/?vault="+url.QueryEscape(d.name))
 	}
-	if errors.Is(err, cluster.ErrNoServices) { // that leader ignores fencing tokens, and each node keeps its own locks
-		return life, d.ownLocks(life, d.database), nil
-	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: cannot reach the locks at the leader: %v", graven.ErrBusy, err) //nolint:errorlint // whatever the cause, nothing was done
 	}
