@@ -151,8 +151,8 @@ type Host struct {
 	// Rand supplies ids, salts and signing keys, so it must be cryptographically secure.
 	Rand io.Reader
 	// Share is set by package [graven/cluster]. It gives a vault that is opened for writing the cluster's log in place
-	// of its own write-ahead log. The first synced records are already durable in the vault's files.
-	Share func(vault *record.Genesis, synced uint64) (Shared, error)
+	// of its own write-ahead log. No other module can implement it.
+	Share func(vault *record.Genesis, synced uint64) (base.Shared, error)
 	// Owner names this process in the lock file, for whoever finds the store locked.
 	Owner string
 	// Close releases Disk, and may be nil. It is called when the store is closed, also after a failed open. A second
@@ -169,11 +169,7 @@ type Host struct {
 }
 
 func (h Host) engine() base.Host {
-	host := base.Host{Disk: h.Disk, Now: h.Now, After: h.After, Rand: h.Rand, Owner: h.Owner, Close: h.Close, Uptime: h.Uptime, Archive: h.Archive}
-	if h.Share != nil {
-		host.Share = func(g *record.Genesis, synced uint64) (base.Shared, error) { return h.Share(g, synced) }
-	}
-	return host
+	return base.Host{Disk: h.Disk, Now: h.Now, After: h.After, Rand: h.Rand, Share: h.Share, Owner: h.Owner, Close: h.Close, Uptime: h.Uptime, Archive: h.Archive}
 }
 
 // Disk is a folder of some storage. Implement it to keep a store elsewhere than in the machine's file system:

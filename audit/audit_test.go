@@ -18,6 +18,7 @@ import (
 
 	"graven"
 	"graven/audit"
+	"graven/internal/engine/store"
 	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/proof"
@@ -114,7 +115,7 @@ func TestFollow(t *testing.T) {
 				t.Fatal(err, ctx.Err())
 			}
 			passes(t, o)
-			must(l.store.Retire("late"))
+			must((*store.Store)(l.store).Retire("late"))
 			finds(t, o, audit.Rollback, "late")
 		})
 	}

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/wal"
 	"graven/record"
@@ -165,7 +166,7 @@ func (n *Node) inherit(id groups.GroupID, status groups.Status, doubtful map[rec
 type heir struct{ *replica }
 
 // bequeath implements [graven.Host.Share].
-func (n *Node) bequeath(g *record.Genesis, synced uint64) (graven.Shared, error) {
+func (n *Node) bequeath(g *record.Genesis, synced uint64) (base.Shared, error) {
 	shared, err := n.share(g, synced)
 	if err != nil {
 		return nil, err
@@ -173,7 +174,7 @@ func (n *Node) bequeath(g *record.Genesis, synced uint64) (graven.Shared, error)
 	return heir{shared.(*replica)}, nil
 }
 
-// Filed implements [graven.Shared]. A group whose chunk block is not here ends it: there is
+// Filed implements [base.Shared]. A group whose chunk block is not here ends it: there is
 // nobody to ask for that. Of a vault that was moving two shards may have groups.
 func (h heir) Filed(func(*wal.Group) (bool, error)) error {
 	carriers := slices.DeleteFunc(slices.Collect(maps.Values(h.shard.node.shards)), func(s *shard) bool { return s.vaults[h.id] == nil })

@@ -22,7 +22,7 @@ import (
 )
 
 // replica is this node's replica of a vault, and the part of the cluster's log that the vault
-// sees (graven.Shared).
+// sees (base.Shared).
 type replica struct {
 	shard  *shard
 	name   string
@@ -78,7 +78,7 @@ type pendingGroup struct {
 	decided              bool // it came by the log: a committer that gives up its own does not take it back
 }
 
-// Filed implements [graven.Shared].
+// Filed implements [base.Shared].
 func (r *replica) Filed(traced func(*wal.Group) (bool, error)) error {
 	r.found = nil
 	n := 0
@@ -101,7 +101,7 @@ func (r *replica) Filed(traced func(*wal.Group) (bool, error)) error {
 	return err
 }
 
-// Read implements [graven.Shared].
+// Read implements [base.Shared].
 func (r *replica) Read(fn func(wal.Group) error) (wal.Report, error) {
 	report := wal.Report{Files: 1, Groups: len(r.found)}
 	for i, g := range r.found {
@@ -119,7 +119,7 @@ func (r *replica) Read(fn func(wal.Group) error) (wal.Report, error) {
 	return report, nil
 }
 
-// Reset implements [graven.Shared].
+// Reset implements [base.Shared].
 func (r *replica) Reset() error {
 	r.found = nil
 	return nil
@@ -133,7 +133,7 @@ func (*replica) Clear() error      { return nil }
 func (*replica) Shrink() error     { return nil }
 func (*replica) Close() error      { return nil }
 
-// Append implements [graven.Shared]: it prepares the entry.
+// Append implements [base.Shared]: it prepares the entry.
 func (r *replica) Append(g *wal.Group) (err error) {
 	r.packed = r.term.Load()
 	r.frame, err = g.Pack(r.frame[:0], r.id, r.packed)
@@ -141,7 +141,7 @@ func (r *replica) Append(g *wal.Group) (err error) {
 	return err
 }
 
-// Sync implements [graven.Shared]: it returns when a majority has the group on its disks.
+// Sync implements [base.Shared]: it returns when a majority has the group on its disks.
 func (r *replica) Sync() error {
 	// The log may be cut as soon as the entry is applied as far as the shard knows, which is
 	// before the vault has filed the group. So the group holds its place from now on.
@@ -222,7 +222,7 @@ func (r *replica) apply(v *graven.Vault, e groups.Entry) error {
 	return engine(v).Apply(&g)
 }
 
-// Oldest implements [graven.Shared].
+// Oldest implements [base.Shared].
 func (r *replica) Oldest() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -232,7 +232,7 @@ func (r *replica) Oldest() uint64 {
 	return r.pending[0].first
 }
 
-// Forget implements [graven.Shared].
+// Forget implements [base.Shared].
 func (r *replica) Forget(height uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -244,7 +244,7 @@ func (r *replica) Forget(height uint64) {
 	})
 }
 
-// Pending implements [graven.Shared].
+// Pending implements [base.Shared].
 func (r *replica) Pending() (int, int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -262,7 +262,7 @@ func (r *replica) needs() (index, settled uint64) {
 	return r.pending[0].index, r.pending[0].first
 }
 
-// Confirm implements [graven.Shared].
+// Confirm implements [base.Shared].
 func (r *replica) Confirm() error {
 	n, term := r.shard.node, r.term.Load()
 	read, err := n.loop.readIndex(r.shard.id)
@@ -280,7 +280,7 @@ func (r *replica) Confirm() error {
 	return nil
 }
 
-// Spread implements [graven.Shared].
+// Spread implements [base.Shared].
 func (r *replica) Spread(b record.Block, open func() (fsx.File, error)) error {
 	if r.ahead == nil {
 		now, err := r.shard.members()
@@ -299,7 +299,7 @@ func (r *replica) Spread(b record.Block, open func() (fsx.File, error)) error {
 	return err
 }
 
-// Fetch implements [graven.Shared]. Some peer has the block, or its group would not have been
+// Fetch implements [base.Shared]. Some peer has the block, or its group would not have been
 // proposed, so it is asked for until it comes.
 func (r *replica) Fetch(b record.Block) (fsx.File, error) {
 	n := r.shard.node
@@ -323,7 +323,7 @@ func (r *replica) Fetch(b record.Block) (fsx.File, error) {
 	}
 }
 
-// Heal implements [graven.Shared].
+// Heal implements [base.Shared].
 func (r *replica) Heal(id record.ID) ([]byte, error) {
 	peers, err := r.shard.peers()
 	for _, p := range peers {
@@ -340,7 +340,7 @@ func (r *replica) Heal(id record.ID) ([]byte, error) {
 	return nil, fmt.Errorf("no peer has an intact copy of artifact %v: %w", id, err)
 }
 
-// Damaged implements [graven.Shared]: the replica is made again, when its shard comes to it.
+// Damaged implements [base.Shared]: the replica is made again, when its shard comes to it.
 func (r *replica) Damaged(what error) {
 	if what = r.due(what); what == nil || !r.doomed.CompareAndSwap(nil, &what) {
 		return
@@ -355,7 +355,7 @@ func (r *replica) Damaged(what error) {
 	}})
 }
 
-// Forward implements [graven.Shared].
+// Forward implements [base.Shared].
 func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block, open func(record.Block) (fsx.File, error)) (seq uint64, err error) {
 	n := r.shard.node
 	left := fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, graven.ErrClosed)

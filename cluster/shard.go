@@ -14,6 +14,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/wal"
 	"graven/record"
 )
@@ -198,7 +199,7 @@ func (s *shard) open(ctx context.Context, r *replica) (*graven.Vault, error) {
 }
 
 // share implements [graven.Host.Share].
-func (n *Node) share(g *record.Genesis, synced uint64) (graven.Shared, error) {
+func (n *Node) share(g *record.Genesis, synced uint64) (base.Shared, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	r := cmp.Or(n.carried(g.Vault), n.lent[g.Vault])

@@ -228,7 +228,7 @@ func clusterAddCommand(a *cli.App) *cobra.Command {
 
 // addNode adds a node to the cluster, and returns its ticket.
 func addNode(ctx context.Context, a *cli.App, ca *authority, v membersView, m cluster.Member) (t *ticket, err error) {
-	t, m.Bound = &ticket{Cluster: ca.cluster}, v.Membership != nil
+	t, m.Bound = &ticket{Cluster: ca.cluster}, true
 	var answer joined
 	if !v.signed() {
 		err = sendJSON(ctx, a, http.MethodPost, "/cluster/nodes", m, &answer)
