@@ -89,11 +89,6 @@ func TestCopyFallsBack(t *testing.T) {
 				flipLastByte(resp)
 			}
 		}, 0},
-		"to replay from release 0.1.0": {func(_ bool, path string, resp *http.Response) {
-			if strings.HasSuffix(path, "/listing") {
-				resp.StatusCode = http.StatusNotFound
-			}
-		}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -27,7 +26,4 @@ func TestRepeatIsReportedByEveryNode(t *testing.T) {
 		}
 		l.stop()
 	})
-	if seq, err := readForwardAnswer(t.Context(), strings.NewReader("7\n")); seq != 7 || err != nil {
-		t.Errorf("the answer of release 0.2.0 gives %d, %v", seq, err)
-	}
 }

@@ -151,16 +151,13 @@ func TestSignedChanges(t *testing.T) {
 	})
 }
 
-// TestSigningNeedsEveryNode refuses the switch while a node is old, or down and so perhaps old.
+// TestSigningNeedsEveryNode refuses the switch while a node is down, and so cannot verify it.
 func TestSigningNeedsEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 72, func(o *Options, _ *graven.Options) {
-			o.Network = trusting{disguisedNetwork{o.Network, disguise(3, "0.1.0"), o.Self.ID}}
+			o.Network = trusting{o.Network}
 		}, "", "", "")
 		s := signedBy(t, labAuthority, l.nextMembership())
-		if err := l.node(0).ChangeMembership(t.Context(), s); err == nil || !strings.Contains(err.Error(), "upgrade") {
-			t.Errorf("with an old node: %v", err)
-		}
 		l.stop(l.machines[2])
 		time.Sleep(5 * time.Second)
 		if err := l.node(0).ChangeMembership(t.Context(), s); err == nil || l.node(0).Membership() != nil {

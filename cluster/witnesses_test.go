@@ -244,13 +244,3 @@ func TestWitnessesAtEveryNode(t *testing.T) {
 		o.publish(o.verifier(l.machines[0], true), l.machines...)
 	})
 }
-
-func TestOldNodePreventsWitnesses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 92, disguise(3, "0.1.0").options, "", "", "")
-		l.give(1, 1)
-		if err := newOutsider(l).set(l.machines[1]); !errors.Is(err, graven.ErrReadOnly) || !strings.Contains(err.Error(), `["node3"] run a release`) {
-			t.Errorf("the error is %v", err)
-		}
-	})
-}

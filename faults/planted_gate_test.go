@@ -2,19 +2,24 @@ package faults
 
 var gateBugs = subsystem{name: "format gate", fromCI: []row{
 	{
-		"SQL goes around the format gate", "cluster TestSenderAndLeaderBothAskTheGate", "internal/engine/vault/gate.go",
-		`features = append(features, f.At(r.Ops[i].Key))`,
-		`if !BUG { features = append(features, f.At(r.Ops[i].Key)) }`,
+		"a put goes around the format gate", "cluster TestSenderAndLeaderBothAskTheGate", "internal/engine/vault/gate.go",
+		`features = append(features, formatgate.OfPut(&r.Ops[i], value)...)`,
+		`if !BUG { features = append(features, formatgate.OfPut(&r.Ops[i], value)...) }`,
 	},
 	{
-		"a member that is down counts as upgraded", "cluster TestOldNodePreventsBindings", "cluster/gate.go",
-		`case !release.Before(needed):`,
-		`case !release.Before(needed), BUG && hasMember(silent, m.ID):`,
+		"a member that is down counts as upgraded", "cluster TestReleasesAreRememberedOverRestarts", "cluster/gate.go",
+		`case !release.Before(newest.Since):`,
+		`case !release.Before(newest.Since), BUG && hasMember(silent, m.ID):`,
 	},
 	{
 		"the directory forgets the releases of the members", "cluster TestReleasesAreRememberedOverRestarts", "cluster/directory.go",
 		`case c.Releases != nil:`,
 		`case c.Releases != nil && !BUG:`,
+	},
+	{
+		"a member before the floor still votes", "cluster TestMemberBeforeTheFloorIsRefusedByName", "cluster/node.go",
+		`return n.releases.refusal(from) == nil && n.directory.hears(from, g)`,
+		`return (BUG || n.releases.refusal(from) == nil) && n.directory.hears(from, g)`,
 	},
 	{
 		"a replica that is too old is rebuilt as damaged", "cluster TestReplicaWaitsForAnUpgrade", "cluster/shard.go",

@@ -24,26 +24,28 @@ const (
 )
 
 func TestEveryFeatureHasAMatrixRow(t *testing.T) {
-	for _, f := range formatgate.Table {
-		r, ok := matrix[f.Name]
+	for name := range scenarios {
+		r, ok := matrix[name]
 		if !ok {
-			t.Errorf("%s needs a row in the matrix, which says what each reader does with it", f.Name)
+			t.Errorf("%s needs a row in the matrix, which says what each reader does with it", name)
 			continue
 		}
 		cells := strings.Fields(r.cells)
 		isUnknown := func(cell string) bool { return cell != verifies && cell != namesWhatItLeftOut && cell != doesNotApply }
 		if len(cells) != len(readertest.Readers) || slices.ContainsFunc(cells, isUnknown) {
-			t.Errorf("%s: %q is not one cell for each of the %d readers", f.Name, r.cells, len(readertest.Readers))
+			t.Errorf("%s: %q is not one cell for each of the %d readers", name, r.cells, len(readertest.Readers))
 		}
 		if slices.Contains(cells, namesWhatItLeftOut) != (r.leftOut != "") {
-			t.Errorf("%s: leftOut must be set if, and only if, a reader leaves something out", f.Name)
+			t.Errorf("%s: leftOut must be set if, and only if, a reader leaves something out", name)
 		}
-		if f.InPolicy && !slices.Contains(cells, verifies) {
-			t.Errorf("%s is part of the ledger, but no reader verifies it", f.Name)
+		if formatgate.Known(name) && !slices.Contains(cells, verifies) {
+			t.Errorf("%s is part of the ledger, but no reader verifies it", name)
 		}
 	}
 	for name := range matrix {
-		row(t, name)
+		if _, ok := scenarios[name]; !ok {
+			t.Errorf("%s has a row in the matrix, but no scenario", name)
+		}
 	}
 }
 
@@ -51,11 +53,11 @@ func TestEveryFeatureHasAMatrixRow(t *testing.T) {
 func TestMatrix(t *testing.T) {
 	tally.FromCI(t)
 	bench, env := readertest.NewBench(t, program(t, current)), startOwnServices(t)
-	for _, f := range formatgate.Table {
-		t.Run(nameOf(f), func(t *testing.T) {
+	for name := range scenarios {
+		t.Run(nameOf(name), func(t *testing.T) {
 			t.Parallel()
-			r := matrix[f.Name]
-			s := newSpecimen(t, bench, f, r, env)
+			r := matrix[name]
+			s := newSpecimen(t, bench, name, r, env)
 			forged := s.forge(r)
 			for i, cell := range strings.Fields(r.cells) {
 				reader := readertest.Readers[i]

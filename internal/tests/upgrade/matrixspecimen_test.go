@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/format/formatgate"
 	"graven/internal/testkit/pgtest"
 	"graven/internal/testkit/readertest"
 )
@@ -25,8 +24,8 @@ type specimen struct {
 	honest readertest.Sample
 }
 
-func newSpecimen(t *testing.T, bench *readertest.Bench, f *formatgate.Feature, r matrixRow, services []string) *specimen {
-	env := append([]string{"ARCHIVE=s3://main/" + nameOf(f)}, services...)
+func newSpecimen(t *testing.T, bench *readertest.Bench, feature string, r matrixRow, services []string) *specimen {
+	env := append([]string{"ARCHIVE=s3://main/" + nameOf(feature)}, services...)
 	s := &specimen{shell: newShell(t, "main", env...), bench: bench}
 	s.honest = readertest.Sample{Vault: cmp.Or(r.vault, "main"), Env: env, Store: s.path(cmp.Or(r.store, "store")), Keys: strings.Fields(r.keys)}
 	if r.released != "" {
@@ -37,7 +36,7 @@ func newSpecimen(t *testing.T, bench *readertest.Bench, f *formatgate.Feature, r
 	if r.needsPostgres {
 		s.startSource()
 	}
-	if sc := scenarios[f.Name]; r.released == "" && !r.replacesScenario {
+	if sc := scenarios[feature]; r.released == "" && !r.replacesScenario {
 		s.run(sc.prepare + "\n" + sc.store)
 	}
 	s.run(r.script)

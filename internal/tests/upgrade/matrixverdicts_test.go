@@ -54,7 +54,7 @@ func TestVerdictsWithoutAFeature(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			r := matrixRow{replacesScenario: true, script: "put a two\nprove a --out key.proof", files: "key.proof"}
-			sample, reached := c.make(newSpecimen(t, bench, row(t, "tx/1"), r, nil)), []string{}
+			sample, reached := c.make(newSpecimen(t, bench, "tx/1", r, nil)), []string{}
 			for _, reader := range readertest.Readers {
 				for _, a := range reader.Read(bench, t, sample) {
 					reached = append(reached, reader.Name)

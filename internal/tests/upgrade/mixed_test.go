@@ -2,45 +2,41 @@ package upgrade_test
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
-	"graven/internal/format/formatgate"
 	"graven/internal/testkit/tally"
+	"graven/record"
 )
 
-// TestFeaturesInAMixedCluster stores each feature through an upgraded node, while another node still runs an older
-// release. Some features change a cluster permanently, so each kind of leader has its own.
+// TestFeaturesInAMixedCluster stores each feature through an upgraded node, while another node still runs the
+// floor. Some features change a cluster permanently, so each kind of leader has its own.
 func TestFeaturesInAMixedCluster(t *testing.T) {
 	tally.FromRelease(t)
 	env := startServices(t)
-	for _, release := range released {
-		for _, leader := range []string{"old", "new"} {
-			name := fmt.Sprintf("%s-%s-leader", release, leader)
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				c := newCluster(t, release, env...)
-				for _, n := range c.nodes[:2] {
-					must(t, n.process.Stop())
-					c.start(t, current, n)
+	for _, leader := range []string{"old", "new"} {
+		t.Run(leader+"-leader", func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, floor, env...)
+			for _, n := range c.nodes[:2] {
+				must(t, n.process.Stop())
+				c.start(t, current, n)
+			}
+			m := mixed{cluster: c, entry: c.nodes[0], leader: c.nodes[1], old: c.nodes[2]}
+			if leader == "old" {
+				m.leader = m.old
+			}
+			eachScenario(t, func(t *testing.T, name string, sc scenario) {
+				if sc.noCluster != "" {
+					t.Skip(sc.noCluster)
 				}
-				m := mixed{cluster: c, entry: c.nodes[0], leader: c.nodes[1], old: c.nodes[2]}
-				if leader == "old" {
-					m.leader = m.old
-				}
-				eachScenario(t, func(t *testing.T, f *formatgate.Feature, sc scenario) {
-					if sc.noCluster != "" {
-						t.Skip(sc.noCluster)
-					}
-					own := []string{"ARCHIVE=s3://main/" + name + "/" + nameOf(f), "TICKETS=" + c.shell.path("tickets")}
-					m.test(newShell(t, nameOf(f), append(own, env...)...), f, sc)
-				})
-				c.stopAndCheck(t, current) // features that only limit the old release may fail its check
+				own := []string{"ARCHIVE=s3://main/" + leader + "/" + nameOf(name), "TICKETS=" + c.shell.path("tickets")}
+				m.test(newShell(t, nameOf(name), append(own, env...)...), name, sc)
 			})
-		}
+			c.stopAndCheck(t, floor)
+		})
 	}
 }
 
@@ -51,17 +47,9 @@ type mixed struct {
 	leader, old *node
 }
 
-func (m mixed) stops(f *formatgate.Feature) bool {
-	return f.Effect == formatgate.Stops && m.old.release.Before(f.Since)
-}
-
-func (m mixed) test(s shell, f *formatgate.Feature, sc scenario) {
+func (m mixed) test(s shell, name string, sc scenario) {
 	t := s.t
 	m.makeLeader(t, m.leader)
-	cause := f
-	if sc.needs != "" && m.stops(row(t, sc.needs)) {
-		cause = row(t, sc.needs)
-	}
 	var err error
 	if sc.imported {
 		s.run(newStoreInC + "\n" + sc.prepare + "\n" + sc.store)
@@ -70,23 +58,16 @@ func (m mixed) test(s shell, f *formatgate.Feature, sc scenario) {
 		s.at(m.entry).run("vault create $VAULT >vkey\nput plain one --vkey @vkey")
 		_, err = m.entry.sql(s.vault, `ALTER DATABASE "`+s.vault+`" SET lc_ctype = 'C'; `+createNotes+"; INSERT INTO notes VALUES ('early')")
 		must(t, err)
-		_, err = s.at(m.entry).try(sc.prepare)
-		if cause == f {
-			must(t, err)
-		}
-		if err == nil {
-			_, err = s.at(m.entry).try(sc.store)
-		}
+		s.at(m.entry).run(sc.prepare)
+		_, err = s.at(m.entry).try(sc.store)
 	}
 
-	// A leader of 0.1.0 takes no change of the policy, whatever is in it.
-	policyFrozen := m.old.release == formatgate.V010 && strings.Contains(sc.store, "policy set") && m.leaderAt(t, m.entry) == m.old
 	switch refused := err != nil; {
-	case (!m.stops(cause) || cause == f && sc.fallsBack) && !policyFrozen:
+	case !isGated(name) || sc.fallsBack:
 		must(t, err)
 		s.at(m.entry).run(sc.use)
 	case !refused:
-		t.Errorf("%s was stored while a node runs %s", cause.Name, m.old.release)
+		t.Errorf("%s was stored while a node runs %s", name, m.old.release)
 	case !regexp.MustCompile(m.old.name + ".* a release without .*upgrade").MatchString(err.Error()):
 		t.Errorf("the refusal does not say to upgrade the old node: %v", err)
 	}
@@ -98,7 +79,7 @@ func (m mixed) test(s shell, f *formatgate.Feature, sc scenario) {
 	}
 	must(t, m.old.hasValue(s.vault, "plain", "first value"))
 	must(t, m.old.hasRows(s.vault, "early"))
-	if f == formatgate.Closed && err == nil {
+	if name == record.FeatureClosed && err == nil {
 		return
 	}
 	for _, pair := range [][2]*node{{m.old, m.entry}, {m.entry, m.old}} {

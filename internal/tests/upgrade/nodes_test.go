@@ -27,16 +27,12 @@ func newNode(t *testing.T, name string) *node {
 }
 
 func (n *node) url() string { return "http://" + n.address }
-func (n *node) hasS3() bool { return n.release != formatgate.V010 }
 func (n *node) up() bool    { return !n.process.Ended() }
 
 // start serves the store with the shell's release.
 func (n *node) start(s shell, flags ...string) {
 	n.release = s.release
-	if n.hasS3() {
-		flags = append(flags, "--s3-listen", n.s3)
-	}
-	n.process = s.start(append([]string{"--store", n.name, "serve", "--listen", n.address, "--token-file", "token", "--drain", "1ms"}, flags...)...)
+	n.process = s.start(append([]string{"--store", n.name, "serve", "--listen", n.address, "--s3-listen", n.s3, "--token-file", "token", "--drain", "1ms"}, flags...)...)
 }
 
 // call makes an HTTP request, which the node answers with its own code. A command would run queries itself.
@@ -101,7 +97,7 @@ func newCluster(t *testing.T, r formatgate.Release, env ...string) *cluster {
 		line += fmt.Sprintf(" --node %s=%s", name, proctest.Address(t))
 	}
 	c.shell.as(r).run(line)
-	for _, n := range c.nodes { // the tests of the gate begin with a cluster that every release can run
+	for _, n := range c.nodes { // a scenario switches signed changes on
 		name := c.shell.path("tickets/" + n.name + "/cluster.json")
 		text, err := os.ReadFile(name)
 		var ticket map[string]json.RawMessage

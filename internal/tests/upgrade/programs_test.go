@@ -3,7 +3,7 @@
 //
 // `make test-upgrade` runs the released programs. It builds the releases from the repository's history, and keeps them in the
 // user's cache folder. To use other binaries, set GRAVEN_BINARIES to the absolute path of a folder with files such as
-// graven-0.4.0. A release that the folder lacks is built. A file with the version of this tree is tested in place of
+// graven-0.5.0. A release that the folder lacks is built. A file with the version of this tree is tested in place of
 // the source.
 package upgrade_test
 
@@ -12,7 +12,6 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
 
@@ -20,20 +19,12 @@ import (
 	"graven/internal/testkit/proctest"
 )
 
-const current = formatgate.Current
-
-// released lists the releases before the current one, oldest first.
-var released = []formatgate.Release{formatgate.V010, formatgate.V020, formatgate.V030, formatgate.V040, formatgate.V050}
-
-// previous returns the release before r, or "" for the first.
-func previous(r formatgate.Release) (before formatgate.Release) {
-	for _, old := range released {
-		if old.Before(r) {
-			before = old
-		}
-	}
-	return before
-}
+const (
+	current = formatgate.Current
+	floor   = formatgate.Floor
+	// belowFloor is the last release whose nodes are refused.
+	belowFloor formatgate.Release = "0.4.0"
+)
 
 // builds make each program once for all tests. Only TestMain changes the map.
 var builds = map[formatgate.Release]func() (string, error){}
@@ -44,7 +35,7 @@ func TestMain(m *testing.M) {
 		log.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	for _, r := range append(slices.Clone(released), current) {
+	for _, r := range []formatgate.Release{belowFloor, floor, current} {
 		builds[r] = sync.OnceValues(func() (string, error) { return build(dir, r) })
 	}
 	m.Run()

@@ -13,27 +13,20 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-// TestUpgradeAndRollBack replaces the nodes of an earlier release one at a time, and then goes back in the same way.
+// TestUpgradeAndRollBack replaces the nodes of the floor one at a time, and then goes back in the same way.
 // Clients write keys and rows through all nodes meanwhile.
 func TestUpgradeAndRollBack(t *testing.T) {
 	tally.FromRelease(t)
-	// Nodes of 0.3.0 neither say their own release nor keep those of others, so newer nodes treat them differently.
-	for _, old := range []formatgate.Release{formatgate.V030, previous(current)} {
-		t.Run(string(old), func(t *testing.T) { testUpgradeAndRollBack(t, old) })
-	}
-}
-
-func testUpgradeAndRollBack(t *testing.T, old formatgate.Release) {
-	program(t, old)
+	program(t, floor)
 	program(t, current) // not while the load runs
-	c := newCluster(t, old)
+	c := newCluster(t, floor)
 	_, err := c.nodes[0].sql("main", createNotes)
 	must(t, err)
 	load := startLoad(t, c)
 	c.makeLeader(t, c.nodes[0])
 	load.awaitProgress(t)
 
-	for _, release := range []formatgate.Release{current, old} {
+	for _, release := range []formatgate.Release{current, floor} {
 		// The first and the last node are replaced while they lead, and the second while it follows.
 		for i, n := range c.nodes {
 			must(t, n.process.Stop())
@@ -59,10 +52,10 @@ func testUpgradeAndRollBack(t *testing.T, old formatgate.Release) {
 			must(t, w.readBack(n))
 		}
 	}
-	c.stopAndCheck(t, old)
+	c.stopAndCheck(t, floor)
 }
 
-// awaitReleases waits until every node of 0.4.0 or later shows the release of each member.
+// awaitReleases waits until every running node shows the release of each member.
 func awaitReleases(t *testing.T, c *cluster) {
 	t.Helper()
 	var expected []string
@@ -74,7 +67,7 @@ func awaitReleases(t *testing.T, c *cluster) {
 		expected = append(expected, line)
 	}
 	for _, n := range c.nodes {
-		if n.release.Before(formatgate.V040) || !n.up() {
+		if !n.up() {
 			continue
 		}
 		n.process.Await(t, func() error {
@@ -186,21 +179,34 @@ func (w *writer) readBack(from *node) error {
 	return from.hasRows("main", rows...)
 }
 
-// The store of a node that was down does not show what the cluster has stored since.
-func TestRollBackOfALaggingNode(t *testing.T) {
+// A cluster of a release before the floor cannot be upgraded node by node, but it can while it is stopped.
+func TestClusterBeforeTheFloor(t *testing.T) {
 	tally.FromRelease(t)
-	c := newCluster(t, current)
-	first, late := c.nodes[0], c.nodes[2]
+	c := newCluster(t, belowFloor)
+	first, second := c.nodes[0], c.nodes[1]
+	must(t, first.put("main", "before", "a value"))
 	awaitReleases(t, c)
-	c.makeLeader(t, first)
-	must(t, late.process.Stop())
-	_, err := first.sql("main", "ALTER DATABASE main SET lc_ctype = 'C'; CREATE TABLE t (f float8); INSERT INTO t VALUES ('NaN')")
-	must(t, err)
-	c.shell.run("--store " + late.name + " status prints='records that this node has not applied yet'")
-	c.at(t, c.nodes[1]).run("status --vkey @vkey prints='0.3.0 is the oldest'")
-	c.start(t, formatgate.V020, late)
+
+	must(t, first.process.Stop())
+	c.launch(current, first)
 	first.process.Await(t, func() error {
-		_, err := c.at(t, first).try("cluster status prints='" + late.name + " is too old for its vaults, which need 0.3.0'")
+		_, err := c.at(t, first).try(`cluster status prints='node "node-b" runs 0.4.0, which cannot be in a cluster with ` + string(current) + `; upgrade it to 0.5.0 first'`)
 		return err
 	})
+	second.process.Await(t, func() error { return second.put("main", "meanwhile", "a value") })
+	if first.hasValue("main", "meanwhile", "a value") == nil {
+		t.Errorf("%s follows a leader of %s", first.name, belowFloor)
+	}
+
+	for _, n := range c.nodes {
+		must(t, n.process.Stop())
+	}
+	c.start(t, current, c.nodes...)
+	awaitReleases(t, c)
+	for _, n := range c.nodes {
+		must(t, n.hasValue("main", "before", "a value"))
+		must(t, n.hasValue("main", "meanwhile", "a value"))
+	}
+	c.at(t, first).run("policy set --records --vkey @vkey")
+	c.stopAndCheck(t, current)
 }

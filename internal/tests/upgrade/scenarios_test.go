@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -10,22 +11,23 @@ import (
 
 // scenario stores and uses one feature. Its scripts are for a [shell], and start with the vault of [newStore].
 type scenario struct {
-	prepare string // stores no feature but the one that needs names
-	needs   string // a row of the table without which the feature cannot be stored
+	prepare string
 	store   string
-	use     string // fails in older releases, unless they ignore the feature
-	// trace is in the name or the content of a file once the feature is stored. It is for features that neither use nor
-	// graven status can show.
+	use     string // fails in the floor if the feature is newer
+	// trace is in the name or the content of a file once the feature is stored. It is for features that use
+	// cannot show.
 	trace string
 	// everyday replaces [reading] and [writing], for a store in which no release can do all of that.
 	everyday string
 	// imported says that the scripts need a store's files. The vault reaches a cluster afterwards.
 	imported bool
-	// onlyNewInCluster says that all releases have the feature in a single store, and needsCluster that none has.
-	onlyNewInCluster, needsCluster bool
-	// beginsIn is a release that runs the script store first, because this one creates its format only in a cluster with an
-	// older member.
-	beginsIn formatgate.Release
+	// needsCluster says that a single store does not have the feature.
+	needsCluster bool
+	// beginsInFloor says that the floor runs the script store first, because this release creates the format only in a
+	// cluster with an older member.
+	beginsInFloor bool
+	// isNewFile says that the floor cannot read the feature, which is outside of a store and so has no gate.
+	isNewFile bool
 	// fallsBack says that a cluster with an older member stores an earlier format instead.
 	fallsBack bool
 	// These are the reasons why the scenario does not run at all, or not in a cluster.
@@ -38,7 +40,6 @@ const (
 	recoveryKey  = "keygen --type recovery --out recovery.key >recovery.pub"
 	verifyFile   = "verify file --vkey @vkey"
 	fromArchive  = "--store restored restore $ARCHIVE --vkey @vkey\n--store restored get plain prints='first value'"
-	archiveNote  = "prints='the oldest release that can use this archive is now 0.3.0'"
 	needsASource = "it needs a PostgreSQL server as the source"
 )
 
@@ -56,9 +57,9 @@ var scenarios = map[string]scenario{
 	},
 	"retention/1": {store: people + "\nput a two --class people --data-subject ann", use: "get a prints='second value'"},
 	"locks/1": {
-		prepare: s3Key, needs: "s3-keys/1",
-		store: "s3 PUT /a text x-amz-object-lock-mode:COMPLIANCE x-amz-object-lock-retain-until-date:2120-01-01T00:00:00Z",
-		use:   "put b one\nretention show a prints=2120",
+		prepare: s3Key,
+		store:   "s3 PUT /a text x-amz-object-lock-mode:COMPLIANCE x-amz-object-lock-retain-until-date:2120-01-01T00:00:00Z",
+		use:     "put b one\nretention show a prints=2120",
 	},
 	"timestamps/1": {
 		store: "timestamp set --tsa $TSA --tsa-root $SERVICES/root.der\ntimestamp now",
@@ -82,7 +83,7 @@ var scenarios = map[string]scenario{
 	},
 	"s3-keys/1": {store: s3Key, use: "s3 GET /plain '' prints='first value'"},
 	"default-retention/1": {
-		prepare: s3Key, needs: "s3-keys/1",
+		prepare: s3Key,
 		store: "s3 PUT ?object-lock '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>" +
 			"<Mode>GOVERNANCE</Mode><Years>50</Years></DefaultRetention></Rule></ObjectLockConfiguration>'",
 		use: "s3 GET ?object-lock '' prints=GOVERNANCE",
@@ -96,23 +97,22 @@ var scenarios = map[string]scenario{
 		prepare: "put a large", store: "evict $ARCHIVE --above 0 --unlocked", use: "get a prints='large value'",
 		imported: true,
 	},
-	"cluster-authority/1": {store: "key rotate", use: "put a one\nkey handover --out file\n" + verifyFile, onlyNewInCluster: true},
+	"cluster-authority/1": {store: "key rotate", use: "put a one\nkey handover --out file\n" + verifyFile},
 	"cluster-witnesses/1": {
 		prepare: "start-witness policy", store: "witnesses set policy --wait", use: "served put a one\nwitnesses prints='cosigned by w'",
-		onlyNewInCluster: true,
 	},
 	"signed-membership/1": {
 		store: "cluster sign-changes --authority $TICKETS/authority", use: "cluster status prints='changes are signed'",
 		needsCluster: true,
 	},
-	"reads/2":         {store: "policy set --reads bounded\nserved get plain", use: "served get plain\npolicy show prints=bounded", onlyNewInCluster: true},
+	"reads/2":         {store: "policy set --reads bounded\nserved get plain", use: "served get plain\npolicy show prints=bounded"},
 	"file-metadata/1": {store: "import tree --prefix tree/ --metadata", use: "export out --prefix tree/", trace: ".graven-meta"},
 	"custody/1": {
 		store: "fetch $OTHER result --as a --vkey @$SERVICES/vkey --source-token-file token",
 		use:   "prove a --custody --out file\nverify file --vkey @$SERVICES/vkey --holder @vkey --subject result --value one",
 	},
 	"s3-objects/1": {
-		prepare: s3Key, needs: "s3-keys/1", store: "s3 PUT /a text x-amz-meta-desk:north x-amz-tagging:kind=trade",
+		prepare: s3Key, store: "s3 PUT /a text x-amz-meta-desk:north x-amz-tagging:kind=trade",
 		use: "s3 GET /a?tagging '' prints=trade",
 	},
 	"ingest/1": {untested: needsASource},
@@ -128,14 +128,14 @@ var scenarios = map[string]scenario{
 	"rows/2": {
 		prepare: people + `
 			sql "CREATE TABLE t (id int PRIMARY KEY, who text) WITH (class = people, data_subject = who); INSERT INTO t VALUES (1, 'ann')"`,
-		needs: "retention/1", store: `sql "SELECT graven_prove('SELECT * FROM t')" >file`, use: verifyFile,
+		store: `sql "SELECT graven_prove('SELECT * FROM t')" >file`, use: verifyFile,
 	},
 	"package/1":  {store: "export file --audit-package", use: verifyFile},
 	"envelope/1": {untested: "only graven-envelope uses it, and that program has no clusters"},
 	"archive/1":  {store: "backup $ARCHIVE", use: fromArchive},
 
 	"protection/1": {
-		prepare: people, needs: "retention/1", store: "retention bind people --prefix person/ --subject-segment 2",
+		prepare: people, store: "retention bind people --prefix person/ --subject-segment 2",
 		use: "put person/ann two\nretention show person/ann prints=people",
 	},
 	"write-off/1": {
@@ -147,12 +147,12 @@ var scenarios = map[string]scenario{
 			rm store
 			restore backup --key-backup keys --recovery-key recovery.key --vkey @vkey exit=1
 			adopt --newest newest`,
-		needs: "retention/1", store: "keyring write-off --reason fire", use: "get a exit=3", imported: true,
+		store: "keyring write-off --reason fire", use: "get a exit=3", imported: true,
 	},
 	"prune/1": {store: "policy set --pruning", use: "put a one"},
 	"prune/2": { // the class switches it on where the gate allows, and is accepted without it
-		prepare: "retention set main --prune-after 30d", needs: "prune/1",
-		store: "policy set --moves --once once/", use: "put a one\nretention list prints='after 30 days'",
+		prepare: "retention set main --prune-after 30d",
+		store:   "policy set --moves --once once/", use: "put a one\nretention list prints='after 30 days'",
 	},
 	"closed/1": {store: "vault close $VAULT", use: "put a one exit=4 prints='is closed'", everyday: reading},
 	"sql/3": {
@@ -180,12 +180,12 @@ var scenarios = map[string]scenario{
 	},
 	"events/1": {
 		store: "events add app one", use: "put events/app/a two exit=4\nevents search app prints='first value'",
-		beginsIn: formatgate.V030,
+		beginsInFloor: true,
 	},
 	"ingest/2": {untested: needsASource},
 	"pss-stamps/1": {
-		needs: "timestamps/1", store: "timestamp set --tsa $PSS_TSA --tsa-root $SERVICES/pss.der\ntimestamp now",
-		use: "check\nevidence plain --out file\nverify file --tsa-root $SERVICES/pss.der --value one",
+		store: "timestamp set --tsa $PSS_TSA --tsa-root $SERVICES/pss.der\ntimestamp now",
+		use:   "check\nevidence plain --out file\nverify file --tsa-root $SERVICES/pss.der --value one",
 	},
 	"authority/2": {
 		prepare: `
@@ -210,7 +210,6 @@ var scenarios = map[string]scenario{
 	"cluster-mirrors/1": {
 		prepare: "--store device --vault sensor init >sensor.vkey\n--store device --vault sensor put a two",
 		store:   "sync device $TARGET --vault sensor", use: "--vault sensor --log-key @sensor.vkey get a prints='second value'",
-		onlyNewInCluster: true,
 	},
 	"host-notes/1": {store: "backup backup", use: "status prints=backup", trace: "meta/host/last-backup"},
 	"sql-replaced-rows/1": {
@@ -231,11 +230,11 @@ var scenarios = map[string]scenario{
 		store: "hold confirm --reason compared", use: "hold list", trace: "holds-confirmed/1", imported: true,
 	},
 	"s3-settings/1": {
-		prepare: s3Key, needs: "s3-keys/1",
-		store: "s3 PUT ?tagging '<Tagging><TagSet><Tag><Key>owner</Key><Value>records</Value></Tag></TagSet></Tagging>'",
-		use:   "s3 GET ?tagging '' prints=records",
+		prepare: s3Key,
+		store:   "s3 PUT ?tagging '<Tagging><TagSet><Tag><Key>owner</Key><Value>records</Value></Tag></TagSet></Tagging>'",
+		use:     "s3 GET ?tagging '' prints=records",
 	},
-	"s3-uploads/1": {prepare: s3Key, needs: "s3-keys/1", store: "s3 POST /unfinished?uploads ''", use: "s3 GET ?uploads '' prints=unfinished"},
+	"s3-uploads/1": {prepare: s3Key, store: "s3 POST /unfinished?uploads ''", use: "s3 GET ?uploads '' prints=unfinished"},
 	"package/2":    {store: "export file --audit-package --since 2001-01-01", use: verifyFile},
 	"rows/3":       {untested: "it needs two changes of a row in one group, which no command can bring about"},
 	"key-backup/1": {
@@ -254,14 +253,14 @@ var scenarios = map[string]scenario{
 			backup $ARCHIVE
 			retention set short --keep 1y --mode compliance
 			put b large --class short`,
-		needs: "retention/1", store: "backup $ARCHIVE " + archiveNote, use: fromArchive,
+		store: "backup $ARCHIVE", use: fromArchive,
 	},
-	"archive/4": {prepare: "many-files many\nimport many", store: "backup $ARCHIVE " + archiveNote, use: fromArchive},
+	"archive/4": {prepare: "many-files many\nimport many", store: "backup $ARCHIVE", use: fromArchive},
 
 	"member-releases/1": {store: "cluster status", use: "cluster status prints='release node-c, 0.'", needsCluster: true},
 	"events/2": {
 		store: "events set app --compress\nevents add app one",
-		use:   "put events/app/a two exit=4\nevents search app prints='first value'", beginsIn: formatgate.V040,
+		use:   "put events/app/a two exit=4\nevents search app prints='first value'", beginsInFloor: true,
 	},
 	"oidc-grants/1": {
 		store: "grant staff --role audit --oidc-group 'https://login.example g-17'",
@@ -269,7 +268,7 @@ var scenarios = map[string]scenario{
 	},
 	"sql-copy-marks/1": {
 		prepare: people + "\nretention bind people --table t\nsql 'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 77)'",
-		needs:   "protection/1", store: "sql 'CREATE TABLE c WITH (class = main) AS SELECT * FROM t'", use: "sql 'SELECT n FROM c' prints=77", trace: "i999999999 ",
+		store:   "sql 'CREATE TABLE c WITH (class = main) AS SELECT * FROM t'", use: "sql 'SELECT n FROM c' prints=77", trace: "i999999999 ",
 	},
 	"appliance/1": {untested: "only the appliance and graven-envelope use it, and they have no clusters"},
 	"package/3": {
@@ -277,16 +276,16 @@ var scenarios = map[string]scenario{
 			s3 PUT /a text
 			s3 PUT /a?tagging '<Tagging><TagSet><Tag><Key>owner</Key><Value>records</Value></Tag></TagSet></Tagging>'
 			hold place matter --key a --reason subpoena`,
-		needs: "retention/1", store: "export file --audit-package --hold matter", use: verifyFile,
+		store: "export file --audit-package --hold matter", use: verifyFile,
 	},
 
 	"retention/2": {
-		prepare: "policy set --moves", needs: "prune/2",
-		store: "retention set notes --keep 1y --free-expired", use: "put a one\nretention list prints='expired clear text is freed'",
+		prepare: "policy set --moves",
+		store:   "retention set notes --keep 1y --free-expired", use: "put a one\nretention list prints='expired clear text is freed'",
 	},
 	"retention/3": {
-		prepare: s3Key + "\ns3 PUT /a text x-amz-meta-desk:north\nretention set notes --keep 1y --free-expired", needs: "retention/2",
-		store: "dispose --version a@1 --reason leaked", use: "put b one\nget a exit=3",
+		prepare: s3Key + "\ns3 PUT /a text x-amz-meta-desk:north\nretention set notes --keep 1y --free-expired",
+		store:   "dispose --version a@1 --reason leaked", use: "put b one\nget a exit=3",
 	},
 	"sql/4": {
 		prepare: `sql "CREATE TABLE t (name text PRIMARY KEY)"`,
@@ -296,19 +295,19 @@ var scenarios = map[string]scenario{
 		use: `sql "SELECT upper(name) FROM t WHERE lower(name) = lower('MÜLLER')" prints=MÜLLER`,
 	},
 	"events/3": {
-		needs: "events/2", store: "events set app --compress\nevents add app short-offset", use: "events search app prints=GMT+8", beginsIn: formatgate.V050,
+		store: "events set app --compress\nevents add app short-offset", use: "events search app prints=GMT+8", beginsInFloor: true,
 	},
 	"event-doubts/1": { // this release files such a batch only for a server or a node of 0.5.0
 		store: "put events/app/2026-03-02T09/20260302T091405.000000000Z-A_d1_u0y0z0 two-times --type application/vnd.graven.events.v1",
 		use:   "events search app --prove search prints=eventTime\nverify search --vkey @vkey", trace: "_d1_u0y0z0",
 	},
 	"events/4": {
-		needs: "events/1", store: "events set app\nevents add app zoneless", fallsBack: true,
+		store: "events set app\nevents add app zoneless", fallsBack: true,
 		use: "events add app zoneless\nevents search app --since 2026-03-02T20:00:00Z prints=ready",
 	},
 	"event-times/1": {
-		needs: "events/2", store: "events set app --compress\nevents add app one", use: "events search app prints='first value'",
-		beginsIn: formatgate.V050,
+		store: "events set app --compress\nevents add app one", use: "events search app prints='first value'",
+		beginsInFloor: true, fallsBack: true,
 	},
 	"package/4": {
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
@@ -316,11 +315,11 @@ var scenarios = map[string]scenario{
 	},
 	"package/5": {
 		prepare: "put events/app/2026-03-02T09/20260302T091405.000000000Z-A two-times --type application/vnd.graven.events.v1",
-		store:   "events search app --since 2026-04-01 --prove file prints='1 more possible'", use: verifyFile,
+		store:   "events search app --since 2026-04-01 --prove file prints='1 more possible'", use: verifyFile, isNewFile: true,
 	},
 	"derived-files/2": { // with a run that has ended
 		store: blocksAndMemo + "sql 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 17000)'",
-		needs: "retention/1", use: "get a prints='first value'", trace: "meta/host/catalogue",
+		use:   "get a prints='first value'", trace: "meta/host/catalogue",
 	},
 }
 
@@ -335,45 +334,34 @@ const blocksAndMemo = `put a one
 `
 
 func TestEveryFeatureHasAScenario(t *testing.T) {
-	for _, f := range formatgate.Table {
-		sc := scenarios[f.Name]
-		runs := sc.store != "" && sc.use != ""
-		if !runs && sc.untested == "" {
-			t.Errorf("%s needs a scenario that stores and uses it", f.Name)
-		}
-		if f.Effect == formatgate.Stops && sc.untested+sc.noCluster != "" {
-			t.Errorf("%s stops older nodes, so its scenario must run in a cluster", f.Name)
-		}
-		if builds[f.Since] == nil {
-			t.Errorf("%s: add %s to the released versions", f.Name, f.Since)
+	for name, sc := range scenarios {
+		if runs := sc.store != "" && sc.use != ""; !runs && sc.untested == "" {
+			t.Errorf("the scenario of %s must store and use it", name)
 		}
 	}
-	for name := range scenarios {
-		row(t, name)
+	for _, f := range formatgate.Table {
+		if sc, ok := scenarios[f.Name]; !ok || sc.untested+sc.noCluster != "" {
+			t.Errorf("%s is gated, so it needs a scenario that runs in a cluster", f.Name)
+		}
 	}
 }
 
-// eachScenario runs a subtest for each row of the table.
-func eachScenario(t *testing.T, test func(*testing.T, *formatgate.Feature, scenario)) {
-	for _, f := range formatgate.Table {
-		t.Run(nameOf(f), func(t *testing.T) {
-			sc := scenarios[f.Name]
+// eachScenario runs a subtest for each stored feature.
+func eachScenario(t *testing.T, test func(t *testing.T, name string, sc scenario)) {
+	for _, name := range slices.Sorted(maps.Keys(scenarios)) {
+		t.Run(nameOf(name), func(t *testing.T) {
+			sc := scenarios[name]
 			if sc.untested != "" {
 				t.Skip(sc.untested)
 			}
-			test(t, f, sc)
+			test(t, name, sc)
 		})
 	}
 }
 
 // nameOf returns a name for a feature's subtest and vault.
-func nameOf(f *formatgate.Feature) string { return strings.ReplaceAll(f.Name, "/", "-") }
+func nameOf(feature string) string { return strings.ReplaceAll(feature, "/", "-") }
 
-func row(t *testing.T, name string) *formatgate.Feature {
-	t.Helper()
-	i := slices.IndexFunc(formatgate.Table, func(f *formatgate.Feature) bool { return f.Name == name })
-	if i < 0 {
-		t.Fatalf("the table has no row %q", name)
-	}
-	return formatgate.Table[i]
+func isGated(feature string) bool {
+	return slices.ContainsFunc(formatgate.Table, func(f *formatgate.Feature) bool { return f.Name == feature })
 }

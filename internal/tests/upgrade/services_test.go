@@ -25,11 +25,9 @@ import (
 	"graven/proof/tsa/tsatest"
 )
 
-// startServices is [startOwnServices] for a test that runs released programs. It is skipped unless it has all of them.
+// startServices is [startOwnServices] for a test that runs the program of the floor. It is skipped without that.
 func startServices(t *testing.T) []string {
-	for _, r := range released {
-		program(t, r)
-	}
+	program(t, floor)
 	return startOwnServices(t)
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"graven/internal/format/formatgate"
 	"graven/internal/testkit/proctest"
 )
 
@@ -110,9 +109,6 @@ func (s shell) startWitness(policyFile string) {
 }
 
 func (s shell) s3(n *node, method, path, body string, headers []string) result {
-	if !n.hasS3() {
-		return result{code: -1, stderr: "this release does not serve S3"}
-	}
 	request, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+n.s3+"/"+s.vault+path, strings.NewReader(body))
 	must(s.t, err)
 	sum, digest := md5.Sum([]byte(body)), fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
@@ -143,5 +139,5 @@ func send(request *http.Request) result {
 	case response.StatusCode >= http.StatusMultipleChoices:
 		return result{code: response.StatusCode, stderr: string(body)}
 	}
-	return result{stdout: string(body), stderr: response.Header.Get(formatgate.RaisedHeader)}
+	return result{stdout: string(body)}
 }
