@@ -16,9 +16,8 @@ groups:
           summary: Graven is down
           description: Prometheus has been unable to scrape Graven for two minutes. Check the service's log for the cause.
 
-      # Servers up to 0.2.0 export only graven_vault_findings.
       - alert: GravenDamage
-        expr: (graven_vault_damage or graven_vault_findings) > 0
+        expr: graven_vault_damage > 0
         labels: { severity: critical }
         annotations:
           summary: Vault {{ $labels.vault }} is damaged

@@ -5,7 +5,7 @@ tests:
   - interval: 1m
     input_series:
       - { series: 'up{job="graven", instance="a"}', values: "1x10 0x20" }
-      - { series: 'graven_vault_findings{vault="main"}', values: "0x10 1x20" }
+      - { series: 'graven_vault_damage{vault="main"}', values: "0x10 1x20" }
       - { series: 'graven_vault_writable{vault="main"}', values: "1x10 0x20" }
       - { series: 'graven_vault_records{vault="main"}', values: "0+10x30" }
       - { series: 'graven_vault_published_records{vault="main"}', values: "0+10x10 100x20" }

@@ -65,11 +65,11 @@ func unitOf(t *testing.T, file, name string) (values []string) {
 	return values
 }
 
-// unitCommand returns the command of a unit, which is on the line that continues ExecStart.
+// unitCommand returns the command of a unit.
 func unitCommand(t *testing.T, file string) string {
 	t.Helper()
 	_, rest, _ := strings.Cut(deployed(t, file), "\nExecStart=")
-	return strings.TrimSpace(strings.Split(rest, "\n")[1])
+	return strings.TrimSpace(strings.Split(rest, "\n")[0])
 }
 
 // dockerfile finds the arguments of an instruction, and decodes those of CMD.

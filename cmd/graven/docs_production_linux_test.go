@@ -100,11 +100,11 @@ func (m *packagedMachine) set(line string) {
 	m.write("/etc/graven/graven.toml", old.ReplaceAllLiteralString(text, m.moved.Replace(line)))
 }
 
-// start runs graven as in the last ExecStart of a unit or a drop-in, as the service's user.
+// start runs graven as in the ExecStart of a unit, as the service's user.
 func (m *packagedMachine) start(file string) (server *proctest.Process, url string) {
-	lines := regexp.MustCompile(`(?m)^(?:ExecStart=|  )(\S+/graven .+)$`).FindAllStringSubmatch(m.read(file), -1)
-	server = proctest.Start(m.t, m.shell(fmt.Sprintf("cd /; umask 077; CREDENTIALS_DIRECTORY=%s/run/credentials\nexec setpriv --reuid %s --regid %s --clear-groups %s",
-		m.root, m.user.Uid, m.user.Gid, lines[len(lines)-1][1])))
+	lines := regexp.MustCompile(`(?m)^ExecStart=(\S+/graven .+)$`).FindAllStringSubmatch(m.read(file), -1)
+	server = proctest.Start(m.t, m.shell(fmt.Sprintf("cd /; umask 077; exec setpriv --reuid %s --regid %s --clear-groups %s",
+		m.user.Uid, m.user.Gid, lines[len(lines)-1][1])))
 	return server, server.Fields(m.t, "url")["url"]
 }
 
@@ -162,60 +162,30 @@ func TestDocsProduction(t *testing.T) {
 	m.must(server.Stop())
 }
 
-// TestPackageUpgrade upgrades a service of 0.3.0 that can sign only with a setting in its store's own file.
-func TestPackageUpgrade(t *testing.T) {
+func TestPackageRefusesIgnoredSettings(t *testing.T) {
 	m := newPackagedMachine(t)
-	const dropIn = "/etc/systemd/system/graven.service.d/00-earlier-release.conf"
+	const unit, dropIns = "/usr/lib/systemd/system/graven.service", "/etc/systemd/system/graven.service.d"
 	const earlierUnit = "[Service]\nLoadCredential=token:/etc/graven/token\n"
-	expectNoDropIn := func(when string) {
-		m.install()
-		if _, err := os.Stat(m.root + dropIn); err == nil {
-			t.Fatalf("the drop-in was written %s", when)
+	expectRefusal := func(why string) {
+		t.Helper()
+		printed, err := m.shell(m.moved.Replace(docsPage(t, "packaging/nfpm/preinstall"))).CombinedOutput()
+		if err == nil || !strings.Contains(string(printed), why) {
+			t.Fatalf("expected a refusal with %q, got %v: %s", why, err, printed)
 		}
 	}
-	m.write("/usr/lib/systemd/system/graven.service", earlierUnit)
-	expectNoDropIn("for a service that was never set up")
-	expectNoDropIn("by an upgrade from this release")
-
-	m.write("/usr/lib/systemd/system/graven.service", earlierUnit)
-	m.must(os.Remove(m.root + "/etc/graven/token"))
-	secrets(t, m.root+"/etc/graven")
-	m.run(`install -m 600 -o nobody /etc/graven/token /etc/graven/passphrase
-		cp /etc/graven/token token
-		runuser -u graven -- graven init --store /var/lib/graven --passphrase-file /etc/graven/passphrase >ledger.vkey
-		echo 'passphrase-file = "/etc/graven/passphrase"' >/var/lib/graven/graven.toml`)
+	m.write(unit, earlierUnit)
+	m.install() // the service was never set up
+	m.run("mkdir -p " + dropIns + "; touch " + dropIns + "/override.conf")
 	m.install()
-	for _, c := range regexp.MustCompile(`(?m)^LoadCredential=(.+?):(.+)$`).FindAllStringSubmatch(m.read(dropIn), -1) {
-		m.run("install -D -m 400 -o nobody " + strings.TrimPrefix(c[2], m.root) + " /run/credentials/" + c[1])
-	}
-	_, url := m.start(dropIn)
-	m.run("graven --server " + url + " --server-ca /etc/graven/tls.crt --vkey @ledger.vkey --token-file token put note ledger.vkey")
-}
 
-// TestPackageRollback turns settings into flags for 0.3.0. make test-systemd starts that release with them.
-func TestPackageRollback(t *testing.T) {
-	m := newPackagedMachine(t)
-	const dropIn = "/etc/systemd/system/graven.service.d/00-rollback.conf"
-	for settings, expected := range map[string]string{
-		"a = '5% $x' # c\n[serve]\nb = [\"1\", '2',]\nc = true\n[mirror]\nd = 1": `"--a=5%% $$x" "--b=1" "--b=2" "--c=true"`,
-		"archive = 's3://b/p'\narchive-every = '1s'\nmax-grant-age = '1m'":       `"--archive=s3://b/p" "--archive-every=1s"`,
-		"archive = 'folder'\narchive-every = '1s'\nrate = 1":                     `"--rate=1"`,
-		"archive = 'f'\nb = [\n'1']":                                             "",
-		`archive = "\t"`:                                                         "",
-		"archive = 'f'\nserve.rate = 1":                                          "",
-		"archive = 'f'\npassphrase-command = ['a', 'b']":                         "",
-	} {
-		m.write("/etc/graven/graven.toml", settings)
-		m.write("/usr/lib/systemd/system/graven.service", "[Service]\nLoadCredential=token:/etc/graven/token\n")
-		printed := m.run("exec 2>&1; set -- upgrade\n" + docsPage(t, "packaging/nfpm/postremove"))
-		text, _ := os.ReadFile(m.root + dropIn) // there is none if the settings could be misread
-		_, flags, _ := strings.Cut(strings.ReplaceAll(string(text), " \\\n ", ""), "graven serve ")
-		if strings.TrimSpace(flags) != expected || expected == "" && !strings.Contains(printed, "NO BACKUP") {
-			t.Errorf("%q gives the flags %q, expected %q; the script printed: %s", settings, flags, expected, printed)
-		}
-		m.install()
-		if left := m.run("find /etc/ -name '*.conf'"); left != "" {
-			t.Fatalf("%q: after the next upgrade, %s hides graven.toml", settings, left)
-		}
+	for _, name := range []string{"00-earlier-release.conf", "00-rollback.conf"} {
+		m.write(dropIns+"/"+name, "[Service]\n")
+		expectRefusal(name + " makes graven.service ignore")
+		m.run("rm " + dropIns + "/" + name)
 	}
+
+	m.write(unit, earlierUnit)
+	expectRefusal("Install the package of 0.5.0 first")
+	m.write("/etc/systemd/system/graven.service", "[Service]\n")
+	m.install()
 }

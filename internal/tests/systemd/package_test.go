@@ -15,13 +15,16 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/format/formatgate"
 	"graven/internal/testkit/proctest"
 	"graven/proof/tsa"
 	"graven/proof/tsa/tsatest"
 )
 
-// current stands for the version of this source.
-const current = "current"
+const (
+	current = "current" // stands for the version of this source
+	floor   = string(formatgate.Floor)
+)
 
 // debs builds the package of each version once.
 var debs = map[string]func() (string, error){}
@@ -32,9 +35,7 @@ func TestMain(m *testing.M) {
 		log.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	for _, version := range []string{"0.3.0", "0.4.0"} {
-		debs[version] = sync.OnceValues(func() (string, error) { return proctest.BuildDeb(dir, version) })
-	}
+	debs[floor] = sync.OnceValues(func() (string, error) { return proctest.BuildDeb(dir, floor) })
 	debs[current] = sync.OnceValues(func() (string, error) {
 		if given := os.Getenv("GRAVEN_DEB"); given != "" {
 			return given, nil
@@ -155,7 +156,7 @@ func (m *machine) followProductionPage(version string) {
 				m.run("umask 077; " + line + " >alice")
 			case strings.HasPrefix(line, "systemctl "):
 				m.run(line)
-				m.expectStarted(version)
+				m.run(probe("7410"))
 				m.awaitBackup() // the page says to wait
 			default:
 				out = m.run(line)
@@ -165,15 +166,6 @@ func (m *machine) followProductionPage(version string) {
 	if !strings.Contains(out, "ok: the drill passed") {
 		m.t.Fatalf("the page ends with: %s", out)
 	}
-}
-
-// expectStarted follows systemctl start. Only the units of earlier releases may need more time.
-func (m *machine) expectStarted(version string) {
-	m.t.Helper()
-	if version != current {
-		m.await(probe("7410") + " || systemctl is-failed graven")
-	}
-	m.run(probe("7410"))
 }
 
 // awaitBackup waits until the server has made a backup of its keys and records.

@@ -24,7 +24,7 @@ func watcherSetup(unit string) string {
 		printf 'log %%s\nquorum none\n' "$(head -n 1 ledger.vkey)" >/etc/%[1]s/logs.policy`, unit)
 }
 
-// TestUnits starts, crashes and misconfigures each unit, and starts it with the programs of earlier releases.
+// TestUnits starts, crashes and misconfigures each unit, and starts it with the program of the floor.
 func TestUnits(t *testing.T) {
 	t.Parallel()
 	for _, u := range []struct {
@@ -79,9 +79,9 @@ func TestUnits(t *testing.T) {
 				m.listenOn443(u.name, u.port)
 			}
 
-			m.run("systemctl reset-failed; dpkg-deb --fsys-tarfile " + m.deb("0.4.0") + " | tar -C / -x ./usr/bin/graven")
+			m.run("systemctl reset-failed; dpkg-deb --fsys-tarfile " + m.deb(floor) + " | tar -C / -x ./usr/bin/graven")
 			m.run("systemctl restart " + u.name)
-			m.await(u.answers)
+			m.run(u.answers)
 			m.run("if systemctl show --property=CanReload " + u.name + " | grep =yes; then systemctl reload " + u.name + "; fi\n" + u.answers)
 		})
 	}

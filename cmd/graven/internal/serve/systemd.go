@@ -48,7 +48,7 @@ func (s systemd) waitsForNodes(missing []string) {
 }
 
 func (s systemd) started(status string) {
-	s.reloaded(nil) // the file shows ExecReload that this release writes results
+	s.reloaded(nil) // ExecReload empties the file, and so needs it to exist
 	if err := s.notify("READY=1\nSTATUS=" + status + "\n"); err != nil {
 		s.talk("warning: cannot tell the service manager that this process is ready: %v", err)
 	}
