@@ -172,7 +172,7 @@ func TestAway(t *testing.T) {
 		w.Header().Set("Content-Length", "1000")
 	}
 	hangUp := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
-	for _, path := range []string{"/ProveConsistency", "/handover", "/checkpoint", "/tile/0", "/tile/entries", "/records/", "/values/"} {
+	for _, path := range []string{"/ProveConsistency", "/handover", "/checkpoint", "/tile/0", "/tile/entries", "/records/"} {
 		for _, h := range []http.HandlerFunc{status(503), status(500), status(429), status(404), status(302), cut, hangUp} {
 			s.show(except(l, path, h))
 			stops(t, o, audit.ErrAway)

@@ -29,7 +29,7 @@ func TestStatusIsOneAnswer(t *testing.T) {
 	setEnv(t, "GRAVEN_TOKEN", fixtureToken)
 	setEnv(t, "XDG_STATE_HOME", t.TempDir())
 	var fields map[string]any
-	text := expectRun(t, cli.ExitOK, `{"kind":"timestamp","state":"ok","last_success":`, "status", "--server", front.URL, "--log-key", key, "-o", "json")
+	text := expectRun(t, cli.ExitOK, `{"kind":"timestamp","state":"ok","last_success":`, "status", "--server", front.URL, "--vkey", key, "-o", "json")
 	cli.Must(json.Unmarshal([]byte(text), &fields))
 	if asked.Load() != 1 {
 		t.Errorf("the status took %d unverified answers", asked.Load())

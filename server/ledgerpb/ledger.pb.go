@@ -3382,9 +3382,9 @@ type GetStatusResponse struct {
 	Damage        []*Damage              `protobuf:"bytes,25,rep,name=damage,proto3" json:"damage,omitempty"`
 	RecoveryPoint *RecoveryPoint         `protobuf:"bytes,26,opt,name=recovery_point,json=recoveryPoint,proto3" json:"recovery_point,omitempty"` // absent if no server has backed the vault up
 	Eviction      *Eviction              `protobuf:"bytes,27,opt,name=eviction,proto3" json:"eviction,omitempty"`                                // absent if this server has evicted no block
-	Safeguards    *Safeguards            `protobuf:"bytes,28,opt,name=safeguards,proto3" json:"safeguards,omitempty"`                            // absent if the server is too old to report them
-	Node          string                 `protobuf:"bytes,29,opt,name=node,proto3" json:"node,omitempty"`                                        // the node of a cluster that answered
-	NewestStamp   *TimeStamp             `protobuf:"bytes,30,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"`       // absent if there is none, or if the caller may not read keys
+	Safeguards    *Safeguards            `protobuf:"bytes,28,opt,name=safeguards,proto3" json:"safeguards,omitempty"`
+	Node          string                 `protobuf:"bytes,29,opt,name=node,proto3" json:"node,omitempty"`                                  // the node of a cluster that answered
+	NewestStamp   *TimeStamp             `protobuf:"bytes,30,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"` // absent if there is none, or if the caller may not read keys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -26,6 +26,8 @@ type scenario struct {
 	// beginsInFloor says that the floor runs the script store first, because this release creates the format only in a
 	// cluster with an older member.
 	beginsInFloor bool
+	// onlyFloorStores says that this release reads the format, but does not write it.
+	onlyFloorStores bool
 	// isNewFile says that the floor cannot read the feature, which is outside of a store and so has no gate.
 	isNewFile bool
 	// fallsBack says that a cluster with an older member stores an earlier format instead.
@@ -47,7 +49,7 @@ var scenarios = map[string]scenario{
 	"authority/1": {store: "authority show", use: "authority show prints=log"}, // every vault begins with one
 	"block/1":     {store: "put a large", use: "get a prints='large value'"},
 	"commit/1":    {store: "put a two\nprove a --out file", use: verifyFile},
-	"genesis/1":   {store: "vault create second >second.vkey", use: "--vault second --log-key @second.vkey show 0 prints=genesis"},
+	"genesis/1":   {store: "vault create second >second.vkey", use: "--vault second --vkey @second.vkey show 0 prints=genesis"},
 	"policy/1":    {store: "policy set --once once/\nput once/a one", use: "put once/a two exit=4"},
 	"tx/1":        {store: "put a two\ndelete a", use: "get a exit=3"},
 
@@ -209,12 +211,12 @@ var scenarios = map[string]scenario{
 	},
 	"cluster-mirrors/1": {
 		prepare: "--store device --vault sensor init >sensor.vkey\n--store device --vault sensor put a two",
-		store:   "sync device $TARGET --vault sensor", use: "--vault sensor --log-key @sensor.vkey get a prints='second value'",
+		store:   "sync device $TARGET --vault sensor", use: "--vault sensor --vkey @sensor.vkey get a prints='second value'",
 	},
 	"host-notes/1": {store: "backup backup", use: "status prints=backup", trace: "meta/host/last-backup"},
 	"sql-replaced-rows/1": {
 		prepare: "sql 'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1)'",
-		store:   "sql 'TRUNCATE t; INSERT INTO t VALUES (1, 77)'", use: "sql 'SELECT n FROM t' prints=77", trace: `"n",""]`,
+		store:   "sql 'TRUNCATE t; INSERT INTO t VALUES (1, 77)'", use: "sql 'SELECT n FROM t' prints=77", trace: `"n",""]`, onlyFloorStores: true,
 	},
 	"sql-view-sources/1": {store: "sql 'CREATE VIEW v AS SELECT * FROM notes'", use: "sql 'SELECT * FROM v' prints=early", trace: `"sources":`},
 	"sql-numbered-defaults/1": {

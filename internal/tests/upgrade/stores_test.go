@@ -44,7 +44,11 @@ func TestFeaturesInAStore(t *testing.T) {
 		if sc.beginsInFloor {
 			s.as(floor).run(sc.store)
 		}
-		s.run(sc.prepare + "\n" + sc.store)
+		if sc.onlyFloorStores {
+			s.as(floor).run(sc.prepare + "\n" + sc.store)
+		} else {
+			s.run(sc.prepare + "\n" + sc.store)
+		}
 		if sc.trace != "" && len(s.filesWith(".", sc.trace)) == 0 {
 			t.Fatalf("the scenario did not store %q", sc.trace)
 		}

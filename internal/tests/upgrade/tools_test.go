@@ -50,7 +50,7 @@ func (s shell) tool(args []string) result {
 	case "start-witness": // FILE: gets a policy that requires the witness
 		s.startWitness(args[1])
 	case "served": // ARGUMENT...: runs graven against a server
-		return s.served(func(n *node) result { return s.at(n).graven(append(args[1:], "--log-key", "@vkey")...) })
+		return s.served(func(n *node) result { return s.at(n).graven(append(args[1:], "--vkey", "@vkey")...) })
 	case "s3": // METHOD PATH BODY [HEADER:VALUE]...: signs with the key in s3.env
 		return s.served(func(n *node) result { return s.s3(n, args[1], args[2], args[3], args[4:]) })
 	default:

@@ -100,7 +100,7 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		if s.server, s.noServer = dialSession(ctx, a, parameters); s.noServer == nil {
 			level = s.server.level
 			defer s.server.end()
-		} else if want != mayWrite || s.unverified { // otherwise queries still work, as with an older server
+		} else if want != mayWrite || s.unverified { // otherwise queries still work
 			return s.noServer
 		}
 	}

@@ -41,7 +41,7 @@ type Report struct {
 	Evicted      graven.Eviction
 	Stamp        *stamping.Stamp // the newest; nil if there is none, or if it cannot be read
 	Safeguards   []*ledgerpb.Safeguard
-	Lacks        []Lack     // nil if a server is too old to tell
+	Lacks        []Lack
 	Problems     []Problem  // of this vault, and of all others unless the user has chosen one
 	Counts       *KeyCounts // only for a person, and nil if they are not known
 }
