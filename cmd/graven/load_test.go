@@ -66,6 +66,7 @@ func TestLoadQuestions(t *testing.T) {
 		{"id,note\n01234,x\n", "--type id=integer", "--type id=integer", "1234,"},
 		{"id;note\n1;Gda\xf1sk\n", "line 2: the text is not UTF-8", "--encoding windows-1250", "Gdańsk"},
 		{"i\x00d\x00\n\x001\x00", "line 1: the text is not UTF-8", "--encoding utf-16le", "1,"},
+		{"\xff\xfei\x00d\x00\n\x001\x00\x3d\xd8\n\x00", "line 2: the text is not valid in the file's encoding", "", ""},
 		{"id;n\n1,23457E+15;1\n", "has shortened", "", ""},
 		{"id,n\n,kg\n1,2\n2,3\n", "--first-line 3", "--first-line 3", "1,,,2"},
 		{"id,colour\n1,red\n", "--ignore", "--ignore colour", "1,,,,,none"},

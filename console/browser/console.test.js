@@ -603,7 +603,7 @@ story('saved files: pasted, chosen, armored and damaged', async ({ page, idle, s
   await open('trust');
   await page.fill('#vkey', `${keys.slice(0, 50)} ${keys.slice(50)}`);
   await press('Trust this key');
-  await sees('#problem', /was wrapped.*Copy the key again/);
+  await sees('#problem', /malformed verifier key.*Copy the key again/);
   await page.setInputFiles('#vkey-file', notepad('log.vkey', keys));
   await idle();
   await press('Trust this key');

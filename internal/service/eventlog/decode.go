@@ -93,7 +93,7 @@ func Decode(from io.Reader) (io.Reader, error) {
 	if order, err := textfile.UTF16Order(head); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBinary, err)
 	} else if order != nil { // other text is stored byte for byte
-		return textfile.NewReader(r), nil
+		return &decompressed{textfile.NewReader(r), "UTF-16"}, nil
 	}
 	return r, checkText(head)
 }

@@ -15,7 +15,6 @@ import (
 	"graven"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
-	"graven/textfile"
 )
 
 const byteOrderMark = "\xef\xbb\xbf"
@@ -132,7 +131,7 @@ func TestBrokenUTF16IsRefused(t *testing.T) {
 		t.Errorf("a pair of surrogates and U+FFFD give %q, %v", got, err)
 	}
 	for _, end := range []string{"c", "\x3d\xd8", "\x3d\xd8c\x00\n\x00"} {
-		if got, err := eventsIn(strings.NewReader(start + end)); !errors.Is(err, textfile.ErrEncoding) || !strings.HasPrefix("a\n", got) {
+		if got, err := eventsIn(strings.NewReader(start + end)); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "not valid UTF-16") || !strings.HasPrefix("a\n", got) {
 			t.Errorf("%q gives %q, %v", end, got, err)
 		}
 	}
