@@ -121,7 +121,10 @@ var matrix = map[string]matrixRow{
 		cells: "v - - - - v v v n - -", leftOut: "rows are encrypted", isOutsideTheLog: true, files: "file",
 		forgeries: []forgery{editedEvidence("file", `"ann"`, `"eve"`)},
 	},
-	"package/1":  {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "first value", "FIRST VALUE")}},
+	"package/1": {
+		cells: packages, isOutsideTheLog: true, released: "046d5e4d/more", script: "move package file", files: "file",
+		forgeries: []forgery{editedEvidence("file", "version 1", "VERSION 1")},
+	},
 	"envelope/1": unread,
 	"archive/1":  restored,
 
@@ -171,7 +174,10 @@ var matrix = map[string]matrixRow{
 	"confirmed-holds/1":       {cells: everyReader, record: "holds-confirmed/"},
 	"s3-settings/1":           ordinaryKeys,
 	"s3-uploads/1":            {cells: noReader, isOutsideTheLog: true, forgeries: []forgery{editedOnDisk("tmp/drafts", "{", "[")}},
-	"package/2":               {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "first value", "FIRST VALUE")}},
+	"package/2": {
+		cells: packages, isOutsideTheLog: true, released: "2f9acc6b/third", files: "package-dates",
+		forgeries: []forgery{editedEvidence("package-dates", `"name":"edges"`, `"name":"EDGES"`)},
+	},
 	"rows/3": {
 		cells: proofReaders, isOutsideTheLog: true, script: "rows-vector rows3.json rows", files: "rows",
 		forgeries: []forgery{editedEvidence("rows", `"n":"21"`, `"n":"22"`)},
@@ -209,8 +215,11 @@ var matrix = map[string]matrixRow{
 	"oidc-grants/1":     ordinaryKeys,
 	"member-releases/1": {cells: noReader, isOutsideTheLog: true, released: "05c13234/fourth/cluster", store: "a", script: "rm a/cluster"},
 	"sql-copy-marks/1":  {cells: everyReader, record: "i999999999 "},
-	"package/3":         {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "records", "RECORDS")}},
-	"appliance/1":       unread,
+	"package/3": {
+		cells: packages, isOutsideTheLog: true, released: "05c13234/fourth", vault: "files", files: "package-moved",
+		forgeries: []forgery{editedEvidence("package-moved", "stays value", "STAYS VALUE")},
+	},
+	"appliance/1": unread,
 
 	"events/3": {
 		cells: everyReader, script: "events search app --prove search", record: "events.v3", files: "search",

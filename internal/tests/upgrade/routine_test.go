@@ -14,8 +14,8 @@ func TestRoutineWork(t *testing.T) {
 	s := newShell(t, "main")
 	old := s.as(floor)
 	old.run(newStore + `
-		retention set main --encrypt --keep 1y
-		put secret two
+		retention set people --encrypt --keep 1y
+		put secret two --class people
 		sql 'CREATE TABLE journal (id int PRIMARY KEY) WITH (append_only = on)'
 		events set app --compress
 		events add app two-times

@@ -37,6 +37,8 @@ func (s shell) tool(args []string) result {
 		}
 	case "copy": // FROM TO
 		s.write(args[2], s.read(args[1]))
+	case "move": // FROM TO
+		must(s.t, os.Rename(s.path(args[1]), s.path(args[2])))
 	case "repeat": // COUNT FILE: writes a value of so many bytes
 		count, err := strconv.Atoi(args[1])
 		must(s.t, err)
