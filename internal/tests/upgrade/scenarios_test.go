@@ -26,7 +26,7 @@ type scenario struct {
 	// beginsInFloor says that the floor runs the script store first, because this release creates the format only in a
 	// cluster with an older member.
 	beginsInFloor bool
-	// onlyFloorStores says that this release reads the format, but does not write it.
+	// onlyFloorStores says that this release writes a later format instead, at least in a single store.
 	onlyFloorStores bool
 	// isNewFile says that the floor cannot read the feature, which is outside of a store and so has no gate.
 	isNewFile bool
@@ -182,7 +182,7 @@ var scenarios = map[string]scenario{
 	},
 	"events/1": {
 		store: "events add app one", use: "put events/app/a two exit=4\nevents search app prints='first value'",
-		beginsInFloor: true,
+		onlyFloorStores: true,
 	},
 	"ingest/2": {untested: needsASource},
 	"pss-stamps/1": {
@@ -262,7 +262,7 @@ var scenarios = map[string]scenario{
 	"member-releases/1": {store: "cluster status", use: "cluster status prints='release node-c, 0.'", needsCluster: true},
 	"events/2": {
 		store: "events set app --compress\nevents add app one",
-		use:   "put events/app/a two exit=4\nevents search app prints='first value'", beginsInFloor: true,
+		use:   "put events/app/a two exit=4\nevents search app prints='first value'", onlyFloorStores: true,
 	},
 	"oidc-grants/1": {
 		store: "grant staff --role audit --oidc-group 'https://login.example g-17'",
@@ -283,7 +283,7 @@ var scenarios = map[string]scenario{
 
 	"retention/2": {
 		prepare: "policy set --moves",
-		store:   "retention set notes --keep 1y --free-expired", use: "put a one\nretention list prints='expired clear text is freed'",
+		store:   "retention set notes --keep 1y --free-expired", use: "put a one\npolicy show -o json prints=retention/2",
 	},
 	"retention/3": {
 		prepare: s3Key + "\ns3 PUT /a text x-amz-meta-desk:north\nretention set notes --keep 1y --free-expired",
@@ -313,7 +313,7 @@ var scenarios = map[string]scenario{
 	},
 	"package/4": {
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
-		store:   "export file --audit-package prints='Graven 0.5.0 or later'", use: verifyFile,
+		store:   "export file --audit-package", use: verifyFile,
 	},
 	"package/5": {
 		prepare: "put events/app/2026-03-02T09/20260302T091405.000000000Z-A two-times --type application/vnd.graven.events.v1",

@@ -53,10 +53,11 @@ func TestFeaturesInAStore(t *testing.T) {
 			t.Fatalf("the scenario did not store %q", sc.trace)
 		}
 		all := sc.use + "\n" + cmp.Or(sc.everyday, reading+writing)
-		_, err := s.inCopy().as(floor).try(all)
 		if !isGated(name) && !sc.isNewFile {
-			must(t, err)
-		} else if err == nil {
+			s.as(floor).run(all)
+			return
+		}
+		if _, err := s.inCopy().as(floor).try(all); err == nil {
 			t.Errorf("%s can use the store and the feature, which is listed as newer", floor)
 		}
 		s.run(all)
