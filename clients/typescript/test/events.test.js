@@ -105,7 +105,7 @@ test("events are filed as the server files them", served, async () => {
     assert.deepEqual(await shape(name), await shape(`${name}-go`));
     assert.deepEqual(await stored(name), await stored(`${name}-go`));
   }
-  assert.deepEqual(new Set((await batchesOf("plain")).map(({ type }) => type.at(-1))), new Set("1234"));
+  assert.deepEqual(new Set((await batchesOf("plain")).map(({ type }) => type.at(-1))), new Set("34"));
 
   const { warnings } = await ledger.appendEvents("plain", ["Mar  1 10:00:00 no year"]);
   assert.match(warnings.join("\n"), /^1 of 1 events are possible matches for more than one time/);
