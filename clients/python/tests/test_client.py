@@ -187,6 +187,12 @@ class ClientTest(ServerTest):
 
         self.assertEqual(self.store.client(Proxy(self.store, before=too_long).url).history("h"), whole)
 
+        def without_pages(request):
+            del request.headers["Graven-Limit"]
+
+        with self.assertRaisesRegex(graven.UnverifiedError, r"upgrade it to 0\.5\.0 or later"):
+            self.store.client(Proxy(self.store, before=without_pages).url).history("h", limit=2)
+
     def test_pages_are_of_one_moment(self):
         ledger, keys = self.ledger, [b"l/%04d" % i for i in range(1010)]
         with ledger.transaction() as tx:
