@@ -16,7 +16,7 @@ sh(`graven witnesses set policy; graven snapshot make; graven vault create trial
   graven sql 'CREATE TABLE t (id int PRIMARY KEY, note text)'; graven sql "INSERT INTO t VALUES (1, 'a proven row')"`);
 const [auditor, doctor] = ['grant regulator --role audit', '--vault trial grant doctor --role read'].map((words) => sh(`graven ${words}`));
 const server = await serve('graven-data');
-const remote = `graven --server ${server.url} --log-key ${vkey}`;
+const remote = `graven --server ${server.url} --vkey ${vkey}`;
 sh(`curl -sf -H 'Authorization: Bearer ${doctor}' -H 'Graven-Purpose: unblinding' ${server.url}/values/trial/patients/17`);
 const written = {};
 for (const [i, limit] of [100, 250, 900].entries()) {
@@ -189,7 +189,7 @@ story('changes made in SQL', async ({ page, resume, visit, sees, press }) => {
   assert.equal(await page.locator('#sql tbody tr').count(), 1); // without the index entry
   await press('Show all operations as stored');
   await sees('#ops', 'space 73');
-  sh(`graven --server ${tables.url} --log-key ${key} put memo - --reason 'price change'`, 'text');
+  sh(`graven --server ${tables.url} --vkey ${key} put memo - --reason 'price change'`, 'text');
   await visit('log?vault=main&prefix=memo');
   await sees('#records tr', /admin added the document memo.*price change/);
   await tables.stop();
@@ -340,7 +340,7 @@ story('a server that is rolled back, forked or exchanged turns it red; a new key
     await press('Forget');
     await login(small, key);
   }
-  sh(`graven --server ${small.url} --log-key ${key} key rotate`);
+  sh(`graven --server ${small.url} --vkey ${key} key rotate`);
   await visit('key?vault=main&key=k');
   await sees('#verdict.good', 'using the verifier key that you entered');
   await login(small, key); // with the old one, as he always does
@@ -353,11 +353,11 @@ story('a server that is rolled back, forked or exchanged turns it red; a new key
 story('an honest server: its key changes between two answers', async ({ page, login, visit, idle, text, sees }) => {
   const key = sh('graven init --store turning --origin ledger.example/turning');
   const turning = await serve('turning');
-  const rotate = () => sh(`graven --server ${turning.url} --log-key ${key} key rotate`);
+  const rotate = () => sh(`graven --server ${turning.url} --vkey ${key} key rotate`);
   await login(turning, key);
   await visit('trust');
   await turning.put('k', 'pay 100');
-  sh(`graven --server ${turning.url} --log-key ${key} prove k --out replaced.proof`);
+  sh(`graven --server ${turning.url} --vkey ${key} prove k --out replaced.proof`);
   let rotations = 0;
   await page.route('**/ProveConsistency', (route) => {
     if (rotations++ === 0) rotate();
@@ -633,7 +633,7 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   const erasedLater = JSON.parse(put('p/3', 'Mary Somerville', 'people', 'c-3'));
   const hold = change('PlaceHold', { matter: 'case-17', scope: { kind: 'prefix', value: 't/' }, reason: 'a subpoena' });
   const [shred] = change('Shred', { dataSubject: 'c-2', reason: 'request 88' }).shredded;
-  const reader = sh(`graven --server ${own.url} --log-key ${key} grant regulator --role audit`);
+  const reader = sh(`graven --server ${own.url} --vkey ${key} grant regulator --role audit`);
   const accessible = async (name) => {
     await picture(name, true);
     await assertAccessible(page, name);
@@ -766,7 +766,7 @@ async function startCluster() {
   const nodes = await Promise.all([0, 1, 2].map((i) => start('serve', '--store', `n${i}`, '--cluster', `tickets/n${i}`, '--listen', '127.0.0.1:0', '--token-file', 'token', '--drain', '0s')));
   for (const { url } of nodes) sh(`curl -sf --retry 60 --retry-delay 1 ${url}/readyz`);
   const key = sh(`graven --server ${nodes[0].url} vault create main`);
-  sh(`graven --server ${nodes[1].url} --log-key ${key} put owner -`, 'three nodes');
+  sh(`graven --server ${nodes[1].url} --vkey ${key} put owner -`, 'three nodes');
   return { nodes, key };
 }
 

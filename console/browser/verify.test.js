@@ -96,13 +96,13 @@ run(`graven anchor set --log ${notary.url} --log-vault main --anchor-key @notary
   graven evidence note --out note.ers; graven evidence secret --out secret.ers; graven prove note --stamped --armor --out mail.txt
   graven timestamp off; graven anchor off`);
 const lab = await serve(at('graven-data'));
-const remote = `graven --server ${lab.url} --log-key @log.vkey`;
+const remote = `graven --server ${lab.url} --vkey @log.vkey`;
 run(`${subjects.map((words, i) => `${remote} prove ${words} --out plain${i}.proof`).join('\n')}
   ${remote} prove secret --out secret.proof; ${remote} prove $(cat shared.name) --out shared.proof; ${remote} key handover --out handover.proof
   ${remote} prove --record ${ann} --signed --out ann.proof; ${remote} prove --record ${bob} --signed --out bob.proof
   for table in plain hidden; do curl -sfG -H "Authorization: Bearer $GRAVEN_TOKEN" --data-urlencode "query=SELECT * FROM $table" ${lab.url}/sql/main/proof > $table.rows; done
   graven --store holder retention set people --encrypt
-  graven --store holder fetch ${lab.url} note --log-key @log.vkey; graven --store holder fetch ${lab.url} secret --class people
+  graven --store holder fetch ${lab.url} note --vkey @log.vkey; graven --store holder fetch ${lab.url} secret --class people
   for key in note secret; do graven --store holder prove $key --custody --out $key.custody; done`);
 await lab.stop();
 run(`graven prove note --cosigned --out cosigned.proof
