@@ -76,6 +76,9 @@ func TestEveryCommandUsesTheTrustedKey(t *testing.T) {
 					if !choosesKey && !tally.Chosen(i+j, tally.RareCases(3, 3, 1, 1)) {
 						continue
 					}
+					if name == "sync" && j == 0 && !strings.Contains(sample, "--vault") { // its --vkey requires --vault
+						continue
+					}
 					setEnv(t, "GRAVEN_LOG_KEY", "") // for the commands that prepare the store
 					if got := fixture.outcome(t, name, "", sample, source...); !refusesKey.MatchString(got) {
 						t.Errorf("graven %s %s %s does not refuse the log:\n%.500s", name, sample, source, got)
