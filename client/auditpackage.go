@@ -100,7 +100,7 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	if r.DataSubject != "" {
 		r.Pseudonym = report.Selection.Pseudonym
 	}
-	if report.Version < 4 {
+	if r.OwnDates && !report.Selection.OwnDates || !r.Dates.IsZero() && report.Version == 1 {
 		return nil, verdict.OldServer(c.line.url)
 	}
 	if r.DataSubject != "" && r.Pseudonym == "" {

@@ -36,7 +36,7 @@ const everydayWork = `
 	sql 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)'
 	sql 'TRUNCATE t; INSERT INTO t VALUES (77)'
 	sql 'SELECT id FROM t' prints=77
-	export package --hold case --with-proofs
+	export package --hold case --audit-package
 	verify package --vkey @vkey
 	key rotate
 	get plain prints='second value'
@@ -66,7 +66,7 @@ func TestCommandsAndServersBelowTheFloorAreNamed(t *testing.T) {
 	t.Parallel()
 	const advice = "prints='upgrade it to 0.5.0 or later'"
 	s := servedBy(t, current)
-	s.as("0.4.0").run("put k one --vkey @vkey exit=1 " + advice)
+	s.as("0.4.0").run("put k one --vkey @vkey exit=7 " + advice)
 	s.run("get k --vkey @vkey exit=3")
-	servedBy(t, "0.4.0").as(current).run("put k one --vkey @vkey\nexport package --with-proofs exit=1 " + advice + "\nstatus " + advice)
+	servedBy(t, "0.4.0").as(current).run("put k one --vkey @vkey\nstatus " + advice)
 }
