@@ -16,22 +16,22 @@ import (
 	"graven/internal/format/errreason"
 )
 
-// mayReadMessages lists the functions that may look into a message, apart from errreason/released.go.
+// mayReadMessages lists the functions that may look into a message.
 var mayReadMessages = []string{
 	// Other programs give only text.
 	"client.exceedsLimit", "engine.because", "engine.limited", "immudb.refused", "postgres.ParseAddress", "s3bucket.namesNoVersion", "sandbox.outcome",
 	// These shorten a message, or avoid a repetition.
-	"archive.backingUp", "backup.partially", "backup.receive", "base.OfVault", "tables.RowError", "target.withLocalKind", "vault.NewOrigin",
-	// Stored findings and notes begin with a fixed label, which no name can precede.
-	"admin.isAboutLedger", "admin.isAboutStamps", "inspect.subject", "verify.Package",
-	// These pass released.go what has only text: an old server's refusal, a stored conflict, and an inventory.
-	"errkind.Received", "lanecmd.print", "restoring.drillVault",
+	"archive.backingUp", "backup.receive", "base.OfVault", "tables.RowError", "target.withLocalKind", "admin.vaultNote",
+	// This withholds the commands that a message does not show.
+	"notice.Format",
+	// These read what is stored as text: the register of damage, and the report of an audit package.
+	"inspect.subject", "verify.Package",
 }
 
 var (
-	textTest    = regexp.MustCompile(`^strings\.(Contains|HasPrefix|HasSuffix|Cut(Prefix|Suffix)?|(Last)?Index|EqualFold)$|\.(MatchString|FindString\w*)$|^errreason\.(Says|InMessage)$`)
+	textTest    = regexp.MustCompile(`^strings\.(Contains|HasPrefix|HasSuffix|Cut(Prefix|Suffix)?|(Last)?Index|EqualFold)$|\.(MatchString|FindString\w*)$`)
 	messageCall = regexp.MustCompile(`\.(Error|Message)\(\)$`)
-	messageName = regexp.MustCompile(`\.(Message|What|Why|Reason|Cause|Detail|Hint)$|^(message|note|warning|finding|why)$`)
+	messageName = regexp.MustCompile(`\.(Message|What|Why|Reason|Cause|Detail|Hint)$|\b(n|note|warning|hint|why|message|problem|advice)\.Text$|^(message|note|warning|finding|why|hint|advice)$`)
 )
 
 // messageReader finds the tests of message text in one declaration. It goes by names and assignments, not by types.
@@ -103,7 +103,7 @@ func TestNoDecisionByMessageText(t *testing.T) {
 	unused := slices.Clone(mayReadMessages)
 	for _, r := range rooms(t) {
 		for _, file := range r.GoFiles {
-			if layerOf(r.ImportPath) == len(layers)-1 || path.Join(r.ImportPath, file) == "graven/internal/format/errreason/released.go" {
+			if layerOf(r.ImportPath) == len(layers)-1 {
 				continue
 			}
 			for function, at := range messageReads(t, filepath.Join(r.Dir, file), nil) {
@@ -128,7 +128,7 @@ func TestMessageReadsAreFound(t *testing.T) {
 		`_ = placeIn().FindStringSubmatch(f.What)`:                             1,
 		`_ = err.Error() == "EOF"`:                                             1,
 		`switch err.Error() {}`:                                                1,
-		`_ = errreason.Says(err.Error(), "x")`:                                 1,
+		`_ = strings.Contains(warning.Text, "x")`:                              1,
 		`_ = strings.HasPrefix(f.File, "log/"); print(err.Error())`:            0,
 	} {
 		if got := len(messageReads(t, "p.go", "package p; func f() {"+body+"}")); got != want {
@@ -143,7 +143,7 @@ func TestEveryReasonCrossesTheNetwork(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range regexp.MustCompile(`Reason = "(.+?)"`).FindAllStringSubmatch(string(source), -1) {
-		if len(errreason.Parse(m[1], "")) != 1 {
+		if len(errreason.Parse(m[1])) != 1 {
 			t.Errorf("%s is missing from the list of all reasons", m[1])
 		}
 	}

@@ -3,6 +3,7 @@ package graven
 import (
 	"fmt"
 
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -38,8 +39,8 @@ func (r *Relations) Describing(seq uint64, op *record.Op, found func(seq uint64,
 func (r *Relations) OwnDates(seq uint64, op *record.Op) ([]retention.Dates, error) {
 	dates, unknown, err := r.reader.OwnDates(retain.Use{Seq: seq, Op: op})
 	if err == nil && unknown {
-		return nil, fmt.Errorf(`%w: the own date of key %q is unknown, because its value or the metadata of its folder cannot be read here; run "graven check", `+
-			`or "graven recall" if it is evicted`, ErrUnavailable, op.Key)
+		return nil, fmt.Errorf(`%w: the own date of key %q is unknown, because its value or the metadata of its folder cannot be read here; run "%w", `+
+			`or "%w" if it is evicted`, ErrUnavailable, op.Key, notice.Run("graven check"), notice.Run("graven recall"))
 	}
 	return dates, public(err)
 }
@@ -49,7 +50,7 @@ func (r *Relations) OwnDates(seq uint64, op *record.Op) ([]retention.Dates, erro
 func (r *Relations) Owners(seq uint64, op *record.Op) ([]string, error) {
 	o, err := r.reader.OwnersOf(retain.Use{Seq: seq, Op: op})
 	if err == nil && o.Unknown {
-		return nil, fmt.Errorf(`%w: the data subject of a value of record %d is unknown, because the keyring or the value cannot be read; run "graven check"`, ErrNoKey, seq)
+		return nil, fmt.Errorf(`%w: the data subject of a value of record %d is unknown, because the keyring or the value cannot be read; run "%w"`, ErrNoKey, seq, notice.Run("graven check"))
 	}
 	return o.Pseudonyms, public(err)
 }

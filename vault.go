@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/format/stampkeys"
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/evict"
@@ -64,11 +65,11 @@ type Status struct {
 	LogBytes, BlockBytes int64
 	Time                 time.Time // of the newest record
 	Writable             bool
-	Why                  string   // why it is not writable
-	Mirror               string   // what it is a mirror of; empty if it is none
-	Recovered            []string // what was recovered or rebuilt when it was opened
-	Notes                []string // what was noticed then, and left unchanged
-	Missing              []string // folders that lack derived files, which makes opening slower
+	Why                  notice.Notice   // why it is not writable
+	Mirror               string          // what it is a mirror of; empty if it is none
+	Recovered            []string        // what was recovered or rebuilt when it was opened
+	Notes                []notice.Notice // what was noticed then, and left unchanged
+	Missing              []string        // folders that lack derived files, which makes opening slower
 	Scrub                ScrubStatus
 	Damage               []Damage // what any process has found and nobody has repaired; [Vault.Damage] adds the keys
 }
@@ -100,14 +101,14 @@ func (v *Vault) Status() Status {
 
 // Warnings returns what needs an operator's attention: a clock that is wrong or unconfirmed, data keys without a
 // backup, and half of any limit that the vault can grow into.
-func (v *Vault) Warnings() []string {
+func (v *Vault) Warnings() []notice.Notice {
 	w := v.engine().View()
 	warnings := slices.Concat(v.Retention().engine().Warnings(), backup.CapacityWarnings(v.engine().Ledger()), w.Policy().CapacityWarnings(), w.Authority().CapacityWarnings())
 	if v.engine().RefusesDefaultLocks() {
-		warnings = append(warnings, `puts are refused, because the policy refuses the unsigned locks of the default retention; run "graven policy set --others allow"`)
+		warnings = append(warnings, notice.Writes.Of(`puts are refused, because the policy refuses the unsigned locks of the default retention; run "`, notice.Run("graven policy set --others allow"), `"`))
 	}
 	if v.Removed() {
-		warnings = append(warnings, "this copy has the record of the vault's removal; it can be read and proven, but accepts no write, even if it is adopted")
+		warnings = append(warnings, notice.Writes.Of("this copy has the record of the vault's removal; it can be read and proven, but accepts no write, even if it is adopted"))
 	}
 	return warnings
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"graven/client"
+	"graven/internal/format/notice"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -96,7 +97,7 @@ func (r *groupReader) read() (*group, error) {
 		}
 		g.bytes += uint64(len(line))
 		if g.bytes > maxGroup {
-			return nil, fmt.Errorf("the group after the first %d records exceeds the replay limit of %d bytes; run graven check on a copy of the vault", r.next, maxGroup)
+			return nil, fmt.Errorf("the group after the first %d records exceeds the replay limit of %d bytes; run %w on a copy of the vault", r.next, maxGroup, notice.Run("graven check"))
 		}
 		g.Group, g.wide = append(g.Group, proof.GroupRecord{Line: line}), append(g.wide, wide)
 		switch rec.Kind {

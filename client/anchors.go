@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/proof/timed"
 	"graven/record/anchoring"
@@ -42,7 +43,7 @@ func (c *Client) callJSON(ctx context.Context, method, path string, body []byte,
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(response.Body, proof.MaxFile))
-	if err == nil && json.Unmarshal(text, answer) != nil {
+	if err == nil && notice.Unmarshal(text, answer) != nil {
 		err = lie(fmt.Errorf("%s %s: the answer is not the expected JSON", method, path))
 	}
 	return err

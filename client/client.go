@@ -52,6 +52,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/verdict"
 	"graven/internal/service/retentionwire"
 	"graven/internal/util/cleartext"
@@ -331,11 +332,12 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 		return nil, &refusal{a.StatusCode, l.proxyError(a, plainCode(a.StatusCode))}
 	}
 	said := struct {
-		Code    connect.Code
-		Message string
-		Reason  string
-		State   string `json:"sqlstate"`
-		Erased  *retention.ErasedError
+		Code       connect.Code
+		Message    string
+		Reason     string
+		State      string `json:"sqlstate"`
+		Constraint string `json:"constraint"`
+		Erased     *retention.ErasedError
 		erasureEvidence
 	}{Code: plainCode(a.StatusCode), Message: method + " " + path + ": " + a.Status}
 	_ = json.NewDecoder(io.LimitReader(a.Body, 64<<10)).Decode(&said) // somebody on the way may have answered in its place
@@ -343,6 +345,8 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 	refused.Meta().Set("Retry-After", a.Header.Get("Retry-After"))
 	refused.Meta().Set(errorKindHeader, a.Header.Get(errorKindHeader))
 	refused.Meta().Set(errreason.Header, a.Header.Get(errreason.Header))
+	refused.Meta().Set(notice.Header, a.Header.Get(notice.Header))
+	refused.Meta().Set("Constraint", said.Constraint)
 	refused.Meta().Set("Sqlstate", said.State)
 	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased, said.erasureEvidence)
 }

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -175,6 +176,7 @@ func refusalOf(a *ledgerpb.CommitStreamResponse) *connect.Error {
 	e := connect.NewWireError(code, errors.New(a.Message))
 	e.Meta().Set(errorKindHeader, a.Kind)
 	e.Meta().Set(errreason.Header, a.Refusal)
+	e.Meta().Set(notice.Header, a.Commands)
 	if a.RetryAfter != "" {
 		e.Meta().Set("Retry-After", a.RetryAfter)
 	}

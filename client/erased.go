@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/service/retentionwire"
 	"graven/record"
@@ -130,7 +131,7 @@ func (c *Client) checkErasure(ctx context.Context, said error, s *stream) error 
 	case c.trustErasures:
 		return fmt.Errorf("the server says that %w; %w", claim, ErrUnproven)
 	case claim.Unrecorded && claim.DataKey != "":
-		return errreason.AwaitsWriteOff.Errorf(`the server says that %s; %w, and cannot be until an admin runs "graven keyring write-off"`, claim.Error(), ErrUnproven)
+		return errreason.AwaitsWriteOff.Errorf(`the server says that %s; %w, and cannot be until an admin runs "%w"`, claim.Error(), ErrUnproven, notice.Run("graven keyring write-off"))
 	}
 	return fmt.Errorf("the server says that %s; %w", claim.Error(), ErrUnproven)
 }

@@ -187,7 +187,7 @@ func causeOf(said *connect.Error) (cause eventcalls.Cause, seq uint64) {
 			return eventcalls.UsedID, conflict.Seq
 		}
 	}
-	reasons := errreason.With(said, errreason.Parse(said.Meta().Get(errreason.Header), said.Message())...)
+	reasons := errreason.With(said, errreason.Parse(said.Meta().Get(errreason.Header))...)
 	switch kind := said.Meta().Get(errorKindHeader); said.Code() {
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeResourceExhausted, connect.CodeInternal:
 		return eventcalls.Temporary, 0

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/server/maintenance"
 )
@@ -48,7 +48,7 @@ func (m *Maintenance) VaultList(ctx context.Context) (maintenance.VaultList, err
 	if err != nil {
 		return said, err
 	}
-	if err := json.Unmarshal(text, &said); err != nil {
+	if err := notice.Unmarshal(text, &said); err != nil {
 		return maintenance.VaultList{}, lie(fmt.Errorf("the list of vaults: %w", err))
 	}
 	return said, nil
@@ -103,6 +103,7 @@ func EventError(e *maintenance.Error) error {
 	said := connect.NewError(code, errors.New(e.Message))
 	said.Meta().Set(errorKindHeader, e.Kind)
 	said.Meta().Set(errreason.Header, e.Refusal)
+	said.Meta().Set(notice.Header, e.Commands)
 	return &refusal{http.StatusOK, said}
 }
 
@@ -158,7 +159,7 @@ func (s *eventStream) next() (e maintenance.Event, err error) {
 	if err != nil {
 		return e, s.cutOff(err)
 	}
-	if err := json.Unmarshal(line, &e); err != nil || e.Data < 0 {
+	if err := notice.Unmarshal(line, &e); err != nil || e.Data < 0 {
 		return e, lie(fmt.Errorf("%.100q is not an event", line))
 	}
 	return e, EventError(e.Error)

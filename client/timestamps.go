@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"graven/internal/format/notice"
 	"graven/internal/format/stampkeys"
 	"graven/proof"
 	"graven/proof/evidence"
@@ -43,7 +44,7 @@ func (t *Timestamps) Status(ctx context.Context) (*stamping.Status, error) {
 		return nil, err
 	}
 	status := &stamping.Status{}
-	if err := json.Unmarshal(text, status); err != nil {
+	if err := notice.Unmarshal(text, status); err != nil {
 		return nil, lie(fmt.Errorf("the status of the time stamps: %w", err))
 	}
 	return status, nil
@@ -190,7 +191,7 @@ func (t *Timestamps) renewOnce(ctx context.Context, path string, progress func(s
 			Report   *stamping.Report
 			Error    *lateError
 		}
-		switch err := json.Unmarshal(lines.Bytes(), &line); {
+		switch err := notice.Unmarshal(lines.Bytes(), &line); {
 		case err != nil:
 			return nil, fmt.Errorf("the progress of the renewal: %w", cmp.Or(lines.Err(), err))
 		case line.Report != nil || line.Error != nil:

@@ -18,6 +18,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/internal/testkit/retentiontest"
 	"graven/proof/evidence"
 	"graven/proof/tsa/tsatest"
@@ -272,7 +273,7 @@ func TestShredTakesAStamp(t *testing.T) {
 	s.authority.SetDown(true)
 	disposed, err := s.c.Retention().Dispose(t.Context(), retention.DisposeRequest{})
 	s.Must(err)
-	if r := disposed.Shred; len(r.Shredded) != 0 || !strings.Contains(strings.Join(r.Warnings, "\n"), "no new one could be taken") {
+	if r := disposed.Shred; len(r.Shredded) != 0 || !strings.Contains(strings.Join(notice.Texts(r.Warnings), "\n"), "no new one could be taken") {
 		t.Errorf("without a new stamp the report is %+v", r)
 	}
 	s.authority.SetDown(false)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/service/signedwire"
 	"graven/record"
@@ -46,7 +47,7 @@ func (r *Retention) WriteOff(ctx context.Context, q retention.WriteOffRequest) (
 		}
 	}
 	if drafts > 1 {
-		report.Warnings = append(report.Warnings, `this write-off took several signatures, and the report may list only the last step; "graven log" shows all`)
+		report.Warnings = append(report.Warnings, notice.PartialList.Of(`this write-off took several signatures, and the report may list only the last step; "`, notice.Run("graven log"), `" shows all`))
 	}
 	return report, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/format/notice"
 	"graven/record"
 )
 
@@ -48,7 +49,7 @@ const beganFile = "began.json"
 const maxBegan = 64 << 10
 
 // ErrBegan says that a node without a log had one before.
-var ErrBegan = fmt.Errorf("this node has been a member before and its log is gone or incomplete, so it cannot rejoin under the same identity; remove it from the cluster and add it as a new node with an empty store (graven cluster remove, graven cluster add): %w", graven.ErrConflict)
+var ErrBegan = fmt.Errorf("this node has been a member before and its log is gone or incomplete, so it cannot rejoin under the same identity; remove it from the cluster and add it as a new node with an empty store (%w, %w): %w", notice.Run("graven cluster remove"), notice.Run("graven cluster add"), graven.ErrConflict)
 
 // blank reports whether a log holds nothing, or only the beginning of the directory.
 func blank(h *groups.Host) bool {

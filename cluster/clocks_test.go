@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -73,7 +74,7 @@ func TestFailoverKeepsTheClock(t *testing.T) {
 		}
 		l.give(1, 3) // which has had no exchange yet
 		l.secret(l.machines[0], "other", "v", "someone")
-		if report := l.shred(l.machines[0], ""); len(report.Shredded) != 1 || strings.Contains(strings.Join(report.Warnings, ""), "confirm-clock") {
+		if report := l.shred(l.machines[0], ""); len(report.Shredded) != 1 || strings.Contains(strings.Join(notice.Texts(report.Warnings), ""), "confirm-clock") {
 			t.Errorf("after 390 days the report is %+v", report)
 		}
 		l.stop()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -87,7 +88,7 @@ func TestDisposalOfClearTextWarnsOfTheRaftLog(t *testing.T) {
 		time.Sleep(3 * time.Second) // in virtual time
 		r, err := l.replica(leader).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 		l.must(err)
-		if len(r.Disposed) != 1 || len(r.Pending) > 0 || !strings.Contains(strings.Join(r.Shred.Warnings, "\n"), "Raft log") {
+		if len(r.Disposed) != 1 || len(r.Pending) > 0 || !strings.Contains(strings.Join(notice.Texts(r.Shred.Warnings), "\n"), "Raft log") {
 			t.Errorf("the report is %+v, with the warnings %q", r, r.Shred.Warnings)
 		}
 		l.stop()

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -36,7 +37,7 @@ func TestAnErasureNamesUploadsOnOtherNodes(t *testing.T) {
 			if !errors.Is(err, errreason.StaysReadable) {
 				return fmt.Errorf("expected a refusal, got: %w", err)
 			}
-			said = strings.Join(report.Warnings, "\n")
+			said = strings.Join(notice.Texts(report.Warnings), "\n")
 			return nil
 		})
 		if !strings.Contains(said, fmt.Sprintf(`upload u1 of the key "scan" on node %q`, other.member.Name)) || strings.Contains(said, "not searched") {

@@ -11,6 +11,7 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/fence"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/service/errkind"
 )
@@ -102,7 +103,7 @@ func refuse(w http.ResponseWriter, err error) {
 		text.Breach = &retain.Breach{Text: b.Text, Rules: b.Rules[:min(len(b.Rules), maxRules)], Stale: b.Stale}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set(errreason.Header, errkind.Refusal(err))
+	errkind.SetRefusal(w.Header(), err)
 	w.WriteHeader(http.StatusInternalServerError)
 	_ = json.NewEncoder(w).Encode(text) // who does not hear it asks again
 }
@@ -123,13 +124,14 @@ func readError(r *http.Response) error {
 	if text.Conflict != nil {
 		return text.Conflict
 	}
-	reasons := errreason.Parse(r.Header.Get(errreason.Header), text.Text)
+	reasons := errreason.Parse(r.Header.Get(errreason.Header))
+	commands := notice.Parse(r.Header.Get(notice.Header))
 	for _, k := range kinds {
 		if k.name == text.Kind {
-			return &peerError{text.Text, errreason.With(errors.Join(k.err, text.cause()), reasons...)}
+			return notice.With(&peerError{text.Text, errreason.With(errors.Join(k.err, text.cause()), reasons...)}, commands)
 		}
 	}
-	return errreason.With(errors.New(text.Text), reasons...)
+	return notice.With(errreason.With(errors.New(text.Text), reasons...), commands)
 }
 
 // cause returns what the text has besides its kind, or nil.

@@ -22,6 +22,7 @@ import (
 	"graven/cluster/mesh"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/formatgate"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/record"
@@ -181,7 +182,7 @@ func TestMemberBeforeTheFloorIsRefusedByName(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			l.put(l.node(0), "main", "key", "v")
 			refusal := fmt.Sprintf(`node "node3" runs %s, which cannot be in a cluster with %s; upgrade it to 0.5.0 first`, name, current)
-			if warnings := l.node(0).Warnings(t.Context()); !slices.Contains(warnings, refusal) {
+			if warnings := l.node(0).Warnings(t.Context()); !slices.Contains(notice.Texts(warnings), refusal) {
 				t.Errorf("the warnings are %q, expected %q", warnings, refusal)
 			}
 			if leader, err := l.node(0).Leader("main"); err != nil || leader.ID == 3 {

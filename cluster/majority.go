@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/cluster/mesh"
+	"graven/internal/format/notice"
 )
 
 // The checks in this file keep a mistyped command from costing the cluster its majority.
@@ -97,17 +98,17 @@ func (n *Node) contacts(ctx context.Context, nodes []Member) []contact {
 
 // Warnings returns what an operator should know about the members: certificates that expire soon, nodes that are too
 // old, and nodes that do not answer at their address. It asks all nodes, and takes a second at most.
-func (n *Node) Warnings(ctx context.Context) (warnings []string) {
+func (n *Node) Warnings(ctx context.Context) (warnings []notice.Notice) {
 	p, _, _ := n.directory.snapshot()
 	for _, c := range n.contacts(ctx, p.Nodes) {
 		if text := c.expiry.Warning(n.host.Now()); text != "" {
-			warnings = append(warnings, fmt.Sprintf("node %s: %s", c.Name, text))
+			warnings = append(warnings, notice.Cluster.Sprintf("node %s: %s", c.Name, text))
 		}
 		if err := n.releases.refusal(c.ID); err != nil {
-			warnings = append(warnings, err.Error())
+			warnings = append(warnings, notice.Cluster.Of(err.Error()))
 		}
 		if c.astray {
-			warnings = append(warnings, fmt.Sprintf("node %s does not answer at its address %s, and is still reached at %s; restart it at the new address, or correct that with graven cluster address", c.Name, c.Address, c.Former))
+			warnings = append(warnings, notice.Cluster.Sprintf("node %s does not answer at its address %s, and is still reached at %s; restart it at the new address, or correct that with %s", c.Name, c.Address, c.Former, notice.Run("graven cluster address")))
 		}
 	}
 	return warnings

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/format/notice"
 )
 
 // Add lets a new node into the cluster, and returns it with its ID and all nodes, which it must
@@ -42,7 +43,7 @@ func (n *Node) Add(ctx context.Context, m Member) (self Member, all []Member, er
 		return known, p.Nodes, nil
 	}
 	if err = checkUnused(p.Nodes, m); err == nil {
-		err = fmt.Errorf("node %q: %w: the membership was changed at the same time; see graven cluster members, and run the command again", m.Name, graven.ErrConflict)
+		err = fmt.Errorf("node %q: %w: the membership was changed at the same time; see %w, and run the command again", m.Name, graven.ErrConflict, notice.Run("graven cluster members"))
 	}
 	return m, nil, p.refusal(err)
 }
@@ -133,7 +134,7 @@ func (n *Node) awaitRemoval(ctx context.Context, m Member) error {
 			return err
 		}
 		if n.pause(ctx, n.opts.Tick) != nil {
-			return fmt.Errorf("node %q is still being removed: %w; keep all nodes running until graven cluster status no longer lists it", m.Name, err)
+			return fmt.Errorf("node %q is still being removed: %w; keep all nodes running until %w no longer lists it", m.Name, err, notice.Run("graven cluster status"))
 		}
 	}
 }
@@ -203,7 +204,7 @@ func (n *Node) member(name string) (Member, error) {
 			return m, nil
 		}
 	}
-	return Member{}, fmt.Errorf("node %q: %w in the cluster; graven cluster members lists the nodes", name, graven.ErrNotFound)
+	return Member{}, fmt.Errorf("node %q: %w in the cluster; %w lists the nodes", name, graven.ErrNotFound, notice.Run("graven cluster members"))
 }
 
 // HandOver gives all groups that this node leads to others: do it before the node stops, and

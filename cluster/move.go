@@ -7,6 +7,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -64,7 +65,7 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 		case p.To != 0:
 			return fmt.Errorf("vault %q: %w: it is being moved to group %d; wait for the move to finish", name, graven.ErrBusy, p.To)
 		default:
-			return fmt.Errorf("vault %q: %w: its region has no group %d that can hold vaults; graven cluster status lists the groups", name, graven.ErrInvalid, to)
+			return fmt.Errorf("vault %q: %w: its region has no group %d that can hold vaults; %w lists the groups", name, graven.ErrInvalid, to, notice.Run("graven cluster status"))
 		}
 	}
 	for {

@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/engine/datakeys"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -93,7 +94,7 @@ func (l *lab) shred(m *machine, subject string) (report *retention.Report) {
 
 // pending returns the lines of a report that contain a text.
 func pending(r *retention.Report, text string) []string {
-	return slices.DeleteFunc(slices.Clone(r.Pending), func(line string) bool { return !strings.Contains(line, text) })
+	return slices.DeleteFunc(notice.Texts(r.Pending), func(line string) bool { return !strings.Contains(line, text) })
 }
 
 func (l *lab) erased(m *machine, key string, by uint64) {

@@ -18,6 +18,7 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/record/retention"
 )
@@ -34,10 +35,10 @@ type shredState struct {
 }
 
 // PendingShreds implements [datakeys.Peers]. The ring itself reports the former nodes that are noted here.
-func (r *replica) PendingShreds(ctx context.Context, seq uint64) (pending []string) {
+func (r *replica) PendingShreds(ctx context.Context, seq uint64) (pending []notice.Notice) {
 	n, v := r.shard.node, r.vault.Load()
 	if v == nil {
-		return []string{"the other nodes cannot be asked while this node's replica is out of service; run this again"}
+		return []notice.Notice{notice.Copies.Of("the other nodes cannot be asked while this node's replica is out of service; run this again")}
 	}
 	p, _, _ := n.directory.snapshot()
 	region := n.region(&p)
@@ -60,7 +61,7 @@ func (r *replica) PendingShreds(ctx context.Context, seq uint64) (pending []stri
 		noteErr = errors.Join(noteErr, keyringOf(v).NoteFormer(states[i].Former))
 	}
 	if noteErr != nil {
-		pending = append(pending, fmt.Sprintf("the nodes that have left the cluster cannot be noted in the keyring: %v; fix that and run this again", noteErr))
+		pending = append(pending, notice.Copies.Sprintf("the nodes that have left the cluster cannot be noted in the keyring: %v; fix that and run this again", noteErr))
 	}
 	return pending
 }
@@ -75,25 +76,25 @@ func formerNodes(nodes []Member) datakeys.FormerNodes {
 }
 
 // pending describes where a node may still have the keys of a shred record. err is that of the request to it.
-func (s *shredState) pending(node string, seq uint64, err error) []string {
+func (s *shredState) pending(node string, seq uint64, err error) []notice.Notice {
 	if errors.As(err, new(*url.Error)) {
 		err = errors.New("it does not answer")
 	} else if err == nil && s.Keyring.Shredded < seq {
 		err = errors.New("its keyring has not been rewritten yet")
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("node %q has not confirmed the shred (%v); it shreds the keys when it has caught up, so run this again then", node, err)}
+		return []notice.Notice{notice.Copies.Sprintf("node %q has not confirmed the shred (%v); it shreds the keys when it has caught up, so run this again then", node, err)}
 	}
 	pending := append(pendingAside(node, s.Aside), datakeys.PendingCopies(s.Copies, seq, node)...)
 	if s.Keyring.Files > 0 && s.Keyring.Rotated < seq {
-		pending = append(pending, fmt.Sprintf(`freed disk sectors of node %q may hold an earlier version of the keyring; run "graven keyring rotate" there too`, node))
+		pending = append(pending, notice.Copies.Sprintf(`freed disk sectors of node %q may hold an earlier version of the keyring; run "%s" there too`, node, notice.Run("graven keyring rotate")))
 	}
 	return pending
 }
 
-func pendingAside(node string, folders []string) (pending []string) {
+func pendingAside(node string, folders []string) (pending []notice.Notice) {
 	for _, folder := range folders {
-		pending = append(pending, fmt.Sprintf("the folder %s on node %q has a keyring that could not be taken over, and may have the keys; the node's log says why", folder, node))
+		pending = append(pending, notice.Copies.Sprintf("the folder %s on node %q has a keyring that could not be taken over, and may have the keys; the node's log says why", folder, node))
 	}
 	return pending
 }

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/format/notice"
 )
 
 // maxMembership bounds a signed membership in JSON, in bytes. A node takes about 150.
@@ -74,7 +75,7 @@ func (n *Node) ChangeMembership(ctx context.Context, signed *SignedMembership) e
 	}
 	if p, _, _ = n.directory.snapshot(); p.Signed.digest() != signed.digest() {
 		if now, err := n.guard.verify(cmp.Or(p.Signed, &SignedMembership{})); err != nil || now.Previous != signed.digest() {
-			return fmt.Errorf("%w: the membership was changed at the same time; see graven cluster members, and run the command again", graven.ErrConflict)
+			return fmt.Errorf("%w: the membership was changed at the same time; see %w, and run the command again", graven.ErrConflict, notice.Run("graven cluster members"))
 		}
 	}
 	if c.Leave != nil {

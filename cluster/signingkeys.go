@@ -21,6 +21,7 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -64,7 +65,7 @@ func (k keySet) holds(keys proof.Keys) bool {
 }
 
 func errSignerHolds(node string) error {
-	return fmt.Errorf("%w: a signer holds the signing keys of node %q; give the new keys to the signer of every node, and name them with graven authority propose --key VKEY --out FILE", graven.ErrInvalid, node)
+	return fmt.Errorf("%w: a signer holds the signing keys of node %q; give the new keys to the signer of every node, and name them with %w", graven.ErrInvalid, node, notice.Run("graven authority propose --key VKEY --out FILE"))
 }
 
 // SpreadSigningKeys implements [signingkeys.Peers].

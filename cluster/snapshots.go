@@ -17,6 +17,7 @@ import (
 	"graven/cluster/mesh"
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/record"
 )
 
@@ -88,7 +89,7 @@ func (r *replica) snapshotAt(ctx context.Context, leader groups.NodeID) (seq uin
 		return 0, fmt.Errorf("%w: %w", graven.ErrBusy, err)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w; graven snapshot list shows whether it was made", graven.ErrUnknown, err)
+		return 0, fmt.Errorf("%w: %w; %w shows whether it was made", graven.ErrUnknown, err, notice.Run("graven snapshot list"))
 	}
 	return seq, nil
 }

@@ -9,6 +9,7 @@ import (
 	"graven"
 	"graven/cosign"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/record"
 )
@@ -111,7 +112,7 @@ func (c *cosigning) awaitWitnessed(ctx context.Context, vault string, size uint6
 			case <-asking:
 				continue
 			case <-ctx.Done():
-				return nil, fmt.Errorf("still waiting for the witnesses; see graven witnesses: %w", ctx.Err())
+				return nil, fmt.Errorf("still waiting for the witnesses; see %w: %w", notice.Run("graven witnesses"), ctx.Err())
 			}
 		}
 		v, witnessed, err = c.fetchCosigned(ctx, vault, cosignRequest{size: wanted})

@@ -19,7 +19,7 @@ func (r *replica) GatherKeys(ctx context.Context) error {
 		return errNotHere
 	}
 	if aside := n.salvage(v); len(aside) > 0 {
-		return fmt.Errorf("%w: %s", graven.ErrBusy, pendingAside(n.opts.Self.Name, aside)[0])
+		return fmt.Errorf("%w: %w", graven.ErrBusy, pendingAside(n.opts.Self.Name, aside)[0])
 	}
 	peers, err := r.shard.peers()
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
+
+	"graven/internal/format/notice"
 )
 
 // Passphrase encrypts the files of a vault's signing keys, as `age -a -p` does, and opens them:
@@ -58,7 +60,7 @@ func (p Passphrase) OpenKey(_ string, file []byte) ([]byte, error) {
 		if len(none.StanzaTypes) == 1 && none.StanzaTypes[0] == "scrypt" {
 			return nil, errors.New("the passphrase is wrong")
 		}
-		return nil, errors.New("the file is encrypted to a public key, not with a passphrase; decrypt it with age, then encrypt it with graven key encrypt")
+		return nil, fmt.Errorf("the file is encrypted to a public key, not with a passphrase; decrypt it with age, then encrypt it with %w", notice.Run("graven key encrypt"))
 	}
 	if err == nil {
 		file, err = io.ReadAll(io.LimitReader(r, 8192))

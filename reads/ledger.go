@@ -55,8 +55,8 @@ func open(ctx context.Context, of *graven.Vault, node *member, now func() time.T
 		if unheard == nil {
 			return nil, fmt.Errorf("%w: the read ledger %q is missing, but vault %q had one; restore it from a copy", graven.ErrDamaged, name, of.Name())
 		}
-		if st := of.Status(); st.Why != "" {
-			return nil, fmt.Errorf("%w: reads of this vault must be recorded, but a new read ledger cannot be registered in it: %s", graven.ErrReadOnly, st.Why)
+		if st := of.Status(); st.Why.Text != "" {
+			return nil, fmt.Errorf("%w: reads of this vault must be recorded, but a new read ledger cannot be registered in it: %w", graven.ErrReadOnly, st.Why)
 		}
 		if own, err = make(name); errors.Is(err, graven.ErrVaultExists) {
 			own, err = find(name)

@@ -262,7 +262,7 @@ func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided
 	before, w, after := views[0], views[1], views[2]
 	a, b := of.Status(), own.Status()
 	restored := a.Epoch > 0 || b.Epoch > 0
-	beside := a.Why != "" || b.Why != "" // a writer: both are seen as of their last published checkpoint
+	beside := a.Why.Text != "" || b.Why.Text != "" // a writer: both are seen as of their last published checkpoint
 	say := func(honest bool, format string, args ...any) {
 		if text := fmt.Sprintf(format, args...); honest {
 			notes = append(notes, text)

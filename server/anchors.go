@@ -11,14 +11,15 @@ import (
 
 	"graven"
 	"graven/cosign/anchors"
+	"graven/internal/format/notice"
 	"graven/record/anchoring"
 )
 
 // errNoAnchoring is the error where [Options.Anchors] is nil.
-var errNoAnchoring = fmt.Errorf("%w: %s", graven.ErrUnsupported, noAnchoring)
+var errNoAnchoring = fmt.Errorf("%w: %w", graven.ErrUnsupported, noAnchoring)
 
-const noAnchoring = `this server does not contact other logs; ` +
-	`use "graven serve", or run "graven anchor" on the store while it is not served`
+var noAnchoring = notice.Of("this server does not contact other logs; "+
+	`use "`, notice.Run("graven serve"), `", or run "`, notice.Run("graven anchor"), `" on the store while it is not served`)
 
 // anchorer returns the administration of a vault's anchors. It may ask another log only if [Options.Anchors] is set.
 func (s *Server) anchorer(v *graven.Vault) anchoring.Manager {
@@ -31,15 +32,15 @@ func (s *Server) anchorer(v *graven.Vault) anchoring.Manager {
 func (s *Server) anchorStatus(ctx context.Context, v *graven.Vault) (*anchoring.Status, error) {
 	status, err := s.anchorer(v).Status(ctx)
 	if err == nil && s.opts.Anchors == nil && status.Settings != nil && v.Status().Writable {
-		status.Warnings = append(status.Warnings, "new records get no anchor: "+noAnchoring)
+		status.Warnings = append(status.Warnings, notice.Anchors.Of("new records get no anchor: ", noAnchoring))
 	}
 	return status, err
 }
 
-func (s *Server) anchorWarnings(ctx context.Context, v *graven.Vault) []string {
+func (s *Server) anchorWarnings(ctx context.Context, v *graven.Vault) []notice.Notice {
 	status, err := s.anchorStatus(ctx, v)
 	if err != nil {
-		return []string{"the anchors cannot be read: " + err.Error()}
+		return []notice.Notice{notice.Anchors.Of("the anchors cannot be read: " + err.Error())}
 	}
 	return status.Warnings
 }

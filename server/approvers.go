@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/people"
 	"graven/proof"
 	"graven/record"
@@ -150,7 +151,7 @@ func (s *Server) canApprove(v *graven.Vault, approvers retention.Approvers) erro
 			return people.Covers(g.Credential, g.Actor, actor) && g.Prefix == "" && g.live(s.now()) && access.Allows(g.Roles, manage)
 		}
 		if keys, _ := policy.Keys(actor); actor != admin && len(keys) == 0 && !slices.ContainsFunc(grants, manages) {
-			return invalid("the approver %q has neither the admin role nor a key in the policy; run graven grant ACTOR --role admin first", actor)
+			return invalid("the approver %q has neither the admin role nor a key in the policy; run %w first", actor, notice.Run("graven grant ACTOR --role admin"))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/inspect"
 	"graven/reads"
 	"graven/server/maintenance"
@@ -134,7 +135,7 @@ func (s *Server) postCheck(w http.ResponseWriter, r *http.Request) {
 		}
 		for _, result := range inspect.Run(ctx, servedVaults{s, e}, name, o) {
 			if behind && result.Report != nil {
-				result.Report.Notes = append(result.Report.Notes, "this node has not caught up with its cluster, so only the records that it has were checked")
+				result.Report.Notes = append(result.Report.Notes, notice.Of("this node has not caught up with its cluster, so only the records that it has were checked"))
 			}
 			last.Results = append(last.Results, maintenance.Result{Vault: result.Vault, Report: inspect.EncodeReport(result.Report), Error: lateError(result.Err)})
 		}

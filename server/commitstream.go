@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
 	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
@@ -177,7 +178,7 @@ func (s *commitStream) refusal(err error) *ledgerpb.CommitStreamResponse {
 		return answer
 	}
 	answer.Code, answer.Message, answer.RetryAfter = e.Code().String(), e.Message(), e.Meta().Get("Retry-After")
-	answer.Kind, answer.Refusal = e.Meta().Get(errkind.Header), e.Meta().Get(errreason.Header)
+	answer.Kind, answer.Refusal, answer.Commands = e.Meta().Get(errkind.Header), e.Meta().Get(errreason.Header), e.Meta().Get(notice.Header)
 	for _, d := range e.Details() {
 		switch m, _ := d.Value(); m := m.(type) {
 		case *ledgerpb.Conflict:

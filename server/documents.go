@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cosign"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/reads"
 	"graven/record"
@@ -94,7 +95,7 @@ func answerJSON(fn func(*http.Request) (any, error)) http.HandlerFunc {
 			fail(w, err)
 			return
 		}
-		sendJSON(w, r, answer)
+		sendJSON(w, r, notice.WithDetails(answer))
 	}
 }
 
@@ -238,7 +239,7 @@ func (s *Server) documentReceipt(ctx context.Context, v *graven.Vault, kind stri
 	}
 	if kind != record.KindWitness { // new witnesses may not know the log yet
 		var cosigned *graven.View
-		cosigned, unwitnessed = s.confirm(ctx, v, seq, 0, fmt.Sprintf("%s %d IS in force, since", kind, number), "see graven witnesses")
+		cosigned, unwitnessed = s.confirm(ctx, v, seq, 0, fmt.Sprintf("%s %d IS in force, since", kind, number), notice.Of("see ", notice.Run("graven witnesses")))
 		w = cmp.Or(cosigned, w)
 	}
 	s.position(ctx, w.Size())

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/optional"
 	"graven/reads"
 	"graven/record/retention"
@@ -84,7 +85,7 @@ func (l *retentionService) putRemoval(r *http.Request) (any, error) {
 		return nil
 	}
 	var report *retention.RemovalReport
-	var warnings []string
+	var warnings []notice.Notice
 	remove := func() (err error) {
 		report, err = store.RemoveVault(ctx, name, q)
 		return err

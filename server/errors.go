@@ -10,10 +10,10 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
 	"graven/internal/service/retentionwire"
 	"graven/server/ledgerpb"
+	"graven/sql/sqlstate"
 )
 
 // statuses are the codes as HTTP has them.
@@ -63,7 +63,7 @@ func asConnect(err error) error {
 	if e.Code() == connect.CodeUnavailable {
 		e.Meta().Set("Retry-After", retryAfter)
 	}
-	e.Meta().Set(errreason.Header, errkind.Refusal(err))
+	errkind.SetRefusal(e.Meta(), err)
 	errkind.SetAddress(e.Meta(), err)
 	addRetentionDetail(e, err)
 	c := &graven.ConflictError{} // empty for who may not know what is there
@@ -132,11 +132,14 @@ func refuseAs(w http.ResponseWriter, r *http.Request, err error) {
 // refuse writes an error, with the headers that are there.
 func refuse(w http.ResponseWriter, status int, code connect.Code, err error) {
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set(errreason.Header, errkind.Refusal(err))
+	errkind.SetRefusal(w.Header(), err)
 	w.WriteHeader(status)
 	said := map[string]any{"code": code.String(), "message": err.Error()}
 	if of := stater(nil); errors.As(err, &of) {
 		said["sqlstate"] = of.SQLState()
+	}
+	if e, is := errors.AsType[*sqlstate.Error](err); is && e.Constraint != "" {
+		said["constraint"] = e.Constraint
 	}
 	if reason, erased := retentionwire.Reason(err); reason != "" {
 		if said["reason"] = reason; erased != nil {

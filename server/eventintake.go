@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
@@ -177,7 +178,7 @@ func (s *Server) takeEvents(r *http.Request, read func(*eventMemory) (eventInput
 		described := []events.Stream{*in.stream}
 		return &eventReceipt{Stream: &described[0]}, eventlog.AddClasses(ctx, v, described)
 	}
-	in.receipt.Warnings = slices.Concat(in.receipt.Warnings, in.receipt.Counts.Warnings(in.stream))
+	in.receipt.Warnings = slices.Concat(in.receipt.Warnings, notice.Texts(in.receipt.Counts.Warnings(in.stream)))
 	_, err = s.Witnessed(ctx, v, in.receipt.Seq, 0)
 	return &in.receipt, err
 }

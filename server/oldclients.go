@@ -19,7 +19,7 @@ func refuseOldClient(r *http.Request) error {
 	var client string
 	switch agent := r.UserAgent(); {
 	case agent == goClient && !routes.Prefers(r.Header, routes.PreferPackage4):
-		client = "graven command or Go client"
+		client = "command or Go client"
 	case agent == pythonClient && downloads && !routes.Prefers(r.Header, routes.PreferMoves):
 		client = "Python client"
 	default:

@@ -107,7 +107,7 @@ func askPeer(ctx context.Context, peer http.RoundTripper, path string, query url
 	defer resp.Body.Close()
 	refusal := &peerRefusal{resp.Status, errkind.Named(resp.Header.Get(errkind.Header))}
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxSkipped)).Decode(refusal) // otherwise the status is the message
-	refusal.kind = errreason.With(refusal.kind, errreason.Parse(resp.Header.Get(errreason.Header), refusal.Message)...)
+	refusal.kind = errreason.With(refusal.kind, errreason.Parse(resp.Header.Get(errreason.Header))...)
 	switch resp.StatusCode {
 	case http.StatusNotFound:
 		refusal.kind = uploads.ErrEnded

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
 	"graven/server/maintenance"
 )
@@ -79,7 +80,7 @@ func lateError(err error) *maintenance.Error {
 		return nil
 	}
 	code, kind := kindOf(err)
-	return &maintenance.Error{Code: code.String(), Message: err.Error(), Kind: kind, Refusal: errkind.Refusal(err)}
+	return &maintenance.Error{Code: code.String(), Message: err.Error(), Kind: kind, Refusal: errkind.Refusal(err), Commands: notice.Format(err)}
 }
 
 // send writes an event and the data after it. A failure ends the work.
@@ -94,7 +95,7 @@ func (e *progress) send(event maintenance.Event, data []byte) error {
 	}
 	err := e.verify()
 	if err == nil {
-		err = json.NewEncoder(e.w).Encode(event)
+		err = json.NewEncoder(e.w).Encode(notice.WithDetails(event))
 	}
 	if err == nil && len(data) > 0 {
 		_, err = e.w.Write(data)

@@ -94,7 +94,7 @@ func vaultOf(v *graven.Vault) *ledgerpb.Vault {
 	st, w := v.Status(), v.View() // the log may grow between them
 	return &ledgerpb.Vault{
 		Name: st.Name, Origin: st.Origin, Vkeys: v.VKeys(), Size: w.Size(), Keys: st.Live,
-		Checkpoint: string(w.Checkpoint()), NotWritable: st.Why,
+		Checkpoint: string(w.Checkpoint()), NotWritable: st.Why.Text,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
 	"graven/internal/service/retentionwire"
 	"graven/record/stamping"
@@ -47,7 +48,7 @@ func (s *Server) postRenewal(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/jsonl")
 			unbuffered(w.Header())
 		}
-		_ = json.NewEncoder(w).Encode(line) // if the client has gone, ctx ends
+		_ = json.NewEncoder(w).Encode(notice.WithDetails(line)) // if the client has gone, ctx ends
 		_ = http.NewResponseController(w).Flush()
 	}
 	beat := time.NewTicker(heartbeat)
@@ -78,7 +79,7 @@ func (s *Server) postRenewal(w http.ResponseWriter, r *http.Request) {
 // errorObject is an error for a response whose status has already been sent.
 func errorObject(err error) object {
 	code, kind := kindOf(err)
-	said := object{"code": code.String(), "kind": kind, "refusal": errkind.Refusal(err), "message": err.Error()}
+	said := object{"code": code.String(), "kind": kind, "refusal": errkind.Refusal(err), "commands": notice.Format(err), "message": err.Error()}
 	if reason, _ := retentionwire.Reason(err); reason != "" {
 		said["reason"] = reason
 	}

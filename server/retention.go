@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
@@ -37,7 +38,7 @@ func (l *retentionService) GetRetention(ctx context.Context, r *connect.Request[
 	}
 	out := retentionwire.Overview(o)
 	if _, err := d.May(readLog, nil); err != nil { // these are part of the vault's status
-		out.Keyring, out.Warnings = nil, nil
+		out.Keyring, out.Warnings, out.Notices = nil, nil, nil
 	}
 	return connect.NewResponse(out), nil
 }
@@ -120,7 +121,7 @@ func (l *retentionService) changeVault(ctx context.Context, m changeRequest, app
 		return 0, nil
 	}
 	warnCaller(ctx, changeWarnings(v, m)...)
-	_, err = l.s.confirm(ctx, v, seq, 0, "the change IS in force, as", "do not repeat it; see graven witnesses")
+	_, err = l.s.confirm(ctx, v, seq, 0, "the change IS in force, as", notice.Of("do not repeat it; see ", notice.Run("graven witnesses")))
 	return seq, err
 }
 
@@ -135,7 +136,7 @@ func (l *retentionService) change(ctx context.Context, m changeRequest, apply fu
 
 // erase runs a shred or a disposal. destroy reports whether it may have written records. Missing time stamps and
 // cosignatures are warnings instead of errors, because the caller needs the report.
-func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bool, destroy func() (wrote bool, err error)) (warnings []string, err error) {
+func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bool, destroy func() (wrote bool, err error)) (warnings []notice.Notice, err error) {
 	if dryRun { // it is a read: it names keys, and leaves no record in the vault
 		_, done, err := l.longRead(ctx, v.Name(), nil)
 		if err != nil {
@@ -149,12 +150,12 @@ func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bo
 		return nil, err
 	}
 	if _, repeated := signedwire.Nonce(ctx); !repeated { // another stamp could outdate the signed draft
-		warnings = l.s.stampFirst(ctx, v)
+		warnings = notice.TimeStamps.Each(l.s.stampFirst(ctx, v))
 	}
 	wrote, err := control(ctx, l.s, v, destroy)
 	if wrote {
 		if _, late := l.s.Witnessed(ctx, v, v.View().Size()-1, 0); late != nil {
-			warnings = append(warnings, "the records of this erasure have no quorum of witnesses yet; see graven witnesses")
+			warnings = append(warnings, notice.Witnesses.Of("the records of this erasure have no quorum of witnesses yet; see ", notice.Run("graven witnesses")))
 		}
 	}
 	return warnings, err

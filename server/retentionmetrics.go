@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"graven"
-	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 )
 
 var (
@@ -28,6 +28,6 @@ func collectRetention(to chan<- prometheus.Metric, v *graven.Vault) {
 	to <- prometheus.MustNewConstMetric(clockWarning, prometheus.GaugeValue, warned, v.Name())
 }
 
-func clockWarnings(v *graven.Vault) []string {
-	return slices.DeleteFunc(v.Warnings(), func(warning string) bool { return !errreason.IsClockWarning(warning) })
+func clockWarnings(v *graven.Vault) []notice.Notice {
+	return slices.DeleteFunc(v.Warnings(), func(n notice.Notice) bool { return n.Kind != notice.Clock })
 }

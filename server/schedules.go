@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"graven"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 	"graven/record/stamping"
 )
@@ -83,7 +83,7 @@ func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
 		if s.logShred(v, report.Shred); len(report.Disposed) > 0 {
 			s.opts.Logger.Info("disposed of blocks", "vault", v.Name(), "blocks", len(report.Disposed), "freed", report.Freed, "kept", len(report.Kept))
 			if warnings := report.Shred.Warnings; len(warnings) > 0 {
-				s.opts.Logger.Warn("the disposal has warnings", "vault", v.Name(), "warnings", strings.Join(warnings, "; "))
+				s.opts.Logger.Warn("the disposal has warnings", "vault", v.Name(), "warnings", notice.Join(warnings, "; "))
 			}
 		}
 		return cmp.Or(err, report.Unfinished())
@@ -93,7 +93,7 @@ func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
 func (s *Server) logShred(v *graven.Vault, r *retention.Report) {
 	if r != nil && len(r.Shredded) > 0 {
 		s.opts.Logger.Info("shredded expired data keys", "vault", v.Name(), "keys", len(r.Shredded), "blocked", len(r.Blocked),
-			"pending", strings.Join(r.Pending, "; "), "warnings", strings.Join(r.Warnings, "; "))
+			"pending", notice.Join(r.Pending, "; "), "warnings", notice.Join(r.Warnings, "; "))
 	}
 }
 
@@ -122,12 +122,12 @@ func (s *Server) eraseOnSchedule(ctx context.Context, v *graven.Vault, prunes bo
 		return err
 	}
 	if problems = append(problems, clockWarnings(v)...); len(problems) > 0 {
-		return errors.New(strings.Join(problems, "; "))
+		return notice.Join(problems, "; ")
 	}
 	return nil
 }
 
-var errHoldsUnconfirmed = errors.New(`the vault was restored and may have lost legal holds; place them again, and run "graven hold confirm"`)
+var errHoldsUnconfirmed = fmt.Errorf(`the vault was restored and may have lost legal holds; place them again, and run "%w"`, notice.Run("graven hold confirm"))
 
 // checkHoldsConfirmed keeps a task from destroying what a hold covered that was lost in a restore.
 func checkHoldsConfirmed(w *graven.View) error {
@@ -141,7 +141,7 @@ func checkHoldsConfirmed(w *graven.View) error {
 func (s *Server) renewExpiring(ctx context.Context, v *graven.Vault) error {
 	report, err := s.opts.Timestamps.Manager(v).RenewExpiring(ctx, max(stamping.ExpiryNotice, 2*s.opts.Schedules.Renew))
 	if err == nil && report != nil {
-		s.opts.Logger.Info("renewed the time stamps", "vault", v.Name(), "warnings", strings.Join(report.Warnings, "; "))
+		s.opts.Logger.Info("renewed the time stamps", "vault", v.Name(), "warnings", notice.Join(report.Warnings, "; "))
 	}
 	return err
 }

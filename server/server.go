@@ -25,6 +25,7 @@ import (
 	"graven/cosign"
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog"
 	"graven/internal/service/signedwire"
 	"graven/reads"
@@ -328,7 +329,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// then shows that the page is ours: another origin could send it only after a preflight.
 	ours := r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get("X-Requested-With") != ""
 	if origin := r.Header.Get("Origin"); !ours && !slices.Contains(s.opts.Origins, origin) && s.sites.Check(r) != nil {
-		refuseAs(w, r, fmt.Errorf("%w: web pages from origin %.255q may not call this server; see graven serve --allow-origin", graven.ErrDenied, origin))
+		refuseAs(w, r, fmt.Errorf("%w: web pages from origin %.255q may not call this server; see %w", graven.ErrDenied, origin, notice.Run("graven serve --allow-origin")))
 		return
 	}
 	// The mux would lead a//b and a/./b to a/b, and those are other keys.

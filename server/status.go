@@ -2,11 +2,14 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup/recovery"
+	"graven/internal/service/retentionwire"
 	"graven/internal/service/safeguards"
 	"graven/internal/service/storesocket"
 	"graven/server/internal/access"
@@ -28,15 +31,15 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 	}
 	st := v.Status()
 	at := l.s.assessor.situation(ctx, v, st)
+	warnings := slices.Concat(l.s.warnings(ctx, v), l.s.anchorWarnings(ctx, v), recovery.Warnings(v))
 	out := &ledgerpb.GetStatusResponse{
 		Name: st.Name, Id: st.Vault, Origin: st.Origin, Size: st.Size, Published: st.Published, Height: st.Height, Epoch: st.Epoch,
 		Root: st.Root.String(), State: st.State.String(), Keys: st.Live, KeysEver: st.Keys, Versions: st.Versions, Artifacts: st.Artifacts,
-		LogBytes: uint64(st.LogBytes), BlockBytes: uint64(st.BlockBytes), Time: timestamppb.New(st.Time), NotWritable: st.Why,
+		LogBytes: uint64(st.LogBytes), BlockBytes: uint64(st.BlockBytes), Time: timestamppb.New(st.Time), NotWritable: st.Why.Text,
 		ScrubStarted: timeOf(st.Scrub.Started), ScrubFinished: timeOf(st.Scrub.Finished), ScrubDone: st.Scrub.Done, Missing: st.Missing, Mirror: st.Mirror,
-		Warnings: append(l.s.warnings(ctx, v), l.s.anchorWarnings(ctx, v)...), Damage: damageOf(ctx, v),
+		Warnings: notice.Texts(warnings), Notices: retentionwire.Notices(warnings, st.Why), Damage: damageOf(ctx, v),
 		RecoveryPoint: recovery.PointOf(v).Message(), Eviction: evictionOf(v), Safeguards: l.s.assessor.withLeader(ctx, v, at),
 	}
-	out.Warnings = append(out.Warnings, recovery.Warnings(v)...)
 	for _, f := range st.Scrub.Findings {
 		out.Findings = append(out.Findings, f.String())
 	}

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cosign/timestamps"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/reads"
 	"graven/record"
 	"graven/record/retention"
@@ -20,10 +21,10 @@ import (
 )
 
 // errNoStamping is the error where [Options.Timestamps] is nil.
-var errNoStamping = fmt.Errorf("%w: %s", graven.ErrUnsupported, noStamping)
+var errNoStamping = fmt.Errorf("%w: %w", graven.ErrUnsupported, noStamping)
 
-const noStamping = `this server does not contact time-stamp authorities; ` +
-	`use "graven serve", or run "graven timestamp" on the store while it is not served`
+var noStamping = notice.Of("this server does not contact time-stamp authorities; "+
+	`use "`, notice.Run("graven serve"), `", or run "`, notice.Run("graven timestamp"), `" on the store while it is not served`)
 
 // followVaults has vaults stamped before their first request. [Server.vault] adds each to the schedule.
 func (s *Server) followVaults() {
@@ -45,17 +46,17 @@ func (s *Server) stamps(v *graven.Vault) stamping.Manager {
 func (s *Server) stampStatus(ctx context.Context, v *graven.Vault) (*stamping.Status, error) {
 	status, err := s.stamps(v).Status(ctx)
 	if err == nil && s.opts.Timestamps == nil && len(status.Settings.Authorities) > 0 && v.Status().Writable {
-		status.Warnings = append(status.Warnings, "new records get no time stamp, and retention periods do not end: "+noStamping)
+		status.Warnings = append(status.Warnings, notice.TimeStamps.Of("new records get no time stamp, and retention periods do not end: ", noStamping))
 	}
 	return status, err
 }
 
 // warnings returns all that needs an operator's attention in a vault.
-func (s *Server) warnings(ctx context.Context, v *graven.Vault) []string {
-	warnings := append(v.Warnings(), s.scheduleWarnings(v)...)
+func (s *Server) warnings(ctx context.Context, v *graven.Vault) []notice.Notice {
+	warnings := append(v.Warnings(), notice.TimeStamps.Each(s.scheduleWarnings(v))...)
 	status, err := s.stampStatus(ctx, v)
 	if err != nil {
-		return append(warnings, "the time stamps cannot be read: "+err.Error())
+		return append(warnings, notice.TimeStamps.Of("the time stamps cannot be read: "+err.Error()))
 	}
 	return append(warnings, status.Warnings...)
 }
@@ -84,7 +85,7 @@ func answer(w http.ResponseWriter, r *http.Request, value any, err error) {
 		fail(w, err)
 		return
 	}
-	sendJSON(w, r, value)
+	sendJSON(w, r, notice.WithDetails(value))
 }
 
 // proposedSettings admits a request whose body has settings.

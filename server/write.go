@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 	"graven/internal/service/signedwire"
 	"graven/record/retention"
@@ -96,7 +97,7 @@ func (s *Server) CommitTables(ctx context.Context, v *graven.Vault, tx *graven.T
 // whom this server does not ask. The error is [graven.ErrReadOnly].
 func (s *Server) CanWait(v *graven.Vault) error {
 	if s.opts.Cosigning == nil && v.View().Witnesses().Wait() > 0 && v.Status().Mirror == "" { // a mirror has a better reason
-		return fmt.Errorf("vault %q: %w: its receipts must wait for witnesses, but %s; serve it with graven serve, or run: graven witnesses clear", v.Name(), graven.ErrReadOnly, noCosigning)
+		return fmt.Errorf("vault %q: %w: its receipts must wait for witnesses, but %s; serve it with %w, or run: %w", v.Name(), graven.ErrReadOnly, noCosigning, notice.Run("graven serve"), notice.Run("graven witnesses clear"))
 	}
 	return nil
 }
@@ -104,7 +105,7 @@ func (s *Server) CanWait(v *graven.Vault) error {
 // confirm waits until the witnesses have cosigned record seq and the size known, if the vault's receipts wait. The view
 // has their signatures, and is nil if nothing waits. state and advice are for the error: what has happened although the
 // wait failed, and what the caller should do.
-func (s *Server) confirm(ctx context.Context, v *graven.Vault, seq, known uint64, state, advice string) (*graven.View, error) {
+func (s *Server) confirm(ctx context.Context, v *graven.Vault, seq, known uint64, state string, advice notice.Notice) (*graven.View, error) {
 	now := v.View()
 	wait := now.Witnesses().Wait()
 	if wait == 0 || s.opts.Cosigning == nil {
@@ -114,7 +115,7 @@ func (s *Server) confirm(ctx context.Context, v *graven.Vault, seq, known uint64
 	defer cancel()
 	w, err := s.opts.Cosigning.AwaitRecords(ctx, v, max(seq+1, min(known, now.Size())))
 	if err != nil {
-		return nil, unwitnessedError(fmt.Sprintf("%s record %d of vault %q, but has no quorum of witnesses yet (receipts wait %v); %s: %v", state, seq, v.Name(), wait, advice, err))
+		return nil, notice.With(unwitnessedError(fmt.Sprintf("%s record %d of vault %q, but has no quorum of witnesses yet (receipts wait %v); %s: %v", state, seq, v.Name(), wait, advice, err)), advice.Commands)
 	}
 	return w, nil
 }
@@ -124,7 +125,7 @@ func (s *Server) confirm(ctx context.Context, v *graven.Vault, seq, known uint64
 // waits here. The error says that the record stays. It is [graven.ErrUnknown], since the caller does
 // the same: he asks again with his idempotency id.
 func (s *Server) Witnessed(ctx context.Context, v *graven.Vault, seq, known uint64) (*graven.View, error) {
-	return s.confirm(ctx, v, seq, known, "the write IS durable, as", "retry only with the same idempotency id")
+	return s.confirm(ctx, v, seq, known, "the write IS durable, as", notice.Of("retry only with the same idempotency id"))
 }
 
 // confirmReceipt is [Server.Witnessed] for a receipt, which it returns under the cosigned checkpoint.

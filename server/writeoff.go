@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 
+	"graven/internal/format/notice"
 	"graven/record/retention"
 	"graven/server/internal/routes"
 )
@@ -40,7 +41,7 @@ func (l *retentionService) putWriteOff(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, &changeError{error: err}
 		}
-		text, err := json.Marshal(report)
+		text, err := json.Marshal(notice.WithDetails(report))
 		if err != nil {
 			return nil, err
 		}
@@ -52,7 +53,7 @@ func (l *retentionService) putWriteOff(r *http.Request) (any, error) {
 	}
 	if n := len(report.Records); n > 0 {
 		if _, late := l.s.Witnessed(ctx, v, report.Records[n-1], 0); late != nil { // no error, because the caller needs the report
-			report.Warnings = append(report.Warnings, "the records of this write-off have no quorum of witnesses yet; see graven witnesses")
+			report.Warnings = append(report.Warnings, notice.Witnesses.Of("the records of this write-off have no quorum of witnesses yet; see ", notice.Run("graven witnesses")))
 		}
 	}
 	return report, nil

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -107,7 +108,8 @@ func (s *Session) admitRows(t *tables.Table) error {
 		return err
 	}
 	if now := newest.TableNumbered(t.Identity()); now != nil && s.db.checkBinding(now) != nil {
-		e.Code, e.Hint, e.Cause = sqlstate.NotInState, `Run "graven retention bind CLASS --table TABLE" for the table again, which changes it to fit.`, errreason.With(graven.ErrDenied, errreason.Binding)
+		e.Code, e.Cause = sqlstate.NotInState, errreason.With(graven.ErrDenied, errreason.Binding)
+		e.Advise(notice.Sprintf(`Run "%s" for the table again, which changes it to fit.`, notice.Run("graven retention bind CLASS --table TABLE")))
 		return e
 	}
 	return tables.LedgerError(fmt.Errorf("%w: table %q was bound to a class while the transaction was open", graven.ErrConflict, t.Name))

@@ -24,7 +24,7 @@ func (d *definer) alterDatabase(st *syntax.AlterDatabase) error {
 	own := s.databaseNamed(st.Name) == s.db.opts.Name
 	if st.Create && !own {
 		e := sqlstate.New(sqlstate.FeatureNotSupported, "CREATE DATABASE is not supported")
-		e.Hint = leftout.DatabaseHint
+		e.Advise(leftout.DatabaseHint)
 		return e
 	}
 	if st.Create && d.counters.Last > 0 {

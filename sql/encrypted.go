@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -94,7 +95,7 @@ func (d *definer) setClass(t *tables.Table, name string) error {
 	}
 	if errors.Is(err, graven.ErrNotFound) {
 		e := sqlstate.New(sqlstate.UndefinedObject, "retention class %q does not exist", name)
-		e.Hint = "Create it with: graven retention set " + name + " --encrypt"
+		e.Advise(notice.Of("Create it with: ", notice.Run("graven retention set %s --encrypt", name)))
 		if vault := d.session.db.opts.Name; vault != "main" { // a class cannot be removed from the wrong vault
 			e.Hint += " --vault " + vault
 		}
@@ -131,7 +132,7 @@ func (d *definer) declareClearText(t *tables.Table, c *retention.Class) error {
 		return hinted(sqlstate.BadTableDefinition, fmt.Sprintf("%v, but table %q would have the class %q", b.Binding, t.Name, c.Name), "Name no class.")
 	case keeps && b.Class != c.Name && c.Name != defaultClass(d.session.db.view()):
 		e := sqlstate.New(sqlstate.FeatureNotSupported, "retention class %q is not encrypted, so this option cannot give its period to the rows", c.Name)
-		e.Hint = fmt.Sprintf("Run: graven retention bind %s --table TABLE", c.Name)
+		e.Advise(notice.Sprintf("Run: %s", notice.Run("graven retention bind %s --table TABLE", c.Name)))
 		return e
 	}
 	t.Options = append(tables.ResetOptions(t.Options, []syntax.Option{{Name: classOption}}), classOption+"="+c.Name)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 	"graven/record"
@@ -265,7 +266,7 @@ func TestShredWithForeignKeys(t *testing.T) {
 	report, err := Shred(t.Context(), k.vault, erasing("s3cr3t-ada"))
 	by := k.shredded(report, err)
 	for _, want := range []string{`table "events" keeps the keys of erased rows (1), because the table is append-only`, `table "people" keeps the keys of erased rows (1)`} {
-		if !strings.Contains(strings.Join(report.Warnings, "\n"), want) {
+		if !strings.Contains(strings.Join(notice.Texts(report.Warnings), "\n"), want) {
 			t.Errorf("the warnings %q lack %q", report.Warnings, want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -65,12 +66,12 @@ func (w *contentWatch) writeTo(t *tables.Table) error {
 // addLedgerCopies adds the tables that may have copies of a subject's keys or events to the report of its erasure.
 func addLedgerCopies(ctx context.Context, w *graven.View, all map[int64]tableVersion, covered []retention.KeyReport, report *retention.Report) error {
 	reader := tables.NewReader(tables.Stored(w).In(record.SpaceSQL), false)
-	var warnings []string
+	var warnings []notice.Notice
 	for _, identity := range slices.Sorted(maps.Keys(all)) {
 		if marked, err := reader.HasCopies(all[identity].Table, ledgerOrigin); err != nil {
 			return err
 		} else if marked {
-			warnings = append(warnings, markWarning(all[identity].Table, "from "+originName(ledgerOrigin)))
+			warnings = append(warnings, notice.Readable.Of(markWarning(all[identity].Table, "from "+originName(ledgerOrigin))))
 		}
 	}
 	if len(warnings) == 0 {
@@ -80,9 +81,7 @@ func addLedgerCopies(ctx context.Context, w *graven.View, all map[int64]tableVer
 		return err
 	}
 	report.Warnings, report.Readable = append(report.Warnings, warnings...), report.Readable+len(warnings)
-	if !slices.Contains(report.Warnings, retain.ClearCopies) {
-		report.Warnings = append(report.Warnings, retain.ClearCopies)
-	}
+	report.Warnings = notice.Add(report.Warnings, retain.ClearCopies)
 	return nil
 }
 

@@ -57,7 +57,7 @@ func (k *secretKit) namesCopies(subject string, names ...string) {
 	k.fixture.Must(err)
 	var got []string
 	for _, warning := range r.Warnings {
-		if table, _, found := strings.Cut(warning, " got values from encrypted keys or events"); found {
+		if table, _, found := strings.Cut(warning.Text, " got values from encrypted keys or events"); found {
 			got = append(got, strings.Trim(strings.TrimPrefix(table, "table "), `"`))
 		}
 	}

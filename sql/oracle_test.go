@@ -36,7 +36,7 @@ func newOracle(t testing.TB) *oracle {
 	}
 	o := &oracle{}
 	c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
-		o.told = append(o.told, notice(n.Severity, n.Code, n.Message, n.Detail))
+		o.told = append(o.told, noticeLine(n.Severity, n.Code, n.Message, n.Detail))
 	}
 	conn, err := pgconn.ConnectConfig(t.Context(), c)
 	if err != nil {
@@ -54,7 +54,7 @@ func newOracle(t testing.TB) *oracle {
 	return o
 }
 
-func notice(parts ...string) string { return strings.Join(parts, " ") }
+func noticeLine(parts ...string) string { return strings.Join(parts, " ") }
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
@@ -170,7 +170,7 @@ func TestOracle(t *testing.T) {
 			k, o := newKit(t), newOracle(t)
 			var told []string
 			k.Notify = func(severity string, n *sqlstate.Error) {
-				told = append(told, notice(severity, n.Code, n.Message, n.Detail))
+				told = append(told, noticeLine(severity, n.Code, n.Message, n.Detail))
 			}
 			for _, one := range strings.Split(string(text), ";\n") {
 				if one = strings.TrimSpace(one); one == "" {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -57,7 +58,7 @@ func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRe
 	if report != nil {
 		for _, k := range report.Shredded {
 			if id, err := encryption.ParseKeyID(k.DataKey); err == nil {
-				report.Warnings = append(report.Warnings, kept[id]...)
+				report.Warnings = append(report.Warnings, notice.Retention.Each(kept[id])...)
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/format/subjects"
 	"graven/record"
@@ -41,7 +42,7 @@ func (r rowSearch) findRemainingRows(ctx context.Context, v *graven.Vault, w *gr
 		report.Readable++
 		warnings = append(warnings, fmt.Sprintf("earlier versions of rows may stay readable, because the search for them failed: %v", err))
 	}
-	report.Warnings = append(report.Warnings, warnings...)
+	report.Warnings = append(report.Warnings, notice.Readable.Each(warnings)...)
 }
 
 // addRemainingRows adds [earlierRows] to the result of a subject's erasure. Without a data key of the subject there is no
@@ -63,9 +64,9 @@ func (r rowSearch) addRemainingRows(ctx context.Context, v *graven.Vault, reques
 		return result
 	}
 	if last := len(into.Warnings) - 1; last > most {
-		into.Warnings = slices.Replace(into.Warnings, most, last, "and more")
+		into.Warnings = slices.Replace(into.Warnings, most, last, notice.Of("and more"))
 	}
-	if result = fmt.Errorf("%w; %s", result, strings.Join(into.Warnings, "; ")); into.Readable > 0 {
+	if result = fmt.Errorf("%w; %w", result, notice.Join(into.Warnings, "; ")); into.Readable > 0 {
 		return errreason.With(result, errreason.StaysReadable)
 	}
 	return result

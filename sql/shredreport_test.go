@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
 )
@@ -27,7 +28,7 @@ func TestTheErasureReportNamesReadableRows(t *testing.T) {
 	for _, request.DryRun = range []bool{true, false, true} {
 		report, err := Shred(t.Context(), k.vault, request)
 		k.fixture.Must(err)
-		said := strings.Join(report.Warnings, "\n")
+		said := strings.Join(notice.Texts(report.Warnings), "\n")
 		for text, want := range map[string]int{
 			`table "late" had rows before`: 1, `table "early" had`: 0, `stored key`: 0, `(id)=(3)`: 0, `(id)=(8)`: 0,
 			`(id)=(1) of table "late" without encryption`: 1, `(id)=(2) of table "late" without encryption`: 1, `(id)=(4) of table "late"`: 2,
@@ -72,7 +73,7 @@ func TestTheErasureReportNamesCopies(t *testing.T) {
 	for _, request.DryRun = range []bool{true, false, true} {
 		report, err := Shred(t.Context(), k.vault, request)
 		k.fixture.Must(err)
-		said := strings.Join(report.Warnings, "\n")
+		said := strings.Join(notice.Texts(report.Warnings), "\n")
 		for i, c := range cases {
 			if strings.Contains(said, `table "t`+itoa(i)+`"`) != c.named || strings.Count(said, "backups, archives") != 1 {
 				t.Errorf("%s\nexpected named: %v, in:\n%s", c.text, c.named, said)

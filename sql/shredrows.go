@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/format/subjects"
 	"graven/record"
@@ -26,8 +26,8 @@ const maxNamedRows = 1000
 // same stored key as an erased one. This search names them for people, and adds those under earlier and later keys.
 type readableRows struct {
 	subject string
-	erased  map[string]map[string]bool // the stored keys with an erased version, by the prefix of their table
-	names   map[string]string          // for the beginning of a warning of the vault, a better one
+	erased  map[string]map[string]bool   // the stored keys with an erased version, by the prefix of their table
+	names   map[retain.RowVersion]string // for the beginning of a warning of the vault, a better one
 	found   []string
 	more    int
 	own     int      // how many versions are in clear text, or have no subject or another one
@@ -36,7 +36,7 @@ type readableRows struct {
 }
 
 func newReadableRows(ctx context.Context, w *graven.View, subject string, covered []retention.KeyReport) (*readableRows, error) {
-	r := &readableRows{subject: subject, erased: map[string]map[string]bool{}, names: map[string]string{}}
+	r := &readableRows{subject: subject, erased: map[string]map[string]bool{}, names: map[retain.RowVersion]string{}}
 	keys, err := keyIDs(covered)
 	if err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, fr
 		}
 		switch name := fmt.Sprintf("record %d wrote %s of table %q", v.Seq, row, t.Name); {
 		case erased:
-			r.names[fmt.Sprintf("record %d wrote the row with the stored key %q", v.Seq, key)] = name
+			r.names[retain.RowVersion{Seq: v.Seq, Key: string(key)}] = name
 		case len(r.found) == maxNamedRows:
 			r.more++
 		case !s.Table.Encrypted():
@@ -182,22 +182,19 @@ func (r *readableRows) isSubject(column *tables.Column, value any) bool {
 	return value != nil && subjects.Same(tables.SubjectText(column.Typ, value), r.subject)
 }
 
-// storedRowWarning splits the vault's warning about a row into what it names and why, without the remark on other keys.
-var storedRowWarning = regexp.MustCompile(`^(record \d+ wrote the row with the stored key "(?:[^"\\]|\\.)*")([^;]*)`)
-
 // addTo completes the warnings of a report.
 func (r *readableRows) addTo(report *retention.Report) {
-	for i, text := range report.Warnings {
-		if parts := storedRowWarning.FindStringSubmatch(text); parts != nil && r.names[parts[1]] != "" {
-			report.Warnings[i] = r.names[parts[1]] + parts[2]
+	for i, warning := range report.Warnings {
+		if row, is := warning.Data.(retain.ReadableRow); is && r.names[row.Version] != "" {
+			report.Warnings[i] = notice.Readable.Of(r.names[row.Version], " ", row.Why)
 		}
 	}
-	if report.Warnings = append(report.Warnings, r.found...); r.more > 0 {
-		report.Warnings = append(report.Warnings, fmt.Sprintf("%d more versions of the subject's rows stay readable", r.more))
+	if report.Warnings = append(report.Warnings, notice.Readable.Each(r.found)...); r.more > 0 {
+		report.Warnings = append(report.Warnings, notice.Readable.Sprintf("%d more versions of the subject's rows stay readable", r.more))
 	}
-	report.Warnings = append(report.Warnings, r.copies...)
+	report.Warnings = append(report.Warnings, notice.Readable.Each(r.copies)...)
 	report.Readable += r.own + len(r.copies)
-	if r.clear && !slices.Contains(report.Warnings, retain.ClearCopies) {
-		report.Warnings = append(report.Warnings, retain.ClearCopies)
+	if r.clear {
+		report.Warnings = notice.Add(report.Warnings, retain.ClearCopies)
 	}
 }

@@ -185,7 +185,7 @@ func (r *Remote) refusal(a *http.Response) error {
 		said := struct{ Message string }{a.Status}
 		err = json.NewDecoder(io.LimitReader(a.Body, maxSaid)).Decode(&said)
 		e.text += said.Message
-		reasons = errreason.Parse(a.Header.Get(errreason.Header), said.Message)
+		reasons = errreason.Parse(a.Header.Get(errreason.Header))
 	} else {
 		e.text, e.status = e.text+proxy.ReadError(a).Error(), a.StatusCode
 	}

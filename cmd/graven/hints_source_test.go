@@ -18,7 +18,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/cmd/graven/internal/suggested"
+	"graven/internal/format/retain"
+	"graven/internal/testkit/suggested"
 )
 
 // sourceMessage is a string of the product. What is filled in when it is printed is a word such as X0X.
@@ -27,6 +28,7 @@ type sourceMessage struct {
 	text   string
 	filled []string // the expression for each such word; empty for a number
 	isHelp bool
+	callee string // the function whose argument it is
 }
 
 var (
@@ -78,7 +80,7 @@ func (m *sourceMessage) format(args []ast.Expr) {
 func messagesIn(positions *token.FileSet, file *ast.File) (messages []sourceMessage) {
 	var walk func(n ast.Node, isHelp bool)
 	walk = func(n ast.Node, isHelp bool) {
-		following := map[ast.Node][]ast.Expr{}
+		following, callee := map[ast.Node][]ast.Expr{}, map[ast.Node]string{}
 		ast.Inspect(n, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.KeyValueExpr:
@@ -88,13 +90,13 @@ func messagesIn(positions *token.FileSet, file *ast.File) (messages []sourceMess
 				}
 			case *ast.CallExpr:
 				for i, arg := range n.Args {
-					following[arg] = n.Args[i+1:]
+					following[arg], callee[arg] = n.Args[i+1:], types.ExprString(n.Fun)
 				}
 			case *ast.BinaryExpr, *ast.BasicLit:
 				if b, is := n.(*ast.BinaryExpr); is && b.Op != token.ADD {
 					return true
 				}
-				m := sourceMessage{at: positions.Position(n.Pos()), isHelp: isHelp}
+				m := sourceMessage{at: positions.Position(n.Pos()), isHelp: isHelp, callee: callee[n]}
 				for _, other := range m.join(n.(ast.Expr)) {
 					walk(other, isHelp)
 				}
@@ -145,7 +147,7 @@ var (
 	// streams and nodes, which have no special characters.
 	safeWord = regexp.MustCompile(`^$|Quoted?\(|(?i)(vault|bucket|class|stream|node|page)(\.Name)?(\(\))?$|^(\w+\.)?[nN]ame(\(\))?$`)
 	// builtWords are constants, or variables that hold quoted words or further text.
-	builtWords = strings.Fields(`events.Prefix flag publicKey store still demands word dir roles expires commandName(cmd) strings.Join(words,"")`)
+	builtWords = strings.Fields(`events.Prefix flag publicKey source store still demands word dir roles expires commandName(cmd) strings.Join(words,"")`)
 	// incomplete has the beginnings of strings whose commands lack arguments. The first two are released results on
 	// standard output, and the third is continued by its users.
 	incomplete = regexp.MustCompile(`^(proposed: have |Other signatures on the checkpoint|graven retention approve $)`)
@@ -245,5 +247,41 @@ func TestSuggestedCommandsParse(t *testing.T) {
 	t.Logf("checked %d commands", checked)
 	if checked < 800 {
 		t.Errorf("found only %d commands in the source", checked)
+	}
+}
+
+var (
+	// printsAsItIs matches the calls whose text the command never completes: logs, and the help of flags.
+	printsAsItIs = regexp.MustCompile(`(?i)log(ger)?(\(\w\))?\.(Warn|Error|Info)$|Var$|^f\.String$`)
+	// uncompleted matches the files with commands that are printed as they are: answers to other programs' clients, help,
+	// stored texts, and lines of results that scripts compare.
+	uncompleted = regexp.MustCompile(`/(` + strings.Join([]string{
+		`server/s3/.*`, `tenants/.*`, `mirror/.*`, `sql/(changes/detail|internal/bind/eventfields|internal/leftout/leftout|prove|syntax/copy|users)`,
+		`graven/help`, `demo/.*`, `fetchcmd/command`, `ingestcmd/(immudb|postgres)`,
+		`damage/register`, `errkind/errkind`, `s3bucket/replace`, `repair/mark`, `prove/chain`,
+		`admin/(neworigin|restorepartial)`, `data/(diff|stamps)`, `serve/(check|checkstore|nodemanage|tenants_evict_linux|tenants_linux)`, `safeguards/lacks`,
+	}, "|") + `)\.go$`)
+)
+
+// TestSuggestedCommandsAreData finds the commands that would not get the store and the vault of the run.
+func TestSuggestedCommandsAreData(t *testing.T) {
+	t.Parallel()
+	root, typed := commandTree(t), 0
+	for _, m := range sourceMessages(t) {
+		if strings.HasSuffix(m.callee, ".Run") {
+			typed++
+			continue
+		}
+		if m.isHelp || m.text == retain.ApproveCommand || notACommand.MatchString(m.text) || printsAsItIs.MatchString(m.callee) || uncompleted.MatchString(filepath.ToSlash(m.at.Filename)) {
+			continue
+		}
+		for _, c := range suggested.Find(root, m.text) {
+			if !c.Mention && c.Target.HasParent() && !c.Has("help") && (usesFlag(c.Target, "store", false) || usesFlag(c.Target, "server", true)) {
+				t.Errorf("%v: write %q with Run of package notice", m.at, m.text[c.Start:c.End])
+			}
+		}
+	}
+	if typed < 300 {
+		t.Errorf("found only %d calls of Run", typed)
 	}
 }

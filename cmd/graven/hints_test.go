@@ -2,18 +2,21 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 )
 
-// suggestFor returns a message as a run with this command line would print it.
-func suggestFor(t *testing.T, line, message string) string {
+// suggestFor returns a message as a run with this command line would print it. Its commands are between « and ».
+func suggestFor(t *testing.T, line, marked, vault string) string {
 	t.Helper()
 	a := &cli.App{Out: io.Discard, Err: io.Discard, Conf: cli.Config{Env: envOf(t)}}
 	words := strings.Split(line, "|")
@@ -28,7 +31,13 @@ func suggestFor(t *testing.T, line, message string) string {
 		t.Fatal(err)
 	}
 	a.Begin(cmd, words, usesFlag)
-	return a.Suggest(message)
+	var parts []any
+	for i, part := range regexp.MustCompile("[«»]").Split(marked, -1) {
+		if parts = append(parts, part); i%2 == 1 {
+			parts[i] = notice.Run("%s", part).InVault(vault)
+		}
+	}
+	return a.Suggest(notice.Of(parts...))
 }
 
 func TestSuggestKeepsTheFlagsOfTheRun(t *testing.T) {
@@ -37,45 +46,53 @@ func TestSuggestKeepsTheFlagsOfTheRun(t *testing.T) {
 		local  = "get|a|--store|s|--vault|hr"
 		remote = "get|a|--server|https://ledger.test|--token-file|t|--vkey|@k|--vault|hr"
 	)
-	// A place for the added flags is marked with §.
 	for _, c := range []struct{ line, message, added string }{
-		{"get|a", "See: graven list§", ""},
-		{local, "Create it with: graven retention set people --encrypt§ (42704)", " --store s --vault hr"},
-		{local, `run "graven keyring restore DIR§" first`, " --store s --vault hr"},
-		{local, "Use graven history KEY§ to list them, or run graven log -n 2§.", " --store s --vault hr"},
-		{local, "Run: graven history 'a. b; c'§. Then try again.", " --store s --vault hr"},
-		{local, "Run: graven key§ >log.vkey", " --store s --vault hr"},
-		{local, "Run: graven vault create sales§", " --store s"},
-		{local, "Run: graven backup DIR§", " --store s"},
-		{local, "Run: graven status --vault sales§", " --store s"},
-		{local, "Run: graven check --store other§", ""},
-		{local, "Run: graven verify a.proof§, or see: graven put --help§", ""},
-		{local, `Give the file that graven prove§ wrote. There is no key "graven list§".`, ""},
-		{"put|k|graven backup notes.txt|--store|s", "graven: graven backup notes.txt§: permission denied", ""},
-		{"put|k|--actor|ann|--sign|ann.key|--lock-wait|9s", "Run: graven hold confirm§", " --actor ann --sign ann.key"},
-		{"put|k|--actor|ann", "Run: graven log§", ""},
-		{"put|k|--store|s|--actor|ann", "Run: graven retention approve shred x --store s --vault main§", ""},
-		{"restore|b|--store|s|--passphrase-file|p", "Run: graven adopt --store s --nothing-newer§", " --passphrase-file p"},
-		{"backup|b", `warning: vault "hr": holds may be lost; run "graven hold confirm§"`, " --vault hr"},
-		{"status|--check", "attention: vault main, backup: old; vault hr, warning: run graven timestamp now§", " --vault hr"},
-		{"reads", `vault "main.reads": no such vault; run: graven policy set --reads strict§`, ""},
-		{"backup|b|--server|https://ledger.test", "Run graven backup§ again.", ""},
-		{"restore|b|--store|s", "This backup is unfinished; run graven backup§ again.", ""},
-		{"adopt|--store|s|--vault|hr", "Others are read-only; run: graven adopt --store s --new-origin --reason TEXT§", ""},
-		{local, `Destroy it, and run "graven keyring forget§"`, " DIR --store s --vault hr"},
-		{local, `Run: graven history 'a'\\'b. c'§. Then try again.`, " --store s --vault hr"},
-		{remote, "Run: graven list§", " --server https://ledger.test --vault hr --token-file t --vkey @k"},
-		{remote, "Run: graven list --vault sales§", " --server https://ledger.test --token-file t"},
-		{"get|a|--server|https://ann:secret@ledger.test", "Run: graven list§", " --server https://USER:PASSWORD@ledger.test"},
+		{"get|a", "See: «graven list»", ""},
+		{local, "Create it with: «graven retention set people --encrypt» (42704)", " --store s --vault hr"},
+		{local, `run "«graven keyring restore DIR»" first`, " --store s --vault hr"},
+		{local, "Use «graven history KEY» to list them, or run «graven log -n 2».", " --store s --vault hr"},
+		{local, "Run: «graven history 'a. b; c'». Then try again.", " --store s --vault hr"},
+		{local, "Run: «graven key» >log.vkey", " --store s --vault hr"},
+		{local, "Run: «graven vault create sales»", " --store s"},
+		{local, "Run: «graven backup DIR»", " --store s"},
+		{local, "Run: «graven status --vault sales»", " --store s"},
+		{local, "Run: «graven check --store other»", ""},
+		{local, "Run: «graven verify a.proof», or see: «graven put --help»", ""},
+		{local, `Give the file that graven prove wrote. There is no key "graven list".`, ""},
+		{local, "Run: «graven a-later-command»", ""},
+		{"put|k|--actor|ann|--sign|ann.key|--lock-wait|9s", "Run: «graven hold confirm»", " --actor ann --sign ann.key"},
+		{"put|k|--actor|ann", "Run: «graven log»", ""},
+		{"put|k|--store|s|--actor|ann", "Run: «graven retention approve shred x --store s --vault main»", ""},
+		{"restore|b|--store|s|--passphrase-file|p", "Run: «graven adopt --store s --nothing-newer»", " --passphrase-file p"},
+		{"adopt|--store|s|--vault|hr", "Others are read-only; run: «graven adopt --store s --new-origin --reason TEXT»", ""},
+		{local, `Destroy it, and run "«graven keyring forget»"`, " DIR --store s --vault hr"},
+		{local, `Run: «graven history 'a'\\'b. c'». Then try again.`, " --store s --vault hr"},
+		{remote, "Run: «graven list»", " --server https://ledger.test --vault hr --token-file t --vkey @k"},
+		{remote, "Run: «graven list --vault sales»", " --server https://ledger.test --token-file t"},
+		{"get|a|--server|https://ann:secret@ledger.test", "Run: «graven list»", " --server https://USER:PASSWORD@ledger.test"},
 	} {
-		got := suggestFor(t, c.line, strings.ReplaceAll(c.message, "§", ""))
-		if want := strings.ReplaceAll(c.message, "§", c.added); got != want {
+		got := suggestFor(t, c.line, c.message, "")
+		if want := strings.NewReplacer("«", "", "»", c.added).Replace(c.message); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", c.line, got, want)
 		}
 	}
-	got := suggestFor(t, remote, "Run: graven repair --from BACKUP")
+	got := suggestFor(t, remote, "Run: «graven repair --from BACKUP»", "")
 	if want := "Run: graven repair --from BACKUP --store STORE --vault hr\nRun a command with --store STORE on the server's machine."; got != want {
 		t.Errorf("a command that needs the files:\n got %s\nwant %s", got, want)
+	}
+	if got, want := suggestFor(t, "backup|b", "Run: «graven hold confirm»", "hr"), "Run: graven hold confirm --vault hr"; got != want {
+		t.Errorf("a command for another vault:\n got %s\nwant %s", got, want)
+	}
+}
+
+// TestWordsAroundACommandDoNotMatter uses wordings in which no rule of grammar would find the command or its end.
+func TestWordsAroundACommandDoNotMatter(t *testing.T) {
+	t.Parallel()
+	for _, wording := range []string{"%s", "the file that %s again wrote", "vault other: %s FILE 7 --now", "Führen Sie (%s) aus"} {
+		got := suggestFor(t, "status|--store|s", fmt.Sprintf(wording, "«graven hold list»"), "")
+		if want := fmt.Sprintf(wording, "graven hold list --store s"); got != want {
+			t.Errorf("got %s\nwant %s", got, want)
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/util/typo"
 )
 
@@ -89,7 +90,7 @@ func checkSubcommands(cmd *cobra.Command) {
 				return err
 			}
 			unknown := &unknownCommandError{cmd, words[0]}
-			if advice := taskAdvice(strings.ToLower(words[0])); advice != "" && !cmd.HasParent() {
+			if advice := taskAdvice(strings.ToLower(words[0])); advice.Text != "" && !cmd.HasParent() {
 				return cli.WithUsageHint(unknown, cmd, advice)
 			}
 			return withSuggestions(unknown, cmd, similar)
@@ -147,20 +148,20 @@ func didYouMean(suggestions []string) string {
 }
 
 // taskAdvice returns what to do for a word that names a task, if no single command is right for it.
-func taskAdvice(word string) string {
+func taskAdvice(word string) notice.Notice {
 	switch word {
 	case "erase", "forget", "purge", "wipe":
-		return "See how to erase the data of a person with: graven help shred\n" +
-			"Mark a key as deleted, and keep its history, with: graven delete KEY"
+		return notice.Of("See how to erase the data of a person with: graven help shred\n"+
+			"Mark a key as deleted, and keep its history, with: ", notice.Run("graven delete KEY"))
 	case "search", "grep", "locate":
-		return "Search the names of keys with: graven list --match TEXT\n" +
-			"Find where the contents of a local file are stored with: graven find FILE\n" +
-			"See how to search an audit log with: graven help events search"
+		return notice.Of("Search the names of keys with: ", notice.Run("graven list --match TEXT"), "\n"+
+			"Find where the contents of a local file are stored with: ", notice.Run("graven find FILE"), "\n"+
+			"See how to search an audit log with: graven help events search")
 	case "login", "logout", "signin", "auth", "connect":
-		return "There is no login. Each command takes --server URL, and a token from GRAVEN_TOKEN or --token-file.\n" +
-			"See how with: graven help remote"
+		return notice.Of("There is no login. Each command takes --server URL, and a token from GRAVEN_TOKEN or --token-file.\n" +
+			"See how with: graven help remote")
 	}
-	return ""
+	return notice.Notice{}
 }
 
 // synonyms returns the words that other tools use for a command of this name.

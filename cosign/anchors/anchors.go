@@ -153,7 +153,7 @@ func (a *Anchorer) try(ctx context.Context, settings *anchoring.Settings) error 
 
 func writable(v *graven.Vault) error {
 	if status := v.Status(); !status.Writable {
-		return fmt.Errorf("vault %q: %w: %s", status.Name, graven.ErrReadOnly, status.Why)
+		return fmt.Errorf("vault %q: %w: %w", status.Name, graven.ErrReadOnly, status.Why)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/anchoring"
@@ -138,7 +139,7 @@ func StatusOf(w *graven.View, now time.Time) (*anchoring.Status, error) {
 		return nil, err
 	}
 	if !status.Waiting.IsZero() && now.Sub(status.Waiting) > 2*settings.Every()+time.Minute {
-		status.Warnings = []string{fmt.Sprintf(`records since %s have no anchor; run "graven anchor now"`, status.Waiting.UTC().Format(time.RFC3339))}
+		status.Warnings = []notice.Notice{notice.Anchors.Sprintf(`records since %s have no anchor; run "%s"`, status.Waiting.UTC().Format(time.RFC3339), notice.Run("graven anchor now"))}
 	}
 	return status, nil
 }

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/merkle"
 	"graven/proof"
 	"graven/proof/timed"
@@ -76,11 +77,11 @@ type maker struct {
 }
 
 // uncovered returns the error for a claim that is newer than every stamp or anchor.
-func (m *maker) uncovered(kind error, advice string) error {
+func (m *maker) uncovered(kind error, advice notice.Notice) error {
 	if m.need.Current {
-		return fmt.Errorf("the current result: %w; %s", kind, advice)
+		return fmt.Errorf("the current result: %w; %w", kind, advice)
 	}
-	return fmt.Errorf("record %d: %w; %s", m.need.Seq, kind, advice)
+	return fmt.Errorf("record %d: %w; %w", m.need.Seq, kind, advice)
 }
 
 func (m *maker) stamp(ctx context.Context) (*timed.Part, error) {
@@ -89,9 +90,9 @@ func (m *maker) stamp(ctx context.Context) (*timed.Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	advice := `run "graven timestamp now"`
+	advice := notice.Of(`run "`, notice.Run("graven timestamp now"), `"`)
 	if len(status.Settings.Authorities) == 0 {
-		advice = `name an authority with "graven timestamp set --tsa URL --tsa-root FILE", and ` + advice
+		advice = notice.Of(`name an authority with "`, notice.Run("graven timestamp set --tsa URL --tsa-root FILE"), `", and `, advice)
 	}
 	missing, seq := m.uncovered(stamping.ErrNotStamped, advice), m.need.Seq
 	if status.Newest == nil || status.Newest.To <= seq {
@@ -117,11 +118,11 @@ func (m *maker) anchor() (*timed.Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	advice := `run "graven anchor now"`
+	advice := notice.Of(`run "`, notice.Run("graven anchor now"), `"`)
 	if status.Settings == nil {
-		advice = `name a log with "graven anchor set --log URL --anchor-key @FILE", and ` + advice
+		advice = notice.Of(`name a log with "`, notice.Run("graven anchor set --log URL --anchor-key @FILE"), `", and `, advice)
 	} else if status.Waiting.IsZero() {
-		advice = `run "graven anchor now --force"`
+		advice = notice.Of(`run "`, notice.Run("graven anchor now --force"), `"`)
 	}
 	missing, seq := m.uncovered(anchoring.ErrNotAnchored, advice), m.need.Seq
 	if status.Newest == nil || status.Newest.Size <= seq {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/proof/tsa"
 	"graven/record/stamping"
 )
@@ -57,15 +58,13 @@ func (s *Stamper) ask(ctx context.Context, settings *stamping.Settings, made *se
 		if err == nil {
 			err = old.check(token, chain)
 		}
-		var warnings []string
+		var warnings []notice.Notice
 		if err == nil {
 			made.CRLs, warnings, err = s.revocations(ctx, chain, token.Time)
 		}
 		if err == nil {
 			for _, text := range warnings {
-				if !slices.Contains(report.Warnings, text) {
-					report.Warnings = append(report.Warnings, text)
-				}
+				report.Warnings = notice.Add(report.Warnings, text)
 			}
 			made.Token, made.Time, made.Expires, made.URL, made.Authority = token.DER, token.Time, chain.Expires().UTC(), a.URL, chain.Name()
 			return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/proof/evidence"
 	"graven/record/stamping"
 )
@@ -55,7 +56,7 @@ func (s *Stamper) Renew(ctx context.Context, request stamping.RenewRequest, prog
 		}
 	}
 	after, _, err := s.reader().expires()
-	report.Warnings = append(report.Warnings, renewalWarnings(before, after, report.Stamps[len(report.Stamps)-1].Time)...)
+	report.Warnings = append(report.Warnings, notice.TimeStamps.Each(renewalWarnings(before, after, report.Stamps[len(report.Stamps)-1].Time))...)
 	return report, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/format/stampkeys"
 	"graven/proof/tsa"
 )
@@ -31,14 +32,11 @@ func hexSum(der []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// uncheckedWords are in every warning about a CRL.
-const uncheckedWords = "was not checked for revocation"
-
 // revocations looks for a current CRL for each certificate of a verified chain that names one. Its only error is
 // [tsa.ErrRevoked]. A CRL that cannot be had is a warning, because a stamp without it is better than none.
 //
 // The CRLs of the newest stamp are the cache, so every process and every node of a cluster has the same.
-func (s *Stamper) revocations(ctx context.Context, chain tsa.Chain, at time.Time) (crls []crl, warnings []string, err error) {
+func (s *Stamper) revocations(ctx context.Context, chain tsa.Chain, at time.Time) (crls []crl, warnings []notice.Notice, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.options.Timeout)
 	defer cancel()
 	known := sync.OnceValue(s.newestCRLs)
@@ -57,7 +55,7 @@ func (s *Stamper) revocations(ctx context.Context, chain tsa.Chain, at time.Time
 		case errors.Is(err, tsa.ErrRevoked):
 			return nil, nil, err
 		case found == nil:
-			warnings = append(warnings, fmt.Sprintf("the certificate %q %s: %v", chain[i].Subject, uncheckedWords, err))
+			warnings = append(warnings, notice.Revocation.Sprintf("the certificate %q was not checked for revocation: %v", chain[i].Subject, err))
 		default:
 			crls = append(crls, *found)
 		}

@@ -123,7 +123,7 @@ func TestAnUnusableCRLIsAWarning(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			f := newRevoking(t)
 			spoil(f)
-			if report := f.renew(""); len(report.Stamps) != 2 || len(report.Warnings) != 1 || !strings.Contains(report.Warnings[0], want) || f.storedCRLs() != 0 {
+			if report := f.renew(""); len(report.Stamps) != 2 || len(report.Warnings) != 1 || !strings.Contains(report.Warnings[0].Text, want) || f.storedCRLs() != 0 {
 				t.Errorf("%+v", report)
 			}
 			f.checksStamps()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/testkit/retentiontest"
 	"graven/proof/tsa/tsatest"
 	"graven/record/stamping"
@@ -84,7 +85,7 @@ func TestScheduleReportsAuthorities(t *testing.T) {
 			for _, a := range status.Authorities {
 				got = append(got, a.Failures)
 			}
-			if !slices.Equal(got, failures) || strings.Count(strings.Join(status.Warnings, "\n"), "gave no valid token") != warnings {
+			if !slices.Equal(got, failures) || strings.Count(strings.Join(notice.Texts(status.Warnings), "\n"), "gave no valid token") != warnings {
 				t.Fatalf("%s: failures %v and warnings %q, expected %v and %d", when, got, status.Warnings, failures, warnings)
 			}
 		}

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/retention"
 	"graven/record/stamping"
@@ -72,7 +72,7 @@ func (m *Scheduled) RenewExpiring(ctx context.Context, within time.Duration) (*s
 		return report, err
 	}
 	if !slices.ContainsFunc(report.Stamps, func(s stamping.Stamp) bool { return s.Expires.After(status.Expires) }) {
-		return report, fmt.Errorf(`the evidence expires at %s, and the authority's certificate lasts no longer; name another authority with "graven timestamp set"`, timeText(status.Expires))
+		return report, fmt.Errorf(`the evidence expires at %s, and the authority's certificate lasts no longer; name another authority with "%w"`, timeText(status.Expires), notice.Run("graven timestamp set"))
 	}
 	return m.Renew(ctx, stamping.RenewRequest{}, nil)
 }
@@ -100,7 +100,7 @@ type health struct {
 	last    []stamping.Failure
 	stamped uint64
 	// unchecked says which certificates of the last attempt had no CRL.
-	unchecked []string
+	unchecked []notice.Notice
 }
 
 func failureOf(list []stamping.Failure, url string) int {
@@ -123,7 +123,7 @@ func (h *health) note(report *stamping.Report, stamped uint64, log *slog.Logger)
 			log.Info("a time-stamp authority answers again", "url", f.URL)
 		}
 	}
-	unchecked := slices.DeleteFunc(slices.Clone(report.Warnings), func(text string) bool { return !strings.Contains(text, uncheckedWords) })
+	unchecked := slices.DeleteFunc(slices.Clone(report.Warnings), func(n notice.Notice) bool { return n.Kind != notice.Revocation })
 	if len(h.unchecked) == 0 && len(unchecked) > 0 {
 		log.Warn("a time stamp was stored without revocation data", "why", unchecked[0])
 	}
@@ -141,7 +141,7 @@ func (h *health) describe(status *stamping.Status) {
 		seen := stamping.AuthorityStatus{URL: a.URL, Failures: h.counts[a.URL]}
 		if i := failureOf(h.last, a.URL); i >= 0 && current {
 			seen.Error = h.last[i].Error
-			status.Warnings = append(status.Warnings, fmt.Sprintf("the time-stamp authority %s gave no valid token: %s", a.URL, seen.Error))
+			status.Warnings = append(status.Warnings, notice.TimeStamps.Sprintf("the time-stamp authority %s gave no valid token: %s", a.URL, seen.Error))
 		}
 		status.Authorities = append(status.Authorities, seen)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/notaryproject/tspclient-go"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/testkit/retentiontest"
 	"graven/proof/evidence"
 	"graven/proof/tsa/tsatest"
@@ -141,7 +142,7 @@ func TestWarnings(t *testing.T) {
 	f := newFixture(t)
 	warns := func(want ...string) {
 		t.Helper()
-		if got := f.status().Warnings; !slices.EqualFunc(got, want, strings.Contains) {
+		if got := notice.Texts(f.status().Warnings); !slices.EqualFunc(got, want, strings.Contains) {
 			t.Errorf("warnings %q, want %q", got, want)
 		}
 	}
@@ -154,7 +155,7 @@ func TestWarnings(t *testing.T) {
 	warns()
 	f.Clock.Pass(10 * day)
 	warns("expires at 2031-01-15T12:00:00Z")
-	if got := f.renew("").Warnings; len(got) != 1 || !strings.Contains(got[0], "lasts longer") {
+	if got := f.renew("").Warnings; len(got) != 1 || !strings.Contains(got[0].Text, "lasts longer") {
 		t.Errorf("a renewal under the same certificate warns of %q", got)
 	}
 	f.authority.Reissue(nil)
@@ -167,7 +168,7 @@ func TestWarnings(t *testing.T) {
 	f.Clock.Pass(400 * day)
 	warns("expired at 2031-10-22T13:00:00Z")
 	f.authority.Reissue(nil)
-	if got := f.renew("").Warnings; len(got) != 1 || !strings.Contains(got[0], "before this renewal") {
+	if got := f.renew("").Warnings; len(got) != 1 || !strings.Contains(got[0].Text, "before this renewal") {
 		t.Errorf("a late renewal warns of %q", got)
 	}
 	warns("expired at 2031-10-22T13:00:00Z, before its stamps were renewed")
@@ -193,7 +194,7 @@ func TestARenewalNeverEndsEvidenceEarlyWithoutNotice(t *testing.T) {
 	if last := report.Stamps[len(report.Stamps)-1]; last.URL != "http://backup.test" || !strings.Contains(report.Failures[0].Error, "would shorten") {
 		t.Errorf("%+v", report)
 	}
-	if len(report.Warnings) != 1 || !strings.Contains(report.Warnings[0], "due by 2030-08-03") {
+	if len(report.Warnings) != 1 || !strings.Contains(report.Warnings[0].Text, "due by 2030-08-03") {
 		t.Errorf("warnings %q", report.Warnings)
 	}
 }

@@ -157,7 +157,7 @@ func (s *Stamper) ready(r *Reader) (stamping.Settings, error) {
 		err = stamping.ErrNoAuthority
 	}
 	if status := s.vault.Status(); err == nil && !status.Writable {
-		err = fmt.Errorf("vault %q: %w: %s", status.Name, graven.ErrReadOnly, status.Why)
+		err = fmt.Errorf("vault %q: %w: %w", status.Name, graven.ErrReadOnly, status.Why)
 	}
 	return settings, err
 }

@@ -2,12 +2,12 @@ package timestamps
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/stamping"
@@ -55,23 +55,23 @@ func (r *Reader) Status(now time.Time) (status *stamping.Status, err error) {
 	return status, err
 }
 
-func warnings(s *stamping.Status, now time.Time) (list []string) {
+func warnings(s *stamping.Status, now time.Time) (list []notice.Notice) {
 	if !s.Waiting.IsZero() && now.Sub(s.Waiting) > 2*s.Settings.Every()+time.Minute {
-		list = append(list, fmt.Sprintf(`records since %s have no time stamp; run "graven timestamp now"`, timeText(s.Waiting)))
+		list = append(list, notice.TimeStamps.Sprintf(`records since %s have no time stamp; run "%s"`, timeText(s.Waiting), notice.Run("graven timestamp now")))
 	}
 	if !s.Lapsed.IsZero() {
-		list = append(list, fmt.Sprintf("a certificate expired at %s, before its stamps were renewed, so verifiers refuse their evidence; later stamps are not affected", timeText(s.Lapsed)))
+		list = append(list, notice.TimeStamps.Sprintf("a certificate expired at %s, before its stamps were renewed, so verifiers refuse their evidence; later stamps are not affected", timeText(s.Lapsed)))
 	}
-	renew := `run "graven timestamp renew"`
+	renew := notice.Of(`run "`, notice.Run("graven timestamp renew"), `"`)
 	if len(s.Settings.Authorities) == 0 {
-		renew = `name an authority with "graven timestamp set", and ` + renew
+		renew = notice.Of(`name an authority with "`, notice.Run("graven timestamp set"), `", and `, renew)
 	}
 	switch {
 	case s.Expires.IsZero():
 	case now.After(s.Expires):
-		list = append(list, fmt.Sprintf("a certificate of the time stamps expired at %s, so verifiers refuse their evidence; to protect the other stamps, %s", timeText(s.Expires), renew))
+		list = append(list, notice.TimeStamps.Sprintf("a certificate of the time stamps expired at %s, so verifiers refuse their evidence; to protect the other stamps, %s", timeText(s.Expires), renew))
 	case s.Expires.Sub(now) < stamping.ExpiryNotice:
-		list = append(list, fmt.Sprintf("a certificate of the time stamps expires at %s; before then, %s", timeText(s.Expires), renew))
+		list = append(list, notice.TimeStamps.Sprintf("a certificate of the time stamps expires at %s; before then, %s", timeText(s.Expires), renew))
 	}
 	return list
 }

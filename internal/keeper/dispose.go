@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 )
 
@@ -187,7 +188,7 @@ func (n *Names) removeRefused(name string, refusal error) error {
 		case errors.Is(err, errNotAllowed):
 			return n.notAllowed()
 		case errors.Is(err, errUnverified):
-			return fmt.Errorf("%w: the keeper could not verify the disposal or its stub; see the server's log, and run graven check", refusal)
+			return fmt.Errorf("%w: the keeper could not verify the disposal or its stub; see the server's log, and run %w", refusal, notice.Run("graven check"))
 		default:
 			return err
 		}

@@ -10,13 +10,14 @@ import (
 	"net/url"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/record/retention"
 )
 
 var (
 	// ErrNoLog means that the vault has no log to anchor in.
-	ErrNoLog = errors.New(`the vault has no log to anchor in; name one with "graven anchor set"`)
+	ErrNoLog = fmt.Errorf(`the vault has no log to anchor in; name one with "%w"`, notice.Run("graven anchor set"))
 	// ErrUnavailable means that the other log gave no valid proof of inclusion. Nothing was recorded.
 	ErrUnavailable = errors.New("the anchor's log gave no valid answer")
 	// ErrNotAnchored means that no anchor covers a record yet.
@@ -127,7 +128,7 @@ type Status struct {
 	// Waiting is the time of the oldest record that needs an anchor, or zero. The records of stamps and anchors need none.
 	Waiting time.Time `json:"waiting,omitzero"`
 	// Failures counts a server's failed attempts since it started. Error is that of its last attempt, if that failed.
-	Failures uint64   `json:"failures,omitempty"`
-	Error    string   `json:"error,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
+	Failures uint64          `json:"failures,omitempty"`
+	Error    string          `json:"error,omitempty"`
+	Warnings []notice.Notice `json:"warnings,omitempty"`
 }

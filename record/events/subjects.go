@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"graven/internal/format/notice"
 	"graven/internal/format/subjects"
 )
 
@@ -29,7 +30,7 @@ func (e *Event) CheckSubject(field string) error {
 		return other != "" && !subjects.Same(other, subject)
 	}
 	if e.visitAll(field, isOther) || subject != "" && e.visitAll("@wrapper."+field, isOther) {
-		return fmt.Errorf(`%w: the field %q has more than one; send an event for each person, or name a field with one person with "graven events set STREAM --subject-field FIELD"`, ErrSeveralSubjects, field)
+		return fmt.Errorf(`%w: the field %q has more than one; send an event for each person, or name a field with one person with "%w"`, ErrSeveralSubjects, field, notice.Run("graven events set STREAM --subject-field FIELD"))
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"graven/internal/format/notice"
 )
 
 // Disposer frees the disk space of values that are shredded, expired or pruned. A vault's [graven.Retention] and a client's both
@@ -93,9 +95,9 @@ type BlockReport struct {
 	Bytes uint64 `json:"bytes"`         // of the values, as stored
 	Seq   uint64 `json:"seq,omitempty"` // the record that disposed of it
 	// Because and Text say why the block stays, as a word and in a sentence. Rules are the periods and holds among the causes.
-	Because KeptBecause `json:"because,omitempty"`
-	Text    string      `json:"text,omitempty"`
-	Rules   []Rule      `json:"rules,omitempty"`
+	Because KeptBecause   `json:"because,omitempty"`
+	Text    notice.Notice `json:"text,omitzero"`
+	Rules   []Rule        `json:"rules,omitempty"`
 	// Moved is how many of the values survive the block, as copies.
 	Moved uint64 `json:"moved,omitempty"`
 }

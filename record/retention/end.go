@@ -1,6 +1,10 @@
 package retention
 
-import "context"
+import (
+	"context"
+
+	"graven/internal/format/notice"
+)
 
 // End says that a vault is closed, and perhaps removed. For a removed vault it is the tombstone.
 type End struct {
@@ -49,6 +53,6 @@ type RemovalReport struct {
 	// Earlier says that the vault had been removed before this request.
 	Earlier bool `json:"earlier,omitempty"`
 	// Remains lists the places that may still have the vault's data or keys.
-	Remains  []string `json:"remains"`
-	Warnings []string `json:"warnings,omitempty"`
+	Remains  []string        `json:"remains"`
+	Warnings []notice.Notice `json:"warnings,omitempty"`
 }

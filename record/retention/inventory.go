@@ -79,4 +79,6 @@ type KeyCount struct {
 	More    bool     `json:"more,omitempty"`
 	// Cause says why the keyring could not be opened, or names its first damaged file.
 	Cause string `json:"cause,omitempty"`
+	// Err is why the keyring could not be opened. A server does not send it.
+	Err error `json:"-"`
 }

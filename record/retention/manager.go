@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/record"
 )
 
@@ -93,11 +94,11 @@ type Overview struct {
 	// Clock names the source of time: [HostClock] or [StampClock].
 	Clock string `json:"clock"`
 	// Now is the time against which periods are compared. After an unconfirmed jump it stands still.
-	Now       time.Time `json:"now"`
-	Keyring   Keyring   `json:"keyring"`
-	Warnings  []string  `json:"warnings,omitempty"`
-	Bindings  []Binding `json:"bindings,omitempty"`
-	Approvers Approvers `json:"approvers,omitzero"`
+	Now       time.Time       `json:"now"`
+	Keyring   Keyring         `json:"keyring"`
+	Warnings  []notice.Notice `json:"warnings,omitempty"`
+	Bindings  []Binding       `json:"bindings,omitempty"`
+	Approvers Approvers       `json:"approvers,omitzero"`
 	// PruneRules are those for prefixes, which S3 clients set as lifecycle rules.
 	PruneRules []PruneRule `json:"pruneRules,omitempty"`
 	// EndedApprovals are the records of unexpired approvals that no longer count, such as those of a revoked approver.
@@ -199,8 +200,8 @@ type Report struct {
 	// Earlier are the subject's keys that an earlier request destroyed.
 	Earlier []KeyReport `json:"earlier,omitempty"`
 	// Pending names the places where a destroyed key may still exist, each with what to do.
-	Pending  []string `json:"pending"`
-	Warnings []string `json:"warnings,omitempty"`
+	Pending  []notice.Notice `json:"pending"`
+	Warnings []notice.Notice `json:"warnings,omitempty"`
 	// Readable counts the findings among Warnings that are data of the subject which no shred reaches.
 	Readable int `json:"readable,omitempty"`
 	// Elsewhere says that another vault has the subject, or could not be searched. Only a server and the command set it.

@@ -1,6 +1,10 @@
 package retention
 
-import "context"
+import (
+	"context"
+
+	"graven/internal/format/notice"
+)
 
 // LossRecorder is implemented by the managers that can write off lost data keys.
 type LossRecorder interface {
@@ -38,6 +42,6 @@ type WriteOffReport struct {
 	// PseudonymKey is set if the key for the pseudonyms of data subjects is lost. The write-off replaces it.
 	PseudonymKey bool `json:"pseudonymKey"`
 	// Rules are the periods and holds that still cover the values.
-	Rules    []Rule   `json:"rules"`
-	Warnings []string `json:"warnings,omitempty"`
+	Rules    []Rule          `json:"rules"`
+	Warnings []notice.Notice `json:"warnings,omitempty"`
 }

@@ -8,15 +8,17 @@ package stamping
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/retention"
 )
 
 var (
 	// ErrNoAuthority means that the vault has no time-stamp authority.
-	ErrNoAuthority = errors.New(`the vault has no time-stamp authority; name one with "graven timestamp set"`)
+	ErrNoAuthority = fmt.Errorf(`the vault has no time-stamp authority; name one with "%w"`, notice.Run("graven timestamp set"))
 	// ErrUnavailable means that no authority gave a valid token. Nothing was written for that stamp.
 	ErrUnavailable = errors.New("no time-stamp authority gave a valid token")
 	// ErrNotStamped means that no time stamp covers a record yet.
@@ -68,8 +70,8 @@ type Report struct {
 	// Resumed counts the records that an interrupted renewal had already done.
 	Resumed uint64 `json:"resumed,omitempty"`
 	// Disposed counts the values that a hash renewal left out, because they were disposed of.
-	Disposed uint64   `json:"disposed,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
+	Disposed uint64          `json:"disposed,omitempty"`
+	Warnings []notice.Notice `json:"warnings,omitempty"`
 }
 
 // Failure is why an authority gave no valid token.
@@ -120,8 +122,8 @@ type Status struct {
 	// Expires is the time before which the evidence must be renewed. It is zero without a stamp.
 	Expires time.Time `json:"expires,omitzero"`
 	// Lapsed is when a certificate expired before its stamps were renewed. It is zero if that never happened.
-	Lapsed   time.Time `json:"lapsed,omitzero"`
-	Warnings []string  `json:"warnings,omitempty"`
+	Lapsed   time.Time       `json:"lapsed,omitzero"`
+	Warnings []notice.Notice `json:"warnings,omitempty"`
 	// Authorities is what a server has seen of each authority since it started. It is empty without a server.
 	Authorities []AuthorityStatus `json:"authorities,omitempty"`
 }

@@ -85,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89, 0}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90, 0}
 }
 
 type ListVaultsRequest struct {
@@ -374,6 +374,7 @@ type CommitStreamResponse struct {
 	RetryAfter    string          `protobuf:"bytes,6,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"` // seconds
 	Kind          string          `protobuf:"bytes,7,opt,name=kind,proto3" json:"kind,omitempty"`                               // as in the header Graven-Error
 	Refusal       string          `protobuf:"bytes,8,opt,name=refusal,proto3" json:"refusal,omitempty"`                         // as in the header Graven-Refusal
+	Commands      string          `protobuf:"bytes,9,opt,name=commands,proto3" json:"commands,omitempty"`                       // as in the header Graven-Commands
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -460,6 +461,13 @@ func (x *CommitStreamResponse) GetKind() string {
 func (x *CommitStreamResponse) GetRefusal() string {
 	if x != nil {
 		return x.Refusal
+	}
+	return ""
+}
+
+func (x *CommitStreamResponse) GetCommands() string {
+	if x != nil {
+		return x.Commands
 	}
 	return ""
 }
@@ -3385,6 +3393,7 @@ type GetStatusResponse struct {
 	Safeguards    *Safeguards            `protobuf:"bytes,28,opt,name=safeguards,proto3" json:"safeguards,omitempty"`
 	Node          string                 `protobuf:"bytes,29,opt,name=node,proto3" json:"node,omitempty"`                                  // the node of a cluster that answered
 	NewestStamp   *TimeStamp             `protobuf:"bytes,30,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"` // absent if there is none, or if the caller may not read keys
+	Notices       []*Notice              `protobuf:"bytes,32,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3625,6 +3634,13 @@ func (x *GetStatusResponse) GetNode() string {
 func (x *GetStatusResponse) GetNewestStamp() *TimeStamp {
 	if x != nil {
 		return x.NewestStamp
+	}
+	return nil
+}
+
+func (x *GetStatusResponse) GetNotices() []*Notice {
+	if x != nil {
+		return x.Notices
 	}
 	return nil
 }
@@ -5118,6 +5134,7 @@ type GetRetentionResponse struct {
 	Keyring        *Keyring               `protobuf:"bytes,5,opt,name=keyring,proto3" json:"keyring,omitempty"`
 	Warnings       []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	EndedApprovals []uint64               `protobuf:"varint,7,rep,packed,name=ended_approvals,json=endedApprovals,proto3" json:"ended_approvals,omitempty"` // the records of unexpired approvals that no longer count
+	Notices        []*Notice              `protobuf:"bytes,8,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -5197,6 +5214,13 @@ func (x *GetRetentionResponse) GetWarnings() []string {
 func (x *GetRetentionResponse) GetEndedApprovals() []uint64 {
 	if x != nil {
 		return x.EndedApprovals
+	}
+	return nil
+}
+
+func (x *GetRetentionResponse) GetNotices() []*Notice {
+	if x != nil {
+		return x.Notices
 	}
 	return nil
 }
@@ -6449,6 +6473,75 @@ func (x *ShredRequest) GetReason() string {
 	return ""
 }
 
+// Notice has the data of a warning whose text is in another field, so that no program needs to read that text.
+type Notice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // such as "clock"; it never changes
+	Vault         string                 `protobuf:"bytes,3,opt,name=vault,proto3" json:"vault,omitempty"`       // for the kind "other-vault"
+	Commands      []string               `protobuf:"bytes,4,rep,name=commands,proto3" json:"commands,omitempty"` // those that the text suggests
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notice) Reset() {
+	*x = Notice{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notice) ProtoMessage() {}
+
+func (x *Notice) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notice.ProtoReflect.Descriptor instead.
+func (*Notice) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *Notice) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Notice) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Notice) GetVault() string {
+	if x != nil {
+		return x.Vault
+	}
+	return ""
+}
+
+func (x *Notice) GetCommands() []string {
+	if x != nil {
+		return x.Commands
+	}
+	return nil
+}
+
 // ShredReport says what an erasure has destroyed, and what remains.
 type ShredReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6465,13 +6558,14 @@ type ShredReport struct {
 	Places        []*PlaceCount          `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`        // of the values under the shredded keys
 	Readable      uint64                 `protobuf:"varint,12,opt,name=readable,proto3" json:"readable,omitempty"`   // how many findings among the warnings are data of the subject that no shred reaches
 	Elsewhere     bool                   `protobuf:"varint,13,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"` // another vault has the subject, or could not be searched
+	Notices       []*Notice              `protobuf:"bytes,14,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShredReport) Reset() {
 	*x = ShredReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6483,7 +6577,7 @@ func (x *ShredReport) String() string {
 func (*ShredReport) ProtoMessage() {}
 
 func (x *ShredReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6496,7 +6590,7 @@ func (x *ShredReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredReport.ProtoReflect.Descriptor instead.
 func (*ShredReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ShredReport) GetDryRun() bool {
@@ -6590,6 +6684,13 @@ func (x *ShredReport) GetElsewhere() bool {
 	return false
 }
 
+func (x *ShredReport) GetNotices() []*Notice {
+	if x != nil {
+		return x.Notices
+	}
+	return nil
+}
+
 // PlaceCount counts the values of one table, stream or prefix that a plan destroys.
 type PlaceCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6605,7 +6706,7 @@ type PlaceCount struct {
 
 func (x *PlaceCount) Reset() {
 	*x = PlaceCount{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6617,7 +6718,7 @@ func (x *PlaceCount) String() string {
 func (*PlaceCount) ProtoMessage() {}
 
 func (x *PlaceCount) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6630,7 +6731,7 @@ func (x *PlaceCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceCount.ProtoReflect.Descriptor instead.
 func (*PlaceCount) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PlaceCount) GetKind() string {
@@ -6692,7 +6793,7 @@ type DataKeyReport struct {
 
 func (x *DataKeyReport) Reset() {
 	*x = DataKeyReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6704,7 +6805,7 @@ func (x *DataKeyReport) String() string {
 func (*DataKeyReport) ProtoMessage() {}
 
 func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6717,7 +6818,7 @@ func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyReport.ProtoReflect.Descriptor instead.
 func (*DataKeyReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DataKeyReport) GetDataKey() string {
@@ -6786,7 +6887,7 @@ type ConfirmClockRequest struct {
 
 func (x *ConfirmClockRequest) Reset() {
 	*x = ConfirmClockRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6798,7 +6899,7 @@ func (x *ConfirmClockRequest) String() string {
 func (*ConfirmClockRequest) ProtoMessage() {}
 
 func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6811,7 +6912,7 @@ func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmClockRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmClockRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ConfirmClockRequest) GetVault() string {
@@ -6845,7 +6946,7 @@ type RetentionError struct {
 
 func (x *RetentionError) Reset() {
 	*x = RetentionError{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6857,7 +6958,7 @@ func (x *RetentionError) String() string {
 func (*RetentionError) ProtoMessage() {}
 
 func (x *RetentionError) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6870,7 +6971,7 @@ func (x *RetentionError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionError.ProtoReflect.Descriptor instead.
 func (*RetentionError) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RetentionError) GetReason() string {
@@ -6905,7 +7006,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6917,7 +7018,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6930,7 +7031,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -6950,7 +7051,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6962,7 +7063,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6975,7 +7076,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -7000,7 +7101,7 @@ type DisposeRequest struct {
 
 func (x *DisposeRequest) Reset() {
 	*x = DisposeRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7012,7 +7113,7 @@ func (x *DisposeRequest) String() string {
 func (*DisposeRequest) ProtoMessage() {}
 
 func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7025,7 +7126,7 @@ func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeRequest.ProtoReflect.Descriptor instead.
 func (*DisposeRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DisposeRequest) GetVault() string {
@@ -7081,7 +7182,7 @@ type KeyVersion struct {
 
 func (x *KeyVersion) Reset() {
 	*x = KeyVersion{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7093,7 +7194,7 @@ func (x *KeyVersion) String() string {
 func (*KeyVersion) ProtoMessage() {}
 
 func (x *KeyVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7106,7 +7207,7 @@ func (x *KeyVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVersion.ProtoReflect.Descriptor instead.
 func (*KeyVersion) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *KeyVersion) GetKey64() []byte {
@@ -7139,13 +7240,14 @@ type DisposeReport struct {
 	Places        []*PlaceCount          `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`                        // of all that the shred and the disposal destroy
 	Deleted       uint64                 `protobuf:"varint,12,opt,name=deleted,proto3" json:"deleted,omitempty"`                     // current S3 objects that a lifecycle rule gives a delete marker
 	DeletedIn     []*PlaceCount          `protobuf:"bytes,13,rep,name=deleted_in,json=deletedIn,proto3" json:"deleted_in,omitempty"` // those objects, by the prefixes of their rules
+	Notices       []*Notice              `protobuf:"bytes,14,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DisposeReport) Reset() {
 	*x = DisposeReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7157,7 +7259,7 @@ func (x *DisposeReport) String() string {
 func (*DisposeReport) ProtoMessage() {}
 
 func (x *DisposeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7170,7 +7272,7 @@ func (x *DisposeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
 func (*DisposeReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DisposeReport) GetDryRun() bool {
@@ -7264,6 +7366,13 @@ func (x *DisposeReport) GetDeletedIn() []*PlaceCount {
 	return nil
 }
 
+func (x *DisposeReport) GetNotices() []*Notice {
+	if x != nil {
+		return x.Notices
+	}
+	return nil
+}
+
 // BlockReport describes one block.
 type BlockReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7284,7 +7393,7 @@ type BlockReport struct {
 
 func (x *BlockReport) Reset() {
 	*x = BlockReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7296,7 +7405,7 @@ func (x *BlockReport) String() string {
 func (*BlockReport) ProtoMessage() {}
 
 func (x *BlockReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7309,7 +7418,7 @@ func (x *BlockReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
 func (*BlockReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *BlockReport) GetBlock() string {
@@ -7401,7 +7510,7 @@ type PendingFile struct {
 
 func (x *PendingFile) Reset() {
 	*x = PendingFile{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7413,7 +7522,7 @@ func (x *PendingFile) String() string {
 func (*PendingFile) ProtoMessage() {}
 
 func (x *PendingFile) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7426,7 +7535,7 @@ func (x *PendingFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
 func (*PendingFile) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PendingFile) GetFile() string {
@@ -7467,7 +7576,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7479,7 +7588,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7492,7 +7601,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Safeguards) GetBackup() *KnownBackup {
@@ -7556,7 +7665,7 @@ type KnownBackup struct {
 
 func (x *KnownBackup) Reset() {
 	*x = KnownBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7568,7 +7677,7 @@ func (x *KnownBackup) String() string {
 func (*KnownBackup) ProtoMessage() {}
 
 func (x *KnownBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7581,7 +7690,7 @@ func (x *KnownBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownBackup.ProtoReflect.Descriptor instead.
 func (*KnownBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *KnownBackup) GetKind() string {
@@ -7620,7 +7729,7 @@ type Attester struct {
 
 func (x *Attester) Reset() {
 	*x = Attester{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7632,7 +7741,7 @@ func (x *Attester) String() string {
 func (*Attester) ProtoMessage() {}
 
 func (x *Attester) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7645,7 +7754,7 @@ func (x *Attester) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attester.ProtoReflect.Descriptor instead.
 func (*Attester) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{97}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Attester) GetKind() string {
@@ -7702,7 +7811,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7714,7 +7823,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7727,7 +7836,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{98}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Lack) GetKind() string {
@@ -7762,13 +7871,14 @@ type Safeguard struct {
 	Stale         bool                   `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`                               // its work is overdue, which that of a failing one may also be
 	Detail        string                 `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`                              // how it runs, or why it is off or unknown
 	Node          string                 `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`                                  // the vault's leader, if the node that answered has asked it
+	Commands      string                 `protobuf:"bytes,9,opt,name=commands,proto3" json:"commands,omitempty"`                          // those that the detail and the cause suggest, one in a line
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Safeguard) Reset() {
 	*x = Safeguard{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7780,7 +7890,7 @@ func (x *Safeguard) String() string {
 func (*Safeguard) ProtoMessage() {}
 
 func (x *Safeguard) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7793,7 +7903,7 @@ func (x *Safeguard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguard.ProtoReflect.Descriptor instead.
 func (*Safeguard) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{99}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Safeguard) GetKind() string {
@@ -7852,6 +7962,13 @@ func (x *Safeguard) GetNode() string {
 	return ""
 }
 
+func (x *Safeguard) GetCommands() string {
+	if x != nil {
+		return x.Commands
+	}
+	return ""
+}
+
 // TimeStamp describes an RFC 3161 token over some records.
 type TimeStamp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7870,7 +7987,7 @@ type TimeStamp struct {
 
 func (x *TimeStamp) Reset() {
 	*x = TimeStamp{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7882,7 +7999,7 @@ func (x *TimeStamp) String() string {
 func (*TimeStamp) ProtoMessage() {}
 
 func (x *TimeStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7895,7 +8012,7 @@ func (x *TimeStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeStamp.ProtoReflect.Descriptor instead.
 func (*TimeStamp) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{100}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *TimeStamp) GetKind() string {
@@ -7987,7 +8104,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"known_size\x18\x05 \x01(\x04R\tknownSize\x12\x14\n" +
 	"\x05class\x18\x06 \x01(\tR\x05class\x12!\n" +
-	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"\xb2\x02\n" +
+	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"\xce\x02\n" +
 	"\x14CommitStreamResponse\x123\n" +
 	"\areceipt\x18\x01 \x01(\v2\x19.graven.v1.CommitResponseR\areceipt\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
@@ -7997,7 +8114,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\vretry_after\x18\x06 \x01(\tR\n" +
 	"retryAfter\x12\x12\n" +
 	"\x04kind\x18\a \x01(\tR\x04kind\x12\x18\n" +
-	"\arefusal\x18\b \x01(\tR\arefusal\"\x84\x02\n" +
+	"\arefusal\x18\b \x01(\tR\arefusal\x12\x1a\n" +
+	"\bcommands\x18\t \x01(\tR\bcommands\"\x84\x02\n" +
 	"\x02Op\x12\"\n" +
 	"\x03put\x18\x01 \x01(\v2\x0e.graven.v1.PutH\x00R\x03put\x12+\n" +
 	"\x06delete\x18\x02 \x01(\v2\x11.graven.v1.DeleteH\x00R\x06delete\x12+\n" +
@@ -8217,7 +8335,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x18ProveConsistencyResponse\x12\x16\n" +
 	"\x06proofs\x18\x01 \x03(\tR\x06proofs\"(\n" +
 	"\x10GetStatusRequest\x12\x14\n" +
-	"\x05vault\x18\x01 \x01(\tR\x05vault\"\x99\b\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xc6\b\n" +
 	"\x11GetStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -8253,7 +8371,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"safeguards\x18\x1c \x01(\v2\x15.graven.v1.SafeguardsR\n" +
 	"safeguards\x12\x12\n" +
 	"\x04node\x18\x1d \x01(\tR\x04node\x127\n" +
-	"\fnewest_stamp\x18\x1e \x01(\v2\x14.graven.v1.TimeStampR\vnewestStampJ\x04\b\x1f\x10 R\x0eoldest_release\"u\n" +
+	"\fnewest_stamp\x18\x1e \x01(\v2\x14.graven.v1.TimeStampR\vnewestStamp\x12+\n" +
+	"\anotices\x18  \x03(\v2\x11.graven.v1.NoticeR\anoticesJ\x04\b\x1f\x10 R\x0eoldest_release\"u\n" +
 	"\bEviction\x12\x16\n" +
 	"\x06blocks\x18\x01 \x01(\x04R\x06blocks\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1f\n" +
@@ -8361,7 +8480,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12!\n" +
 	"\fother_vaults\x18\x03 \x03(\tR\votherVaults\"+\n" +
 	"\x13GetRetentionRequest\x12\x14\n" +
-	"\x05vault\x18\x01 \x01(\tR\x05vault\"\x98\x02\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xc5\x02\n" +
 	"\x14GetRetentionResponse\x123\n" +
 	"\aclasses\x18\x01 \x03(\v2\x19.graven.v1.RetentionClassR\aclasses\x12\x14\n" +
 	"\x05holds\x18\x02 \x01(\x04R\x05holds\x12\x14\n" +
@@ -8369,7 +8488,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x03now\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12,\n" +
 	"\akeyring\x18\x05 \x01(\v2\x12.graven.v1.KeyringR\akeyring\x12\x1a\n" +
 	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12'\n" +
-	"\x0fended_approvals\x18\a \x03(\x04R\x0eendedApprovals\"\xbd\x01\n" +
+	"\x0fended_approvals\x18\a \x03(\x04R\x0eendedApprovals\x12+\n" +
+	"\anotices\x18\b \x03(\v2\x11.graven.v1.NoticeR\anotices\"\xbd\x01\n" +
 	"\aKeyring\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12\x1a\n" +
 	"\bunbacked\x18\x02 \x01(\x04R\bunbacked\x12\x16\n" +
@@ -8471,7 +8591,12 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05class\x18\x04 \x01(\tR\x05class\x12\x18\n" +
 	"\apartial\x18\x05 \x01(\bR\apartial\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"\xf9\x03\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\"b\n" +
+	"\x06Notice\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05vault\x18\x03 \x01(\tR\x05vault\x12\x1a\n" +
+	"\bcommands\x18\x04 \x03(\tR\bcommands\"\xa6\x04\n" +
 	"\vShredReport\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1c\n" +
 	"\tpseudonym\x18\x02 \x01(\tR\tpseudonym\x12\x14\n" +
@@ -8486,7 +8611,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	" \x03(\tR\bwarnings\x12-\n" +
 	"\x06places\x18\v \x03(\v2\x15.graven.v1.PlaceCountR\x06places\x12\x1a\n" +
 	"\breadable\x18\f \x01(\x04R\breadable\x12\x1c\n" +
-	"\telsewhere\x18\r \x01(\bR\telsewhere\"\x9c\x01\n" +
+	"\telsewhere\x18\r \x01(\bR\telsewhere\x12+\n" +
+	"\anotices\x18\x0e \x03(\v2\x11.graven.v1.NoticeR\anotices\"\x9c\x01\n" +
 	"\n" +
 	"PlaceCount\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
@@ -8530,7 +8656,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"KeyVersion\x12\x14\n" +
 	"\x05key64\x18\x01 \x01(\fR\x05key64\x12\f\n" +
-	"\x01n\x18\x02 \x01(\x04R\x01n\"\xf5\x03\n" +
+	"\x01n\x18\x02 \x01(\x04R\x01n\"\xa2\x04\n" +
 	"\rDisposeReport\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05clock\x18\x02 \x01(\tR\x05clock\x12,\n" +
@@ -8546,7 +8672,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x06places\x18\v \x03(\v2\x15.graven.v1.PlaceCountR\x06places\x12\x18\n" +
 	"\adeleted\x18\f \x01(\x04R\adeleted\x124\n" +
 	"\n" +
-	"deleted_in\x18\r \x03(\v2\x15.graven.v1.PlaceCountR\tdeletedIn\"\xa7\x02\n" +
+	"deleted_in\x18\r \x03(\v2\x15.graven.v1.PlaceCountR\tdeletedIn\x12+\n" +
+	"\anotices\x18\x0e \x03(\v2\x11.graven.v1.NoticeR\anotices\"\xa7\x02\n" +
 	"\vBlockReport\x12\x14\n" +
 	"\x05block\x18\x01 \x01(\tR\x05block\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\tR\x05class\x12\x1b\n" +
@@ -8588,7 +8715,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x04Lack\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1a\n" +
-	"\bcommands\x18\x03 \x03(\tR\bcommands\"\xe6\x01\n" +
+	"\bcommands\x18\x03 \x03(\tR\bcommands\"\x82\x02\n" +
 	"\tSafeguard\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12=\n" +
@@ -8597,7 +8724,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05stale\x18\x06 \x01(\bR\x05stale\x12\x16\n" +
 	"\x06detail\x18\a \x01(\tR\x06detail\x12\x12\n" +
-	"\x04node\x18\b \x01(\tR\x04node\"\xff\x01\n" +
+	"\x04node\x18\b \x01(\tR\x04node\x12\x1a\n" +
+	"\bcommands\x18\t \x01(\tR\bcommands\"\xff\x01\n" +
 	"\tTimeStamp\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\tR\x04hash\x12\x12\n" +
@@ -8658,7 +8786,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -8744,32 +8872,33 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*ListHoldsResponse)(nil),              // 81: graven.v1.ListHoldsResponse
 	(*Hold)(nil),                           // 82: graven.v1.Hold
 	(*ShredRequest)(nil),                   // 83: graven.v1.ShredRequest
-	(*ShredReport)(nil),                    // 84: graven.v1.ShredReport
-	(*PlaceCount)(nil),                     // 85: graven.v1.PlaceCount
-	(*DataKeyReport)(nil),                  // 86: graven.v1.DataKeyReport
-	(*ConfirmClockRequest)(nil),            // 87: graven.v1.ConfirmClockRequest
-	(*RetentionError)(nil),                 // 88: graven.v1.RetentionError
-	(*HealthCheckRequest)(nil),             // 89: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 90: graven.v1.HealthCheckResponse
-	(*DisposeRequest)(nil),                 // 91: graven.v1.DisposeRequest
-	(*KeyVersion)(nil),                     // 92: graven.v1.KeyVersion
-	(*DisposeReport)(nil),                  // 93: graven.v1.DisposeReport
-	(*BlockReport)(nil),                    // 94: graven.v1.BlockReport
-	(*PendingFile)(nil),                    // 95: graven.v1.PendingFile
-	(*Safeguards)(nil),                     // 96: graven.v1.Safeguards
-	(*KnownBackup)(nil),                    // 97: graven.v1.KnownBackup
-	(*Attester)(nil),                       // 98: graven.v1.Attester
-	(*Lack)(nil),                           // 99: graven.v1.Lack
-	(*Safeguard)(nil),                      // 100: graven.v1.Safeguard
-	(*TimeStamp)(nil),                      // 101: graven.v1.TimeStamp
-	(*timestamppb.Timestamp)(nil),          // 102: google.protobuf.Timestamp
+	(*Notice)(nil),                         // 84: graven.v1.Notice
+	(*ShredReport)(nil),                    // 85: graven.v1.ShredReport
+	(*PlaceCount)(nil),                     // 86: graven.v1.PlaceCount
+	(*DataKeyReport)(nil),                  // 87: graven.v1.DataKeyReport
+	(*ConfirmClockRequest)(nil),            // 88: graven.v1.ConfirmClockRequest
+	(*RetentionError)(nil),                 // 89: graven.v1.RetentionError
+	(*HealthCheckRequest)(nil),             // 90: graven.v1.HealthCheckRequest
+	(*HealthCheckResponse)(nil),            // 91: graven.v1.HealthCheckResponse
+	(*DisposeRequest)(nil),                 // 92: graven.v1.DisposeRequest
+	(*KeyVersion)(nil),                     // 93: graven.v1.KeyVersion
+	(*DisposeReport)(nil),                  // 94: graven.v1.DisposeReport
+	(*BlockReport)(nil),                    // 95: graven.v1.BlockReport
+	(*PendingFile)(nil),                    // 96: graven.v1.PendingFile
+	(*Safeguards)(nil),                     // 97: graven.v1.Safeguards
+	(*KnownBackup)(nil),                    // 98: graven.v1.KnownBackup
+	(*Attester)(nil),                       // 99: graven.v1.Attester
+	(*Lack)(nil),                           // 100: graven.v1.Lack
+	(*Safeguard)(nil),                      // 101: graven.v1.Safeguard
+	(*TimeStamp)(nil),                      // 102: graven.v1.TimeStamp
+	(*timestamppb.Timestamp)(nil),          // 103: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
 	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
 	14,  // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
 	13,  // 3: graven.v1.CommitStreamResponse.conflict:type_name -> graven.v1.Conflict
-	88,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
+	89,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
 	7,   // 5: graven.v1.Op.put:type_name -> graven.v1.Put
 	8,   // 6: graven.v1.Op.delete:type_name -> graven.v1.Delete
 	9,   // 7: graven.v1.Op.append:type_name -> graven.v1.Append
@@ -8778,9 +8907,9 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
-	102, // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	103, // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	102, // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	103, // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	20,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	19,  // 18: graven.v1.GetResponse.note:type_name -> graven.v1.VersionNote
@@ -8793,150 +8922,154 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	16,  // 25: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	16,  // 26: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	27,  // 27: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	102, // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	103, // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
 	32,  // 29: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
 	19,  // 30: graven.v1.FindResponse.note:type_name -> graven.v1.VersionNote
 	37,  // 31: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
 	19,  // 32: graven.v1.ProveResponse.notes:type_name -> graven.v1.VersionNote
-	102, // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	102, // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	102, // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	103, // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	103, // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	103, // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
 	44,  // 36: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
 	43,  // 37: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
 	42,  // 38: graven.v1.GetStatusResponse.eviction:type_name -> graven.v1.Eviction
-	96,  // 39: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
-	101, // 40: graven.v1.GetStatusResponse.newest_stamp:type_name -> graven.v1.TimeStamp
-	102, // 41: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
-	102, // 42: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
-	45,  // 43: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
-	102, // 44: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	46,  // 45: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,   // 46: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	46,  // 47: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	102, // 48: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	56,  // 49: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	55,  // 50: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	55,  // 51: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	55,  // 52: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	63,  // 53: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	102, // 54: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	68,  // 55: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	69,  // 56: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	102, // 57: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	63,  // 58: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	73,  // 59: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	102, // 60: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	102, // 61: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	74,  // 62: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	75,  // 63: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	75,  // 64: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
-	64,  // 65: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	102, // 66: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	102, // 67: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	64,  // 68: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	102, // 69: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	64,  // 70: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	64,  // 71: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	64,  // 72: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	82,  // 73: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	64,  // 74: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	102, // 75: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	102, // 76: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	86,  // 77: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	86,  // 78: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	86,  // 79: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	86,  // 80: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	85,  // 81: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
-	74,  // 82: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	75,  // 83: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	84,  // 84: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 85: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	92,  // 86: graven.v1.DisposeRequest.versions:type_name -> graven.v1.KeyVersion
-	102, // 87: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	84,  // 88: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	94,  // 89: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	94,  // 90: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	95,  // 91: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	85,  // 92: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
-	85,  // 93: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
-	74,  // 94: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	97,  // 95: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
-	98,  // 96: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
-	99,  // 97: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
-	100, // 98: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
-	102, // 99: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
-	102, // 100: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
-	102, // 101: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
-	102, // 102: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
-	102, // 103: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
-	102, // 104: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
-	1,   // 105: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 106: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 107: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 108: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	21,  // 109: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	23,  // 110: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	28,  // 111: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	30,  // 112: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	25,  // 113: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	33,  // 114: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	35,  // 115: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	38,  // 116: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	40,  // 117: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	47,  // 118: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	49,  // 119: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	51,  // 120: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	53,  // 121: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	57,  // 122: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	59,  // 123: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	61,  // 124: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	66,  // 125: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	70,  // 126: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	71,  // 127: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	76,  // 128: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	77,  // 129: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	78,  // 130: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	79,  // 131: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	80,  // 132: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	83,  // 133: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	91,  // 134: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	87,  // 135: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 136: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 137: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 138: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 139: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	22,  // 140: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	24,  // 141: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	29,  // 142: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	31,  // 143: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	26,  // 144: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	34,  // 145: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	36,  // 146: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	39,  // 147: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	41,  // 148: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	48,  // 149: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	50,  // 150: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	52,  // 151: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	54,  // 152: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	58,  // 153: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	60,  // 154: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	62,  // 155: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	67,  // 156: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	65,  // 157: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	72,  // 158: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	65,  // 159: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	65,  // 160: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	65,  // 161: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	65,  // 162: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	81,  // 163: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	84,  // 164: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	93,  // 165: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	65,  // 166: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	136, // [136:167] is the sub-list for method output_type
-	105, // [105:136] is the sub-list for method input_type
-	105, // [105:105] is the sub-list for extension type_name
-	105, // [105:105] is the sub-list for extension extendee
-	0,   // [0:105] is the sub-list for field type_name
+	97,  // 39: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
+	102, // 40: graven.v1.GetStatusResponse.newest_stamp:type_name -> graven.v1.TimeStamp
+	84,  // 41: graven.v1.GetStatusResponse.notices:type_name -> graven.v1.Notice
+	103, // 42: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
+	103, // 43: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
+	45,  // 44: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
+	103, // 45: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	46,  // 46: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 47: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	46,  // 48: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	103, // 49: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	56,  // 50: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	55,  // 51: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	55,  // 52: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	55,  // 53: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	63,  // 54: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	103, // 55: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	68,  // 56: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	84,  // 57: graven.v1.GetRetentionResponse.notices:type_name -> graven.v1.Notice
+	69,  // 58: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	103, // 59: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	63,  // 60: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	73,  // 61: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	103, // 62: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	103, // 63: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	74,  // 64: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	75,  // 65: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	75,  // 66: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
+	64,  // 67: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	103, // 68: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	103, // 69: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	64,  // 70: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	103, // 71: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	64,  // 72: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	64,  // 73: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	64,  // 74: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	82,  // 75: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	64,  // 76: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	103, // 77: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	103, // 78: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	87,  // 79: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	87,  // 80: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	87,  // 81: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	87,  // 82: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	86,  // 83: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
+	84,  // 84: graven.v1.ShredReport.notices:type_name -> graven.v1.Notice
+	74,  // 85: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	75,  // 86: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	85,  // 87: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 88: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	93,  // 89: graven.v1.DisposeRequest.versions:type_name -> graven.v1.KeyVersion
+	103, // 90: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	85,  // 91: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	95,  // 92: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	95,  // 93: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	96,  // 94: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	86,  // 95: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
+	86,  // 96: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
+	84,  // 97: graven.v1.DisposeReport.notices:type_name -> graven.v1.Notice
+	74,  // 98: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	98,  // 99: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
+	99,  // 100: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
+	100, // 101: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
+	101, // 102: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
+	103, // 103: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
+	103, // 104: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
+	103, // 105: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
+	103, // 106: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
+	103, // 107: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
+	103, // 108: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
+	1,   // 109: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 110: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 111: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 112: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	21,  // 113: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	23,  // 114: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	28,  // 115: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	30,  // 116: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	25,  // 117: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	33,  // 118: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	35,  // 119: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	38,  // 120: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	40,  // 121: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	47,  // 122: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	49,  // 123: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	51,  // 124: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	53,  // 125: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	57,  // 126: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	59,  // 127: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	61,  // 128: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	66,  // 129: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	70,  // 130: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	71,  // 131: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	76,  // 132: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	77,  // 133: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	78,  // 134: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	79,  // 135: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	80,  // 136: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	83,  // 137: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	92,  // 138: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	88,  // 139: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 140: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 141: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 142: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 143: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	22,  // 144: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	24,  // 145: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	29,  // 146: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	31,  // 147: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	26,  // 148: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	34,  // 149: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	36,  // 150: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	39,  // 151: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	41,  // 152: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	48,  // 153: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	50,  // 154: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	52,  // 155: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	54,  // 156: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	58,  // 157: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	60,  // 158: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	62,  // 159: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	67,  // 160: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	65,  // 161: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	72,  // 162: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	65,  // 163: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	65,  // 164: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	65,  // 165: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	65,  // 166: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	81,  // 167: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	85,  // 168: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	94,  // 169: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	65,  // 170: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	140, // [140:171] is the sub-list for method output_type
+	109, // [109:140] is the sub-list for method input_type
+	109, // [109:109] is the sub-list for extension type_name
+	109, // [109:109] is the sub-list for extension extendee
+	0,   // [0:109] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -8971,14 +9104,14 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[93].OneofWrappers = []any{}
+	file_server_ledgerpb_ledger_proto_msgTypes[94].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   101,
+			NumMessages:   102,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

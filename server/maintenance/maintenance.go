@@ -5,7 +5,11 @@
 // empty event keeps the connection alive. The last event has Done or Error; without one, the stream was cut off.
 package maintenance
 
-import "time"
+import (
+	"time"
+
+	"graven/internal/format/notice"
+)
 
 // Vault describes one of a server's vaults. If the server cannot open it, only Name is set.
 type Vault struct {
@@ -52,10 +56,11 @@ type Progress struct {
 
 // Error is an error that came after the status of the response.
 type Error struct {
-	Code    string `json:"code"` // of the Connect protocol
-	Message string `json:"message"`
-	Kind    string `json:"kind,omitempty"`    // as in the header Graven-Error
-	Refusal string `json:"refusal,omitempty"` // as in the header Graven-Refusal
+	Code     string `json:"code"` // of the Connect protocol
+	Message  string `json:"message"`
+	Kind     string `json:"kind,omitempty"`     // as in the header Graven-Error
+	Refusal  string `json:"refusal,omitempty"`  // as in the header Graven-Refusal
+	Commands string `json:"commands,omitempty"` // as in the header Graven-Commands
 }
 
 // Finding is one piece of damage.
@@ -64,6 +69,9 @@ type Finding struct {
 	Offset int64  `json:"offset"`         // in bytes; -1 for the whole file
 	What   string `json:"what"`
 	Mended bool   `json:"mended"` // the file was derived from the log, and has been rebuilt
+
+	Kind     notice.Kind `json:"kind,omitempty"`
+	Commands string      `json:"commands,omitempty"` // a line for each command that What suggests
 }
 
 // Result is the outcome of the check of one vault. It may have both a report and an error.
@@ -75,34 +83,34 @@ type Result struct {
 
 // Report has the fields of graven.Report. The hashes are in base64.
 type Report struct {
-	Records   uint64    `json:"records"`
-	Size      uint64    `json:"size"`
-	Root      string    `json:"root"`
-	State     string    `json:"state"`
-	Blocks    uint64    `json:"blocks"`
-	Artifacts uint64    `json:"artifacts"`
-	Tiles     uint64    `json:"tiles"`
-	Bytes     int64     `json:"bytes"`
-	Findings  []Finding `json:"findings"`
-	Notes     []string  `json:"notes,omitempty"`
+	Records   uint64          `json:"records"`
+	Size      uint64          `json:"size"`
+	Root      string          `json:"root"`
+	State     string          `json:"state"`
+	Blocks    uint64          `json:"blocks"`
+	Artifacts uint64          `json:"artifacts"`
+	Tiles     uint64          `json:"tiles"`
+	Bytes     int64           `json:"bytes"`
+	Findings  []Finding       `json:"findings"`
+	Notes     []notice.Notice `json:"notes,omitempty"`
 }
 
 // Snapshot has the fields of graven.SnapshotReport.
 type Snapshot struct {
-	Number   uint64    `json:"number"`
-	Position uint64    `json:"position"`
-	Seq      uint64    `json:"seq"`
-	Time     time.Time `json:"time"`
-	Manifest string    `json:"manifest"`
-	Pages    bool      `json:"pages"`
-	Root     string    `json:"root"`
-	State    string    `json:"state"`
-	Blocks   int       `json:"blocks"`
-	Segments int       `json:"segments"`
-	Bytes    int64     `json:"bytes"`
-	Gone     int       `json:"gone"`
-	Paged    bool      `json:"paged"`
-	Replayed bool      `json:"replayed"`
-	Findings []Finding `json:"findings"`
-	Notes    []string  `json:"notes,omitempty"`
+	Number   uint64          `json:"number"`
+	Position uint64          `json:"position"`
+	Seq      uint64          `json:"seq"`
+	Time     time.Time       `json:"time"`
+	Manifest string          `json:"manifest"`
+	Pages    bool            `json:"pages"`
+	Root     string          `json:"root"`
+	State    string          `json:"state"`
+	Blocks   int             `json:"blocks"`
+	Segments int             `json:"segments"`
+	Bytes    int64           `json:"bytes"`
+	Gone     int             `json:"gone"`
+	Paged    bool            `json:"paged"`
+	Replayed bool            `json:"replayed"`
+	Findings []Finding       `json:"findings"`
+	Notes    []notice.Notice `json:"notes,omitempty"`
 }

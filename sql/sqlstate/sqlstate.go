@@ -5,6 +5,8 @@ package sqlstate
 import (
 	"errors"
 	"fmt"
+
+	"graven/internal/format/notice"
 )
 
 // Error is an error as a PostgreSQL client sees it.
@@ -23,6 +25,8 @@ type Error struct {
 	Domain string
 	// Routine is the function of PostgreSQL that raises the error. It is set only where drivers act on it.
 	Routine string
+
+	advice []notice.Command // those of Hint
 }
 
 // The routines after whose errors drivers prepare a statement again.
@@ -31,6 +35,12 @@ const (
 	StatementMissing = "FetchPreparedStatement" // postgres.js
 	ValueDoesNotFit  = "transformAssignedExpr"  // postgres.js
 )
+
+// Advise sets the hint, and keeps the commands that it suggests.
+func (e *Error) Advise(hint notice.Notice) { e.Hint, e.advice = hint.Text, hint.Commands }
+
+// Suggested implements [notice.Suggester].
+func (e *Error) Suggested() []notice.Command { return append(notice.Commands(e.Cause), e.advice...) }
 
 // From sets the error's routine.
 func (e *Error) From(routine string) *Error {

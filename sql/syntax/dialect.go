@@ -3,6 +3,7 @@ package syntax
 import (
 	"slices"
 
+	"graven/internal/format/notice"
 	"graven/sql/internal/leftout"
 	"graven/sql/sqlstate"
 )
@@ -29,7 +30,7 @@ var immudbHints = []struct{ words, hint string }{
 func (p *parser) hintDialect(err *sqlstate.Error, first int) {
 	failed := p.at
 	if word := p.tokens[first].text; word == "grant" || word == "revoke" {
-		err.Hint = "Rights on tables are given with graven grant ACTOR --role ROLE --table TABLE."
+		err.Advise(notice.Of("Rights on tables are given with ", notice.Run("graven grant ACTOR --role ROLE --table TABLE"), "."))
 	} else if word == "call" {
 		err.Hint = leftout.StoredCodeHint
 	}

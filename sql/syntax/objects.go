@@ -275,7 +275,7 @@ func (p *parser) refuseObject(verb string) {
 	case "text search":
 		err.Hint = leftout.TextSearchHint
 	case "database":
-		err.Hint = leftout.DatabaseHint
+		err.Advise(leftout.DatabaseHint)
 	}
 	panic(err)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
 	"graven/sql"
 	"graven/sql/sqlstate"
@@ -77,7 +78,10 @@ func (t *tunnel) login(c *conn, start *pgproto3.StartupMessage) error {
 // errorFields returns what the command needs to report an error as it would locally.
 func (t *tunnel) errorFields(err error) map[byte]string {
 	_, kind := errkind.Of(err)
-	fields := map[byte]string{FieldKind: kind, errkind.RefusalField: errkind.Refusal(err), FieldCopyLine: strconv.Itoa(t.line), FieldCopyColumn: t.column}
+	fields := map[byte]string{
+		FieldKind: kind, errkind.RefusalField: errkind.Refusal(err), errkind.CommandsField: notice.Format(err),
+		FieldCopyLine: strconv.Itoa(t.line), FieldCopyColumn: t.column,
+	}
 	t.line, t.column = 0, ""
 	return fields
 }

@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/audit/pack/internal/layout"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -115,8 +116,8 @@ func (s *support) addGone(seq uint64, id encryption.KeyID) (retention.Loss, erro
 		s.gone[id], s.size = loss, s.size+factBytes
 		return loss, s.addFact(fact.Seq, key)
 	}
-	return "", fmt.Errorf(`%w: the events of record %d under data key %v are erased, but no record of this checkpoint says so; start again; `+
-		`if that fails too, let this copy catch up, or record the loss with "graven keyring write-off"`, graven.ErrNoKey, seq, id)
+	return "", fmt.Errorf("%w: the events of record %d under data key %v are erased, but no record of this checkpoint says so; start again; "+
+		`if that fails too, let this copy catch up, or record the loss with "%w"`, graven.ErrNoKey, seq, id, notice.Run("graven keyring write-off"))
 }
 
 // disclosure is the plaintext and the full key of a shared batch, as far as a package has them.

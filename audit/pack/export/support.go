@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/audit/pack/internal/layout"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -131,7 +132,7 @@ type disposal struct {
 // covers returns an error unless the checkpoint covers the record that erased a value.
 func (l *logReader) covers(erased *retention.ErasedError) error {
 	if erased.Unrecorded {
-		return fmt.Errorf(`%w: %s; let this copy catch up, or record the loss with "graven keyring write-off"`, graven.ErrNoKey, erased.Error())
+		return fmt.Errorf(`%w: %s; let this copy catch up, or record the loss with "%w"`, graven.ErrNoKey, erased.Error(), notice.Run("graven keyring write-off"))
 	}
 	if erased.Seq >= l.view.Size() {
 		return fmt.Errorf("%w: a value was erased while the package was being written; start again", graven.ErrBusy)

@@ -6,7 +6,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
-	"graven/internal/format/retain"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -22,13 +22,14 @@ func RefuseUnattributed(subject string, plan *retention.Report, searched error) 
 		graven.ErrDenied, subject, strings.Join(found[:min(len(found), most)], "; "))
 }
 
-// Unattributed describes that data, or returns nil. It leaves out what the plan says about other vaults and about copies.
+// Unattributed describes that data, or returns nil. A server of 0.5.0 does not say which of its warnings are about
+// such data, so all of them count.
 func Unattributed(plan *retention.Report) []string {
 	if plan.Readable == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(plan.Warnings), func(warning string) bool {
-		_, elsewhere := errreason.VaultWithSubject(warning)
-		return elsewhere || warning == retain.ClearCopies
-	})
+	isOther := func(n notice.Notice) bool {
+		return !slices.Contains([]notice.Kind{notice.Readable, notice.Unsearched, ""}, n.Kind)
+	}
+	return notice.Texts(slices.DeleteFunc(slices.Clone(plan.Warnings), isOther))
 }

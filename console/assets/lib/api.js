@@ -5,11 +5,12 @@ const server = new URL('..', location.href).href.slice(0, -1);
 
 /** The server has said no, or nothing. `code` is one of the typed API. `erased` is set if it says that a value was erased. */
 export class ApiError extends Error {
-  constructor(code, message, erased, refusal) {
+  constructor(code, message, erased, refusal, sqlstate) {
     super(message);
     this.code = code;
     this.erased = erased;
     this.refusal = refusal;
+    this.sqlstate = sqlstate;
   }
 }
 
@@ -119,7 +120,7 @@ export async function ask(what, cli, path, body, { streamed = false, once = fals
     if (answer.status === 403) calls.delete(what); // it would fail for who copies it
     const said = await answer.json().catch(() => null);
     const erased = said?.erased ?? said?.details?.[0]?.debug?.erased;
-    if (answer.status !== 503 || once || tries === 5 || said?.reason === 'no_key') throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`, erased, answer.headers.get('Graven-Refusal'));
+    if (answer.status !== 503 || once || tries === 5 || said?.reason === 'no_key') throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`, erased, answer.headers.get('Graven-Refusal'), said?.sqlstate);
     await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate
   }
 }

@@ -42,7 +42,7 @@ async function resultView({ columns, rows, tag, erased = [] }, wrote) {
 /** @param {ApiError} error @param {boolean} wrote */
 function errorView(error, wrote) {
   const { code: kind, message } = error;
-  const needsWrite = message.endsWith('(25006)') || refusedFor(error, 'after-commit'); // the SQLSTATE ends every message
+  const needsWrite = error.sqlstate === '25006' || refusedFor(error, 'after-commit');
   let advice = '';
   if (wrote && (!kind || kind === 'unavailable' || kind === 'deadline_exceeded')) advice = 'The statement may have been committed. Check the Activity page before you run it again.';
   else if (!wrote && needsWrite) advice = 'Statements are read-only unless you select "Allow this statement to write".';

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
@@ -96,10 +97,10 @@ func (outage) Is(target error) bool { return target == ErrUnavailable || target 
 // OfVault says of which vault an error is, unless it does so already.
 func OfVault(name string, err error) error {
 	prefix := fmt.Sprintf("vault %q: ", name)
-	if strings.HasPrefix(err.Error(), prefix) {
-		return err
+	if !strings.HasPrefix(err.Error(), prefix) {
+		err = fmt.Errorf("%s%w", prefix, err)
 	}
-	return fmt.Errorf("%s%w", prefix, err)
+	return notice.With(err, notice.Of(err).InVault(name).Commands)
 }
 
 // WatchedWriter remembers whether a write has failed.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/internal/storage/flaw"
 )
 
@@ -16,11 +17,13 @@ type Finding struct {
 	Mended bool // it was derived data and has been made again
 	Benign bool // it needs attention or ends by itself, but is not remembered as damage
 	Facts  flaw.Facts
+	// Commands has a line for each command that What suggests. The register of damage does not keep them.
+	Commands string
 }
 
 // Findingf returns a finding with a formatted text, and with the facts that [flaw.Of] finds in args.
 func Findingf(file string, offset int64, format string, args ...any) Finding {
-	return Finding{File: file, Offset: offset, What: fmt.Sprintf(format, args...), Facts: flaw.Of(args...).Facts}
+	return Finding{File: file, Offset: offset, What: fmt.Sprintf(format, args...), Facts: flaw.Of(args...).Facts, Commands: notice.Lines(args...)}
 }
 
 // Because returns f with the facts of the error that it describes.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/textfile"
 )
@@ -59,7 +60,7 @@ func (o *Options) ReadKeys(dir fsx.Dir) (map[string]string, error) {
 		if info, err := dir.Stat(e.Name); err != nil {
 			return nil, err
 		} else if !info.Private {
-			return nil, errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", ErrInvalid, e.Name)
+			return nil, errreason.ExposedFile.Errorf("%w: %w", ErrInvalid, notice.KeyNotUsed.Sprintf("other users can read %s; restrict it with chmod 600 and consider the key exposed", e.Name))
 		}
 		file, err := dir.ReadFile(e.Name, 8192)
 		if err != nil {

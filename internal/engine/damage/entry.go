@@ -3,12 +3,12 @@ package damage
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/format/errreason"
 	"graven/internal/storage/flaw"
 	"graven/record"
 )
@@ -53,7 +53,7 @@ func parse(text []byte) (e Entry, err error) {
 	}
 	if inLog(e.File) {
 		if _, absent := fmt.Fscanf(r, recordForm, &e.Facts.Record); absent != nil {
-			e.Facts.Record = errreason.RecordIn(e.What)
+			e.Facts.Record = recordIn(e.What)
 		}
 	}
 	if e.Value, err = record.ParseID(value); err == nil {
@@ -88,4 +88,18 @@ func newEntry(f base.Finding, from Source, now time.Time, size uint64) Entry {
 		e.Facts.Record = f.Facts.Record
 	}
 	return e
+}
+
+// storedRecord matches a quoted name, which may have any words, or the number of a record.
+var storedRecord = regexp.MustCompile(`(?s)"(?:\\.|[^"\\])*"?|records? (?:\d+ to )?(\d+)`)
+
+// recordIn returns the record that an entry without that field names in its stored text, or 0.
+func recordIn(what string) uint64 {
+	for _, m := range storedRecord.FindAllStringSubmatch(what, -1) {
+		if m[1] != "" {
+			seq, _ := strconv.ParseUint(m[1], 10, 64) // a number out of range is after the end of every log
+			return seq
+		}
+	}
+	return 0
 }

@@ -3,6 +3,7 @@ package datakeys
 import (
 	"fmt"
 
+	"graven/internal/format/notice"
 	"graven/record/encryption"
 )
 
@@ -81,10 +82,9 @@ func (s *Source) refuse(id encryption.KeyID, reason string) {
 }
 
 // Refused describes the marks that were not taken, or returns "".
-func (s *Source) Refused() string {
+func (s *Source) Refused() notice.Notice {
 	if len(s.refused) == 0 {
-		return ""
+		return notice.Notice{}
 	}
-	return fmt.Sprintf(`%d of its shred marks were refused, and those keys are kept (%s); if those erasures are meant for this vault, repeat them with "graven shred"`,
-		len(s.refused), s.example)
+	return notice.Sprintf(`%d of its shred marks were refused, and those keys are kept (%s); if those erasures are meant for this vault, repeat them with "%s"`, len(s.refused), s.example, notice.Run("graven shred"))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven/internal/format/backupwire"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/record"
 	"graven/record/retention"
@@ -45,28 +46,28 @@ type Copy struct {
 }
 
 // Warnings returns what an operator must do about a backup.
-func (c Copy) Warnings() (warnings []string) {
+func (c Copy) Warnings() (warnings []notice.Notice) {
 	backup := "the keyring backup " + c.Name
 	if c.Unreadable != "" {
-		warnings = append(warnings, "a note of keyring backups cannot be read: "+c.Unreadable+unreadableAdvice)
+		warnings = append(warnings, notice.KeyBackup.Of("a note of keyring backups cannot be read: "+c.Unreadable+unreadableAdvice))
 	}
 	if c.Ahead {
-		warnings = append(warnings, backup+` marks keys as shredded that this keyring still has; run "graven keyring restore" with it to erase them here too`)
+		warnings = append(warnings, notice.KeyBackup.Of(backup+` marks keys as shredded that this keyring still has; run "`, notice.Run("graven keyring restore"), `" with it to erase them here too`))
 	}
 	if c.Refused != "" {
-		warnings = append(warnings, backup+": "+c.Refused+`; if it is another copy's backup, run "graven keyring forget" with it`)
+		warnings = append(warnings, notice.KeyBackup.Of(backup+": "+c.Refused+`; if it is another copy's backup, run "`, notice.Run("graven keyring forget"), `" with it`))
 	}
 	if c.Succeeded != "" && c.InBackup {
-		warnings = append(warnings, "this copy has taken over "+backup+" from the one in "+c.Succeeded+", which is no longer there; "+
-			"if that one was only moved and is in service, repeat its backup with --take-over")
+		warnings = append(warnings, notice.KeyBackup.Of("this copy has taken over "+backup+" from the one in "+c.Succeeded+", which is no longer there; "+
+			"if that one was only moved and is in service, repeat its backup with --take-over"))
 	} else if c.Succeeded != "" {
-		warnings = append(warnings, "this copy has taken over "+backup+" from the one in "+c.Succeeded+", which is no longer there; "+
-			`if that one was only moved and is in service, run "graven keyring backup --take-over" on it`)
+		warnings = append(warnings, notice.KeyBackup.Of("this copy has taken over "+backup+" from the one in "+c.Succeeded+", which is no longer there; "+
+			`if that one was only moved and is in service, run "`, notice.Run("graven keyring backup --take-over"), `" on it`))
 	}
 	if c.CopiedNode {
-		warnings = append(warnings, "only other nodes remove shredded keys from "+backup+", because "+backupwire.CopiedNodeAdvice)
+		warnings = append(warnings, notice.KeyBackup.Of("only other nodes remove shredded keys from "+backup+", because "+backupwire.CopiedNodeAdvice))
 	} else if c.Shared {
-		warnings = append(warnings, backup+" is also that of another copy of this vault, so no new shred reaches it; "+c.TakeOverAdvice())
+		warnings = append(warnings, notice.KeyBackup.Of(backup+" is also that of another copy of this vault, so no new shred reaches it; ", c.TakeOverAdvice()))
 	}
 	return warnings
 }
@@ -215,32 +216,32 @@ func (r *Ring) outdateCopies() error {
 
 // PendingCopies describes the backups that a shred record has not reached. node names the machine that knows of them,
 // and is empty for this one.
-func PendingCopies(copies []Copy, seq uint64, node string) (pending []string) {
+func PendingCopies(copies []Copy, seq uint64, node string) (pending []notice.Notice) {
 	where, there := "", ""
 	if node != "" {
 		where, there = fmt.Sprintf(" on node %q", node), " there"
 	}
 	for _, c := range copies {
 		if c.Unreadable != "" {
-			pending = append(pending, fmt.Sprintf("unknown keyring backups may have the keys, because their note%s cannot be read: %s%s", where, c.Unreadable, unreadableAdvice))
+			pending = append(pending, notice.Copies.Sprintf("unknown keyring backups may have the keys, because their note%s cannot be read: %s%s", where, c.Unreadable, unreadableAdvice))
 			continue
 		}
-		orDestroy := `, or destroy it and run "graven keyring forget"`
-		advice := "back up to it again" + orDestroy
+		orDestroy := notice.Of(`, or destroy it and run "`, notice.Run("graven keyring forget"), `"`)
+		advice := notice.Of("back up to it again", orDestroy)
 		switch {
 		case c.InBackup && node == "" && (c.hasVanished() || !c.CopiedNode && !c.Foreign && !c.Shared):
 			advice = c.updateAdvice()
 		case c.hasVanished():
-			advice = "it vanished from that folder; mount it again" + orDestroy
+			advice = notice.Of("it vanished from that folder; mount it again", orDestroy)
 		case c.CopiedNode:
-			advice = "only other nodes remove them, because " + backupwire.CopiedNodeAdvice
+			advice = notice.Of("only other nodes remove them, because " + backupwire.CopiedNodeAdvice)
 		case c.Foreign, c.Shared:
-			advice = "another copy of this vault uses it; " + c.TakeOverAdvice()
+			advice = notice.Of("another copy of this vault uses it; ", c.TakeOverAdvice())
 		case c.Continuous:
-			advice = "the server removes them within seconds if it can reach the backup, so run this again" + orDestroy
+			advice = notice.Of("the server removes them within seconds if it can reach the backup, so run this again", orDestroy)
 		}
 		if c.Shredded < seq {
-			pending = append(pending, fmt.Sprintf("the keyring backup %s of %s%s may have the keys; %s%s",
+			pending = append(pending, notice.Copies.Sprintf("the keyring backup %s of %s%s may have the keys; %s%s",
 				c.Name, c.Time.Format(time.RFC3339), where, advice, there))
 		}
 	}

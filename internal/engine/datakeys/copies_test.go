@@ -35,7 +35,7 @@ func TestAnUnreadableNoteIsNotTakenForAbsent(t *testing.T) {
 		if err := readable.storeCopy(Copy{KeyringBackup: retention.KeyringBackup{Name: "nightly"}, ID: id}); err != nil {
 			t.Fatal(err)
 		}
-		if pending := PendingCopies(denied.Copies(), 1, ""); len(pending) != 1 || !strings.Contains(pending[0], "permission denied") {
+		if pending := PendingCopies(denied.Copies(), 1, ""); len(pending) != 1 || !strings.Contains(pending[0].Text, "permission denied") {
 			t.Errorf("id %q: %q", id, pending)
 		}
 		if err := denied.outdateCopies(); errors.Is(err, fs.ErrPermission) != (id == "") || readable.Copy("nightly").Name == "" {
@@ -57,7 +57,7 @@ func TestAnUnreadableNoteOfFormerNodes(t *testing.T) {
 		if err := readable.NoteFormer(FormerNodes{"a": false}); err != nil {
 			t.Fatal(err)
 		}
-		if pending := unreadable.PendingElsewhere(t.Context(), 1); len(pending) != 1 || !strings.Contains(pending[0], cause.Error()) {
+		if pending := unreadable.PendingElsewhere(t.Context(), 1); len(pending) != 1 || !strings.Contains(pending[0].Text, cause.Error()) {
 			t.Errorf("%v: the report has %q", cause, pending)
 		}
 		if err := unreadable.NoteFormer(FormerNodes{"b": false}); !errors.Is(err, cause) {

@@ -95,8 +95,8 @@ func (r *Ring) TakeShreds(of *Ring) error {
 			return err
 		}
 	}
-	if refused := from.Refused(); refused != "" {
-		return fmt.Errorf("%w: the newest backup: %s", base.ErrConflict, refused)
+	if refused := from.Refused(); refused.Text != "" {
+		return fmt.Errorf("%w: the newest backup: %w", base.ErrConflict, refused)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/record/encryption"
 )
 
@@ -35,11 +36,11 @@ func (d Differences) Has(some Differences) bool { return d&some != 0 }
 func (d Differences) Err() error {
 	switch {
 	case d.Has(Spared):
-		return fmt.Errorf(`%w: the backup has data keys that this keyring has lost without a record; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE" with it`, base.ErrConflict)
+		return fmt.Errorf(`%w: the backup has data keys that this keyring has lost without a record; run "%w" with it`, base.ErrConflict, notice.Run("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"))
 	case d.Has(Lacking):
-		return fmt.Errorf("%w: another copy of this vault has shredded data keys in the backup that this ledger keeps; %s", base.ErrConflict, TakeOverAdvice)
+		return fmt.Errorf("%w: another copy of this vault has shredded data keys in the backup that this ledger keeps; %w", base.ErrConflict, TakeOverAdvice)
 	case d.Has(Withheld):
-		return fmt.Errorf("%w: new keys were saved, but shredded keys stay in the backup, because another copy of this vault uses it; %s", base.ErrConflict, TakeOverAdvice)
+		return fmt.Errorf("%w: new keys were saved, but shredded keys stay in the backup, because another copy of this vault uses it; %w", base.ErrConflict, TakeOverAdvice)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 )
 
@@ -17,7 +18,7 @@ const OwnerFile = "owner"
 const maxWriters = 64
 
 // TakeOverAdvice ends a message about a backup that this copy does not own alone.
-const TakeOverAdvice = `a test copy or a replaced server needs a backup of its own; only if this is the vault in service, run "graven keyring backup --take-over" with that backup`
+var TakeOverAdvice = notice.Of(`a test copy or a replaced server needs a backup of its own; only if this is the vault in service, run "`, notice.Run("graven keyring backup --take-over"), `" with that backup`)
 
 // Guest is a copy that adds keys to a backup which it does not own.
 type Guest struct {
@@ -256,11 +257,11 @@ func (o *Owner) refusal() error {
 	if o.Line != "" {
 		which = fmt.Sprintf(" (origin %.200q, epoch %d, size %d)", o.Origin, o.Epoch, o.Size)
 	}
-	return fmt.Errorf("%w: the backup belongs to another copy of this vault%s, so nothing was written; %s", base.ErrConflict, which, TakeOverAdvice)
+	return fmt.Errorf("%w: the backup belongs to another copy of this vault%s, so nothing was written; %w", base.ErrConflict, which, TakeOverAdvice)
 }
 
 // ErrProtection refuses a writer that is not [Rights.Sole].
-var ErrProtection = fmt.Errorf("%w: another copy of this vault uses the backup, under another master key or recovery key, so nothing was written; %s",
+var ErrProtection = fmt.Errorf("%w: another copy of this vault uses the backup, under another master key or recovery key, so nothing was written; %w",
 	base.ErrConflict, TakeOverAdvice)
 
 // Note records in what is known of a backup that this copy has written to it.
@@ -280,6 +281,6 @@ func (r *Ring) NoteRestore(name string, o Owner, from *Source) (func(*Copy), err
 		owns = o.wasLeftBy(me, r.Copy(name), Request{Disputed: len(from.refused) > 0})
 	}
 	return func(c *Copy) {
-		c.Writer, c.Foreign, c.Seen, c.Refused, c.Ahead = me.Writer, !owns, o.Root, from.Refused(), false
+		c.Writer, c.Foreign, c.Seen, c.Refused, c.Ahead = me.Writer, !owns, o.Root, from.Refused().Text, false
 	}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -22,22 +23,22 @@ type Peers interface {
 	FetchKeys(id BatchID) (exported []byte, err error)
 	// PendingShreds describes each other replica that has not confirmed that its keyring has carried out a shred record,
 	// or whose keyring may survive elsewhere. It waits only briefly.
-	PendingShreds(ctx context.Context, seq uint64) []string
+	PendingShreds(ctx context.Context, seq uint64) []notice.Notice
 }
 
 // PendingElsewhere is [Peers.PendingShreds], followed by the former nodes whose disks may still have a keyring.
-func (r *Ring) PendingElsewhere(ctx context.Context, seq uint64) (pending []string) {
+func (r *Ring) PendingElsewhere(ctx context.Context, seq uint64) (pending []notice.Notice) {
 	if peers := r.peers.Load(); peers != nil {
 		pending = (*peers).PendingShreds(ctx, seq)
 	}
 	former, err := r.ReadFormer()
 	if err != nil {
-		pending = append(pending, fmt.Sprintf("nodes that have left the cluster may have the keys, because their note cannot be read: %v%s", err, unreadableAdvice))
+		pending = append(pending, notice.Copies.Sprintf("nodes that have left the cluster may have the keys, because their note cannot be read: %v%s", err, unreadableAdvice))
 	}
 	for _, name := range slices.Sorted(maps.Keys(former)) {
 		if !former[name] {
-			pending = append(pending, fmt.Sprintf(`%s has left the cluster, and its disk may have the keys; destroy the folder %s of this vault there, `+
-				`and its backups, and run "graven keyring forget %[1]s"`, name, Folder))
+			pending = append(pending, notice.Copies.Sprintf(`%s has left the cluster, and its disk may have the keys; destroy the folder %s of this vault there, `+
+				`and its backups, and run "%s"`, name, Folder, notice.Run("graven keyring forget %s", name)))
 		}
 	}
 	return pending

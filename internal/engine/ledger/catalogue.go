@@ -154,7 +154,7 @@ func (l *Ledger) nextStart() (size uint64) {
 // TendCatalogue lets the catalogue cover what the index covers. It does nothing if the ledger is read-only. A failure only
 // makes the next startup slower, so it is logged.
 func (l *Ledger) TendCatalogue(ctx context.Context) {
-	if l.ReadOnly != "" {
+	if l.ReadOnly.Text != "" {
 		return
 	}
 	if err := l.updateCatalogue(ctx, l.nextStart()); err != nil && ctx.Err() == nil {
@@ -205,7 +205,7 @@ func CatalogueFinding(fault *catalogue.Fault) base.Finding {
 
 // RepairCatalogue writes the catalogue again from the log, and returns the finding to report.
 func (l *Ledger) RepairCatalogue(fault *catalogue.Fault) base.Finding {
-	if l.ReadOnly != "" {
+	if l.ReadOnly.Text != "" {
 		return CatalogueFinding(fault)
 	}
 	l.listed.updating.Lock()

@@ -2,12 +2,12 @@ package ledger
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/storage/index"
 )
 
@@ -39,7 +39,7 @@ func (l *Ledger) Made(name, why string) {
 // vault may be written, and one that may not is left as it is.
 func (l *Ledger) MadeNothing() {
 	for _, f := range l.Notes.Remade {
-		l.Notes.Found = append(l.Notes.Found, fmt.Sprintf("%s: %s; it was left unchanged, because the vault is read-only", f.File, strings.TrimSuffix(f.What, base.NowMadeAgain)))
+		l.Notes.Found = append(l.Notes.Found, notice.Sprintf("%s: %s; it was left unchanged, because the vault is read-only", f.File, strings.TrimSuffix(f.What, base.NowMadeAgain)))
 	}
 	l.Notes.Remade = nil
 }
@@ -48,7 +48,7 @@ func (l *Ledger) MadeNothing() {
 func (l *Ledger) Condemn(err error) {
 	var d *index.DamageError
 	file, pages := errors.As(err, &d), base.IsPageDamage(err)
-	if !file && !pages || l.ReadOnly != "" {
+	if !file && !pages || l.ReadOnly.Text != "" {
 		return
 	}
 	c := &l.Condemned

@@ -279,5 +279,5 @@ func (docs *documents) replayWitnesses(seq uint64, line []byte, d *record.Docume
 
 // Witnessed reports whether it is witnesses whose signatures are, or were, brought to this vault.
 func (w *View) Witnessed() bool {
-	return w.witnesses != nil && w.ledger.ReadOnly == "" && (w.ledger.owner.Standalone() || w.ledger.owner.Replica() && w.witnesses.Any())
+	return w.witnesses != nil && w.ledger.ReadOnly.Text == "" && (w.ledger.owner.Standalone() || w.ledger.owner.Replica() && w.witnesses.Any())
 }

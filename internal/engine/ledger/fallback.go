@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/record"
@@ -50,7 +51,7 @@ func (w *View) NewestVersion(stored []byte, pos uint64) (index.Version, bool, er
 // its beginning.
 func (l *Ledger) gridOr0(seq uint64) (at uint64, pos journal.Pos, err error) {
 	at, pos, err = l.gridPlace(seq)
-	if l.ReadOnly != "" && errors.Is(err, index.ErrDamaged) {
+	if l.ReadOnly.Text != "" && errors.Is(err, index.ErrDamaged) {
 		return 0, journal.Pos{}, nil
 	}
 	return at, pos, err
@@ -61,11 +62,11 @@ func (l *Ledger) wayOut(err error) error {
 	if !base.IsDerivedDamage(err) {
 		return err
 	}
-	way := "the damaged file is rebuilt when the vault is next opened for writing"
-	if l.ReadOnly != "" {
-		way = "run graven rebuild to rebuild the damaged file"
+	way := notice.Of("the damaged file is rebuilt when the vault is next opened for writing")
+	if l.ReadOnly.Text != "" {
+		way = notice.Of("run ", notice.Run("graven rebuild"), " to rebuild the damaged file")
 	} else if base.IsPageDamage(err) {
-		way = "stop this process; the state is rebuilt when the vault is next opened for writing"
+		way = notice.Of("stop this process; the state is rebuilt when the vault is next opened for writing")
 	}
 	return &derivedError{err, way}
 }
@@ -73,7 +74,7 @@ func (l *Ledger) wayOut(err error) error {
 // derivedError is damage in what follows from the log.
 type derivedError struct {
 	error
-	way string // out of it
+	way notice.Notice // out of it
 }
 
 func (e *derivedError) Error() string {
@@ -81,6 +82,9 @@ func (e *derivedError) Error() string {
 }
 
 func (e *derivedError) Unwrap() error { return e.error }
+
+// Suggested implements [notice.Suggester].
+func (e *derivedError) Suggested() []notice.Command { return notice.Commands(e.error, e.way) }
 
 // Is makes errors.Is(err, ErrDerived) hold.
 func (e *derivedError) Is(target error) bool { return target == base.ErrDerived }

@@ -48,7 +48,7 @@ func (t TreeHashes) ReadHashes(ids []merkle.NodeID) ([]merkle.Hash, error) {
 // if it did, and the error if it is another or nothing may be written.
 func (l *Ledger) MendTile(err error) error {
 	var d *tilestore.DamageError
-	if !errors.As(err, &d) || l.ReadOnly != "" {
+	if !errors.As(err, &d) || l.ReadOnly.Text != "" {
 		return err
 	}
 	if err := l.Tiles.Rebuild(d.Tile, l.Leaves); err != nil {

@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/record/encryption"
@@ -48,7 +49,7 @@ func (k *DataKeys) lossesAt(w *View) *KeyLosses {
 	}
 	j := &KeyLosses{
 		Log: w.Facts(), Epoch: w.epoch, Dir: l.Dir, Ring: k.Ring, Now: now,
-		Writes: l.ReadOnly == "" && l.owner.Standalone(), Replica: l.inCluster(), Signer: l.Options.Signer != nil,
+		Writes: l.ReadOnly.Text == "" && l.owner.Standalone(), Replica: l.inCluster(), Signer: l.Options.Signer != nil,
 	}
 	if last != nil {
 		j.knownEpochs.Store(last.knownEpochs.Load())
@@ -83,7 +84,7 @@ func (j *KeyLosses) JudgeMark(id encryption.KeyID) error {
 		advice = "if later records ended that rule and erased the value, use a newer backup of the ledger, or write the key off; otherwise run"
 	}
 	return errreason.KeyringIncomplete.Errorf(`%w: %w: the keyring marks data key %v as shredded, but %w%s; %s "graven keyring restore" with a backup `+
-		`that has the key, or "graven keyring write-off" if none has`, base.ErrDamaged, retention.ErrNoKey, id, ErrForeignShred, rule, advice)
+		`that has the key, or "%w" if none has`, base.ErrDamaged, retention.ErrNoKey, id, ErrForeignShred, rule, advice, notice.Run("graven keyring write-off"))
 }
 
 func (j *KeyLosses) markFacts(id encryption.KeyID, seq uint64) (facts datakeys.MarkFacts, err error) {

@@ -9,6 +9,7 @@ import (
 	"graven/internal/cache"
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
@@ -32,7 +33,7 @@ type Ledger struct {
 	Options  base.Options    // fixed
 	Dir      fsx.Dir         // fixed
 	Genesis  *record.Genesis // fixed
-	ReadOnly string          // fixed: why nothing can be written; empty if something can
+	ReadOnly notice.Notice   // fixed: why nothing can be written; empty if something can
 	owner    Owner           // fixed
 	Audit    *Audit          // fixed: what a check wants of a replay; nil: the first missing artifact ends it
 	Docs     documents
@@ -119,11 +120,11 @@ func (s *startup) Reached(size uint64) error {
 
 // Notes are what loading reports to the operator.
 type Notes struct {
-	Recovered []string       // what the open put right, in plain words
-	Found     []string       // what it met and left as it is
-	Remade    []base.Finding // derived files that it made again
-	Missing   []string       // folders that lack derived files
-	Absent    []record.Block // sealed blocks whose files it did not find; recovery may have rebuilt them
+	Recovered []string        // what the open put right, in plain words
+	Found     []notice.Notice // what it met and left as it is
+	Remade    []base.Finding  // derived files that it made again
+	Missing   []string        // folders that lack derived files
+	Absent    []record.Block  // sealed blocks whose files it did not find; recovery may have rebuilt them
 }
 
 // Owner is the live vault that a [Ledger] belongs to. Any goroutine may call its methods.
@@ -188,7 +189,7 @@ func New(name string, dir fsx.Dir, host base.Host, o base.Options, owner Owner) 
 // Share returns a read-only ledger over the open files of l, which stay l's to close. why says why it is read-only.
 func (l *Ledger) Share(why string, owner Owner) *Ledger {
 	s := New(l.Name, l.Dir, l.Host, l.Options, owner)
-	s.Options.ReadOnly, s.ReadOnly = true, why
+	s.Options.ReadOnly, s.ReadOnly = true, notice.Of(why)
 	s.Genesis, s.Docs.First, s.Docs.Founder, s.Recent = l.Genesis, l.Docs.First, l.Docs.Founder, l.Recent
 	s.DataKeys, s.Indexes = l.DataKeys, l.Indexes
 	s.Notes.Recovered, s.Notes.Found, s.Notes.Remade = l.Notes.Recovered, l.Notes.Found, l.Notes.Remade

@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
@@ -57,7 +58,7 @@ func (l *Ledger) scanAll(limit uint64, why error) (*logscan.Scanner, journal.Tai
 		l.Note("%v; reading the log from the beginning", tile)
 	} else if errors.Is(why, errStart) || errors.Is(why, journal.ErrPosition) {
 		// Which of them it is nobody knows: if it were the log, this scan ends there.
-		l.Note("tile/ and index/ do not match the log, so the log is read from the beginning; graven rebuild or the next command that writes rebuilds them")
+		l.Note("tile/ and index/ do not match the log, so the log is read from the beginning; %s or the next command that writes rebuilds them", notice.Run("graven rebuild"))
 	} else {
 		l.Note("%v; reading the log from the beginning", why)
 	}

@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -35,7 +36,7 @@ func (k *DataKeys) Key(id encryption.KeyID) (*encryption.DataKey, error) {
 		if k.ledger.inCluster() && !k.ledger.owner.Replica() { // it reads a node's files, and has asked no other node
 			return nil, fmt.Errorf("%w (this node may not have received it yet; ask its cluster with --server)", err)
 		}
-		err = errreason.KeyringIncomplete.Errorf(`%w ("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE", or "graven keyring write-off --reason TEXT" if no backup has the key)`, err)
+		err = errreason.KeyringIncomplete.Errorf(`%w ("%w", or "%w" if no backup has the key)`, err, notice.Run("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"), notice.Run("graven keyring write-off --reason TEXT"))
 	}
 	return key, err
 }

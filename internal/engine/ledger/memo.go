@@ -62,7 +62,7 @@ func (w *View) ReadMemo(job string, body any) (m Memo) {
 // It does nothing in a read-only ledger. A failure only makes the next run slower, so it is logged.
 func (w *View) WriteMemo(job string, earlier Memo, body any) {
 	l := w.ledger
-	if l.ReadOnly != "" {
+	if l.ReadOnly.Text != "" {
 		return
 	}
 	m := Memo{Seq: w.pos, since: earlier.since}

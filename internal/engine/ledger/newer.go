@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/encryption"
 )
@@ -21,8 +22,8 @@ func (l *Ledger) Lack(features ...string) {
 			l.lacks = append(l.lacks, f)
 		}
 	}
-	if l.ReadOnly == "" && len(features) > 0 {
-		l.ReadOnly = "the vault's ledger uses " + strings.Join(features, ", ") + ", which a newer release wrote; upgrade to a version that supports it"
+	if l.ReadOnly.Text == "" && len(features) > 0 {
+		l.ReadOnly = notice.Of("the vault's ledger uses " + strings.Join(features, ", ") + ", which a newer release wrote; upgrade to a version that supports it")
 	}
 }
 

@@ -106,7 +106,7 @@ func (l *Ledger) sealSegment(r *EndedRun) (index.Made, error) {
 
 // RecordSegments lets the next group record segments that no record tells of yet.
 func (l *Ledger) RecordSegments(made []index.Made) {
-	if len(made) > 0 && l.ReadOnly == "" && l.Startup.Entry.Size > 0 {
+	if len(made) > 0 && l.ReadOnly.Text == "" && l.Startup.Entry.Size > 0 {
 		l.earlierSegments.Do(l.segmentsBefore) // their records are far apart, and most processes make no segment
 	}
 	l.segmentsMu.Lock()

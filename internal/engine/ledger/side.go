@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
 	"graven/merkle"
@@ -139,7 +140,7 @@ func (l *Ledger) enteredAt(to uint64) *block.Mark {
 // index knows of the records before a border.
 func (l *Ledger) side(x *index.Index, from index.Border) *Ledger {
 	side := New(l.Name, l.Dir, l.Host, l.Options, nil)
-	side.Genesis, side.ReadOnly = l.Genesis, "this is a temporary copy used to rebuild the index"
+	side.Genesis, side.ReadOnly = l.Genesis, notice.Of("this is a temporary copy used to rebuild the index")
 	side.Index, side.Startup.indexed, side.Startup.indexedBy, side.Startup.Runs, side.Recent = x, from.To, from.Commit, from.Runs, newRecent(from.Txs)
 	side.Tip.Versions = from.Versions
 	return side

@@ -96,7 +96,7 @@ var (
 // UpdateValueIndex makes the value index and the term index cover all runs that have index segments. It does nothing if the ledger is
 // read-only. done is false if there is more to do.
 func (l *Ledger) UpdateValueIndex(ctx context.Context, job valueindex.Job) (done bool, err error) {
-	if l.ReadOnly != "" {
+	if l.ReadOnly.Text != "" {
 		return true, nil
 	}
 	return l.updateValueIndex(ctx, job)
@@ -151,7 +151,7 @@ func (l *Ledger) TendValueIndex(ctx context.Context, job valueindex.Job) (more b
 func (l *Ledger) RepairValueIndex(fault valueindex.Fault) base.Finding {
 	f := base.Finding{File: fault.File, Offset: fault.Offset, What: fault.What, Facts: fault.Facts}
 	l.Indexes.Condemn(fault)
-	if l.ReadOnly != "" {
+	if l.ReadOnly.Text != "" {
 		f.What += ValueIndexAdvice
 		return f
 	}

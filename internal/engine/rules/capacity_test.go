@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/notice"
 	"graven/record"
 )
 
@@ -14,7 +15,7 @@ func TestCapacityWarningsBeginAtHalf(t *testing.T) {
 		for i := range n {
 			p.Once = append(p.Once, fmt.Sprintf("events/s%04d/", i))
 		}
-		return p.CapacityWarnings()
+		return notice.Texts(p.CapacityWarnings())
 	}
 	origins := func(n int) []string {
 		a := &Authority{}
@@ -22,7 +23,7 @@ func TestCapacityWarningsBeginAtHalf(t *testing.T) {
 			a = &Authority{Before: a}
 			a.Predecessor = &record.Predecessor{}
 		}
-		return a.CapacityWarnings()
+		return notice.Texts(a.CapacityWarnings())
 	}
 	for name, c := range map[string]struct {
 		got  []string
@@ -31,8 +32,8 @@ func TestCapacityWarningsBeginAtHalf(t *testing.T) {
 		"499 streams":            {streams(499, "docs/"), ""},
 		"500 streams":            {streams(500), "500 event streams"},
 		"all streams write-once": {streams(500, "events/"), ""},
-		"a policy below 2 MiB":   {(&Policy{Text: make([]byte, 2<<20-1)}).CapacityWarnings(), ""},
-		"a policy of 2 MiB":      {(&Policy{Text: make([]byte, 2<<20)}).CapacityWarnings(), "2097152 bytes"},
+		"a policy below 2 MiB":   {notice.Texts((&Policy{Text: make([]byte, 2<<20-1)}).CapacityWarnings()), ""},
+		"a policy of 2 MiB":      {notice.Texts((&Policy{Text: make([]byte, 2<<20)}).CapacityWarnings()), "2097152 bytes"},
 		"49 origins":             {origins(49), ""},
 		"50 origins":             {origins(50), "50 new origins"},
 	} {

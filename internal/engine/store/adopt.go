@@ -56,7 +56,7 @@ func adopt[O, R any](ctx context.Context, s *Store, name string, o O, run func(v
 		return nil, err
 	}
 	if v := s.Opened(name); v != nil {
-		if v.Ledger().ReadOnly == "" {
+		if v.Ledger().ReadOnly.Text == "" {
 			return nil, fmt.Errorf("vault %q: %w", name, vault.ErrNoAdoption)
 		}
 		if err := s.CloseVault(name); err != nil {

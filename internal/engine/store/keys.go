@@ -58,7 +58,7 @@ func (s *Store) RewriteKeys(ctx context.Context, name string) (files []string, e
 		files = append(files, file)
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("vault %q: %w: %s", name, base.ErrReadOnly, vaultdir.NoSigner)
+		return nil, fmt.Errorf("vault %q: %w: %w", name, base.ErrReadOnly, vaultdir.NoSigner)
 	}
 	genesis, err := vaultdir.ReadGenesis(dir)
 	if err != nil {

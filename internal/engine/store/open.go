@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 )
 
@@ -17,7 +18,7 @@ import (
 func (s *Store) open(ctx context.Context, name string) (*vault.Vault, error) {
 	dir := s.VaultDir(name)
 	var first *vault.Vault // opened for writing and closed again; what it put right is told by the reader
-	var lapse string
+	var lapse notice.Notice
 	var err error
 	if s.opts.ReadOnly && s.lock != nil {
 		if first, lapse, err = s.recoverFirst(ctx, name, dir); err != nil {
@@ -38,7 +39,7 @@ func (s *Store) open(ctx context.Context, name string) (*vault.Vault, error) {
 		if first, err = s.Following(name); err != nil {
 			return nil, err
 		}
-		grows = first.Ledger().ReadOnly == ""
+		grows = first.Ledger().ReadOnly.Text == ""
 		if view := first.ShownView(); grows && view != nil {
 			return first.NewFront(view, nil), nil
 		}
@@ -92,13 +93,13 @@ func (s *Store) config(name string) vault.Config {
 // holds the store and the vault was not closed cleanly, it is opened once for
 // writing, which recovers it, and closed. It returns that vault, nil if there was none,
 // and why it could not recover it.
-func (s *Store) recoverFirst(ctx context.Context, name string, dir fsx.Dir) (first *vault.Vault, lapse string, err error) {
+func (s *Store) recoverFirst(ctx context.Context, name string, dir fsx.Dir) (first *vault.Vault, lapse notice.Notice, err error) {
 	_, err = vaultdir.ReadVKey(dir, vaultdir.LogPub)
 	if n, clean := vaultdir.ReadClean(dir); clean && vaultdir.CheckpointSize(dir) == n && err == nil {
-		return nil, "", nil
+		return nil, notice.Notice{}, nil
 	}
 	if err := s.lock.Close(); err != nil {
-		return nil, "", err
+		return nil, notice.Notice{}, err
 	}
 	s.lock = nil
 	o := s.opts
@@ -114,9 +115,9 @@ func (s *Store) recoverFirst(ctx context.Context, name string, dir fsx.Dir) (fir
 	}
 	// What keeps this process from writing does not keep it from reading what is published.
 	if base.CannotWrite(err) {
-		lapse, err = "the vault was not closed cleanly and could not be recovered: "+strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: ", name)), nil
+		lapse, err = notice.Of("the vault was not closed cleanly and could not be recovered: "+strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: ", name))), nil
 	}
-	s.noteUnrecovered(name, lapse)
+	s.noteUnrecovered(name, lapse.Text)
 	// Also where it failed: a check that follows must know that nobody else writes.
 	return first, lapse, errors.Join(err, s.shareLock())
 }

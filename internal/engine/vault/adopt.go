@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/journal"
 	"graven/merkle"
@@ -43,7 +44,7 @@ type AdoptReport struct {
 	Epoch uint64
 	Root  merkle.Hash
 	Keys  []string // files of signing keys that were put in place
-	Notes []string
+	Notes []notice.Notice
 }
 
 // adoption is an open for writing of a vault that may not be written.
@@ -98,12 +99,12 @@ func Adopt(c Config, o AdoptOptions) (*AdoptReport, error) {
 	v.start()
 	if !a.marked { // it only lacked keys
 		w := v.View()
-		report := &AdoptReport{Vault: name, From: w.Size(), Size: w.Size(), Epoch: w.Epoch(), Root: w.Head().Root, Keys: a.placed, Notes: append(v.ledger.Notes.Recovered, v.ledger.Notes.Found...)}
+		report := &AdoptReport{Vault: name, From: w.Size(), Size: w.Size(), Epoch: w.Epoch(), Root: w.Head().Root, Keys: a.placed, Notes: v.ledger.Notes.All()}
 		return report, v.Close()
 	}
 	err = v.committer.newEpoch()
 	w := v.View()
-	report := &AdoptReport{Vault: name, From: a.from, Size: w.Size(), Epoch: w.Epoch(), Root: w.Head().Root, Keys: a.placed, Notes: append(v.ledger.Notes.Recovered, v.ledger.Notes.Found...)}
+	report := &AdoptReport{Vault: name, From: a.from, Size: w.Size(), Epoch: w.Epoch(), Root: w.Head().Root, Keys: a.placed, Notes: v.ledger.Notes.All()}
 	if err = errors.Join(err, v.Close()); err != nil {
 		return nil, err
 	}
@@ -164,7 +165,7 @@ func newAdoption(dir fsx.Dir, o AdoptOptions) (*adoption, error) {
 		err = fmt.Errorf("%w; the checkpoint belongs to another log; pass the newest checkpoint of this log", err)
 	}
 	if errors.Is(err, proof.ErrSignature) {
-		err = fmt.Errorf("%w; if the log's key was rotated after the backup, the new key signed this checkpoint and this vault lacks the later records; restore a newer backup, or run graven adopt --new-origin --reason TEXT", err)
+		err = fmt.Errorf("%w; if the log's key was rotated after the backup, the new key signed this checkpoint and this vault lacks the later records; restore a newer backup, or run %w", err, notice.Run("graven adopt --new-origin --reason TEXT"))
 	}
 	if err != nil { // which says nothing of the vault: it is not damaged
 		return nil, fmt.Errorf("the newest checkpoint%s: %w", from(o.NewestFrom), err)
@@ -306,7 +307,7 @@ func (r *recovery) judgeNewest(s *logscan.Scanner) error {
 	if found, err := vaultdir.ClaimedHead(note); err == nil && found.Size > s.Size && !ended(found) {
 		return lostRecords("the restore found a checkpoint of", found.Size, s.Size)
 	} else if err == nil && len(origins) > 0 && !slices.Contains(origins, found.Origin) {
-		return fmt.Errorf("%w: an earlier recovery has ended this origin, and continued the vault as %q; restore a backup of that, or run graven adopt --new-origin", base.ErrLost, found.Origin)
+		return fmt.Errorf("%w: an earlier recovery has ended this origin, and continued the vault as %q; restore a backup of that, or run %w", base.ErrLost, found.Origin, notice.Run("graven adopt --new-origin"))
 	}
 	newest := r.adopting.newest
 	switch {
@@ -321,7 +322,7 @@ func (r *recovery) judgeNewest(s *logscan.Scanner) error {
 }
 
 func lostRecords(what string, newest, size uint64) error {
-	return fmt.Errorf("%w: %s size %d, but the vault holds only %d records; writing here would fork the log. Restore a newer backup or the lost files. To continue without them, run graven adopt --new-origin --reason TEXT", base.ErrLost, what, newest, size)
+	return fmt.Errorf("%w: %s size %d, but the vault holds only %d records; writing here would fork the log. Restore a newer backup or the lost files. To continue without them, run %w", base.ErrLost, what, newest, size, notice.Run("graven adopt --new-origin --reason TEXT"))
 }
 
 // adoptLost goes on where the write-ahead log is missing: what the log holds whole

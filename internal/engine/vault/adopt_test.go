@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/testkit/vaulttest"
@@ -68,7 +69,7 @@ func TestAdoptWithoutWAL(t *testing.T) {
 		}
 		s := &vaulttest.Script{T: t, Host: vaulttest.ScriptHost(mem, 5)}
 		s.Reopen()
-		if st := s.Vault.Status(); st.Writable || !strings.Contains(st.Why, "adopt") {
+		if st := s.Vault.Status(); st.Writable || !strings.Contains(st.Why.Text, "adopt") {
 			t.Fatalf("%s: %+v", how, st)
 		}
 		s.Close()
@@ -107,7 +108,7 @@ func TestAdoptionKeepsAllBehind(t *testing.T) {
 	if !bytes.Equal(vaulttest.ReadAll(mem, vaulttest.MainVault+"/"+kept), behind) || len(vaulttest.ReadAll(mem, vaulttest.MainVault+"/"+name)) < whole {
 		t.Errorf("%s does not hold the %d bytes", kept, len(behind))
 	}
-	if !slices.ContainsFunc(r.Notes, func(n string) bool { return strings.Contains(n, kept) }) {
+	if !slices.ContainsFunc(notice.Texts(r.Notes), func(n string) bool { return strings.Contains(n, kept) }) {
 		t.Errorf("it says %q", r.Notes)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 )
 
 // borrowKeys finds the vault's keys at the signer.
@@ -37,7 +38,7 @@ func (k *keyring) borrowKeys() error {
 			if name == vaultdir.LogPub {
 				return fmt.Errorf("%w: %s is missing, and the signer does not have the key %s", base.ErrReadOnly, vaultdir.LogKey, text)
 			}
-			k.ledger.Note("%s is missing, and the signer does not have that key; checkpoints are published without a cosignature", vaultdir.CosignerKey)
+			k.ledger.Notice(notice.NoCosigner.Sprintf("%s is missing, and the signer does not have that key; checkpoints are published without a cosignature", vaultdir.CosignerKey))
 			return nil
 		}
 		key, err := vaultdir.ParseVKey(text)

@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/clockwatch"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -70,8 +71,7 @@ func (c *committer) watchClock(g *group, r *Request) error {
 		return err
 	}
 	if now.Leaps() && !confirms {
-		return fmt.Errorf(`%w: %w: it shows %s, but the vault expected about %s; correct the clock, or if it is right, run "graven retention confirm-clock"`,
-			base.ErrDenied, retention.ErrClock, now.Now.Format(time.RFC3339), now.Expected.Format(time.RFC3339))
+		return fmt.Errorf(`%w: %w: it shows %s, but the vault expected about %s; correct the clock, or if it is right, run "%w"`, base.ErrDenied, retention.ErrClock, now.Now.Format(time.RFC3339), now.Expected.Format(time.RFC3339), notice.Run("graven retention confirm-clock"))
 	}
 	c.clock.trusted = now.Trusted()
 	if !tip.Policy.Retains() {

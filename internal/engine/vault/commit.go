@@ -485,8 +485,8 @@ func (v *Vault) Writable() error {
 	if v.ended.Load() {
 		return fmt.Errorf("vault %q: %w", v.ledger.Name, base.ErrClosed)
 	}
-	if v.ledger.ReadOnly != "" {
-		return fmt.Errorf("vault %q: %w: %s", v.ledger.Name, base.ErrReadOnly, v.ledger.ReadOnly)
+	if v.ledger.ReadOnly.Text != "" {
+		return fmt.Errorf("vault %q: %w: %w", v.ledger.Name, base.ErrReadOnly, v.ledger.ReadOnly)
 	}
 	if err := v.poison.Load(); err != nil {
 		return *err

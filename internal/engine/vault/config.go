@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 )
 
@@ -32,7 +33,7 @@ type Config struct {
 	// After is the same vault as it was opened for writing a moment ago, or nil. The new one reports what that open did.
 	After *Vault
 	// Lapse is why that open could not recover the vault, if it could not.
-	Lapse string
+	Lapse notice.Notice
 }
 
 // Task is work that a vault does in the background and that another package implements, such as the scrubber.

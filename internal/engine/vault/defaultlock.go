@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -93,8 +94,8 @@ func (c *committer) defaultLocks(g *group, r *Request, chain []rules.Link) (due 
 func (c *committer) allowLocks(g *group, r *Request) error {
 	tip := &c.ledger.Tip
 	if err := tip.Policy.Allows(c.ledger.Genesis.Vault, "", "", record.ID{}, nil, r.Ops); err != nil {
-		return fmt.Errorf(`%w: the policy refuses the vault's own record of the lock, which has no signature; `+
-			`run "graven policy set --others allow", under which listed actors must still sign`, base.ErrDenied)
+		return fmt.Errorf("%w: the policy refuses the vault's own record of the lock, which has no signature; "+
+			`run "%w", under which listed actors must still sign`, base.ErrDenied, notice.Run("graven policy set --others allow"))
 	}
 	if tip.Policy.Retains() {
 		return c.extendPolicy(g, retain.LocksFeature, "--retention")

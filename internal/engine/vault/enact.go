@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/proof"
 	"graven/record"
@@ -74,7 +75,7 @@ func conflicting(kind string, number, now, seq uint64) error {
 
 func (v *Vault) propose(ctx context.Context, c rules.AuthorityChange) (*proof.Proposal, error) {
 	if signingkeys.IsBorrowed(v.View().Authority().Hands.Signer) && c.NewKeys {
-		return nil, fmt.Errorf("vault %q: %w: a signer holds the signing keys; create the new keys in its folder (see graven keygen --help), and name them with graven authority propose --key VKEY --out FILE", v.ledger.Name, base.ErrInvalid)
+		return nil, fmt.Errorf("vault %q: %w: a signer holds the signing keys; create the new keys in its folder (see graven keygen --help), and name them with %w", v.ledger.Name, base.ErrInvalid, notice.Run("graven authority propose --key VKEY --out FILE"))
 	}
 	if c.NewKeys {
 		// Keys that came into force just now leave the files of new ones.

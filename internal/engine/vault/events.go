@@ -13,6 +13,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/formatgate"
+	"graven/internal/format/notice"
 	"graven/internal/format/subjects"
 	"graven/record"
 	"graven/record/events"
@@ -112,7 +113,7 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string, pointers map[streamHo
 	case op.Kind == record.OpDelete:
 		return errEventsStay(op.Key)
 	case err != nil:
-		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "graven events add %[3]s FILE"`, base.ErrDenied, base.KeyText(op.Key), stream)
+		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "%w"`, base.ErrDenied, base.KeyText(op.Key), stream, notice.Run("graven events add %s FILE", stream))
 	case isPointer && once:
 		return nil
 	case !fitsStream(&b, declared) || !once:

@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 )
 
 // extendPolicy writes the policy in force again into the group, if it lacks a feature or one of some classes. flag is the
@@ -31,5 +32,5 @@ func (c *committer) extendPolicy(g *group, feature, flag string, classes ...stri
 		lacks, with = fmt.Sprintf("%s and the classes %q", lacks, doc.Classes), " with those classes"
 	}
 	return errreason.NeedsFeature.Errorf("%w: the vault's policy must list %s, and the vault's own key cannot change it; "+
-		`run "graven policy set %s --propose FILE"%s, and have the authority sign and apply the proposal`, base.ErrDenied, lacks, flag, with)
+		`run "%w"%s, and have the authority sign and apply the proposal`, base.ErrDenied, lacks, notice.Run("graven policy set %s --propose FILE", flag), with)
 }

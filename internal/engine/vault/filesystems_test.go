@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/testkit/fsxtest"
@@ -22,7 +23,7 @@ func TestBackupWithoutHardLinks(t *testing.T) {
 	}
 	s.Grow(2)
 	r := s.Backup(to, backup.Options{WithKeys: true})
-	if r.Before == 0 || !strings.Contains(strings.Join(r.Notes, "\n"), "other users can read") {
+	if r.Before == 0 || !strings.Contains(strings.Join(notice.Texts(r.Notes), "\n"), "other users can read") {
 		t.Errorf("continued from size %d, with notes %q", r.Before, r.Notes)
 	}
 	if shards, err := to.ReadDir("blocks/sealed"); len(shards) == 0 {

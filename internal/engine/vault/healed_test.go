@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/testkit/tally"
@@ -125,7 +126,7 @@ func TestHealedSealedBlocksAreBackedUp(t *testing.T) {
 	}
 	s.Group(vaulttest.Put("k1", value))
 	target := fsx.NewMem()
-	if r := s.Backup(target, backup.Options{WithKeys: true}); !strings.Contains(strings.Join(r.Notes, "\n"), sealed[len("vaults/main/"):]+": 1 damaged artifacts have an intact second copy") {
+	if r := s.Backup(target, backup.Options{WithKeys: true}); !strings.Contains(strings.Join(notice.Texts(r.Notes), "\n"), sealed[len("vaults/main/"):]+": 1 damaged artifacts have an intact second copy") {
 		t.Errorf("it says %q", r.Notes)
 	}
 	if got := string(vaulttest.ReadAll(target, strings.TrimPrefix(sealed, "vaults/main/"))); got != whole {

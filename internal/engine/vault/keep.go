@@ -147,7 +147,7 @@ func (c *compactor) saveForStartup() error {
 
 // makeAll makes, at once, the segments that an open left to the keeper and the merger.
 func (c *compactor) makeAll(ctx context.Context) error {
-	if c.ledger.ReadOnly != "" {
+	if c.ledger.ReadOnly.Text != "" {
 		return nil
 	}
 	return errors.Join(c.onlyDerived(c.keep()), c.onlyDerived(c.merge(ctx, nil)))

@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/proof"
 )
 
@@ -67,7 +68,7 @@ func (k *keyring) loadSigner() error {
 		return fmt.Errorf("%w: %s", base.ErrReadOnly, vaultdir.NoSignerOnNode)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: %s", base.ErrReadOnly, vaultdir.NoSigner)
+		return fmt.Errorf("%w: %w", base.ErrReadOnly, vaultdir.NoSigner)
 	}
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func (k *keyring) loadSigner() error {
 	if info, err := k.ledger.Dir.Stat(vaultdir.LogKey); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if err == nil && !info.Private {
-		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", base.ErrInvalid, vaultdir.LogKey)
+		return errreason.ExposedFile.Errorf("%w: %w", base.ErrInvalid, notice.KeyNotUsed.Sprintf("other users can read %s; restrict it with chmod 600 and consider the key exposed", vaultdir.LogKey))
 	}
 	s, err := proof.NewSigner(skey)
 	if err != nil {
@@ -86,7 +87,7 @@ func (k *keyring) loadSigner() error {
 	}
 	k.signer = s
 	if skey, err = k.readSigner(vaultdir.CosignerKey); errors.Is(err, fs.ErrNotExist) {
-		k.ledger.Note("%s is missing, so checkpoints are published without a cosignature", vaultdir.CosignerKey)
+		k.ledger.Notice(notice.NoCosigner.Sprintf("%s is missing, so checkpoints are published without a cosignature", vaultdir.CosignerKey))
 		return nil
 	} else if err != nil {
 		return err

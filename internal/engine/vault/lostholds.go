@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
 	"graven/record"
@@ -31,8 +32,8 @@ func (v *Vault) CheckHoldsConfirmed() error {
 	if err != nil || !unconfirmed {
 		return err
 	}
-	return errreason.HoldsUnconfirmed.Errorf(`%w: the vault was restored and may have lost legal holds, so it destroys nothing; `+
-		`place them again, and run "graven hold confirm --vault %s"`, base.ErrDenied, shellword.Quote(v.ledger.Name))
+	return errreason.HoldsUnconfirmed.Errorf("%w: the vault was restored and may have lost legal holds, so it destroys nothing; "+
+		`place them again, and run "%w"`, base.ErrDenied, notice.Run("graven hold confirm --vault %s", shellword.Quote(v.ledger.Name)))
 }
 
 // refuseUnconfirmed refuses a shred, a disposal, the removal of the vault, and the deletion of a version through S3.

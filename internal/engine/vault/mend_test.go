@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
@@ -313,7 +314,7 @@ func TestStartOverOnce(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				notes[i] = strings.Join(v.Ledger().Notes.Found, "; ")
+				notes[i] = strings.Join(notice.Texts(v.Ledger().Notes.Found), "; ")
 				if err := store.Close(); err != nil {
 					t.Fatal(err)
 				}

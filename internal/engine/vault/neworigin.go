@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -37,7 +38,7 @@ type NewOriginReport struct {
 	VKeys     []string
 	Loss      record.Predecessor
 	Witnessed bool
-	Notes     []string
+	Notes     []notice.Notice
 }
 
 // NewOrigin adopts a vault under a new origin. It signs no checkpoint of the old one.
@@ -60,9 +61,7 @@ func NewOrigin(c Config, o NewOriginOptions) (*NewOriginReport, error) {
 	if err = v.Writable(); err == nil && v.recovery.leavingOrigin() {
 		report.Proposal, err = v.recovery.leaveOrigin(o)
 	}
-	report.Notes = slices.DeleteFunc(slices.Concat(v.ledger.Notes.Recovered, v.ledger.Notes.Found), func(note string) bool {
-		return strings.HasPrefix(note, vaultdir.CosignerKey) // the old one is no longer needed
-	})
+	report.Notes = slices.DeleteFunc(v.ledger.Notes.All(), notice.NoCosigner.Is) // the old one is no longer needed
 	if err != nil || report.Proposal != nil {
 		return report, errors.Join(err, v.closeRooms())
 	}
@@ -118,7 +117,7 @@ type absentKey string
 func (k absentKey) VKey() string { return string(k) }
 
 func (absentKey) SignCheckpoint(proof.Checkpoint) ([]byte, error) {
-	return nil, fmt.Errorf("%w: %s", base.ErrReadOnly, vaultdir.NoSigner)
+	return nil, fmt.Errorf("%w: %w", base.ErrReadOnly, vaultdir.NoSigner)
 }
 
 // loadKeys finds the signing keys. Only a vault that takes a new origin opens without them.
@@ -156,7 +155,7 @@ func (r *recovery) leaveOrigin(o NewOriginOptions) (p *proof.Proposal, err error
 		return nil, err
 	}
 	if request.authority == nil || request.authority.Predecessor == nil {
-		return nil, fmt.Errorf("%w: the proposal names no new origin; create one with graven adopt --new-origin --propose FILE", base.ErrInvalid)
+		return nil, fmt.Errorf("%w: the proposal names no new origin; create one with %w", base.ErrInvalid, notice.Run("graven adopt --new-origin --propose FILE"))
 	}
 	g := c.NewGroup()
 	if err := c.sequenceAuthority(g, request); err != nil {
@@ -217,16 +216,16 @@ func (r *recovery) proposeOrigin(o NewOriginOptions) (*proof.Proposal, error) {
 
 // canSignOrigin refuses a continuation that would lack signatures, before it replaces the keys of an earlier proposal.
 func canSignOrigin(now *rules.Authority, o NewOriginOptions) error {
-	const propose = "add --propose FILE, have the file signed with graven authority sign FILE --sign KEYFILE, and run graven adopt --new-origin --authority FILE"
+	propose := notice.Of("add --propose FILE, have the file signed with graven authority sign FILE --sign KEYFILE, and run ", notice.Run("graven adopt --new-origin --authority FILE"))
 	signers := proof.KeysOf(&now.Authority, record.RoleAuthority)
 	switch {
 	case signingkeys.IsBorrowed(now.Hands.Signer) && (o.LogKey == "" || !o.Propose):
-		return fmt.Errorf("%w: a signer holds the log's key; give the signer a key that is named after the new origin, and pass its verifier key with --new-key; also %s", base.ErrInvalid, propose)
+		return fmt.Errorf("%w: a signer holds the log's key; give the signer a key that is named after the new origin, and pass its verifier key with --new-key; also %w", base.ErrInvalid, propose)
 	case o.Propose:
 	case now.Hands.Author == nil:
-		return fmt.Errorf("%w: the log's signing key, %s, is missing; pass it with --key FILE, or repeat the restore with --recovery-key, and with --key-backup if the keys are in another place; if it is elsewhere, or lost and the vault has other authority keys, %s", base.ErrReadOnly, vaultdir.LogKey, propose)
+		return fmt.Errorf("%w: the log's signing key, %s, is missing; pass it with --key FILE, or repeat the restore with --recovery-key, and with --key-backup if the keys are in another place; if it is elsewhere, or lost and the vault has other authority keys, %w", base.ErrReadOnly, vaultdir.LogKey, propose)
 	case now.Threshold > 1 || !slices.Contains(signers, now.Vkeys[0]):
-		return fmt.Errorf("%w: a new origin requires %d of the authority keys %s; %s", base.ErrDenied, now.Threshold, rules.IDsOf(signers), propose)
+		return fmt.Errorf("%w: a new origin requires %d of the authority keys %s; %w", base.ErrDenied, now.Threshold, rules.IDsOf(signers), propose)
 	}
 	return nil
 }
@@ -320,7 +319,7 @@ func (r *recovery) hasRoot(newest proof.Checkpoint) error {
 // checkAuthority says whether a document can follow the one in force. Only [NewOrigin] may change the origin.
 func (v *Vault) checkAuthority(doc *record.Authority) error {
 	if a := v.recovery.adopting; doc.Predecessor != nil && (a == nil || !a.newOrigin) {
-		return fmt.Errorf("%w: the proposal names a new origin; apply it to the restored vault with graven adopt --new-origin --authority FILE", base.ErrInvalid)
+		return fmt.Errorf("%w: the proposal names a new origin; apply it to the restored vault with %w", base.ErrInvalid, notice.Run("graven adopt --new-origin --authority FILE"))
 	}
 	w := v.View()
 	origin, err := proof.OriginAfter(v.Origin(), w.Authority().Predecessors(), doc, w.Size())

@@ -8,6 +8,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
@@ -105,12 +106,12 @@ func (r *recovery) openWriting() error {
 		r.ledger.UseNewerPages(s.Size)
 	}
 	endWatch := r.watchReplay(s.Size)
-	s, err = r.ledger.LoadOrStartOver(s, r.ledger.ReadOnly == "" && len(s.Lacks) == 0, r)
+	s, err = r.ledger.LoadOrStartOver(s, r.ledger.ReadOnly.Text == "" && len(s.Lacks) == 0, r)
 	endWatch()
 	if err != nil {
 		return err
 	}
-	if r.ledger.ReadOnly == "" {
+	if r.ledger.ReadOnly.Text == "" {
 		if err := r.vault.keyring.writePublicKeys(); err != nil {
 			return err
 		}
@@ -128,13 +129,13 @@ func (r *recovery) openWriting() error {
 		return err
 	}
 	r.ledger.Current.Store(view)
-	if r.ledger.ReadOnly != "" {
+	if r.ledger.ReadOnly.Text != "" {
 		return nil
 	}
 	r.ledger.Index.SetMender(r.ledger.MendIndex)
 	if r.vault.replica.shared != nil {
 		if r.ledger.Blocks.HasLost() {
-			return fmt.Errorf(`%w: a vault with values that a salvage has lost cannot be a replica in a cluster; run "graven repair" first`, base.ErrUnsupported)
+			return fmt.Errorf(`%w: a vault with values that a salvage has lost cannot be a replica in a cluster; run "%w" first`, base.ErrUnsupported, notice.Run("graven repair"))
 		}
 		r.ledger.Blocks.SetHealer(r.vault.replica.shared.Heal)
 	}

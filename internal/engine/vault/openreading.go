@@ -1,7 +1,6 @@
 package vault
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,9 +8,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 )
 
-const onlyReading = "it was opened for reading"
+var onlyReading = notice.OnlyReading.Of("it was opened for reading")
 
 // openReading loads what is there and changes nothing. Beside a writer, or
 // after an unclean end that could not be recovered, it stops at the published
@@ -27,14 +27,18 @@ func (r *recovery) openReading(alone bool) error {
 		r.ledger.ReadOnly = vaultdir.RestoredWhy(size)
 	}
 	if r.vault.mirror != "" {
-		r.ledger.ReadOnly = onlySynced(r.vault.mirror)
+		r.ledger.ReadOnly = notice.Of(onlySynced(r.vault.mirror))
 	}
 	head, note, err := vaultdir.ReadCheckpoint(r.ledger.Dir)
 	if r.vault.mirror != "" && errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: the mirror's checkpoint is missing; run graven sync again, or run graven rebuild if an earlier sync had finished", base.ErrUnfinished)
+		return fmt.Errorf("%w: the mirror's checkpoint is missing; run graven sync again, or run %w if an earlier sync had finished", base.ErrUnfinished, notice.Run("graven rebuild"))
 	}
-	if why := cmp.Or(r.lapse, r.ledger.ReadOnly); errors.Is(err, fs.ErrNotExist) && why != onlyReading {
-		return fmt.Errorf("%w; no command can write to this vault now: %s", err, why)
+	why := r.lapse
+	if why.Text == "" {
+		why = r.ledger.ReadOnly
+	}
+	if errors.Is(err, fs.ErrNotExist) && why.Kind != notice.OnlyReading {
+		return fmt.Errorf("%w; no command can write to this vault now: %w", err, why)
 	}
 	if err != nil {
 		return err
@@ -49,8 +53,8 @@ func (r *recovery) openReading(alone bool) error {
 	} else if alone && r.vault.mirror != "" {
 		r.ledger.Note("a sync of this mirror did not finish; only records up to the published checkpoint are read")
 	} else if alone {
-		why := "the vault was not closed cleanly"
-		if r.lapse != "" {
+		why := notice.Of("the vault was not closed cleanly")
+		if r.lapse.Text != "" {
 			why, r.ledger.ReadOnly = r.lapse, r.lapse
 		}
 		r.ledger.Note("%s; only records up to the published checkpoint are read", why)

@@ -33,7 +33,7 @@ func (k *keyring) ownKeys() []string {
 func (p *publisher) coverPublished(s *logscan.Scanner) error {
 	head, note, err := vaultdir.ReadCheckpointBy(p.ledger.Dir, p.vault.keyring.ownKeys()...)
 	if errors.Is(err, fs.ErrNotExist) {
-		if p.ledger.ReadOnly == "" && !p.vault.following {
+		if p.ledger.ReadOnly.Text == "" && !p.vault.following {
 			p.ledger.Made("checkpoint", "the file was missing")
 		}
 		return nil
@@ -66,7 +66,7 @@ func (p *publisher) coverPublished(s *logscan.Scanner) error {
 		return fmt.Errorf("%w: at size %d the log has root %v, the published checkpoint says %v", base.ErrDamaged, head.Size, root, head.Root)
 	}
 	p.shown = head.Size
-	if p.vault.keyring.cosigner != nil && p.ledger.ReadOnly == "" && !vaultdir.Cosigned(note, p.vault.keyring.ownKeys()) {
+	if p.vault.keyring.cosigner != nil && p.ledger.ReadOnly.Text == "" && !vaultdir.Cosigned(note, p.vault.keyring.ownKeys()) {
 		p.ledger.Made("checkpoint", vaultdir.NotCosigned)
 		return nil // it is published again
 	}

@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/formatgate"
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
@@ -22,11 +23,11 @@ import (
 // the vault is open.
 type recovery struct {
 	component
-	lapse     string    // why the open for writing before this one, for reading, could not recover it
-	walLost   bool      // it was not closed cleanly and has no WAL
-	adopting  *adoption // it is opened to be adopted; nil otherwise
-	restoring bool      // the open writes the WAL's groups again
-	unsettled bool      // the open of a replica had no disk space to settle
+	lapse     notice.Notice // why the open for writing before this one, for reading, could not recover it
+	walLost   bool          // it was not closed cleanly and has no WAL
+	adopting  *adoption     // it is opened to be adopted; nil otherwise
+	restoring bool          // the open writes the WAL's groups again
+	unsettled bool          // the open of a replica had no disk space to settle
 }
 
 // recover makes log and blocks whole after whatever ended the last process,
@@ -78,7 +79,7 @@ func (r *recovery) recover() (*logscan.Scanner, error) {
 		return r.adoptLost(held, s, err)
 	case held.Files == 0:
 		r.walLost = true
-		r.ledger.ReadOnly = "the vault was not closed cleanly and its write-ahead log is missing, so the newest records may be lost; restore wal/, or if it is permanently lost, see graven adopt"
+		r.ledger.ReadOnly = notice.Of("the vault was not closed cleanly and its write-ahead log is missing, so the newest records may be lost; restore wal/, or if it is permanently lost, see ", notice.Run("graven adopt"))
 		return s, err
 	}
 	return r.restore(held, s, err)
@@ -299,7 +300,7 @@ func (r *recovery) FinishBlocks(order *block.Order) error {
 	if err := order.Finish(); err != nil {
 		return r.ledger.Damaged(err)
 	}
-	if r.ledger.Options.ReadOnly || r.ledger.ReadOnly != "" {
+	if r.ledger.Options.ReadOnly || r.ledger.ReadOnly.Text != "" {
 		return nil
 	}
 	// Frames are written only after the sync of their group in the WAL, so one

@@ -12,6 +12,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
@@ -91,7 +92,7 @@ func onDisk(d fsx.Disk, killed bool) (want vaulttest.Written, said []string) {
 	note(v.Publisher().Settle())
 	puts("e", 1)
 	st := v.Status()
-	said = append(append(said, st.Recovered...), st.Notes...)
+	said = append(append(said, st.Recovered...), notice.Texts(st.Notes)...)
 	if !killed {
 		note(store.Close())
 	}

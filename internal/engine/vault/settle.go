@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/record"
@@ -282,7 +283,7 @@ func (p *publisher) sealable() error {
 	var errs []error
 	for _, class := range slices.Sorted(maps.Keys(p.unsealed)) {
 		u := p.unsealed[class]
-		errs = append(errs, fmt.Errorf("%w: block %d of class %s cannot be sealed: %w; write the same value again to repair it, or see graven repair", base.ErrDamaged, u.Number, class, u.err))
+		errs = append(errs, fmt.Errorf("%w: block %d of class %s cannot be sealed: %w; write the same value again to repair it, or see %w", base.ErrDamaged, u.Number, class, u.err, notice.Run("graven repair")))
 	}
 	return errors.Join(errs...)
 }

@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/merkle"
@@ -106,16 +107,16 @@ func (v *Vault) start() {
 	v.compactor.sealed = make(chan struct{}, 1)
 	v.compactor.crowded = make(chan struct{}, 1)
 	v.compactor.grounded = make(chan struct{}, 1)
-	if b := v.ledger.Options.Budget; b != nil && v.ledger.ReadOnly == "" {
+	if b := v.ledger.Options.Budget; b != nil && v.ledger.ReadOnly.Text == "" {
 		v.compactor.share = b.Join(func() { poke(v.compactor.crowded) })
 		v.compactor.noteChanges()
 		v.compactor.noteRun()
 	}
 	ctx := v.ledger.Context()
-	if v.committer.wal != nil && v.ledger.ReadOnly != "" { // it was opened for writing, and may not be written
+	if v.committer.wal != nil && v.ledger.ReadOnly.Text != "" { // it was opened for writing, and may not be written
 		v.ledger.MadeNothing()
 	}
-	if v.ledger.ReadOnly != "" || v.ledger.Options.Scripted || v.following {
+	if v.ledger.ReadOnly.Text != "" || v.ledger.Options.Scripted || v.following {
 		close(v.committer.stopped)
 		close(v.publisher.settlerGone)
 		return
@@ -327,11 +328,11 @@ type Status struct {
 	LogBytes, BlockBytes int64
 	Time                 time.Time // of the newest record
 	Writable             bool
-	Why                  string   // why it is not writable
-	Mirror               string   // of what it is a mirror; empty: of nothing
-	Recovered            []string // what the open put right
-	Notes                []string // what it met and left as it is
-	Missing              []string // folders of derived files that lack some, so that opens read more of the log
+	Why                  notice.Notice   // why it is not writable
+	Mirror               string          // of what it is a mirror; empty: of nothing
+	Recovered            []string        // what the open put right
+	Notes                []notice.Notice // what it met and left as it is
+	Missing              []string        // folders of derived files that lack some, so that opens read more of the log
 	Scrub                base.ScrubStatus
 	Damage               []damage.Entry
 }
@@ -354,7 +355,11 @@ func (v *Vault) Status() Status {
 		st.Recovered = append(slices.Clip(st.Recovered), f.String())
 	}
 	if err := v.Writable(); err != nil {
-		st.Writable, st.Why = false, strings.TrimPrefix(err.Error(), fmt.Sprintf("vault %q: %v: ", v.ledger.Name, base.ErrReadOnly))
+		st.Writable, st.Why = false, notice.Of(err)
+		st.Why.Text = strings.TrimPrefix(st.Why.Text, fmt.Sprintf("vault %q: %v: ", v.ledger.Name, base.ErrReadOnly))
+		if why, has := errors.AsType[notice.Notice](err); has {
+			st.Why.Kind = why.Kind
+		}
 	}
 	return st
 }

@@ -38,7 +38,7 @@ func (e *encrypter) strandedClearText() string {
 		c := e.classes.Get(f.class)
 		if f.bound && f.class != blocks && op.HasValue() && retain.KindOf(op) == retain.KeyVersion && c != nil && c.Expires() && !c.Encrypt && !c.FreeExpired {
 			return fmt.Sprintf("values of class %q were stored in clear text in the blocks of the default class, so no disposal destroys them when their period ends; "+
-				`to let a disposal free them, run "graven retention set %[1]s --free-expired"`, f.class)
+				"to let a disposal free them, give that class the setting --free-expired", f.class)
 		}
 	}
 	return ""

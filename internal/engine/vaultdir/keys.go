@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -99,7 +100,7 @@ func LoadPublicKeys(dir fsx.Dir) (vkeys []string, err error) {
 }
 
 // NoSigner says why a vault without its signing key cannot be written.
-const NoSigner = "the log's signing key, " + LogKey + ", is missing, which is normal for a read-only copy; if a graven signer holds the key, pass --signer-socket; if the vault has lost its keys, install them with graven adopt --key FILE"
+var NoSigner = notice.Of("the log's signing key, "+LogKey+", is missing, which is normal for a read-only copy; if a graven signer holds the key, pass --signer-socket; if the vault has lost its keys, install them with ", notice.Run("graven adopt --key FILE"))
 
 // NoSignerOnNode is the same for a replica in a cluster.
 const NoSignerOnNode = "the log's signing key, " + LogKey + ", is missing; if signers hold the vault's keys, give this node one and pass --signer-socket; otherwise stop the node and move the vault's folder out of its store, and the node copies it again from a peer"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/proof"
 )
@@ -63,9 +64,9 @@ func ReadRestored(dir fsx.Dir) (size uint64, marked bool, err error) {
 }
 
 // RestoredWhy says why a vault with a mark cannot be written.
-func RestoredWhy(size uint64) string {
+func RestoredWhy(size uint64) notice.Notice {
 	if size == base.NoLimit {
-		return "the vault was restored from a backup and may lack newer records; run graven adopt to make it writable"
+		return notice.Of("the vault was restored from a backup and may lack newer records; run ", notice.Run("graven adopt"), " to make it writable")
 	}
-	return fmt.Sprintf("the vault was restored from a backup at size %d and may lack newer records; run graven adopt to make it writable", size)
+	return notice.Sprintf("the vault was restored from a backup at size %d and may lack newer records; run %s to make it writable", size, notice.Run("graven adopt"))
 }

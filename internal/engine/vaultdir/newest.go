@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/proof"
 )
@@ -39,7 +40,7 @@ func ReadNewest(dir fsx.Dir) ([]byte, error) {
 		return nil, err
 	}
 	if _, err := ClaimedHead(note); err != nil {
-		return nil, fmt.Errorf("%w: %s: %v; the file recorded that newer records exist; remove it, and use graven adopt --new-origin", base.ErrDamaged, NewestFile, err)
+		return nil, fmt.Errorf("%w: %s: %v; the file recorded that newer records exist; remove it, and use %w", base.ErrDamaged, NewestFile, err, notice.Run("graven adopt --new-origin"))
 	}
 	return note, nil
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/journal"
 	"graven/internal/wal"
@@ -61,7 +62,7 @@ type brokenWAL struct{ error }
 func (e brokenWAL) Unwrap() error { return e.error }
 
 // Advice tells a person what to do.
-func (brokenWAL) Advice() string {
-	return "A backup has no write-ahead log, so graven repair cannot restore it. If wal/ is intact elsewhere, copy it again.\n" +
-		"Otherwise move wal/ out of the vault's folder. After a clean close that loses nothing. After a crash the newest writes may be lost, and the vault is read-only until graven adopt."
+func (brokenWAL) Advice() notice.Notice {
+	return notice.Of("A backup has no write-ahead log, so graven repair cannot restore it. If wal/ is intact elsewhere, copy it again.\n"+
+		"Otherwise move wal/ out of the vault's folder. After a clean close that loses nothing. After a crash the newest writes may be lost, and the vault is read-only until ", notice.Run("graven adopt"), ".")
 }

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io/fs"
 	"time"
+
+	"graven/internal/format/notice"
 )
 
 // ErrNoObject is the answer of an archive that lacks an object.
@@ -85,8 +87,8 @@ type ArchiveFile struct {
 
 // End ends a response.
 type End struct {
-	Notes    []string `json:"notes"`
-	Warnings []string `json:"warnings"`
+	Notes    []notice.Notice `json:"notes"`
+	Warnings []notice.Notice `json:"warnings"`
 }
 
 // Keep says how long a group of values must be kept.

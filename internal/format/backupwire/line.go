@@ -2,9 +2,10 @@ package backupwire
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"io"
+
+	"graven/internal/format/notice"
 )
 
 // ReadLine decodes a message, which is one line of JSON of at most limit bytes. Errors of the reader
@@ -23,7 +24,7 @@ func ReadLine(in *bufio.Reader, limit int, into any, malformed func(format strin
 		case err != nil:
 			return err
 		}
-		if err := json.Unmarshal(line, into); err != nil {
+		if err := notice.Unmarshal(line, into); err != nil {
 			return malformed("%v", err)
 		}
 		return nil

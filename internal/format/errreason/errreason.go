@@ -7,7 +7,7 @@
 //
 //	if errors.Is(err, errreason.WriteOnce) { … }
 //
-// Package errkind carries reasons across the network. Only released.go reads them from text.
+// Package errkind carries reasons across the network.
 package errreason
 
 import (
@@ -123,7 +123,7 @@ func Of(err error) (reasons []Reason) {
 // Header has the result of [Format] in a refusal. In a stream it is a trailer.
 const Header = "Graven-Refusal"
 
-// Format lists reasons for the network. The result is never empty, so that it differs from an old server's silence.
+// Format lists reasons for the network. The result is never empty.
 func Format(reasons []Reason) string {
 	names := make([]string, len(reasons))
 	for i, r := range reasons {
@@ -132,11 +132,8 @@ func Format(reasons []Reason) string {
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
 
-// Parse returns the known reasons in a result of [Format]. Only if the server sent none does it look at the message.
-func Parse(list, message string) (reasons []Reason) {
-	if list == "" {
-		return InMessage(message)
-	}
+// Parse returns the known reasons in a result of [Format].
+func Parse(list string) (reasons []Reason) {
 	for name := range strings.SplitSeq(list, ",") {
 		if r := Reason(strings.TrimSpace(name)); slices.Contains(all, r) {
 			reasons = append(reasons, r)

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -202,13 +203,13 @@ func (a *approvals) allowShred(classes Classes, key DataKey) (bool, error) {
 // refusal returns the error for an action that is not approved.
 func (a *approvals) refusal(action retention.Action) error {
 	others := slices.DeleteFunc(slices.Clone(a.Actors), func(actor string) bool { return actor == a.actor })
-	command := ApproveCommand + string(action.Kind) + " " + shellWord(action.Target)
+	command := notice.Run(ApproveCommand+"%s %s", action.Kind, shellWord(action.Target))
 	if action.To != "" {
-		command += " " + shellWord(action.To)
+		command = notice.Run("%s %s", command, shellWord(action.To))
 	}
 	ofBucket := Prefix+action.Target == LifecycleKey || strings.HasPrefix(action.Target, DefaultTarget)
 	if ofBucket && a.writer != nil { // no command makes these changes, so none completes the message
-		command += " --vault " + a.writer.VaultName()
+		command = notice.Run("%s --vault %s", command, a.writer.VaultName())
 	}
 	if a.actor == "" || len(others) == 0 {
 		return breach("this change requires an approval, so a named actor other than its approver must make it, after one of %q has run: %s", a.Actors, command).because(errreason.NeedsApproval)

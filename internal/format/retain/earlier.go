@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/events"
 	"graven/record/retention"
@@ -145,4 +146,16 @@ func (r *Reader) keptSubjects() ([]string, error) {
 }
 
 // ClearCopies is the warning of an erasure that has found versions without encryption.
-const ClearCopies = "backups, archives, mirrors and disk snapshots have the unencrypted versions in clear text, and no shred reaches those copies"
+var ClearCopies = notice.Copies.Of("backups, archives, mirrors and disk snapshots have the unencrypted versions in clear text, and no shred reaches those copies")
+
+// ReadableRow is the data of a warning about a row that stays readable. SQL uses it to name the row's table and key.
+type ReadableRow struct {
+	Version RowVersion
+	Why     string // ends a sentence that names the version
+}
+
+// RowVersion is the record that wrote a row, and the row's stored key.
+type RowVersion struct {
+	Seq uint64
+	Key string
+}

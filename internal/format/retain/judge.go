@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -20,10 +21,14 @@ type Breach struct {
 	// Stale is set if the transaction was right for an earlier state of the vault, and should be encrypted again.
 	Stale bool
 
-	reason errreason.Reason
+	reason   errreason.Reason
+	commands []notice.Command
 }
 
 func (b *Breach) Error() string { return b.Text }
+
+// Suggested implements [notice.Suggester].
+func (b *Breach) Suggested() []notice.Command { return b.commands }
 
 // Is implements [errors.Is].
 func (b *Breach) Is(target error) bool {
@@ -38,7 +43,9 @@ func (b *Breach) because(reason errreason.Reason) *Breach {
 	return b
 }
 
-func breach(format string, args ...any) *Breach { return &Breach{Text: fmt.Sprintf(format, args...)} }
+func breach(format string, args ...any) *Breach {
+	return &Breach{Text: fmt.Sprintf(format, args...), commands: notice.Commands(args...)}
+}
 
 // Retained returns the error for something that rules forbid to destroy.
 func Retained(what string, rules []retention.Rule) *Breach {

@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/merkle"
@@ -39,12 +40,12 @@ type Report struct {
 	Time    time.Time // of the newest record
 	Before  uint64    // size of the earlier backup that this one went on from; 0: there was none
 	Files   int
-	Bytes   int64    // of all files
-	Written int64    // of those that had to be written
-	Keys    bool     // signing keys are in it
-	Notes   []string // what was met and put right on the way
+	Bytes   int64           // of all files
+	Written int64           // of those that had to be written
+	Keys    bool            // signing keys are in it
+	Notes   []notice.Notice // what was met and put right on the way
 
-	Warnings []string // about the vault's clock, retention and keyring, and writes that the backup may lack
+	Warnings []notice.Notice // about the vault's clock, retention and keyring, and writes that the backup may lack
 }
 
 // Stream takes a backup that goes elsewhere than into a folder, file by
@@ -125,7 +126,7 @@ type backupTarget interface {
 	// put takes one file and returns how many bytes of it were written.
 	put(ctx context.Context, f *planned) (int64, error)
 	// finish is called when all are there, and says what it met.
-	finish(m *Manifest) (notes []string, err error)
+	finish(m *Manifest) (notes []notice.Notice, err error)
 }
 
 func backup(ctx context.Context, s Store, name string, t backupTarget, o Options) (report *Report, err error) {
@@ -198,7 +199,7 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, held *H
 		}
 		p, err := planBackup(ctx, v, o, held, earlier, roots, progress.scan.Add)
 		if err == nil {
-			p.warnAgain = func() []string { return warningsOf(s, name, v) }
+			p.warnAgain = func() []notice.Notice { return warningsOf(s, name, v) }
 			p.warnings = p.warnAgain()
 			return p, nil
 		}
@@ -217,10 +218,10 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, held *H
 	}
 }
 
-func warningsOf(s Store, name string, v *vault.Vault) []string {
+func warningsOf(s Store, name string, v *vault.Vault) []notice.Notice {
 	warnings := append(retentionadmin.New(forWarnings(s, v)).Warnings(), CapacityWarnings(v.Ledger())...)
 	if warning := s.Unrecovered(name); warning != "" {
-		warnings = append(warnings, warning)
+		warnings = append(warnings, notice.Backup.Of(warning))
 	}
 	return warnings
 }
@@ -267,7 +268,7 @@ func (t *backupStream) put(ctx context.Context, f *planned) (int64, error) {
 	return f.Size, f.copyTo(ctx, w)
 }
 
-func (t *backupStream) finish(*Manifest) ([]string, error) { return nil, nil }
+func (t *backupStream) finish(*Manifest) ([]notice.Notice, error) { return nil, nil }
 
 // copyTo puts out a file's bytes and verifies them. It ends with the context.
 func (f *planned) copyTo(ctx context.Context, w io.Writer) error {

@@ -48,7 +48,7 @@ func TestBackupRestoreAdopt(t *testing.T) {
 	r := &vaulttest.Script{T: t, Host: vaulttest.ScriptHost(disk, 4)}
 	r.Reopen()
 	st := r.Vault.Status()
-	if st.Writable || !strings.Contains(st.Why, "graven adopt") || st.Root != second.Root {
+	if st.Writable || !strings.Contains(st.Why.Text, "graven adopt") || st.Root != second.Root {
 		t.Errorf("a restored vault says %+v", st)
 	}
 	if got := vaulttest.ValuesOf(t, r.Vault); fmt.Sprint(got) != fmt.Sprint(want) {

@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/record"
@@ -34,11 +35,11 @@ const BackupLock = ".lock"
 type backupDir struct {
 	dir     fsx.Dir
 	lock    io.Closer
-	earlier *Manifest   // nil: there is none that counts
-	vault   fsx.Dir     // what is backed up, once begin was told
-	plan    *backupPlan // likewise
-	verify  bool        // see [Options.Verify]
-	notes   []string    // about files of the earlier backup that were lost or damaged
+	earlier *Manifest       // nil: there is none that counts
+	vault   fsx.Dir         // what is backed up, once begin was told
+	plan    *backupPlan     // likewise
+	verify  bool            // see [Options.Verify]
+	notes   []notice.Notice // about files of the earlier backup that were lost or damaged
 
 	resumeFrom   int64                                         // see the constant
 	beforeCommit func(size uint64) (keysSaved bool, err error) // see [RunWith]; may be nil
@@ -326,16 +327,16 @@ func HashFirst(ctx context.Context, dir fsx.Dir, name string, size int64) (recor
 
 // finish makes the new backup count, and only then takes away open blocks that
 // it does not have any more.
-func (t *backupDir) finish(m *Manifest) (notes []string, err error) {
+func (t *backupDir) finish(m *Manifest) (notes []notice.Notice, err error) {
 	notes, err = t.keepKeys(m)
 	if notes = append(notes, t.notes...); err != nil {
 		return notes, err
 	}
 	if t.verify && t.earlier == nil {
-		notes = append(notes, "the target held no earlier backup of this vault, so there was none to verify")
+		notes = append(notes, notice.Of("the target held no earlier backup of this vault, so there was none to verify"))
 	}
 	if info, err := t.dir.Stat(vaultdir.LogKey); err == nil && !info.Private {
-		notes = append(notes, "other users can read "+vaultdir.LogKey+" in the backup; exFAT and FAT disks cannot restrict that, so encrypt the keys with graven key encrypt or back up without them")
+		notes = append(notes, notice.Of("other users can read "+vaultdir.LogKey+" in the backup; exFAT and FAT disks cannot restrict that, so encrypt the keys with ", notice.Run("graven key encrypt"), " or back up without them"))
 	}
 	if !m.equal(t.earlier) {
 		if err := t.dir.ReplaceFrom(ManifestFile, m.Write); err != nil {
@@ -377,7 +378,7 @@ func (t *backupDir) hasSame(name string) bool {
 // keepKeys lists signing keys that an earlier backup put there: one that goes
 // without does not take them away. Of those that are not what it put there a restore
 // could make nothing, and a note says so.
-func (t *backupDir) keepKeys(m *Manifest) (notes []string, err error) {
+func (t *backupDir) keepKeys(m *Manifest) (notes []notice.Notice, err error) {
 	for _, name := range []string{vaultdir.CosignerKey, vaultdir.LogKey} {
 		had, listed := t.earlier.File(name)
 		i, ok := m.find(name)
@@ -387,13 +388,13 @@ func (t *backupDir) keepKeys(m *Manifest) (notes []string, err error) {
 		got, _, err := vaultdir.HashFile(context.Background(), t.dir, name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			notes = append(notes, name+" is missing from the backup and is no longer listed")
+			notes = append(notes, notice.Of(name+" is missing from the backup and is no longer listed"))
 		case err != nil:
 			return notes, err
 		case got != had.Hash:
-			notes = append(notes, fmt.Sprintf("%s in the backup has SHA-256 %s, but an earlier backup wrote it with %s; the file was left in place and is no longer listed", name, got.Hex(), had.Hash.Hex()))
+			notes = append(notes, notice.Sprintf("%s in the backup has SHA-256 %s, but an earlier backup wrote it with %s; the file was left in place and is no longer listed", name, got.Hex(), had.Hash.Hex()))
 		case !t.fits(name, m):
-			notes = append(notes, name+" in the backup is a key that the vault no longer uses; the file was left in place and is no longer listed")
+			notes = append(notes, notice.Of(name+" in the backup is a key that the vault no longer uses; the file was left in place and is no longer listed"))
 		default:
 			m.Files = slices.Insert(m.Files, i, had)
 		}
@@ -416,7 +417,5 @@ func (t *backupDir) noteDamage(name string, size int64) {
 	if size < 0 {
 		note = name + " was missing from the backup, and was copied again"
 	}
-	if !slices.Contains(t.notes, note) {
-		t.notes = append(t.notes, note)
-	}
+	t.notes = notice.Add(t.notes, notice.Notice{Kind: notice.Backup, Text: note, Data: name})
 }

@@ -247,7 +247,7 @@ func TestBackupLooksAtWhatIsThere(t *testing.T) {
 				}
 				_, listed := now.File(f.Path())
 				if isKey := f.Path() == vaultdir.LogKey || f.Path() == vaultdir.CosignerKey; isKey {
-					if exists, _ := fsx.NewDir(d, nil).Exists(f.Path()); listed || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], f.Path()) || exists == (how == "gone") {
+					if exists, _ := fsx.NewDir(d, nil).Exists(f.Path()); listed || len(r.Notes) != 1 || !strings.Contains(r.Notes[0].Text, f.Path()) || exists == (how == "gone") {
 						t.Errorf("%s %s: listed %v, there %v, notes %q", f.Path(), how, listed, exists, r.Notes)
 					}
 					continue

@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/backupwire"
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/record"
 )
@@ -140,7 +142,7 @@ func (t *backupDir) checkReplaceable(had backedUp) error {
 	header, _ := bufio.NewReader(io.NewSectionReader(in, 0, had.Size)).ReadSlice('\n') // the walk meets the same error
 	w := &vaultdir.OpenWalk{Name: had.Name, In: in, Mend: func(record.ID) []byte { return nil }}
 	if err = w.CopyRange(io.Discard, int64(len(header)), had.Size); err == nil {
-		return fmt.Errorf("%w: %s in the backup is intact, and differs from the vault's file; if the vault has lost values, run graven repair --from BACKUP with this backup", base.ErrConflict, had.Name)
+		return fmt.Errorf("%w: %s in the backup is intact, and differs from the vault's file; if the vault has lost values, run %w with this backup", base.ErrConflict, had.Name, notice.Run("graven repair --from BACKUP"))
 	}
 	if errors.Is(err, base.ErrDamaged) {
 		return nil
@@ -175,12 +177,9 @@ func (t *backupDir) partially(ctx context.Context, run func(*receivingDir) (*Rep
 	if err != nil || len(t.faults) == 0 {
 		return report, err
 	}
-	notes := report.Notes[:0]
-	for _, note := range report.Notes { // the first attempt has announced that it would copy these again
-		if name, _, _ := strings.Cut(note, " "); t.faults[name] == nil {
-			notes = append(notes, note)
-		}
-	}
-	report.Notes = notes
+	report.Notes = slices.DeleteFunc(report.Notes, func(note notice.Notice) bool {
+		name, _ := note.Data.(string) // the first attempt has announced that it would copy this file again
+		return t.faults[name] != nil
+	})
 	return report, backupwire.Incomplete(report.Size, t.faults)
 }

@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/backupwire"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
@@ -50,11 +51,11 @@ type backupPlan struct {
 	note  []byte
 	time  time.Time
 	files []planned // log files last: they are what the rest hangs on
-	notes []string
+	notes []notice.Notice
 	open  []io.Closer
 	total int64 // bytes of all files
 
-	warnings []string // see [Report]
+	warnings []notice.Notice // see [Report]
 
 	states  hashStates // of the files that grow
 	resumed bool       // what the earlier backup has was not read again
@@ -66,7 +67,7 @@ type backupPlan struct {
 	held   *Held
 	waited time.Duration // for evicted blocks that were unavailable
 
-	warnAgain func() []string // computes warnings anew
+	warnAgain func() []notice.Notice // computes warnings anew
 }
 
 func (p *backupPlan) close() error {
@@ -226,7 +227,7 @@ func (p *backupPlan) sealed(rec record.Block) planned {
 		return err
 	}
 	f.explain = func(got record.ID) error {
-		err := flaw.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from BACKUP with another backup to restore the file", base.ErrDamaged, flaw.File(f.Name), rec.Size, got.Hex())
+		err := flaw.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run %w with another backup to restore the file", base.ErrDamaged, flaw.File(f.Name), rec.Size, got.Hex(), notice.Run("graven repair --from BACKUP"))
 		p.v.Ledger().Blocks.CheckSealed(rec, func(d *block.Damage) {
 			if d.What != "file" {
 				err = errors.Join(err, d) // where in it
@@ -313,7 +314,7 @@ func (p *backupPlan) healed(id record.ID) []byte {
 
 // mended notes that second copies took the place of artifacts that rotted.
 func (p *backupPlan) mended(name string, n int) {
-	p.notes = append(p.notes, fmt.Sprintf("%s: %d damaged artifacts have an intact second copy, which the backup uses instead", name, n))
+	p.notes = append(p.notes, notice.Sprintf("%s: %d damaged artifacts have an intact second copy, which the backup uses instead", name, n))
 }
 
 // openBlock is the part of an open block that the log mentions, every artifact
@@ -378,7 +379,7 @@ func (p *backupPlan) around(o Options) error {
 	for _, name := range []string{vaultdir.LogKey, vaultdir.CosignerKey} {
 		b, err := v.Ledger().Dir.ReadFile(name, 8192)
 		if errors.Is(err, fs.ErrNotExist) && name == vaultdir.CosignerKey {
-			p.notes = append(p.notes, name+" is missing from the vault, so it is not in the backup")
+			p.notes = append(p.notes, notice.Of(name+" is missing from the vault, so it is not in the backup"))
 			continue
 		}
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/merkle"
@@ -204,7 +205,7 @@ func (t *receivingDir) put(ctx context.Context, f *planned) (int64, error) {
 }
 
 // finish verifies the log that has arrived, in the cases in which a local backup reads all of it.
-func (t *receivingDir) finish(m *Manifest) ([]string, error) {
+func (t *receivingDir) finish(m *Manifest) ([]notice.Notice, error) {
 	if !t.plan.resumed {
 		if err := t.verifyLog(m); err != nil {
 			return nil, err

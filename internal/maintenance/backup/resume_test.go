@@ -143,7 +143,7 @@ func TestWhatAResumedBackupRepairs(t *testing.T) {
 				t.Fatal(err)
 			}
 			notes := resuming.must(s, to, backup.Options{Verify: c.verify}).Notes
-			if told := len(notes) == 1 && strings.HasPrefix(notes[0], name+" was "); told == (name == backup.ResumeFile) {
+			if told := len(notes) == 1 && strings.HasPrefix(notes[0].Text, name+" was "); told == (name == backup.ResumeFile) {
 				t.Errorf("%s with %d of %d bytes: the notes are %q", name, len(c.left), len(text), notes)
 			}
 			sameAsAFirstBackup(t, s, to)
@@ -180,7 +180,7 @@ func TestAResumedBackupRefusesAnotherHistory(t *testing.T) {
 
 func TestVerifyWithoutAnEarlierBackup(t *testing.T) {
 	s, to := vaulttest.BackedUpVault(t, fsx.NewMem()), fsx.NewMem()
-	if notes := resuming.must(s, to, backup.Options{Verify: true}).Notes; len(notes) != 1 || !strings.Contains(notes[0], "none to verify") {
+	if notes := resuming.must(s, to, backup.Options{Verify: true}).Notes; len(notes) != 1 || !strings.Contains(notes[0].Text, "none to verify") {
 		t.Errorf("a first backup has the notes %q", notes)
 	}
 	if notes := resuming.must(s, to, backup.Options{Verify: true}).Notes; len(notes) > 0 {

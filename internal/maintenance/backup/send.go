@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/record"
 )
 
@@ -22,7 +23,7 @@ func Send(ctx context.Context, v *vault.Vault, held *Held, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := json.NewEncoder(t.out).Encode(transferEnd{Notes: report.Notes, Warnings: report.Warnings}); err != nil {
+	if err := json.NewEncoder(t.out).Encode(notice.WithDetails(transferEnd{Notes: report.Notes, Warnings: report.Warnings})); err != nil {
 		return err
 	}
 	return t.out.Flush()
@@ -121,7 +122,7 @@ func (t *sender) put(ctx context.Context, f *planned) (int64, error) {
 	return f.Size - from, err
 }
 
-func (t *sender) finish(*Manifest) ([]string, error) { return nil, nil }
+func (t *sender) finish(*Manifest) ([]notice.Notice, error) { return nil, nil }
 
 // skipper drops the first bytes that are written to it.
 type skipper struct {

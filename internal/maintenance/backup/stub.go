@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/record"
 )
@@ -104,7 +105,7 @@ func (p *backupPlan) lost(rec record.Block) (planned, error) {
 		return fmt.Errorf("%w: %s changed while it was read; run the backup again", base.ErrBusy, f.Name)
 	}
 	if lost > 0 {
-		p.notes = append(p.notes, fmt.Sprintf("block %v has lost %d of its artifacts, so restoring this backup requires --salvage", rec.ID, lost))
+		p.notes = append(p.notes, notice.Sprintf("block %v has lost %d of its artifacts, so restoring this backup requires --salvage", rec.ID, lost))
 	}
 	return f, base.WrapDamage(err)
 }

@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -128,7 +129,7 @@ func (r *restorer) checkUntouched(old fsx.Dir, head proof.Checkpoint) error {
 		return base.ErrVaultExists
 	}
 	if err := r.existing(head).verifyExisting(); err != nil { // such as records after its checkpoint
-		return fmt.Errorf("%w, and is not as a restore leaves it; run graven check", base.ErrVaultExists)
+		return fmt.Errorf("%w, and is not as a restore leaves it; run %w", base.ErrVaultExists, notice.Run("graven check"))
 	}
 	return nil
 }

@@ -3,11 +3,11 @@ package check
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"sync/atomic"
 
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 )
 
@@ -90,7 +90,7 @@ func runInMemory(ctx context.Context, s Store, name string, o Options, failure e
 	o.Scratch = nil
 	report, err := Run(ctx, s, name, o)
 	if report != nil {
-		report.Notes = append(report.Notes, fmt.Sprintf("the log was replayed in memory, because its index could not be kept in the temporary folder: %v", failure))
+		report.Notes = append(report.Notes, notice.Sprintf("the log was replayed in memory, because its index could not be kept in the temporary folder: %v", failure))
 	}
 	return report, err
 }

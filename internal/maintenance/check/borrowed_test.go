@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 	"graven/internal/testkit/tally"
@@ -26,7 +27,7 @@ func checkOnScratch(t *testing.T, mem *fsx.Mem, scratch fsx.Disk) (report *check
 	if err != nil {
 		t.Fatal(err)
 	}
-	return report, slices.ContainsFunc(report.Notes, func(note string) bool { return strings.Contains(note, "in memory") })
+	return report, slices.ContainsFunc(notice.Texts(report.Notes), func(note string) bool { return strings.Contains(note, "in memory") })
 }
 
 func TestFailingScratchIsNoDamage(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
@@ -45,7 +46,7 @@ type Report struct {
 	Tiles     uint64
 	Bytes     int64 // read and hashed
 	Findings  []base.Finding
-	Notes     []string // what the open that came first did
+	Notes     []notice.Notice // what the open that came first did
 }
 
 // Damaged reports whether anything was found that was not mended.
@@ -171,7 +172,7 @@ func (c *checker) sayUnpublished(alone bool) {
 	case mirror != "":
 		c.find("checkpoint", -1, "the file is missing, probably because the first sync of this mirror did not finish; run graven sync again")
 	case errors.Is(err, fs.ErrNotExist):
-		c.find("checkpoint", -1, "the file is missing, so the vault cannot be read, and a new checkpoint cannot be published without the log's signing key, %s; restore the checkpoint from a copy, or install the key with graven adopt --key FILE", vaultdir.LogKey)
+		c.find("checkpoint", -1, "the file is missing, so the vault cannot be read, and a new checkpoint cannot be published without the log's signing key, %s; restore the checkpoint from a copy, or install the key with %s", vaultdir.LogKey, notice.Run("graven adopt --key FILE"))
 	case !alone:
 		c.find("checkpoint", -1, "the file is missing, and another process may be writing, so the end of the log is unknown and nothing was checked; the next write publishes a new checkpoint")
 	default:
@@ -190,7 +191,7 @@ func (c *checker) readCheckpoint() {
 }
 
 func (c *checker) note(format string, args ...any) {
-	c.report.Notes = append(c.report.Notes, fmt.Sprintf(format, args...))
+	c.report.Notes = append(c.report.Notes, notice.Sprintf(format, args...))
 }
 
 // openFirst lets an open bring everything into the files, and notes what it did.
@@ -206,20 +207,24 @@ func (c *checker) openFirst(s Store, name string) bool {
 			err = nil
 		}
 		// This process may go on writing: what is published cannot change.
-		if v.Ledger().ReadOnly == "" {
+		if v.Ledger().ReadOnly.Text == "" {
 			c.live = v
 		} else if v.Mirror() != "" {
 			c.mirror, c.store = v, s
 		}
-		if c.limit = v.Published(); v.Ledger().ReadOnly != "" {
+		if c.limit = v.Published(); v.Ledger().ReadOnly.Text != "" {
 			c.limit = v.View().Size() // nobody writes: all that the open found whole
 		}
-		c.report.Notes = append(append(c.report.Notes, v.Ledger().Notes.Recovered...), v.Ledger().Notes.Found...)
+		c.report.Notes = append(c.report.Notes, v.Ledger().Notes.All()...)
 	} else if errors.Is(err, base.ErrUnsupported) && !errors.Is(err, block.ErrUnknownVersion) { // a block's record has its version
 		c.leaveOut("the recovery at startup", err)
 		return false
 	} else if !errors.Is(err, base.ErrDamaged) && base.CannotWrite(err) {
-		c.note("%v", err)
+		note := notice.Of(err)
+		if why, has := errors.AsType[notice.Notice](err); has && why.Kind == notice.KeyNotUsed {
+			note = why
+		}
+		c.report.Notes = append(c.report.Notes, note)
 		return false
 	}
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
@@ -430,7 +431,7 @@ func TestCheckSaysOnlyWhatWasMade(t *testing.T) {
 		if len(r.Findings) != 2 || r.Findings[0].File != "wal" || r.Findings[1].File != "checkpoint" || slices.ContainsFunc(r.Findings, func(f base.Finding) bool { return f.Mended }) {
 			t.Error(r.Findings)
 		}
-		if notes := strings.Join(r.Notes, "\n"); !strings.Contains(notes, vaultdir.CleanFile+": ") || strings.Contains(notes, "rebuilt") {
+		if notes := strings.Join(notice.Texts(r.Notes), "\n"); !strings.Contains(notes, vaultdir.CleanFile+": ") || strings.Contains(notes, "rebuilt") {
 			t.Errorf("it notes %q", notes)
 		}
 	}

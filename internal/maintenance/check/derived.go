@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/storage/valueindex"
 	"graven/merkle"
 	"graven/rescue"
@@ -162,7 +163,7 @@ func (c *checker) checkText(name string, want []byte) {
 		return // it still reads every vault without retention
 	}
 	if !c.opts.Rebuild && err == nil && !bytes.Equal(got, want) {
-		c.note("%s differs from the script that this version of the program writes; do not run it unless you know where it came from; graven rebuild replaces it", name)
+		c.note("%s differs from the script that this version of the program writes; do not run it unless you know where it came from; %s replaces it", name, notice.Run("graven rebuild"))
 		return
 	}
 	c.derived(name, want, false)

@@ -7,6 +7,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 )
@@ -19,7 +20,7 @@ func (c *checker) checkKeyring(log retain.Log) error {
 		return nil // damage to the facts was found by the replay
 	}
 	if f, _ := log.Fact(retain.WriteOffKey); f.Live {
-		c.note(`data keys were written off as lost, last by record %d; "graven keyring status" says what cannot be read`, f.Seq)
+		c.note(`data keys were written off as lost, last by record %d; "%s" says what cannot be read`, f.Seq, notice.Run("graven keyring status"))
 	}
 	ring := datakeys.New(datakeys.Config{Dir: c.dir.Sub(datakeys.Folder), Vault: c.genesis.Vault, Options: c.options})
 	present, err := ring.Batches()
@@ -51,7 +52,7 @@ func (c *checker) checkKeyring(log retain.Log) error {
 		case errors.Is(err, fs.ErrNotExist) && c.keysMayLag:
 			lagging++
 		case errors.Is(err, fs.ErrNotExist):
-			c.findBenign(id.Path(), `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE", or "graven keyring write-off" if no backup has it`)
+			c.findBenign(id.Path(), notice.Sprintf(`the file is missing, so the values under its data keys cannot be read; run "%s", or "%s" if no backup has it`, notice.Run("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"), notice.Run("graven keyring write-off")))
 		case errors.Is(err, base.ErrDamaged):
 			c.find(id.Path(), -1, "%v", err)
 		case errors.Is(err, base.ErrUnsupported):
@@ -90,9 +91,9 @@ func (c *checker) checkNoKeyring(losses *ledger.KeyLosses) {
 	case err != nil:
 		c.note("the keyring was not checked: %v", err)
 	case lost && c.now != nil && !c.keysMayLag:
-		c.findBenign(datakeys.Folder, `the vault has no keyring any more, so its encrypted values are missing; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE", or "graven keyring write-off" if there is no backup`)
+		c.findBenign(datakeys.Folder, notice.Sprintf(`the vault has no keyring any more, so its encrypted values are missing; run "%s", or "%s" if there is no backup`, notice.Run("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"), notice.Run("graven keyring write-off")))
 	default:
-		c.note(`this copy has no keyring, so its encrypted values cannot be read; unless that is intended, run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"`)
+		c.note(`this copy has no keyring, so its encrypted values cannot be read; unless that is intended, run "%s"`, notice.Run("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"))
 	}
 }
 
@@ -116,7 +117,7 @@ func (c *checker) checkShredMarks(losses *ledger.KeyLosses, batches []datakeys.B
 			}
 			switch {
 			case errors.Is(err, ledger.ErrForeignShred):
-				c.findBenign(batch.Path(), err.Error())
+				c.findBenign(batch.Path(), notice.Of(err.Error()))
 			case err != nil:
 				c.note("data key %v was not checked: %v", id, err)
 			case unrecorded:
@@ -128,7 +129,7 @@ func (c *checker) checkShredMarks(losses *ledger.KeyLosses, batches []datakeys.B
 		}
 	}
 	if later > 0 {
-		c.note(`records that this copy lacks have shredded %d of its data keys, so those erasures were not verified; see "graven keyring status"`, later)
+		c.note(`records that this copy lacks have shredded %d of its data keys, so those erasures were not verified; see "%s"`, later, notice.Run("graven keyring status"))
 	}
 	return nil
 }

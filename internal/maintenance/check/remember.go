@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/format/notice"
 )
 
 // remember records the findings of a check that ended with err. A clean check clears the entries that it has covered.
@@ -19,7 +20,7 @@ func (c *checker) remember(pass damage.Pass, err error) {
 	clean := pass.Record(c.report.Size, slices.Concat(c.chunked, c.report.Findings, c.unreachable))
 	if !clean || err != nil || c.opts.Quick || c.progress.skipped > 0 || c.archive.skipped || c.archive.unread > 0 {
 		if clean && pass.Known() > 0 {
-			c.report.Notes = append(c.report.Notes, "the vault has known damage, which only a full check or a repair clears; see graven status --vault "+c.report.Vault)
+			c.report.Notes = append(c.report.Notes, notice.Of("the vault has known damage, which only a full check or a repair clears; see ", notice.Run("graven status --vault %s", c.report.Vault)))
 		}
 		return
 	}
@@ -31,8 +32,8 @@ func (c *checker) remember(pass damage.Pass, err error) {
 }
 
 // findBenign reports a problem that is not damage to stored bytes.
-func (c *checker) findBenign(file, what string) {
-	c.add(base.Finding{File: file, Offset: -1, What: what, Benign: true})
+func (c *checker) findBenign(file string, what notice.Notice) {
+	c.add(base.Finding{File: file, Offset: -1, What: what.Text, Benign: true, Commands: notice.Lines(what)})
 }
 
 // remember records the findings about a snapshot. Those in the log and the blocks are for a check of the vault to clear.

@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
@@ -300,7 +301,7 @@ func (c *checker) checkSigner(name string, vkeys []string, open func(string) (st
 	}
 	if info, err := c.dir.Stat(name); err == nil && !info.Private {
 		// This is no finding, because copying or unpacking an intact store often loses the permissions.
-		c.note("%s: other users can read this signing key; restrict it with chmod 600 and consider the key exposed", name)
+		c.report.Notes = append(c.report.Notes, notice.ExposedKey.Sprintf("%s: other users can read this signing key; restrict it with chmod 600 and consider the key exposed", name))
 	}
 	if base.IsSealed(b) {
 		return // the next open for writing shows what is in it

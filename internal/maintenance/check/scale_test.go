@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/internal/maintenance/check"
@@ -73,7 +74,7 @@ func TestCheckResume(t *testing.T) {
 			if again.Damaged() != damaged || damaged && !slices.ContainsFunc(again.Findings, func(f base.Finding) bool { return f.File == bad }) {
 				t.Errorf("stopped at look %d, and went on: %v", stop, again.Findings)
 			}
-			if !slices.ContainsFunc(again.Notes, func(n string) bool { return strings.Contains(n, "check") }) {
+			if !slices.ContainsFunc(notice.Texts(again.Notes), func(n string) bool { return strings.Contains(n, "check") }) {
 				t.Errorf("the report does not say what it was: %v", again.Notes)
 			}
 			third, err := check.Run(ctx, store, "main", check.Options{Resume: true})

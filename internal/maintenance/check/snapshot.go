@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/statestore"
@@ -33,15 +34,15 @@ type SnapshotOptions struct {
 // SnapshotReport is what was found of a snapshot.
 type SnapshotReport struct {
 	vault.SnapshotInfo
-	Root, State merkle.Hash    // that the log has at the position
-	Blocks      int            // sealed blocks that were read and are what the list says
-	Segments    int            // files of index and state pages, likewise
-	Bytes       int64          // read and hashed
-	Gone        int            // listed files of index and state that are not there any more, which can be made again
-	Paged       bool           // the state was read from its pages
-	Replayed    bool           // the state was built from the log
-	Findings    []base.Finding // what is wrong
-	Notes       []string       // what is not as it was, and need not be
+	Root, State merkle.Hash     // that the log has at the position
+	Blocks      int             // sealed blocks that were read and are what the list says
+	Segments    int             // files of index and state pages, likewise
+	Bytes       int64           // read and hashed
+	Gone        int             // listed files of index and state that are not there any more, which can be made again
+	Paged       bool            // the state was read from its pages
+	Replayed    bool            // the state was built from the log
+	Findings    []base.Finding  // what is wrong
+	Notes       []notice.Notice // what is not as it was, and need not be
 }
 
 // Damaged reports whether anything is wrong.
@@ -92,7 +93,7 @@ func (c *snapshotVerifier) find(file string, format string, args ...any) {
 }
 
 func (c *snapshotVerifier) note(format string, args ...any) {
-	c.report.Notes = append(c.report.Notes, fmt.Sprintf(format, args...))
+	c.report.Notes = append(c.report.Notes, notice.Sprintf(format, args...))
 }
 
 func (c *snapshotVerifier) path(name string) string {
@@ -104,7 +105,7 @@ func (c *snapshotVerifier) readManifest() error {
 	name := c.path(vaultdir.ManifestName)
 	text, err := c.v.Ledger().Dir.ReadFile(name, ledger.MaxPinList)
 	if errors.Is(err, fs.ErrNotExist) {
-		c.note("backups and mirrors do not copy manifests, so a missing one is normal in a restored vault or a mirror; graven check verifies all records and values without it")
+		c.note("backups and mirrors do not copy manifests, so a missing one is normal in a restored vault or a mirror; %s verifies all records and values without it", notice.Run("graven check"))
 	}
 	if err != nil {
 		c.find(name, "%v", err)

@@ -5,6 +5,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
 	"graven/record"
@@ -56,7 +57,7 @@ func (c *checker) noteReturned(id record.ID, seq uint64) {
 	if marked, _ := c.dir.Exists(ledger.DisposedFile); marked && c.dir.Discard(ledger.DisposedFile) != nil {
 		condition = " once you have deleted " + ledger.DisposedFile
 	}
-	c.note("record %d disposed of %s, but the file is still there; graven dispose removes it%s", seq, block.SealedFile(id), condition)
+	c.note("record %d disposed of %s, but the file is still there; %s removes it%s", seq, block.SealedFile(id), notice.Run("graven dispose"), condition)
 }
 
 // named reports whether a record that was checked names a block.

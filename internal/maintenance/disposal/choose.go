@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -92,6 +93,6 @@ func (s *survey) couldBeFact(b *surveyed, id record.ID) bool {
 }
 
 func (s *survey) keep(b *surveyed, because retention.KeptBecause, text string) {
-	b.report.Because, b.report.Text, b.report.Moved = because, text, 0
+	b.report.Because, b.report.Text, b.report.Moved = because, notice.Of(text), 0
 	s.kept = append(s.kept, b)
 }

@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/record"
@@ -26,7 +27,7 @@ func Destroy(ctx context.Context, v *vault.Vault, r retention.DisposeRequest) (*
 	if err := checkDestruction(r); err != nil {
 		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
-	d := newRun(v, r, &retention.Report{DryRun: r.DryRun, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}, Pending: []string{}})
+	d := newRun(v, r, &retention.Report{DryRun: r.DryRun, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}, Pending: []notice.Notice{}})
 	err := d.carryOut(func() error { return d.destroy(ctx) })
 	if len(d.gone) == 0 {
 		return nil, err
@@ -75,7 +76,7 @@ func (d *run) destroy(ctx context.Context) error {
 			d.gone = p.free
 			d.report.Clock = p.clock()
 			shred := d.report.Shred
-			shred.Clock, shred.Now, shred.Pending = p.clock(), p.now, p.remains
+			shred.Clock, shred.Now, shred.Pending = p.clock(), p.now, notice.Disposal.Each(p.remains)
 			return nil
 		}
 		if attempt == attempts || !changed(err) {
@@ -134,7 +135,7 @@ func (d *run) planDestruction(ctx context.Context) (*destruction, error) {
 			return nil, err
 		}
 		if blocks[i] == nil {
-			return nil, fmt.Errorf("%w: no block has the value of %v; run graven check", base.ErrDamaged, scopeOf(u))
+			return nil, fmt.Errorf("%w: no block has the value of %v; run %w", base.ErrDamaged, scopeOf(u), notice.Run("graven check"))
 		}
 		s.want(blocks[i], u.Seq)
 	}
@@ -240,17 +241,17 @@ func (p *destruction) obstacle(ctx context.Context, u retain.Use, b *surveyed) e
 		return err
 	}
 	equal = slices.DeleteFunc(equal, func(o retain.Use) bool { return o.Class != u.Class })
-	why := "its block stays: " + b.report.Text
+	why := notice.Of("its block stays: ", b.report.Text)
 	switch {
 	case len(equal) > 0:
-		why = fmt.Sprintf("equal bytes are stored only once in a class, and these have them too: %s; "+
+		why = notice.Sprintf("equal bytes are stored only once in a class, and these have them too: %s; "+
 			"name those versions as well, and store again what you need of them", listValues(equal))
 	case u.Op.Size == 0:
-		why = "it is empty"
-	case b.Moves(u.Op.Value) || b.report.Text == "":
-		why = "the vault's own records, or a value that must be moved, cannot be told from it"
+		why = notice.Of("it is empty")
+	case b.Moves(u.Op.Value) || b.report.Text.Text == "":
+		why = notice.Of("the vault's own records, or a value that must be moved, cannot be told from it")
 	}
-	return fmt.Errorf("%w: %v cannot be destroyed, because %s", base.ErrDenied, scopeOf(u), why)
+	return fmt.Errorf("%w: %v cannot be destroyed, because %w", base.ErrDenied, scopeOf(u), why)
 }
 
 // checkApprovals only warns in a dry run, which is how an approver sees the plan.
@@ -261,7 +262,7 @@ func (d *run) checkApprovals(p *destruction) error {
 	for _, u := range p.versions {
 		err := retain.DestructionApproved(p.view.Facts(), u, d.destroyer(p.survey), d.vault.Clock().Now)
 		if d.request.DryRun && errors.As(err, new(*retain.Breach)) {
-			d.report.Shred.Warnings = append(d.report.Shred.Warnings, err.Error())
+			d.report.Shred.Warnings = append(d.report.Shred.Warnings, notice.Disposal.Of(err.Error()))
 		} else if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/testkit/retentiontest"
@@ -74,7 +75,7 @@ func TestDestroyVersion(t *testing.T) {
 				f.put("gone/p", text("gone/p", size), class, "")
 				f.put("kept/b", text("kept/b", 100), class, "")
 				report := f.destroy(destruction("gone/p"))
-				if report.Current != 1 || !strings.Contains(strings.Join(report.Shred.Pending, " "), "backups") {
+				if report.Current != 1 || !strings.Contains(strings.Join(notice.Texts(report.Shred.Pending), " "), "backups") {
 					t.Errorf("the report is %+v, with %+v", report, report.Shred)
 				}
 				f.sound()

@@ -29,6 +29,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/record/encryption"
@@ -49,7 +50,7 @@ func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred 
 	}
 	err = d.carryOut(func() error { return d.dispose(ctx) })
 	if slices.ContainsFunc(d.gone, func(b *surveyed) bool { return b.clear }) {
-		shred.Warnings = append(shred.Warnings, v.Remains()...)
+		shred.Warnings = append(shred.Warnings, notice.Disposal.Each(v.Remains())...)
 	}
 	return d.report, err
 }
@@ -123,7 +124,7 @@ func (d *run) foreseeRefusal() {
 	}
 	if err := disk.MayDispose(); err != nil {
 		d.report.Freed = 0
-		d.report.Shred.Warnings = append(d.report.Shred.Warnings, fmt.Sprintf("the values would become unreadable, but their blocks would stay on the disk: %v", err))
+		d.report.Shred.Warnings = append(d.report.Shred.Warnings, notice.Disposal.Sprintf("the values would become unreadable, but their blocks would stay on the disk: %v", err))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
@@ -35,7 +36,7 @@ const (
 	disposalSize = 200
 )
 
-const movesAdvice = `some blocks stay only for values that could be moved; "graven policy set --moves" allows that`
+var movesAdvice = notice.Disposal.Of(`some blocks stay only for values that could be moved; "`, notice.Run("graven policy set --moves"), `" allows that`)
 
 // survivors are the values that keep a block. A survey has them for all blocks, so each takes only four bytes.
 type survivors struct {
@@ -106,7 +107,7 @@ func (d *run) planMoves(ctx context.Context, p *plan) error {
 	}
 	for _, b := range moving {
 		b.moving, b.places, b.shown, b.clear = true, nil, nil, false
-		b.report.Because, b.report.Text, b.report.Rules, b.report.Moved = "", "", nil, b.survivors.count
+		b.report.Because, b.report.Text, b.report.Rules, b.report.Moved = "", notice.Notice{}, nil, b.survivors.count
 		b.report.Due = b.report.Values - b.report.Moved
 	}
 	p.kept = slices.DeleteFunc(p.kept, func(b *surveyed) bool { return b.moving })
@@ -118,7 +119,7 @@ func (d *run) planMoves(ctx context.Context, p *plan) error {
 func (s *survey) prepareMove(ctx context.Context, v *vault.Vault, b *surveyed) (bool, error) {
 	if b.report.Number == nil || b.survivors.dropped || !s.pays(b) {
 		if b.forced && b.report.Values-b.report.Due > uint64(s.survivorLimit()) {
-			b.report.Text = fmt.Sprintf("its other values must stay, and at most %d can be moved out of one block", s.survivorLimit())
+			b.report.Text = notice.Sprintf("its other values must stay, and at most %d can be moved out of one block", s.survivorLimit())
 		}
 		return false, nil
 	}
@@ -132,7 +133,7 @@ func (s *survey) prepareMove(ctx context.Context, v *vault.Vault, b *surveyed) (
 		return false, err
 	}
 	if len(live) > 0 && s.view.Ledger().Blocks.Where(b.Block.ID) == block.Evicted {
-		b.report.Text += `; they cannot be moved while the block is evicted; outside a cluster, run "graven recall" to free it`
+		b.report.Text = notice.Sprintf(`%s; they cannot be moved while the block is evicted; outside a cluster, run "%s" to free it`, b.report.Text, notice.Run("graven recall"))
 		return false, nil
 	}
 	err = s.complete(b)
@@ -140,7 +141,7 @@ func (s *survey) prepareMove(ctx context.Context, v *vault.Vault, b *surveyed) (
 		_, err = v.ReadSurvivor(retain.Survivor{Class: b.report.Class, ID: live[i]})
 	}
 	if cannotCopy(err) || changed(err) {
-		b.report.Text = notMoved(err)
+		b.report.Text = notice.Of(notMoved(err))
 		return false, nil
 	}
 	return err == nil, err
@@ -205,7 +206,7 @@ func (d *run) foreseeFullDisk() {
 	for i, b := range blocks {
 		need := int64(b.survivors.space())
 		if total > 0 && need > free {
-			d.report.Shred.Warnings = append(d.report.Shred.Warnings, fmt.Sprintf("the disk is almost full, so %d of these blocks may stay, "+
+			d.report.Shred.Warnings = append(d.report.Shred.Warnings, notice.Disposal.Sprintf("the disk is almost full, so %d of these blocks may stay, "+
 				"unless a server's headroom has space for their live values; free %d MiB more to be sure", len(blocks)-i, (need-free)>>20+1))
 			return
 		}

@@ -410,7 +410,7 @@ func TestAMoveThatCannotBeMadeDropsOut(t *testing.T) {
 		old := f.crowd()
 		f.Must(f.Store.Close())
 		hinder(f)
-		if r := f.open().dispose(false); len(r.Kept) != 1 || !strings.Contains(r.Kept[0].Text, "could not be moved") || r.Freed != 300_000 {
+		if r := f.open().dispose(false); len(r.Kept) != 1 || !strings.Contains(r.Kept[0].Text.Text, "could not be moved") || r.Freed != 300_000 {
 			t.Errorf("%s: the report is %+v", name, r)
 		}
 		f.expectErased("old", large, true)

@@ -218,7 +218,7 @@ func TestBoundValuesInBlocksOfTheDefaultClass(t *testing.T) {
 		r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Class: class})
 		if f.Must(err); [2]int{len(r.Disposed), len(r.Kept)} != want {
 			t.Errorf("class %s: %+v go and %+v stay, expected %v", class, r.Disposed, r.Kept, want)
-		} else if class == "plain" && !strings.Contains(r.Kept[0].Text, `class "plain" are not encrypted, and are rows of a table, or are in blocks of class "main"`) {
+		} else if class == "plain" && !strings.Contains(r.Kept[0].Text.Text, `class "plain" are not encrypted, and are rows of a table, or are in blocks of class "main"`) {
 			t.Errorf("the block stays because %s", r.Kept[0].Text)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
@@ -23,7 +24,7 @@ import (
 )
 
 func warns(r *retention.DisposeReport, of string) bool {
-	return strings.Contains(strings.Join(r.Shred.Warnings, "\n"), of)
+	return strings.Contains(strings.Join(notice.Texts(r.Shred.Warnings), "\n"), of)
 }
 
 // Neither the vault nor its mirror keeps a disposed value in its write-ahead log, while both stay open and others write.

@@ -20,6 +20,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/delta"
 	"graven/record/retention"
@@ -88,7 +89,7 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 			err = errreason.Mirror.Errorf("%w; %s", err, mirrorAdvice)
 		case err != nil:
 		case r.DryRun:
-			report.Warnings = append(report.Warnings, hostObjects(s, name)...)
+			report.Warnings = append(report.Warnings, notice.Copies.Each(hostObjects(s, name))...)
 		case v.Mirror() != "":
 			err = s.BeginRemoval(name)
 		default:
@@ -99,7 +100,7 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 		}
 	}
 	if markers, err = v.View().End(); err == nil && markers.Removed != 0 && !r.DryRun && r.Recorded != nil && v.Mirror() == "" {
-		report.Warnings = append(report.Warnings, r.Recorded(ctx, markers.Removed)...)
+		report.Warnings = append(report.Warnings, notice.Copies.Each(r.Recorded(ctx, markers.Removed))...)
 	}
 	end, err := prove.End(v.View())
 	if err != nil { // a cluster, or another request, may have closed the vault's files by now
@@ -111,8 +112,8 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 	report.Mirror = v.Mirror() != ""
 	if end.Closed == 0 {
 		report.Checkpoint = string(v.View().Note())
-		report.Warnings = append(report.Warnings, "the source was never closed; if it is lost, this mirror may be the last copy of its records",
-			"no record proves this removal, so a client that has read this mirror will report that the server has lost records; tell its users")
+		report.Warnings = append(report.Warnings, notice.Copies.Of("the source was never closed; if it is lost, this mirror may be the last copy of its records"),
+			notice.Copies.Of("no record proves this removal, so a client that has read this mirror will report that the server has lost records; tell its users"))
 	}
 	return report, nil
 }
@@ -165,7 +166,7 @@ func commit(ctx context.Context, s *store.Store, v *vault.Vault, tx *vault.Tx) e
 
 // releaseInArchive lets the archive release the holds that the vault has released, because nobody would do that after the
 // removal. Where it cannot ask the archive, it returns a warning.
-func releaseInArchive(ctx context.Context, w *ledger.View, r retention.RemoveRequest) ([]string, error) {
+func releaseInArchive(ctx context.Context, w *ledger.View, r retention.RemoveRequest) ([]notice.Notice, error) {
 	var released uint64
 	for f, err := range w.Facts().Facts(retain.HoldPrefix) {
 		if err != nil {
@@ -187,7 +188,7 @@ func releaseInArchive(ctx context.Context, w *ledger.View, r retention.RemoveReq
 			return nil, nil
 		}
 	}
-	return []string{fmt.Sprintf("record %d released a legal hold; unless an archive has had a backup since that record, its objects stay under the bucket's legal hold, "+
+	return []notice.Notice{notice.Copies.Sprintf("record %d released a legal hold; unless an archive has had a backup since that record, its objects stay under the bucket's legal hold, "+
 		"and after the removal only the bucket's own tools can release them", released)}, nil
 }
 

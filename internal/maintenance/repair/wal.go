@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/wal"
 	"graven/merkle"
@@ -54,7 +55,7 @@ func (r *repairer) walLost() error {
 	if mirror, err := vaultdir.ReadMirror(r.dir); err != nil || mirror != "" {
 		return err
 	}
-	r.fail("wal", "the directory is missing, and the vault was not closed cleanly", fmt.Errorf("%w: the newest records may have existed only in the write-ahead log, so the vault stays read-only; restore wal/, or if it is permanently lost, see graven adopt", base.ErrDamaged))
+	r.fail("wal", "the directory is missing, and the vault was not closed cleanly", fmt.Errorf("%w: the newest records may have existed only in the write-ahead log, so the vault stays read-only; restore wal/, or if it is permanently lost, see %w", base.ErrDamaged, notice.Run("graven adopt")))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/clockwatch"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -73,7 +74,7 @@ func (a *Admin) shredApproved(p *plan, r retention.ShredRequest) error {
 	case !errors.As(err, new(*retain.Breach)):
 		return err
 	case r.DryRun:
-		p.report.Warnings = append(p.report.Warnings, err.Error())
+		p.report.Warnings = append(p.report.Warnings, notice.Plan.Of(err.Error()))
 		return nil
 	}
 	return fmt.Errorf("%w: %w", base.ErrDenied, err)

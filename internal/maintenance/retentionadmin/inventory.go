@@ -113,7 +113,7 @@ func (a *Admin) inventory(ctx context.Context, values, decrypt bool) (*retention
 		}
 	}
 	if ring.Locked != nil {
-		inv.Locked.Cause = ring.Locked.Error()
+		inv.Locked.Cause, inv.Locked.Err = ring.Locked.Error(), ring.Locked
 	}
 	if ring.Damage != nil && inv.Incomplete() {
 		inv.Missing.Cause = ring.Damage.Error()

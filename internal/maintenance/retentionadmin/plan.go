@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/record"
@@ -66,10 +67,10 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 		}
 	}
 	if p.lostAt != 0 {
-		p.report.Warnings = append(p.report.Warnings, fmt.Sprintf("the subject's values from before record %d cannot be found, because that record wrote off "+
+		p.report.Warnings = append(p.report.Warnings, notice.Readable.Sprintf("the subject's values from before record %d cannot be found, because that record wrote off "+
 			"the key for pseudonyms; they stay readable with their data keys, so repeat this if that key is restored", p.lostAt))
 	} else if len(p.former) > 0 {
-		p.report.Warnings = append(p.report.Warnings, fmt.Sprintf("a shred also covers the subject's former pseudonyms %s, but an audit package "+
+		p.report.Warnings = append(p.report.Warnings, notice.Readable.Sprintf("a shred also covers the subject's former pseudonyms %s, but an audit package "+
 			"for the subject lacks the values that are readable under them", p.former))
 	}
 	p.remains = p.search(ctx, r.DataSubject)

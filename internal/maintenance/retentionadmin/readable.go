@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/record"
@@ -39,13 +40,13 @@ func (p *plan) noteWritten(u retain.Use) {
 
 // remains is what an erasure leaves of its subject.
 type remains struct {
-	found   []string // warnings about what the vault has, or may have
-	more    int      // versions beyond maxReadable
-	clear   bool     // some version was written in clear text, even if it has been disposed of since
-	own     int      // how much of that is the subject's own data, and not a reason or another subject's version
-	similar int      // how much of that is of similar subjects
-	unasked int      // nodes whose uploads were not searched
-	notes   []string // warnings about what is elsewhere, or of an unknown subject
+	found   []notice.Notice // warnings about what the vault has, or may have
+	more    int             // versions beyond maxReadable
+	clear   bool            // some version was written in clear text, even if it has been disposed of since
+	own     int             // how much of that is the subject's own data, and not a reason or another subject's version
+	similar int             // how much of that is of similar subjects
+	unasked int             // nodes whose uploads were not searched
+	notes   []notice.Notice // warnings about what is elsewhere, or of an unknown subject
 }
 
 // readable names the other versions of the subject's keys and rows, and the reasons for their changes, unless they are
@@ -53,11 +54,11 @@ type remains struct {
 func (p *plan) readable(ctx context.Context, r *remains) {
 	err := p.findReadable(ctx, r)
 	if r.more > 0 {
-		r.found = append(r.found, fmt.Sprintf("%d more versions of the subject's keys and rows stay readable", r.more))
+		r.found = append(r.found, notice.Readable.Sprintf("%d more versions of the subject's keys and rows stay readable", r.more))
 	}
 	if err != nil {
 		r.own++
-		r.found = append(r.found, fmt.Sprintf("other versions of the subject's keys and rows may stay readable, because the search for them failed: %v", err))
+		r.found = append(r.found, notice.Readable.Sprintf("other versions of the subject's keys and rows may stay readable, because the search for them failed: %v", err))
 	}
 	if r.clear {
 		r.notes = append(r.notes, retain.ClearCopies)
@@ -93,10 +94,11 @@ func (p *plan) findReadable(ctx context.Context, r *remains) error {
 			case len(r.found) >= maxReadable:
 				r.more++
 			case retain.KindOf(u.Op) == retain.Row:
-				why += `; the same goes for earlier copies of it under other keys`
-				fallthrough
+				row := notice.Readable.Sprintf("record %d wrote %s %s; the same goes for earlier copies of it under other keys", seq, valueName(u.Op), why)
+				row.Data = retain.ReadableRow{Version: retain.RowVersion{Seq: seq, Key: string(u.Op.Key)}, Why: why}
+				r.found = append(r.found, row)
 			default:
-				r.found = append(r.found, fmt.Sprintf("record %d wrote %s %s", seq, valueName(u.Op), why))
+				r.found = append(r.found, notice.Readable.Sprintf("record %d wrote %s %s", seq, valueName(u.Op), why))
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -72,10 +73,10 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 		}
 		p.report.Warnings = slices.Concat(p.report.Warnings, p.remains.found, p.remains.notes, a.Warnings())
 		if !r.Expired && p.view.Epoch() > 0 {
-			p.report.Warnings = append(p.report.Warnings, "keyring backups from before the vault's adoption may be unknown to this report; update or destroy those too")
+			p.report.Warnings = append(p.report.Warnings, notice.Copies.Of("keyring backups from before the vault's adoption may be unknown to this report; update or destroy those too"))
 		}
 		if r.DryRun && p.reader.Stamped() {
-			p.report.Warnings = append(p.report.Warnings, "this plan assumes a new time stamp; without one, less may be destroyed")
+			p.report.Warnings = append(p.report.Warnings, notice.Plan.Of("this plan assumes a new time stamp; without one, less may be destroyed"))
 		}
 		p.report.Places = p.destroyed()
 		if !r.DryRun {
@@ -136,30 +137,30 @@ func (a *Admin) carryOut(ctx context.Context, p *plan, r retention.ShredRequest,
 
 // pending names the places where the shredded keys of a report may still exist. It adds a warning for the one place
 // of which the vault cannot know that.
-func (a *Admin) pending(ctx context.Context, r *retention.Report) []string {
+func (a *Admin) pending(ctx context.Context, r *retention.Report) []notice.Notice {
 	var seq uint64
 	for _, k := range slices.Concat(r.Shredded, r.Earlier) {
 		seq = max(seq, k.Seq)
 	}
-	pending := []string{}
+	pending := []notice.Notice{}
 	if seq == 0 {
 		return pending
 	}
 	keys := a.vault.Ledger().DataKeys
 	ring, err := keys.Describe()
 	if err != nil {
-		return append(pending, fmt.Sprintf("the keyring cannot be read: %v", err))
+		return append(pending, notice.Copies.Sprintf("the keyring cannot be read: %v", err))
 	}
 	if r.DryRun && ring.Shredded < seq {
-		pending = append(pending, "the keyring has not been rewritten yet; that happens when the vault is next opened for writing")
+		pending = append(pending, notice.Copies.Of("the keyring has not been rewritten yet; that happens when the vault is next opened for writing"))
 	}
 	pending = append(pending, keys.PendingElsewhere(ctx, seq)...)
 	pending = append(pending, datakeys.PendingCopies(keys.Copies(), seq, "")...)
 	if ring.Rotated < seq {
-		pending = append(pending, `freed disk sectors may hold an earlier version of the keyring; run "graven keyring rotate", and destroy the key or passphrase that protected it`)
+		pending = append(pending, notice.Copies.Of(`freed disk sectors may hold an earlier version of the keyring; run "`, notice.Run("graven keyring rotate"), `", and destroy the key or passphrase that protected it`))
 	} else {
-		r.Warnings = append(r.Warnings, "freed disk sectors may hold the keyring from before its rotation; the keys are gone only if a key or "+
-			"passphrase protected the old master key and you have destroyed it, or once the disk is securely erased")
+		r.Warnings = append(r.Warnings, notice.Copies.Of("freed disk sectors may hold the keyring from before its rotation; the keys are gone only if a key or "+
+			"passphrase protected the old master key and you have destroyed it, or once the disk is securely erased"))
 	}
 	return pending
 }

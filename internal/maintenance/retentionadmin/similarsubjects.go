@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -20,6 +19,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
 	"graven/internal/format/spelling"
@@ -159,11 +159,11 @@ func (p *plan) isReadable(key []byte) (bool, error) {
 }
 
 // similarWarnings names the similar subjects that can be read.
-func (p *plan) similarWarnings() (warnings []string) {
+func (p *plan) similarWarnings() (warnings []notice.Notice) {
 	for _, name := range slices.Sorted(maps.Keys(p.similar)) {
 		if p.similar[name] {
-			warnings = append(warnings, fmt.Sprintf("keys of the similar data subject %+q stay readable; if it is the same person, also run: "+
-				"graven shred --data-subject %s --partial", name, shellword.Quote(name)))
+			warnings = append(warnings, notice.Readable.Sprintf("keys of the similar data subject %+q stay readable; if it is the same person, also run: "+
+				"%s", name, notice.Run("graven shred --data-subject %s --partial", shellword.Quote(name))))
 		}
 	}
 	return warnings

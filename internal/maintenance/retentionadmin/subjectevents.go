@@ -3,11 +3,11 @@ package retentionadmin
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
 	"graven/record"
@@ -30,7 +30,7 @@ func (p *plan) earlierEvents(ctx context.Context, r *remains) error {
 			return err
 		}
 		if batches > 0 {
-			r.found = append(r.found, fmt.Sprintf("stream %q has batches (%d) with events of the subject from before its subject field, or with that field in a form that could not be read, and those stay readable", stream, batches))
+			r.found = append(r.found, notice.Readable.Sprintf("stream %q has batches (%d) with events of the subject from before its subject field, or with that field in a form that could not be read, and those stay readable", stream, batches))
 		}
 	}
 	return nil
@@ -59,8 +59,8 @@ func (p *plan) earlierBatches(ctx context.Context, stream string, r *remains) (n
 		return err
 	})
 	if err == nil && nameless && !named && n == 0 { // the field is probably misspelled
-		r.found = append(r.found, fmt.Sprintf("no event of stream %q has its subject field %q, so the subject's events there stay readable; "+
-			"to learn whether it has any, name the right field with: graven events set %s --subject-field FIELD", stream, fields[0], shellword.Quote(stream)))
+		r.found = append(r.found, notice.Readable.Sprintf("no event of stream %q has its subject field %q, so the subject's events there stay readable; "+
+			"to learn whether it has any, name the right field with: %s", stream, fields[0], notice.Run("graven events set %s --subject-field FIELD", shellword.Quote(stream))))
 	}
 	return n, err
 }

@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -59,27 +60,27 @@ func (p *plan) unknownSubject(subject string) error {
 	const most = 10
 	err := fmt.Errorf("data subject %q: %w: no encrypted value was written for it", subject, base.ErrNotFound)
 	if p.lostAt != 0 {
-		err = fmt.Errorf("%w since record %d; %s", err, p.lostAt, p.report.Warnings[0])
+		err = fmt.Errorf("%w since record %d; %w", err, p.lostAt, p.report.Warnings[0])
 	}
 	r := p.remains
 	if len(r.found) > most {
-		r.found = append(r.found[:most], "and more")
+		r.found = append(r.found[:most], notice.Readable.Of("and more"))
 	}
 	if len(r.found) > 0 {
-		err = errreason.StaysReadable.Errorf("%w, but the vault has other data of it: %s", err, strings.Join(r.found, "; "))
+		err = errreason.StaysReadable.Errorf("%w, but the vault has other data of it: %w", err, notice.Join(r.found, "; "))
 	}
 	if len(r.notes) > 0 {
-		err = fmt.Errorf("%w; %s", err, strings.Join(r.notes, "; "))
+		err = fmt.Errorf("%w; %w", err, notice.Join(r.notes, "; "))
 	}
 	return err
 }
 
 // search is [plan.readable], with the keys that have the subject in a bound segment, and with its unfinished uploads.
 func (p *plan) search(ctx context.Context, subject string) (r remains) {
-	var first []string
+	var first []notice.Notice
 	for _, drafts := range p.vault.DraftsOf(ctx, p.report.Pseudonym) {
 		uploads, doubts := drafts.Warnings()
-		first, r.notes = append(first, uploads...), append(r.notes, doubts...)
+		first, r.notes = append(first, notice.Readable.Each(uploads)...), append(r.notes, notice.Unsearched.Each(doubts)...)
 		if drafts.Err != nil && drafts.Node != "" {
 			r.unasked++
 		}
@@ -90,11 +91,11 @@ func (p *plan) search(ctx context.Context, subject string) (r remains) {
 		}
 		folder := b.Scope.Value[:strings.LastIndexByte(b.Scope.Value, '/')+1]
 		if err := p.noteSegments(ctx, b, folder, subject); err != nil {
-			first = append(first, fmt.Sprintf("keys of %v may stay readable, because the search for them failed: %v", b.Scope, err))
+			first = append(first, notice.Readable.Sprintf("keys of %v may stay readable, because the search for them failed: %v", b.Scope, err))
 		}
 	}
 	if err := p.earlierEvents(ctx, &r); err != nil {
-		first = append(first, fmt.Sprintf("events of the subject may stay readable, because the search for them failed: %v", err))
+		first = append(first, notice.Readable.Sprintf("events of the subject may stay readable, because the search for them failed: %v", err))
 	}
 	similar := p.similarWarnings()
 	first, r.similar = append(similar, first...), len(similar)

@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/record/retention"
@@ -53,8 +54,8 @@ func (a *Admin) WriteOff(ctx context.Context, r retention.WriteOffRequest) (_ *r
 	if _, foreign, err := a.countUnrecorded(); err != nil {
 		return nil, err
 	} else if foreign > 0 {
-		w.warn(`%d of the data keys were shredded without this ledger's authority, and no backup was searched for them; `+
-			`"graven keyring restore" can bring them back only before the write-off`, foreign)
+		w.warn("%d of the data keys were shredded without this ledger's authority, and no backup was searched for them; "+
+			`"%s" can bring them back only before the write-off`, foreign, notice.Run("graven keyring restore"))
 	}
 	if err := w.describe(ctx); err != nil {
 		return nil, err
@@ -143,7 +144,7 @@ func (w *writeOff) searchCopies(ctx context.Context, exists func(path string) bo
 		}
 	}
 	if searched != (datakeys.BatchID{}) && len(ring.Backups) == 0 && served == "" { // their list is lost with the keyring
-		w.warn(`no keyring backup was searched, because this keyring knows of none; if you have one, run "graven keyring restore" with it`)
+		w.warn(`no keyring backup was searched, because this keyring knows of none; if you have one, run "%s" with it`, notice.Run("graven keyring restore"))
 	}
 	former, unreadable := w.ring.ReadFormer()
 	if unreadable != nil {
@@ -171,12 +172,12 @@ func (w *writeOff) listServed(ctx context.Context) (name string, batches map[dat
 }
 
 func errInBackup(k countedKey, backup string) error {
-	return errreason.KeyNotLost.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "graven keyring restore"; `+
-		`if its file %v.keys cannot be restored, move that out of the backup`, base.ErrDenied, k.ID, backup, datakeys.BatchOf(k.ID))
+	return errreason.KeyNotLost.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "%w"; `+
+		"if its file %v.keys cannot be restored, move that out of the backup", base.ErrDenied, k.ID, backup, notice.Run("graven keyring restore"), datakeys.BatchOf(k.ID))
 }
 
 func (w *writeOff) warn(format string, args ...any) {
-	w.report.Warnings = append(w.report.Warnings, fmt.Sprintf(format, args...))
+	w.report.Warnings = append(w.report.Warnings, notice.Keyring.Sprintf(format, args...))
 }
 
 // describe counts the keys and their values, and finds what covers them. It reads a record once, however many keys it uses.
@@ -233,7 +234,7 @@ func (w *writeOff) describeValues(ctx context.Context, counts map[string]*retent
 		}
 	}
 	if more {
-		w.warn(`only the first %d periods and holds are listed; "graven retention show KEY" has those of a key`, maxRules)
+		w.warn(`only the first %d periods and holds are listed; "%s" has those of a key`, maxRules, notice.Run("graven retention show KEY"))
 	}
 	return nil
 }
@@ -264,9 +265,9 @@ const newPseudonyms = "with a new key for pseudonyms, earlier holds, extensions 
 	"and until the old key is restored, a subject's name does not select its earlier values"
 
 // pseudonymWarnings says so for as long as a key for pseudonyms is lost.
-func (a *Admin) pseudonymWarnings() []string {
+func (a *Admin) pseudonymWarnings() []notice.Notice {
 	if _, lostAt, _ := a.vault.Ledger().DataKeys.FormerPseudonyms(""); lostAt != 0 { // other warnings report a keyring that fails
-		return []string{fmt.Sprintf("record %d wrote off the key for pseudonyms; %s", lostAt, newPseudonyms)}
+		return []notice.Notice{notice.Keyring.Sprintf("record %d wrote off the key for pseudonyms; %s", lostAt, newPseudonyms)}
 	}
 	return nil
 }

@@ -93,7 +93,7 @@ func (s *Scrubber) Report(st *vault.Status) {
 // load reads what an earlier process has left. Callers hold mu. A process that only
 // reads looks each time: another one may be scrubbing.
 func (s *Scrubber) load() {
-	if s.loaded && s.v.Ledger().ReadOnly == "" {
+	if s.loaded && s.v.Ledger().ReadOnly.Text == "" {
 		return
 	}
 	s.loaded, s.state = true, readScrub(s.v.Ledger().Dir)
@@ -105,7 +105,7 @@ func (s *Scrubber) load() {
 // runs reports whether this process scrubs.
 func (s *Scrubber) runs() bool {
 	v := s.v
-	return v.Ledger().ReadOnly == "" && v.Ledger().Options.ScrubPeriod > 0 && v.Ledger().Host.After != nil
+	return v.Ledger().ReadOnly.Text == "" && v.Ledger().Options.ScrubPeriod > 0 && v.Ledger().Host.After != nil
 }
 
 // status describes the scrubber now. A process that only reads says what the file says.

@@ -181,8 +181,8 @@ func (c *copier) verifyBlocks(l *ledger.Ledger) error {
 // verifyHead follows the authorities from genesis, and verifies the checkpoint and the keys with the last one.
 func (c *copier) verifyHead(w *ledger.View) error {
 	a := w.Authority()
-	if why := w.Ledger().ReadOnly; why != "" {
-		return fmt.Errorf("%w: %s", base.ErrUnsupported, why)
+	if why := w.Ledger().ReadOnly; why.Text != "" {
+		return fmt.Errorf("%w: %w", base.ErrUnsupported, why)
 	}
 	if _, err := a.Succession().Verify(); a.Number > 0 && err != nil {
 		return fmt.Errorf("%w: the succession of authorities: %w", base.ErrDamaged, err)

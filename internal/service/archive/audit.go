@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 )
 
 // audit reads the newest index, and compares it with the bucket.
@@ -49,7 +50,7 @@ func (p *pass) readLast() error {
 	case last.index == nil && len(notes) > 0:
 		return fmt.Errorf("%w: %s; the archive may be longer or of another history, so keep it and use another prefix", ErrIndex, notes[0])
 	}
-	p.report.Notes, p.unreadable = append(p.report.Notes, notes...), last.unreadable
+	p.report.Notes, p.unreadable = append(p.report.Notes, notice.Plain(notes)...), last.unreadable
 	if last.index != nil {
 		whole, err := p.dir.withLayers(p.ctx, last.index, map[string]error{})
 		switch {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/notice"
 	"graven/internal/testkit/archivetest"
 )
 
@@ -19,7 +20,7 @@ func TestBackupToACopyNotesOnlyDamage(t *testing.T) {
 			}
 		})
 		f.put("later"+damaged, "", 100)
-		_, named, _ := strings.Cut(strings.Join(f.backup().Notes, "\n"), "uploaded again: ")
+		_, named, _ := strings.Cut(strings.Join(notice.Texts(f.backup().Notes), "\n"), "uploaded again: ")
 		if named, _, _ = strings.Cut(named, "\n"); named != strings.TrimPrefix(damaged, place.Prefix) {
 			t.Errorf("the note names %q, expected %q", named, damaged)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/fsx/osfs"
 	"graven/internal/fsx/owner"
 	"graven/internal/service/backupset"
@@ -124,7 +125,7 @@ func (d *directory) reach(filled bool) error {
 		return err
 	}
 	if filled {
-		return fmt.Errorf(`%w: %s %w; mount its disk, or start a new backup there with "graven backup DIR --take-over"`, ErrUnavailable, d.path, ErrGone)
+		return fmt.Errorf(`%w: %s %w; mount its disk, or start a new backup there with "%w"`, ErrUnavailable, d.path, ErrGone, notice.Run("graven backup DIR --take-over"))
 	}
 	for _, dir := range []string{d.root, d.path} {
 		if err := makeFolder(dir); err != nil {

@@ -313,7 +313,7 @@ func (f *toBucket) update(ctx context.Context, v *followed, continuous bool) err
 // noteBackup takes the result of a backup that began at a time.
 func (f *Follower) noteBackup(v *followed, began time.Time, report *graven.BackupReport, err error) {
 	for _, note := range report.Notes {
-		f.options.Logger.Warn(note, "archive", f.to.String(), "vault", report.Vault)
+		f.options.Logger.Warn(note.Text, "archive", f.to.String(), "vault", report.Vault)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -3,6 +3,8 @@ package archive
 import (
 	"slices"
 	"strings"
+
+	"graven/internal/format/notice"
 )
 
 // A block may have been evicted because of a hold alone. The archive then keeps that hold after the ledger has released
@@ -37,6 +39,6 @@ func (p *pass) noteKeptHolds() {
 	p.keptHolds = len(kept)
 	if len(kept) > 0 && isNews {
 		p.note("%d blocks, such as %s, keep their legal holds in the bucket, which may have their only copies after an eviction; "+
-			"to release them, give their class a period, dispose of them, or bring them back with graven recall", len(kept), kept[0].Name)
+			"to release them, give their class a period, dispose of them, or bring them back with %s", len(kept), kept[0].Name, notice.Run("graven recall"))
 	}
 }

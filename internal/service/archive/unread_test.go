@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/record"
 	"graven/record/retention"
@@ -114,7 +115,7 @@ func TestOnlyCopyKeepsItsHold(t *testing.T) {
 		}
 		f.changed(f.Vault.Retention().ReleaseHold(ctx, "case", nil, by))
 		for range 2 {
-			notes := strings.Join(f.backup().Notes, "\n")
+			notes := strings.Join(notice.Texts(f.backup().Notes), "\n")
 			if !f.lockOf("scan").Hold || !strings.Contains(notes, "only copies") {
 				t.Errorf("the only copy has %+v, and the notes are %q", f.lockOf("scan"), notes)
 			}

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/internal/format/backupwire"
+	"graven/internal/format/notice"
 	"graven/record"
 )
 
@@ -71,7 +72,7 @@ func (v *Vault) backup(ctx context.Context, from graven.BackupSource, o graven.B
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	p := &pass{
-		Vault: v, ctx: ctx, options: o, continuous: continuous, report: &graven.BackupReport{Vault: v.name, Notes: v.notes},
+		Vault: v, ctx: ctx, options: o, continuous: continuous, report: &graven.BackupReport{Vault: v.name, Notes: notice.Plain(v.notes)},
 		lacks: map[string]bool{}, extra: map[string]part{}, postponed: map[string]bool{}, stored: map[[2]string]part{},
 		known: sync.OnceValue(func() map[Object]*part { return v.last.objects() }),
 	}
@@ -149,9 +150,7 @@ type pass struct {
 }
 
 func (p *pass) note(format string, args ...any) {
-	if note := fmt.Sprintf(format, args...); !slices.Contains(p.report.Notes, note) {
-		p.report.Notes = append(p.report.Notes, note)
-	}
+	p.report.Notes = notice.Add(p.report.Notes, notice.Sprintf(format, args...))
 }
 
 func (p *pass) run(from graven.BackupSource) error {

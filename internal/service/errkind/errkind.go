@@ -17,7 +17,6 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/record/anchoring"
 	"graven/record/stamping"
@@ -126,25 +125,18 @@ func Received(said *connect.Error) error {
 	if code, err := lookup(name); code == said.Code() && !errors.Is(err, graven.ErrErased) {
 		return err
 	}
-	// Fallback for servers up to 0.2.0, whose typed API sends no name.
-	var guess string
-	for _, guess = range unnamed[said.Code()] {
-		if name == "" && errreason.Says(said.Message(), guess) {
-			break
-		}
-	}
-	return Named(guess)
+	return unnamed[said.Code()]
 }
 
-// unnamed are the kinds that a code alone can stand for, the most general last.
-var unnamed = map[connect.Code][]string{
-	connect.CodeFailedPrecondition: {"read-only"},
-	connect.CodeInvalidArgument:    {"over the limit", "invalid"},
-	connect.CodeNotFound:           {"no such vault", "not found"},
-	connect.CodeOutOfRange:         {"position is in the future"},
-	connect.CodeAlreadyExists:      {"vault already exists"},
-	connect.CodeResourceExhausted:  {"disk full"},
-	connect.CodeUnavailable:        {"vault is poisoned by a failed write", "busy"},
-	connect.CodeDeadlineExceeded:   {"busy"},
-	connect.CodeDataLoss:           {"damaged"},
+// unnamed are the kinds for an answer without a name, such as that of a proxy or of package connect itself.
+var unnamed = map[connect.Code]error{
+	connect.CodeFailedPrecondition: graven.ErrReadOnly,
+	connect.CodeInvalidArgument:    graven.ErrInvalid,
+	connect.CodeNotFound:           graven.ErrNotFound,
+	connect.CodeOutOfRange:         graven.ErrFuture,
+	connect.CodeAlreadyExists:      graven.ErrVaultExists,
+	connect.CodeResourceExhausted:  graven.ErrFull,
+	connect.CodeUnavailable:        graven.ErrBusy,
+	connect.CodeDeadlineExceeded:   graven.ErrBusy,
+	connect.CodeDataLoss:           graven.ErrDamaged,
 }

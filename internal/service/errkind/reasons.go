@@ -9,16 +9,20 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/util/proxy"
 )
 
-// RefusalField is the field of an ErrorResponse in the SQL tunnel that stands for [errreason.Header].
-const RefusalField = 'r'
+// The fields of an ErrorResponse in the SQL tunnel that stand for [errreason.Header] and [notice.Header].
+const (
+	RefusalField  = 'r'
+	CommandsField = 'g'
+)
 
 // Reasons returns the reasons of an error, including those of a server's refusal in it.
 func Reasons(err error) []errreason.Reason {
 	if said, is := errors.AsType[*connect.Error](err); is {
-		err = errreason.With(err, errreason.Parse(said.Meta().Get(errreason.Header), said.Message())...)
+		err = errreason.With(err, errreason.Parse(said.Meta().Get(errreason.Header))...)
 	}
 	if errors.As(err, new(*graven.OpError)) {
 		err = errreason.With(err, errreason.VaultOp)
@@ -34,3 +38,11 @@ func Has(err error, reason errreason.Reason) bool { return slices.Contains(Reaso
 
 // Refusal returns the value of [errreason.Header] for an error.
 func Refusal(err error) string { return errreason.Format(Reasons(err)) }
+
+// SetRefusal sets [errreason.Header] and, if the error suggests commands, [notice.Header].
+func SetRefusal(h http.Header, err error) {
+	h.Set(errreason.Header, Refusal(err))
+	if commands := notice.Format(err); commands != "" {
+		h.Set(notice.Header, commands)
+	}
+}

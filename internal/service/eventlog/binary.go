@@ -3,12 +3,17 @@ package eventlog
 import (
 	"bytes"
 	"encoding/binary"
+
+	"graven/internal/format/notice"
 )
 
 const packetCapture = "a packet capture (pcap); add the output of tcpdump -n -tttt -r FILE"
 
 // binaryFormats are inputs that would become lines of garbage, by their first bytes. No line of a log begins like them.
-var binaryFormats = []struct{ magic, what string }{
+var binaryFormats = []struct {
+	magic string
+	what  any // a string, or a notice
+}{
 	{"PK\x03\x04", "a zip archive; unpack it"},
 	{"PK\x05\x06", "an empty zip archive"},
 	{"7z\xbc\xaf\x27\x1c", "a 7z archive; unpack it"},
@@ -36,31 +41,35 @@ var binaryFormats = []struct{ magic, what string }{
 	{"PGDMP\x01", "a PostgreSQL dump; restore it, and export the rows as JSON"},
 	{"\xfebin", "a MySQL binary log; add the output of mysqlbinlog FILE"},
 	{"\xd0\xcf\x11\xe0\xa1\xb1", "a Microsoft Office document; export it as JSON or text"},
-	{"%PDF-", "a PDF document; store it with graven put KEY FILE"},
-	{"\x89PNG", "a PNG image; store it with graven put KEY FILE"},
-	{"\xff\xd8\xff", "a JPEG image; store it with graven put KEY FILE"},
-	{"\x7fELF", "a program or a core dump (ELF); store it with graven put KEY FILE"},
+	{"%PDF-", document("a PDF document")},
+	{"\x89PNG", document("a PNG image")},
+	{"\xff\xd8\xff", document("a JPEG image")},
+	{"\x7fELF", document("a program or a core dump (ELF)")},
 }
 
-// binaryFormat names the format of an input and what to do with it, or returns "" if the input may be text.
-func binaryFormat(head []byte) string {
+func document(what string) notice.Notice {
+	return notice.Of(what, "; store it with ", notice.Run("graven put KEY FILE"))
+}
+
+// binaryFormat names the format of an input and what to do with it, or has no text if the input may be text.
+func binaryFormat(head []byte) notice.Notice {
 	has := func(at int, magic string) bool { return bytes.HasPrefix(head[min(at, len(head)):], []byte(magic)) }
 	for _, format := range binaryFormats {
 		if has(0, format.magic) {
-			return format.what
+			return notice.Of(format.what)
 		}
 	}
 	switch {
 	case has(257, "ustar") && has(99, "\x00"), has(257, "ustar\x00"), has(257, "ustar  \x00"):
-		return "a tar archive; unpack it"
+		return notice.Of("a tar archive; unpack it")
 	case has(0, "\n\r\r\n") && has(8, "\x4d\x3c\x2b\x1a"), has(0, "\n\r\r\n") && has(8, "\x1a\x2b\x3c\x4d"):
-		return "a packet capture (pcapng); add the output of tcpdump -n -tttt -r FILE"
+		return notice.Of("a packet capture (pcapng); add the output of tcpdump -n -tttt -r FILE")
 	case has(0, "ORC") && bytes.IndexByte(head[:min(len(head), 16)], 0) >= 0:
-		return "an ORC file; export its rows as JSON"
+		return notice.Of("an ORC file; export its rows as JSON")
 	case isLoginRecord(head):
-		return "a binary list of logins (wtmp, btmp or utmp); add the output of utmpdump FILE"
+		return notice.Of("a binary list of logins (wtmp, btmp or utmp); add the output of utmpdump FILE")
 	}
-	return ""
+	return notice.Notice{}
 }
 
 // isLoginRecord recognises Linux's struct utmp, which has no magic number: a type, a process id, and a padded terminal name.

@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/textfile"
 )
@@ -87,8 +88,8 @@ func Decode(from io.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	if what := binaryFormat(head); what != "" {
-		return nil, fmt.Errorf("%w: the input is %s", ErrBinary, what)
+	if what := binaryFormat(head); what.Text != "" {
+		return nil, fmt.Errorf("%w: the input is %w", ErrBinary, what)
 	}
 	if order, err := textfile.UTF16Order(head); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBinary, err)
@@ -110,7 +111,7 @@ func RequireText(from io.Reader) (io.Reader, error) {
 
 func checkText(head []byte) error {
 	if eventfiling.IsBinary(head) {
-		return fmt.Errorf("%w: the input is binary, as MessagePack and Protocol Buffers are; write the events as JSON or text, or store a file with graven put KEY FILE", ErrBinary)
+		return fmt.Errorf("%w: the input is binary, as MessagePack and Protocol Buffers are; write the events as JSON or text, or store a file with %w", ErrBinary, notice.Run("graven put KEY FILE"))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -51,7 +52,7 @@ func (x KeyExport) CheckEvents(list func(graven.Query) iter.Seq2[graven.Entry, e
 			}
 		}
 		if !included {
-			return fmt.Errorf(`%w: the export would leave out the batch %.200q, whose events may be of these dates; get them all with "%s", and add --prove DIR for an audit package`,
+			return fmt.Errorf(`%w: the export would leave out the batch %.200q, whose events may be of these dates; get them all with "%w", and add --prove DIR for an audit package`,
 				graven.ErrInvalid, e.Key, searchCommand(b.Stream, named))
 		}
 	}
@@ -77,13 +78,13 @@ func intersection(bounded, others retention.Dates) retention.Dates {
 	return bounded
 }
 
-func searchCommand(stream string, d retention.Dates) string {
-	command := "graven events search " + stream
+func searchCommand(stream string, d retention.Dates) notice.Notice {
+	command := notice.Run("graven events search %s", stream)
 	if !d.From.IsZero() {
-		command += " --since " + d.From.UTC().Format(time.RFC3339Nano)
+		command = notice.Run("%s --since %s", command, d.From.UTC().Format(time.RFC3339Nano))
 	}
 	if !d.Before.IsZero() {
-		command += " --until " + d.Before.Add(-1).UTC().Format(time.RFC3339Nano)
+		command = notice.Run("%s --until %s", command, d.Before.Add(-1).UTC().Format(time.RFC3339Nano))
 	}
 	return command
 }

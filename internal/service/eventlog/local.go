@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog/eventsearch"
 	"graven/proof"
 	"graven/record"
@@ -102,7 +103,7 @@ func (l *local) entriesOf(list []*proof.Present) ([]graven.Entry, error) {
 			return entries, err
 		}
 		if e.Value != p.Value {
-			return entries, fmt.Errorf("%w: the index has another value than the state; run graven rebuild", graven.ErrDamaged)
+			return entries, fmt.Errorf("%w: the index has another value than the state; run %w", graven.ErrDamaged, notice.Run("graven rebuild"))
 		}
 		entries = append(entries, e)
 	}

@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/format/streamlimit"
 	"graven/internal/service/eventlog/eventfiling"
@@ -245,7 +246,7 @@ func checkUnused(v *graven.Vault, name string) error {
 	}
 	policy, _ := v.Policy()
 	if listed := streamlimit.Listed(policy.Once); listed >= streamlimit.Max && !isWriteOnce(v, name) {
-		return fmt.Errorf(`%w: the policy lists %d streams; to have more, make all of them write-once with "graven policy set --once %s"`, graven.ErrDenied, listed, events.Prefix)
+		return fmt.Errorf(`%w: the policy lists %d streams; to have more, make all of them write-once with "%w"`, graven.ErrDenied, listed, notice.Run("graven policy set --once %s", events.Prefix))
 	}
 	return nil
 }
@@ -263,8 +264,8 @@ func makeWriteOnce(ctx context.Context, v *graven.Vault, name string) error {
 		_, err = v.Await(ctx, r.Seq) // a follower may apply the record after its leader has answered
 	}
 	if errors.Is(err, graven.ErrDenied) && !errors.Is(err, retention.ErrClock) && !doc.Closed() {
-		return fmt.Errorf(`%w: stream %q must be write-once, and the vault's own key cannot change the policy; `+
-			`run "graven policy set --once %s --propose FILE", and have the authority sign and apply the proposal`, ErrNotReady, name, events.Prefix)
+		return fmt.Errorf("%w: stream %q must be write-once, and the vault's own key cannot change the policy; "+
+			`run "%w", and have the authority sign and apply the proposal`, ErrNotReady, name, notice.Run("graven policy set --once %s --propose FILE", events.Prefix))
 	}
 	return err
 }

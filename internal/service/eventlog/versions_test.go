@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 )
@@ -78,7 +79,7 @@ func TestTheAdviceAboutDoubtsWorks(t *testing.T) {
 		{`{"time":"2026-03-02 9:14:05?PM Z"}`, "--time-layout", "03-02T21", events.Stream{Rules: events.Rules{Layout: "%F %T?%p"}}},
 	} {
 		plain := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version}, Takes: events.StoredTimes}
-		if said := strings.Join(filed(plain, c.line).Warnings(plain), "\n"); !strings.Contains(said, c.advice) {
+		if said := strings.Join(notice.Texts(filed(plain, c.line).Warnings(plain)), "\n"); !strings.Contains(said, c.advice) {
 			t.Errorf("%s has the warnings %q, expected %q", c.line, said, c.advice)
 		}
 		c.stream.Name, c.stream.Version, c.stream.Takes = plain.Name, plain.Version, plain.Takes
@@ -107,7 +108,7 @@ func TestTheWarningNamesTheFieldWithATime(t *testing.T) {
 			sum.Add(filed(stream, line).Counts)
 		}
 		for _, counts := range []eventfiling.Counts{sum, filed(stream, strings.Split(lines, "\n")...).Counts} {
-			said := strings.Join(counts.Warnings(stream), "\n")
+			said := strings.Join(notice.Texts(counts.Warnings(stream)), "\n")
 			_, command, _ := strings.Cut(said, `run "graven events set app --time-field `)
 			if named, _, _ := strings.Cut(command, `"`); named != field {
 				t.Errorf("%s has the warnings %q, expected the field %q", lines, said, field)

@@ -19,6 +19,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/sql/sqlstate"
 )
 
@@ -150,13 +151,14 @@ func Temporary(err error) bool {
 
 // Error is a failure with advice, which the command prints on a line of its own.
 type Error struct {
-	Message, Hint string
-	Kind          error // decides the exit code; may be nil
+	Message string
+	Hint    notice.Notice
+	Kind    error // decides the exit code; may be nil
 }
 
 // Errorf returns an [*Error].
-func Errorf(kind error, hint, format string, args ...any) error {
-	return &Error{fmt.Sprintf(format, args...), hint, kind}
+func Errorf[H string | notice.Notice](kind error, hint H, format string, args ...any) error {
+	return &Error{fmt.Sprintf(format, args...), notice.Of(hint), kind}
 }
 
 func (e *Error) Error() string { return e.Message }
@@ -165,4 +167,4 @@ func (e *Error) Error() string { return e.Message }
 func (e *Error) Unwrap() error { return e.Kind }
 
 // Advice says what to do.
-func (e *Error) Advice() string { return e.Hint }
+func (e *Error) Advice() notice.Notice { return e.Hint }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/service/filing"
 	"graven/record"
@@ -91,8 +92,8 @@ func CheckState(all filing.Rules, tables ...string) error {
 	for _, name := range tables {
 		b := all.TableBinding("public", name)
 		if c := all.Class(b.Class); b.NeedsSubject() || b.Encrypted && !c.Keep.IsZero() && !c.Keep.Unlimited {
-			hint := "Run: graven retention set ingest --encrypt --keep unlimited; for t in " + strings.Join(tables, " ") +
-				"; do graven retention bind ingest --table $t --override --reason 'state of the ingest'; done"
+			hint := notice.Of("Run: ", notice.Run("graven retention set ingest --encrypt --keep unlimited"), "; for t in "+strings.Join(tables, " ")+
+				"; do ", notice.Run("graven retention bind ingest --table $t --override --reason 'state of the ingest'"), "; done")
 			return Errorf(graven.ErrDenied, hint, "table %s would get class %q, but it has the state of the ingest, which has no data subject and must not expire", name, b.Class)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/reads"
 )
 
@@ -45,10 +46,10 @@ type Result struct {
 	Err    error
 }
 
-// SignerRefuses is the note on a vault that its signer does not accept. It is the only sign of a rollback, so the
+// signerRefuses is the note on a vault that its signer does not accept. It is the only sign of a rollback, so the
 // result also has an error that matches [graven.ErrLost].
-const SignerRefuses = "the files are intact, but the signer refuses this vault or its read ledger; " +
-	"unless it is a copy or new to the signer, it was rolled back and has lost acknowledged writes"
+var signerRefuses = notice.Signer.Of("the files are intact, but the signer refuses this vault or its read ledger; " +
+	"unless it is a copy or new to the signer, it was rolled back and has lost acknowledged writes")
 
 // StampsPrefix begins the findings and notes about time stamps.
 const StampsPrefix = "time stamps: "
@@ -79,7 +80,7 @@ func Run(ctx context.Context, s Store, name string, o Options) []Result {
 		if goesOn(err) && !o.Rebuild {
 			err = errors.Join(err, c.step(ctx, StampsPrefix+"they were not checked", c.checkStamps))
 		}
-		if r.Err = errors.Join(r.Err, err); slices.Contains(r.Report.Notes, SignerRefuses) {
+		if r.Err = errors.Join(r.Err, err); slices.ContainsFunc(r.Report.Notes, notice.Signer.Is) {
 			r.Err = errors.Join(r.Err, fmt.Errorf("vault %q: %w: it is not the log that its signer has last signed", name, graven.ErrLost))
 		}
 	}
@@ -100,8 +101,8 @@ type contents struct {
 
 func (c *contents) open(ctx context.Context, name string) (*graven.Vault, error) {
 	v, err := c.store.Vault(ctx, name)
-	if errors.Is(err, graven.ErrRefused) && !slices.Contains(c.report.Notes, SignerRefuses) {
-		c.report.Notes = append(c.report.Notes, SignerRefuses)
+	if errors.Is(err, graven.ErrRefused) {
+		c.report.Notes = notice.Add(c.report.Notes, signerRefuses)
 	}
 	if errors.Is(err, graven.ErrReadOnly) {
 		c.unwritable = c.unwritable || name == c.report.Vault
@@ -116,7 +117,7 @@ func (c *contents) open(ctx context.Context, name string) (*graven.Vault, error)
 func (c *contents) step(ctx context.Context, skipped string, check func(context.Context, *graven.Vault) error) error {
 	v, err := c.open(ctx, c.report.Vault)
 	if errors.Is(err, graven.ErrUnsupported) && c.incomplete {
-		c.report.Notes = append(c.report.Notes, skipped)
+		c.report.Notes = append(c.report.Notes, notice.Of(skipped))
 		return nil
 	}
 	if err == nil {
@@ -128,7 +129,7 @@ func (c *contents) step(ctx context.Context, skipped string, check func(context.
 	if err == nil || !c.unwritable || errors.Is(err, graven.ErrDamaged) || ctx.Err() != nil {
 		return err
 	}
-	c.report.Notes = append(c.report.Notes, fmt.Sprintf("%s: %v", skipped, err))
+	c.report.Notes = append(c.report.Notes, notice.Sprintf("%s: %v", skipped, err))
 	return nil
 }
 
@@ -138,13 +139,13 @@ func (c *contents) checkStamps(ctx context.Context, v *graven.Vault) error {
 	end := v.ExtendCheck("time stamps", r)
 	report, err := timestamps.Check(ctx, v.View(), timestamps.CheckOptions{Quick: o.Quick, Progress: o.Stamps})
 	if err == nil && report.Stamps > 0 && len(report.Findings) == 0 {
-		r.Notes = append(r.Notes, fmt.Sprintf("%s%d verified", StampsPrefix, report.Stamps))
+		r.Notes = append(r.Notes, notice.Sprintf("%s%d verified", StampsPrefix, report.Stamps))
 	}
 	for _, what := range report.Notes {
-		r.Notes = append(r.Notes, StampsPrefix+what)
+		r.Notes = append(r.Notes, notice.Of(StampsPrefix+what))
 	}
 	for _, what := range report.Findings {
-		r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: StampsPrefix + what})
+		r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: StampsPrefix + what, Kind: notice.TimeStamps})
 	}
 	end(err == nil && !o.Quick)
 	return err

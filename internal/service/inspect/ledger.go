@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/reads"
 )
 
@@ -27,11 +28,11 @@ func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err
 	end := of.ExtendCheck("read ledger", r)
 	defer func() { end(err == nil && complete) }()
 	// A discrepancy that may be innocent does not overrule an earlier check that knew better.
-	judge := func(what string, mayBeInnocent bool) {
+	judge := func(kind notice.Kind, what string, mayBeInnocent bool) {
 		if mayBeInnocent && !slices.ContainsFunc(st.Damage, func(d graven.Damage) bool { return subject(d.What) == subject(what) }) {
-			r.Notes, complete = append(r.Notes, what), false
+			r.Notes, complete = append(r.Notes, notice.Of(what)), false
 		} else {
-			r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: what})
+			r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: what, Kind: kind})
 		}
 	}
 	known := reads.Known(of.View()) // first, because a server may create the ledger at any moment
@@ -40,9 +41,9 @@ func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err
 		switch gone := LedgerMissing(r.Vault); {
 		case !known:
 		case st.Mirror != "" || st.Epoch > 0: // only one of the two was copied
-			r.Notes = append(r.Notes, gone)
+			r.Notes = append(r.Notes, notice.Of(gone))
 		default:
-			judge(gone, c.mayBeCopy(of))
+			judge(notice.NoReadLedger, gone, c.mayBeCopy(of))
 		}
 		return nil
 	}
@@ -55,15 +56,15 @@ func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err
 	}
 	mayLag := !c.atRest(of) || !c.atRest(own)
 	noted := len(r.Notes)
-	found, notes, err := reads.Compare(of, own, catchUp, func(what string) { judge(LedgerPrefix+what, mayLag) })
+	found, notes, err := reads.Compare(of, own, catchUp, func(what string) { judge(notice.ReadLedger, LedgerPrefix+what, mayLag) })
 	if len(r.Notes) > noted {
 		notes = append(notes, undecided)
 	}
 	for _, what := range notes {
-		r.Notes = append(r.Notes, LedgerPrefix+what)
+		r.Notes = append(r.Notes, notice.Of(LedgerPrefix+what))
 	}
 	for _, what := range found {
-		judge(LedgerPrefix+what, false)
+		judge(notice.ReadLedger, LedgerPrefix+what, false)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/inspect"
 )
 
@@ -22,7 +23,7 @@ func (s unopenable) Vault(context.Context, string) (*graven.Vault, error) { retu
 func TestOnlyARefusalIsARollback(t *testing.T) {
 	for why, want := range map[error]int{graven.ErrRefused: 1, graven.ErrReadOnly: 0} {
 		result := inspect.Run(t.Context(), unopenable{why}, "main", inspect.Options{Begin: func(string) {}})[0]
-		warnings := slices.DeleteFunc(result.Report.Notes, func(note string) bool { return note != inspect.SignerRefuses })
+		warnings := slices.DeleteFunc(result.Report.Notes, func(note notice.Notice) bool { return note.Kind != notice.Signer })
 		if errors.Is(result.Err, graven.ErrLost) != (want == 1) || len(warnings) != want {
 			t.Errorf("%v: %d warnings, expected %d; error %v", why, len(warnings), want, result.Err)
 		}

@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/record"
@@ -113,7 +114,7 @@ func (f *fixture) add(name string) { f.Put(name, []byte(name), "people", name) }
 // shred returns what the report says of backups.
 func (f *fixture) shred(name string) string {
 	r := must(f.Vault.Retention().Shred(f.ctx, retention.ShredRequest{DataSubject: name, Change: retentiontest.By}))
-	return strings.Join(slices.DeleteFunc(r.Pending, func(line string) bool { return !strings.Contains(line, "backup") }), "\n")
+	return strings.Join(slices.DeleteFunc(notice.Texts(r.Pending), func(line string) bool { return !strings.Contains(line, "backup") }), "\n")
 }
 
 func (f *fixture) save() Saved { return must(Save(f.ctx, f.Vault, f.place, f.to)) }

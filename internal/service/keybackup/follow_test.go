@@ -234,7 +234,7 @@ func TestAMirrorWithoutDataKeysWarns(t *testing.T) {
 		t.Errorf("without a recovery point the warnings are %q", got)
 	}
 	newFollowed(mirror, f.options(0), true).step(f.ctx, 0, archiveResult{size: mirror.View().Size()})
-	if got := recovery.Warnings(mirror); len(got) != 1 || !strings.Contains(got[0], "no data keys") {
+	if got := recovery.Warnings(mirror); len(got) != 1 || !strings.Contains(got[0].Text, "no data keys") {
 		t.Errorf("the warnings are %q", got)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup/recovery"
 )
 
@@ -52,21 +53,13 @@ func SaveInBackup(ctx context.Context, v *graven.Vault, place Place, to Recipien
 	if err != nil {
 		advice := datakeys.Copy{InBackup: true}
 		advice.Name = place.String()
-		return saved, &rewordedError{strings.Replace(err.Error(), datakeys.TakeOverAdvice, advice.TakeOverAdvice(), 1), err}
+		return saved, notice.Replace(err, datakeys.TakeOverAdvice, advice.TakeOverAdvice())
 	}
 	if (*vault.Vault)(v).View().Authority().Seq >= size {
 		return saved, ErrRotated
 	}
 	return saved, nil
 }
-
-type rewordedError struct {
-	text  string
-	cause error
-}
-
-func (e *rewordedError) Error() string { return e.text }
-func (e *rewordedError) Unwrap() error { return e.cause }
 
 // PublicKeys returns the keys as text, sorted. There are none for the zero value.
 func (r Recipients) PublicKeys() (texts []string) {
@@ -100,7 +93,7 @@ func Choose(s *graven.Store, given Recipients) (Recipients, error) {
 		return known, err
 	case !given.includes(known.ids):
 		return Recipients{}, fmt.Errorf("%w: --recovery-key leaves out %s, which the store knows; name both keys to add one, or replace the store's key with: "+
-			"graven backup --forget-recovery-key --recovery-key PUBLIC_KEY_FILE", ErrDropsKey, strings.Join(known.PublicKeys(), ", "))
+			"%w", ErrDropsKey, strings.Join(known.PublicKeys(), ", "), notice.Run("graven backup --forget-recovery-key --recovery-key PUBLIC_KEY_FILE"))
 	}
 	given.ofStore = true
 	return given, nil

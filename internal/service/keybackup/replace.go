@@ -14,6 +14,7 @@ import (
 
 	"graven"
 	"graven/internal/engine/datakeys"
+	"graven/internal/format/notice"
 	"graven/internal/format/shellword"
 	"graven/internal/service/keybackup/recovery"
 )
@@ -49,9 +50,9 @@ func Unfinished(place Place) error {
 // checkDrop refuses to drop a recovery key of a state, unless the user has asked for that: now, in an unfinished
 // replacement, or by replacing the store's own key.
 func (s *saver) checkDrop(st state) error {
-	noted, command := recovery.RecipientsAt(s.asPublic(), s.place.String()), "graven keyring backup "+shellword.Quote(s.place.String())
+	noted, command := recovery.RecipientsAt(s.asPublic(), s.place.String()), notice.Run("graven keyring backup %s", shellword.Quote(s.place.String()))
 	if isInBackup(s.place) {
-		command = "graven backup " + shellword.Quote(filepath.Dir(s.place.String()))
+		command = notice.Run("graven backup %s", shellword.Quote(filepath.Dir(s.place.String())))
 		used, err := ParseRecipients([]byte(strings.Join(noted.PublicKeys, "\n")))
 		if s.wanted.ofStore && err == nil && (Recipients{ids: used.ids + "," + s.wanted.ids}).includes(st.Recipients) {
 			return nil
@@ -61,7 +62,7 @@ func (s *saver) checkDrop(st state) error {
 		return nil
 	}
 	return fmt.Errorf("%w: the backup is encrypted to a key that was not given; name each of its keys with --recovery-key, "+
-		"or replace them with: %s --forget-recovery-key --recovery-key PUBLIC_KEY_FILE", ErrDropsKey, command)
+		"or replace them with: %w", ErrDropsKey, notice.Run("%s --forget-recovery-key --recovery-key PUBLIC_KEY_FILE", command))
 }
 
 func (s *saver) asPublic() *graven.Vault { return (*graven.Vault)(s.v) }

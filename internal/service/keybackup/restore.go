@@ -19,6 +19,7 @@ import (
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup/recovery"
 	"graven/proof"
 )
@@ -89,7 +90,7 @@ type Restored struct {
 	// SignableSize is set if the log's key is missing, but the backup has an earlier one. It is the last size under that key.
 	SignableSize uint64 `json:"signableSize,omitempty"`
 	// Unprotected is the result of [Restored.CheckProtection].
-	Unprotected []string `json:"unprotected,omitempty"`
+	Unprotected []notice.Notice `json:"unprotected,omitempty"`
 	// RefusedMarks describes the shred marks that had no authority over this vault.
 	RefusedMarks string `json:"refusedMarks,omitempty"`
 	// Problems names the files that could not be used.
@@ -104,15 +105,15 @@ type Restored struct {
 // CheckProtection catches a restore that is repeated with a passphrase or a master key that the first run lacked.
 func (r *Restored) CheckProtection(passphrase, masterKey bool) {
 	if passphrase && (r.plainLogKey || r.master == "file" && !masterKey) {
-		r.Unprotected = append(r.Unprotected, "the passphrase does NOT protect the keys that were in the vault already; encrypt them with: graven key encrypt")
+		r.Unprotected = append(r.Unprotected, notice.Of("the passphrase does NOT protect the keys that were in the vault already; encrypt them with: ", notice.Run("graven key encrypt")))
 	}
 	if masterKey && r.master != "" && r.master != "external" {
-		r.Unprotected = append(r.Unprotected, "the master key does NOT protect the keyring, which existed already; change that with: graven keyring rotate")
+		r.Unprotected = append(r.Unprotected, notice.Of("the master key does NOT protect the keyring, which existed already; change that with: ", notice.Run("graven keyring rotate")))
 	}
 }
 
 // Lines describes all but the data keys.
-func (r Restored) Lines() []string {
+func (r Restored) Lines() []notice.Notice {
 	lines := DescribeKeys(r.SigningKeys)
 	if r.Newest > 0 {
 		lines = append(lines, fmt.Sprintf("the key backup has a signed checkpoint of size %d, which this ledger lacks", r.Newest))
@@ -129,7 +130,7 @@ func (r Restored) Lines() []string {
 	if r.OtherRecoveryKey {
 		lines = append(lines, "some files of the key backup are encrypted to another recovery key; "+BothKeysAdvice)
 	}
-	return slices.Concat(lines, r.Unprotected, r.Problems)
+	return slices.Concat(notice.Plain(lines), r.Unprotected, notice.Plain(r.Problems))
 }
 
 // Restore adds the data keys and shred marks of a backup to a vault that no process is writing. A vault that awaits
@@ -267,7 +268,7 @@ func (r *restorer) takeBatches(ctx context.Context, batches map[datakeys.BatchID
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	r.report.RefusedMarks = source.Refused()
+	r.report.RefusedMarks = source.Refused().Text
 	note, err := r.keys.NoteRestore(r.place.String(), ownerOf(owner), source)
 	if err != nil {
 		return err

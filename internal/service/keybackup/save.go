@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/service/keybackup/recovery"
 )
@@ -50,7 +51,7 @@ func Save(ctx context.Context, v *graven.Vault, place Place, to Recipients) (Sav
 }
 
 // Warnings returns what the last backup to a place, or restore from it, has left for an operator to do.
-func Warnings(v *graven.Vault, place string) []string {
+func Warnings(v *graven.Vault, place string) []notice.Notice {
 	return (*vault.Vault)(v).Ledger().DataKeys.Copy(place).Warnings()
 }
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/util/platform"
@@ -98,7 +99,7 @@ func (t *followed) checkMounted(ctx context.Context) error {
 	}
 	t.unmounted = site.looksUnmounted(t.report) || t.othersMissDisk(ctx, site)
 	if t.unmounted {
-		return errors.New(`the directory no longer holds the keys; mount its disk, or start a new backup there with "graven keyring backup DIR --recovery-key FILE --take-over"`)
+		return fmt.Errorf(`the directory no longer holds the keys; mount its disk, or start a new backup there with "%w"`, notice.Run("graven keyring backup DIR --recovery-key FILE --take-over"))
 	}
 	return nil
 }

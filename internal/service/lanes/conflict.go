@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/record"
 )
 
@@ -23,7 +24,8 @@ func (m *merger) recordConflict(ctx context.Context, since Reader, c *change) er
 	}
 	conflict := &Conflict{
 		V: version, Name: m.Name, Reason: c.refusal.Error(), Actor: c.actor, Class: c.class, Partial: c.partial,
-		Ops: []Disputed{}, Lane: m.ID(), LaneSeq: c.seq,
+		NeedsSubject: errors.Is(c.refusal, errreason.NeedsSubject),
+		Ops:          []Disputed{}, Lane: m.ID(), LaneSeq: c.seq,
 	}
 	for _, op := range c.ops {
 		d, err := dispute(w, op)

@@ -168,7 +168,8 @@ type Conflict struct {
 	LaneSeq uint64 `json:"-"` // the lane's record
 	Seq     uint64 `json:"-"` // home's record, by which people name the conflict
 
-	UsesStandIn bool `json:"-"` // this merge has kept values under [Conflict.StandIn]
+	UsesStandIn  bool `json:"-"` // this merge has kept values under [Conflict.StandIn]
+	NeedsSubject bool `json:"-"` // this merge was refused a value for lack of its data subject
 }
 
 // Disputed is one op of a conflict, with both sides.

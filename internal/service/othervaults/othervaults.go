@@ -12,11 +12,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"graven"
-	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/reads"
 	"graven/record/retention"
 )
@@ -35,8 +33,10 @@ type holder struct {
 	blocked []retention.KeyReport
 }
 
-func (h holder) warning(format string, args ...any) string {
-	return "vault " + strconv.Quote(h.name) + errreason.HasSubject + fmt.Sprintf(format, args...)
+func (h holder) warning(format string, args ...any) notice.Notice {
+	n := notice.OtherVault.Sprintf("vault %q has readable values of the subject%s", h.name, fmt.Sprintf(format, args...))
+	n.Vault = h.name
+	return n
 }
 
 // Annotate adds warnings to the report of a shred in the vault own, and returns the shred's error. If that vault has
@@ -47,20 +47,21 @@ func (s Search) Annotate(ctx context.Context, own, subject string, report *reten
 	}
 	holders, doubts := s.find(ctx, own, subject)
 	var blocked []retention.KeyReport
+	advice := "; choose it with" // an export, which makes a dry run, passes the error on, and must not advise erasing
 	if report != nil {
-		blocked = report.Blocked
+		blocked, advice = report.Blocked, "; shred there too, with"
 	}
-	warnings := append(shredAdvice(holders, blocked), doubts...)
+	warnings := append(holderWarnings(holders, blocked, advice), notice.Unsearched.Each(doubts)...)
 	if report != nil {
 		report.Warnings, report.Elsewhere = append(report.Warnings, warnings...), len(warnings) > 0
 	} else if len(warnings) > 0 {
-		err = fmt.Errorf("%w; %s", err, strings.Join(warnings, "; "))
+		err = fmt.Errorf("%w; %w", err, notice.Join(warnings, "; "))
 	}
 	return err
 }
 
-// shredAdvice never advises erasing what a hold covers, or a person who is under a hold in any vault.
-func shredAdvice(holders []holder, ownBlocked []retention.KeyReport) (warnings []string) {
+// holderWarnings never advises erasing what a hold covers, or a person who is under a hold in any vault.
+func holderWarnings(holders []holder, ownBlocked []retention.KeyReport, advice string) (warnings []notice.Notice) {
 	everywhere := slices.Clone(ownBlocked)
 	for _, h := range holders {
 		everywhere = append(everywhere, h.blocked...)
@@ -76,7 +77,7 @@ func shredAdvice(holders []holder, ownBlocked []retention.KeyReport) (warnings [
 		case onPerson != "":
 			warnings = append(warnings, h.warning("; the legal hold %q names this person in another vault, so consider placing it there too, with --vault %s", onPerson, h.name))
 		default:
-			warnings = append(warnings, h.warning("; shred there too, with --vault %s", h.name))
+			warnings = append(warnings, h.warning("%s --vault %s", advice, h.name))
 		}
 	}
 	return warnings

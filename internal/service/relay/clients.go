@@ -9,6 +9,7 @@ import (
 	"iter"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 )
@@ -57,7 +58,7 @@ func (b bucket) Lock(ctx context.Context, o archive.Object) (archive.Lock, error
 func (b bucket) Retain(ctx context.Context, o archive.Object, l archive.Lock, override bool) error {
 	_, err := b.do(ctx, request{Op: opRetain, Object: o, PutOptions: archive.PutOptions{Lock: l}}, nil)
 	if override && errors.Is(err, graven.ErrDenied) {
-		return fmt.Errorf("%w; a tenant's worker cannot override a lock in governance mode, so run once: graven --server URL/t/NAME backup s3://BUCKET/PREFIX/NAME", err)
+		return fmt.Errorf("%w; a tenant's worker cannot override a lock in governance mode, so run once: %w", err, notice.Run("graven --server URL/t/NAME backup s3://BUCKET/PREFIX/NAME"))
 	}
 	return err
 }

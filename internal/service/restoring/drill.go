@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/reads"
 )
 
@@ -29,10 +30,10 @@ func (r *Run) drillVault(ctx context.Context, v *graven.Vault, f *Findings) (err
 	if f.Newest, err = v.View().Time(); err != nil {
 		return err
 	}
-	f.Lines = append(f.Lines, "the newest record is from "+f.Newest.UTC().Format(time.RFC3339))
+	f.Lines = append(f.Lines, notice.Of("the newest record is from "+f.Newest.UTC().Format(time.RFC3339)))
 	var signingErr error
 	if isMirror(v) {
-		f.Lines = append(f.Lines, "it is a mirror, which needs no keys")
+		f.Lines = append(f.Lines, notice.Of("it is a mirror, which needs no keys"))
 	} else {
 		signingErr = r.testSigningKeys(ctx, v, f)
 	}
@@ -43,7 +44,7 @@ func (r *Run) drillVault(ctx context.Context, v *graven.Vault, f *Findings) (err
 	f.Inventory = inv
 	switch {
 	case inv.Locked.Cause != "":
-		err = errreason.With(fmt.Errorf("%w: %s", graven.ErrNoKey, inv.Locked.Cause), errreason.InMessage(inv.Locked.Cause)...)
+		err = errreason.With(fmt.Errorf("%w: %s", graven.ErrNoKey, inv.Locked.Cause), errreason.Of(inv.Locked.Err)...)
 	case isMirror(v) || r.LedgerOnly || !inv.Incomplete():
 		f.Conclusion = append(f.Conclusion, "decrypted "+countValues(inv.Readable.Values))
 	case r.Keys == nil && r.HasKeys:

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 	"graven/local"
@@ -126,7 +127,7 @@ func (r *Run) takeKeys(ctx context.Context, v *graven.Vault, f *Findings) error 
 	case !errors.Is(err, graven.ErrNotFound):
 		return err
 	case !isMirror(v):
-		f.Lines = append(f.Lines, "the key backup has no keys of it")
+		f.Lines = append(f.Lines, notice.Of("the key backup has no keys of it"))
 	}
 	return nil
 }
@@ -146,7 +147,7 @@ func (r *Run) judgeTaken(name string, taken *keybackup.Restored, f *Findings) {
 		taken.CheckProtection(r.Passphrase, external)
 	}
 	f.Taken = taken
-	for _, problem := range slices.Concat(taken.Unprotected, taken.Problems) {
+	for _, problem := range slices.Concat(taken.Unprotected, notice.Plain(taken.Problems)) {
 		f.shortfall("vault %s: %s", name, problem)
 	}
 	continued := len(taken.Successors) > 0 && taken.RecoveryPoint > 0

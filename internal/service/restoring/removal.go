@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/backupset"
 )
 
@@ -36,9 +37,9 @@ func (r *Run) findRemoval(ctx context.Context, v *graven.Vault, f *Findings) {
 		return
 	}
 	if r.Drill != nil {
-		f.Lines = append(f.Lines, warning)
+		f.Lines = append(f.Lines, notice.Of(warning))
 	} else {
-		f.Warnings = append(f.Warnings, "vault "+name+": "+warning)
+		f.Warnings = append(f.Warnings, notice.Backup.Of("vault "+name+": "+warning))
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup"
@@ -53,15 +54,15 @@ func (e LossError) Error() string { return string(e) }
 func (LossError) Unwrap() error   { return ErrLoss }
 
 // Advice is empty, so that no general advice follows the message.
-func (LossError) Advice() string { return "" }
+func (LossError) Advice() notice.Notice { return notice.Notice{} }
 
 func loss(format string, args ...any) error { return LossError(fmt.Sprintf(format, args...)) }
 
 // Findings are what [Run.Complete] has learned about one vault.
 type Findings struct {
-	Lines      []string // describe the vault and its keys
-	Warnings   []string
-	Shortfalls []string
+	Lines      []notice.Notice // describe the vault and its keys
+	Warnings   []notice.Notice
+	Shortfalls []notice.Notice
 	Removed    bool                 // the vault was removed after the backup, or in it
 	Taken      *keybackup.Restored  // nil unless a key backup with a recovery key has the vault
 	Installed  bool                 // keys were written that only a passphrase can protect
@@ -74,7 +75,7 @@ type Findings struct {
 }
 
 func (f *Findings) shortfall(format string, args ...any) {
-	f.Shortfalls = append(f.Shortfalls, fmt.Sprintf(format, args...))
+	f.Shortfalls = append(f.Shortfalls, notice.Backup.Sprintf(format, args...))
 }
 
 // LogKey returns the state of the log's signing key, which is empty if the key backup says nothing about it.

@@ -13,6 +13,7 @@ import (
 	"filippo.io/age/armor"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup"
 	"graven/proof"
 	"graven/proof/saved"
@@ -88,7 +89,7 @@ func (r *Run) testSigningKeys(ctx context.Context, v *graven.Vault, f *Findings)
 		case t.Result == keyFails:
 			err = loss("the %s's signing key: %s", t.Role, t.Detail)
 		}
-		f.Lines = append(f.Lines, fmt.Sprintf("%s key %s: %s", t.Role, t.Result, t.Detail))
+		f.Lines = append(f.Lines, notice.Sprintf("%s key %s: %s", t.Role, t.Result, t.Detail))
 		f.KeyTests, failures = append(f.KeyTests, t), errors.Join(failures, err)
 	}
 	return failures

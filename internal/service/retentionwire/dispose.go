@@ -1,6 +1,7 @@
 package retentionwire
 
 import (
+	"graven/internal/format/notice"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
@@ -28,7 +29,7 @@ func DisposeReport(r *retention.DisposeReport) *ledgerpb.DisposeReport {
 	return &ledgerpb.DisposeReport{
 		DryRun: r.DryRun, Clock: r.Clock, Now: timestamp(r.Now), Shred: Report(r.Shred),
 		Disposed: Each(r.Disposed, blockReport), Kept: Each(r.Kept, blockReport), Freed: r.Freed, Expired: r.Expired, Current: r.Current,
-		Places: Each(r.Places, placeCount), Deleted: r.Deleted, DeletedIn: Each(r.DeletedIn, placeCount),
+		Places: Each(r.Places, placeCount), Deleted: r.Deleted, DeletedIn: Each(r.DeletedIn, placeCount), Notices: Notices(r.Kept),
 		Pending: Each(r.Pending, func(p retention.PendingFile) *ledgerpb.PendingFile {
 			return &ledgerpb.PendingFile{File: p.File, Protected: p.Protected, Text: p.Text}
 		}),
@@ -49,19 +50,19 @@ func FromDisposeReport(m *ledgerpb.DisposeReport) *retention.DisposeReport {
 	if r.Shred == nil {
 		r.Shred = FromReport(&ledgerpb.ShredReport{})
 	}
-	return r
+	return WithNotices(r, m.GetNotices())
 }
 
 func blockReport(b retention.BlockReport) *ledgerpb.BlockReport {
 	return &ledgerpb.BlockReport{
 		Block: b.Block, Class: b.Class, Number: b.Number, Values: b.Values, Due: b.Due, Bytes: b.Bytes, Seq: b.Seq,
-		Because: string(b.Because), Text: b.Text, Rules: Each(b.Rules, rule), Moved: b.Moved,
+		Because: string(b.Because), Text: b.Text.Text, Rules: Each(b.Rules, rule), Moved: b.Moved,
 	}
 }
 
 func fromBlockReport(m *ledgerpb.BlockReport) retention.BlockReport {
 	return retention.BlockReport{
 		Block: m.Block, Class: m.Class, Number: m.Number, Values: m.Values, Due: m.Due, Bytes: m.Bytes, Seq: m.Seq,
-		Because: retention.KeptBecause(m.Because), Text: m.Text, Rules: optional(m.Rules, fromRule), Moved: m.Moved,
+		Because: retention.KeptBecause(m.Because), Text: notice.Of(m.Text), Rules: optional(m.Rules, fromRule), Moved: m.Moved,
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven/internal/format/duration"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
@@ -81,8 +82,8 @@ func FromScope(m *ledgerpb.Scope) retention.Scope {
 func Overview(o *retention.Overview) *ledgerpb.GetRetentionResponse {
 	k := o.Keyring
 	return &ledgerpb.GetRetentionResponse{
-		Classes: Each(o.Classes, Class), Holds: uint64(o.Holds), Clock: o.Clock, Now: timestamp(o.Now), Warnings: o.Warnings,
-		EndedApprovals: o.EndedApprovals,
+		Classes: Each(o.Classes, Class), Holds: uint64(o.Holds), Clock: o.Clock, Now: timestamp(o.Now), Warnings: notice.Texts(o.Warnings),
+		EndedApprovals: o.EndedApprovals, Notices: Notices(o),
 		Keyring: &ledgerpb.Keyring{
 			Files: uint64(k.Files), Unbacked: uint64(k.Unbacked), Master: k.Master, Shredded: k.Shredded, Rotated: k.Rotated,
 			Backups: Each(k.Backups, func(b retention.KeyringBackup) *ledgerpb.KeyringBackup {
@@ -95,8 +96,8 @@ func Overview(o *retention.Overview) *ledgerpb.GetRetentionResponse {
 // FromOverview reads an overview, except for its classes, which a client takes from a proof.
 func FromOverview(m *ledgerpb.GetRetentionResponse) *retention.Overview {
 	k := m.GetKeyring()
-	return &retention.Overview{
-		Classes: []retention.Class{}, Holds: int(m.GetHolds()), Clock: m.GetClock(), Now: fromTimestamp(m.GetNow()), Warnings: m.GetWarnings(),
+	o := &retention.Overview{
+		Classes: []retention.Class{}, Holds: int(m.GetHolds()), Clock: m.GetClock(), Now: fromTimestamp(m.GetNow()), Warnings: notice.Plain(m.GetWarnings()),
 		EndedApprovals: m.GetEndedApprovals(),
 		Keyring: retention.Keyring{
 			Files: int(k.GetFiles()), Unbacked: int(k.GetUnbacked()), Master: k.GetMaster(), Shredded: k.GetShredded(), Rotated: k.GetRotated(),
@@ -105,6 +106,7 @@ func FromOverview(m *ledgerpb.GetRetentionResponse) *retention.Overview {
 			}),
 		},
 	}
+	return WithNotices(o, m.GetNotices())
 }
 
 // Hold returns the message of a hold.
@@ -176,7 +178,8 @@ func Report(r *retention.Report) *ledgerpb.ShredReport {
 		return nil
 	}
 	return &ledgerpb.ShredReport{
-		DryRun: r.DryRun, Pseudonym: r.Pseudonym, Clock: r.Clock, Now: timestamp(r.Now), Pending: r.Pending, Warnings: r.Warnings,
+		DryRun: r.DryRun, Pseudonym: r.Pseudonym, Clock: r.Clock, Now: timestamp(r.Now),
+		Pending: notice.Texts(r.Pending), Warnings: notice.Texts(r.Warnings), Notices: Notices(r.Pending, r.Warnings),
 		Shredded: Each(r.Shredded, keyReport), Blocked: Each(r.Blocked, keyReport), Waiting: Each(r.Waiting, keyReport), Earlier: Each(r.Earlier, keyReport),
 		Places: Each(r.Places, placeCount), Readable: uint64(r.Readable), Elsewhere: r.Elsewhere,
 	}
@@ -187,12 +190,13 @@ func FromReport(m *ledgerpb.ShredReport) *retention.Report {
 	if m == nil {
 		return nil
 	}
-	return &retention.Report{
-		DryRun: m.DryRun, Pseudonym: m.Pseudonym, Clock: m.Clock, Now: fromTimestamp(m.Now), Pending: append([]string{}, m.Pending...), Warnings: m.Warnings,
+	return WithNotices(&retention.Report{
+		DryRun: m.DryRun, Pseudonym: m.Pseudonym, Clock: m.Clock, Now: fromTimestamp(m.Now),
+		Pending: append([]notice.Notice{}, notice.Plain(m.Pending)...), Warnings: notice.Plain(m.Warnings),
 		Shredded: Each(m.Shredded, fromKeyReport), Blocked: Each(m.Blocked, fromKeyReport),
 		Waiting: optional(m.Waiting, fromKeyReport), Earlier: optional(m.Earlier, fromKeyReport), Places: optional(m.Places, fromPlaceCount),
 		Readable: int(m.Readable), Elsewhere: m.Elsewhere,
-	}
+	}, m.Notices)
 }
 
 func placeCount(p retention.PlaceCount) *ledgerpb.PlaceCount {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/internal/format/shellword"
 	"graven/internal/service/keybackup/recovery"
 )
@@ -96,7 +97,8 @@ func (a *assessment) checkKeyBackup() check {
 		return check{lastSuccess: c.lastSuccess, failure: "the replacement of the recovery key is unfinished", cause: "keep both private keys, and repeat the backup to " + strings.Join(places, ", ")}
 	}
 	if folder := recovery.LacksStoreKey(a.vault); folder != "" && c.failure == "" {
-		return check{lastSuccess: c.lastSuccess, failure: "no backup has the store's new recovery key", cause: "keep the earlier private key, and run: graven backup " + shellword.Quote(folder)}
+		advice := notice.Of("keep the earlier private key, and run: ", notice.Run("graven backup %s", shellword.Quote(folder)))
+		return check{lastSuccess: c.lastSuccess, failure: "no backup has the store's new recovery key", cause: advice.Text, advice: advice}
 	}
 	return c
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/server/ledgerpb"
 )
 
@@ -26,12 +27,14 @@ type check struct {
 	failure     string // without a path, an address or an error text
 	cause       string // with them
 	overdue     string
-	node        string // that has found this, unless it is this one
+	advice      notice.Notice // the detail or the cause, if it suggests commands
+	node        string        // that has found this, unless it is this one
 }
 
 func (c check) message(kind string) *ledgerpb.Safeguard {
 	m := &ledgerpb.Safeguard{Kind: kind, State: c.state, LastSuccess: timeOf(c.lastSuccess), Detail: c.detail, Stale: c.overdue != "", Node: c.node}
 	m.Cause = strings.ToValidUTF8(c.cause, "\uFFFD") // it may quote another party, and the message must stay encodable
+	m.Commands = notice.Lines(c.advice)
 	switch {
 	case c.failure != "" && m.Stale:
 		m.State, m.Failure = failing, c.overdue+", and "+c.failure

@@ -87,7 +87,7 @@ func (a *assessment) keyBackup() *ledgerpb.Lack {
 	}
 	switch {
 	case a.knowsRecoveryKey && (a.point.KeyBackup == "" || !a.Served):
-		lack.Commands = []string{a.command(strings.TrimPrefix(recovery.SaveCommand(a.vault), "graven "))}
+		lack.Commands = []string{a.command(strings.TrimPrefix(recovery.SaveCommand(a.vault).Text, "graven "))}
 	case a.Served || a.report.SigningKeys == elsewhere: // the master key may be out of a command's reach
 		switch {
 		case a.point.KeyBackup != "":

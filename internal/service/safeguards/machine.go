@@ -60,7 +60,7 @@ func (a *assessment) checkWrites() check {
 	case a.Served && !a.Remote:
 		return check{state: unknown, detail: askServer}
 	case !a.Writable && !a.mirror && !a.Cluster: // a node's faults include its vaults'
-		return check{failure: "the vault accepts no writes", cause: a.status.Why}
+		return check{failure: "the vault accepts no writes", cause: a.status.Why.Text, advice: a.status.Why}
 	}
 	return check{}
 }

@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 )
 
 const (
@@ -35,14 +36,16 @@ func (a *assessment) checkScrub() check {
 	since := cmp.Or(st.Started, a.Started)
 	switch {
 	case period <= 0:
-		c.state, c.detail = off, "it is not running; graven check reads everything once"
+		c.advice = notice.Of("it is not running; ", notice.Run("graven check"), " reads everything once")
+		c.state, c.detail = off, c.advice.Text
 	case a.late(since, period, taskWithin):
 		c.overdue = "the next full pass is overdue"
 	case st.Finished.IsZero():
 		c.state = pending
 	}
 	if len(a.status.Damage) > 0 {
-		c.failure, c.detail = knownDamage, "repair it with graven repair --from BACKUP"
+		c.advice = notice.Of("repair it with ", notice.Run("graven repair --from BACKUP"))
+		c.failure, c.detail = knownDamage, c.advice.Text
 	} else if a.unread.Damage != nil {
 		return unreadable(a.unread.Damage)
 	} else if i := slices.IndexFunc(st.Findings, func(f graven.Finding) bool { return !f.Mended }); i >= 0 {

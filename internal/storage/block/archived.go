@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/internal/format/backupwire"
+	advice "graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/record"
 )
@@ -98,7 +99,7 @@ func (r remote) ReadAt(p []byte, off int64) (int, error) {
 		err = r.archive(r.of.location, p, off)
 	}
 	if errors.Is(err, backupwire.ErrNoObject) {
-		return 0, fmt.Errorf("%w: reading %s: %w; run graven check", ErrUnavailable, r.of.location, errNotArchived)
+		return 0, fmt.Errorf("%w: reading %s: %w; run %w", ErrUnavailable, r.of.location, errNotArchived, advice.Run("graven check"))
 	} else if err != nil {
 		return 0, fmt.Errorf("%w: reading %s: %s", ErrUnavailable, r.of.location, err.Error())
 	}

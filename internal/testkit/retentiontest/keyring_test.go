@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/record"
 	"graven/record/retention"
@@ -61,10 +62,10 @@ func TestTheReportSaysWhatIsPending(t *testing.T) {
 		t.Helper()
 		r, err := f.shred("ann")
 		f.Must(err)
-		if !slices.EqualFunc(r.Pending, want, strings.Contains) {
+		if !slices.EqualFunc(notice.Texts(r.Pending), want, strings.Contains) {
 			t.Fatalf("pending: %q, expected %q", r.Pending, want)
 		}
-		if all := strings.Join(append(r.Pending, r.Warnings...), "\n"); strings.Count(all, "disk sectors") != 1 {
+		if all := strings.Join(notice.Texts(append(r.Pending, r.Warnings...)), "\n"); strings.Count(all, "disk sectors") != 1 {
 			t.Errorf("the report must name freed sectors once, also after a rotation:\n%s", all)
 		}
 	}

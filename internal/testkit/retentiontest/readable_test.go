@@ -36,7 +36,7 @@ func TestTheReportNamesWhatStaysReadable(t *testing.T) {
 			for _, warning := range report.Warnings {
 				var seq uint64
 				var key string
-				if _, err := fmt.Sscanf(warning, "record %d wrote the key %q", &seq, &key); err == nil {
+				if _, err := fmt.Sscanf(warning.Text, "record %d wrote the key %q", &seq, &key); err == nil {
 					named[seq] = key
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/record"
 	"graven/record/retention"
@@ -127,7 +128,7 @@ func TestOnlyExpiredValuesGo(t *testing.T) {
 }
 
 func warnsOf(v *graven.Vault, text string) bool {
-	return slices.ContainsFunc(v.Warnings(), func(w string) bool { return strings.Contains(w, text) })
+	return slices.ContainsFunc(notice.Texts(v.Warnings()), func(w string) bool { return strings.Contains(w, text) })
 }
 
 func TestALeapOfTheClockDoesNotStick(t *testing.T) {

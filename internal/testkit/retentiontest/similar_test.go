@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -46,7 +47,7 @@ func TestAShredIsRefusedBesideASimilarSubject(t *testing.T) {
 			f.Must(err)
 			continue
 		}
-		named := strings.Contains(strings.Join(r.Warnings, "\n"), fmt.Sprintf("similar data subject %+q", c.other))
+		named := strings.Contains(strings.Join(notice.Texts(r.Warnings), "\n"), fmt.Sprintf("similar data subject %+q", c.other))
 		if !errors.Is(err, errreason.StaysReadable) || !named || f.Vault.View().Seq() != before {
 			t.Fatalf("%+v: %+v, %v", c, r, err)
 		}

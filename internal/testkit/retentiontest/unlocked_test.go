@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/record"
 )
@@ -40,7 +41,7 @@ func TestSignedPutIsLockedOrRefused(t *testing.T) {
 		policy.Actors, policy.Refuse = []record.PolicyActor{{Actor: "officer", Keys: []string{pair.VKey}}}, refuse
 		_, err := f.Vault.SetPolicy(t.Context(), policy, number)
 		f.Must(err)
-		if all := strings.Join(f.Vault.Warnings(), "\n"); strings.Contains(all, "puts are refused") != refuse {
+		if all := strings.Join(notice.Texts(f.Vault.Warnings()), "\n"); strings.Contains(all, "puts are refused") != refuse {
 			t.Errorf("others refused %v: the vault warns of %q", refuse, all)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -124,7 +125,7 @@ func TestASubjectsRulesKeepVersionsFromBeforeTheBinding(t *testing.T) {
 		}
 		erased, err := f.shred("free")
 		f.Must(err)
-		for _, warnings := range [][]string{disposed.Shred.Warnings, erased.Warnings} {
+		for _, warnings := range [][]string{notice.Texts(disposed.Shred.Warnings), notice.Texts(erased.Warnings)} {
 			if !strings.Contains(fmt.Sprint(warnings), "backups, archives") {
 				t.Errorf("the warnings %q do not name the copies in clear text", warnings)
 			}

@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/prove"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 )
@@ -67,7 +68,7 @@ func (want *Written) lies(v *vault.Vault) (said []string, lie error) {
 		}
 	}
 	short := w.Size() < uint64(len(want.Lines))
-	if short && !strings.Contains(strings.Join(v.Status().Notes, "\n"), "only records up to the published checkpoint are read") {
+	if short && !strings.Contains(notice.Join(v.Status().Notes, "\n").Text, "only records up to the published checkpoint are read") {
 		return nil, fmt.Errorf("%d of %d records are there, and nobody says so", w.Size(), len(want.Lines))
 	}
 	for seq, line := range want.Lines[:min(w.Size(), uint64(len(want.Lines)))] {
@@ -130,7 +131,7 @@ func (want *Written) Live(d fsx.Disk, o base.Options, enough func(said []string)
 	} else {
 		more, err := want.lies(v)
 		st := v.Status()
-		said = append(append(append(said, st.Recovered...), st.Notes...), st.Why)
+		said = append(append(append(said, st.Recovered...), notice.Texts(st.Notes)...), st.Why.Text)
 		for _, f := range st.Scrub.Findings {
 			said = append(said, f.String())
 		}
@@ -148,11 +149,11 @@ func (want *Written) Live(d fsx.Disk, o base.Options, enough func(said []string)
 // Check returns what is said of the vault by those whose task it is. v is nil if it does not open.
 func (want *Written) Check(store *store.Store, v *vault.Vault) (said []string) {
 	ctx := context.Background()
-	tell := func(findings []base.Finding, notes []string, err error) {
+	tell := func(findings []base.Finding, notes []notice.Notice, err error) {
 		for _, f := range findings {
 			said = append(said, f.String())
 		}
-		if said = append(said, notes...); err != nil {
+		if said = append(said, notice.Texts(notes)...); err != nil {
 			said = append(said, err.Error())
 		}
 	}

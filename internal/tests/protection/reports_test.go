@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
 	"graven/sql"
@@ -131,7 +132,7 @@ func (h *history) compareErasure(r retention.ShredRequest, report *retention.Rep
 		}
 	}
 	if !r.Expired {
-		h.compareReadable(r.DataSubject, report.Warnings)
+		h.compareReadable(r.DataSubject, notice.Texts(report.Warnings))
 	}
 }
 

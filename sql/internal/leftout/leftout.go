@@ -2,7 +2,11 @@
 // search. An application that needs them stays on PostgreSQL, and the ingest records its changes.
 package leftout
 
-import "strings"
+import (
+	"strings"
+
+	"graven/internal/format/notice"
+)
 
 const useIngest = "keep it on PostgreSQL and record its changes with `graven ingest postgres://USER@HOST/DATABASE --publication NAME`; see `graven manual ingest`."
 
@@ -10,8 +14,6 @@ const (
 	// StoredCodeHint is for triggers, rules, functions and procedures.
 	StoredCodeHint = "Graven runs no stored code. Every change is recorded without a trigger: see graven.TABLE_history. " +
 		"If an application needs stored code, " + useIngest
-	// DatabaseHint is for CREATE, ALTER and DROP DATABASE.
-	DatabaseHint = "Each vault is a database. Create one with `graven vault create NAME`."
 	// TextSearchHint is for the objects, types, functions and operators of text search.
 	TextSearchHint = "Graven has no text search, but it has ILIKE and regular expressions. If an application needs text search, " + useIngest
 )
@@ -35,3 +37,6 @@ func IsLanguage(extension string) bool {
 	name := strings.TrimSuffix(extension, "u") // the untrusted variant
 	return name == "plperl" || name == "plpython3" || name == "pltcl"
 }
+
+// DatabaseHint is for CREATE, ALTER and DROP DATABASE.
+var DatabaseHint = notice.Sprintf("Each vault is a database. Create one with `%s`.", notice.Run("graven vault create NAME"))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 	"graven/sql/sqlstate"
 )
@@ -43,25 +44,27 @@ func (t *Table) Bind(was *Table, b graven.Bound) {
 // Misfit returns an error if the table's rows would not be stored as a binding demands. The vault refuses them too, but
 // only after large ones have reached its disk.
 func (t *Table) Misfit(b graven.Bound) error {
-	var has, hint string
+	var has string
+	var hint notice.Notice
 	switch subject := t.ByNumber(t.Subject); {
 	case b.Scope.Kind == "":
 		return nil
 	case b.Encrypted && !t.Encrypted():
-		has, hint = "is not encrypted", fmt.Sprintf("Run ALTER TABLE … SET (class = '%s') first.", b.Class)
+		has, hint = "is not encrypted", notice.Sprintf("Run ALTER TABLE … SET (class = '%s') first.", b.Class)
 	case t.Encrypted() && t.Class != b.Class:
-		has, hint = fmt.Sprintf("would have the class %q", t.Class), `Name no class, or change the binding with "graven retention bind CLASS --table TABLE".`
+		has, hint = fmt.Sprintf("would have the class %q", t.Class), notice.Sprintf(`Name no class, or change the binding with "%s".`, notice.Run("graven retention bind CLASS --table TABLE"))
 	case b.SubjectColumn != "" && t.Column(b.SubjectColumn) == nil:
-		has, hint = "would have no such column", "Add that column, or bind the table again with the right --subject-column. To rename it, first bind the table with --require-subject in place of --subject-column."
+		has, hint = "would have no such column", notice.Of("Add that column, or bind the table again with the right --subject-column. To rename it, first bind the table with --require-subject in place of --subject-column.")
 	case b.SubjectColumn != "" && subject != nil && subject.Name != b.SubjectColumn:
-		has, hint = fmt.Sprintf("would have its data subject in column %q", subject.Name), `Name no data_subject, or change the binding with "graven retention bind CLASS --table TABLE".`
+		has, hint = fmt.Sprintf("would have its data subject in column %q", subject.Name), notice.Sprintf(`Name no data_subject, or change the binding with "%s".`, notice.Run("graven retention bind CLASS --table TABLE"))
 	case b.NeedsSubject() && subject == nil:
-		has, hint = "would have no data subject column", `Set the option data_subject, or bind the table with "graven retention bind CLASS --table TABLE [--subject-column COLUMN]".`
+		has, hint = "would have no data subject column", notice.Sprintf(`Set the option data_subject, or bind the table with "%s".`, notice.Run("graven retention bind CLASS --table TABLE [--subject-column COLUMN]"))
 	default:
 		return nil
 	}
 	e := sqlstate.New(sqlstate.BadTableDefinition, "%v, but table %q %s", b.Binding, t.Name, has)
-	e.Table, e.Hint = t.Name, hint
+	e.Table = t.Name
+	e.Advise(hint)
 	return e
 }
 

@@ -125,7 +125,7 @@ func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, 
 			target.NoteNewKeys(a)
 		}
 		for _, n := range r.Notes {
-			a.Talk("note: %s", cli.OneLine(n))
+			a.Talk("note: %s", n.Map(cli.OneLine))
 		}
 		if err := noteUnadopted(ctx, a, s); err != nil {
 			return err

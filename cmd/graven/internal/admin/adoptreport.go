@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup/recovery"
 	"graven/record/retention"
 )
@@ -30,13 +31,13 @@ func adviseAdoptCommands(a *cli.App, intro string, names []string) {
 		when = "A signed checkpoint shows that newer records of " + strings.Join(behind, ", ") + " existed. Unless you find a newer backup"
 	}
 	// This command is not indented, because a script may run all that are.
-	a.Talk("%s\n%s, run: graven adopt --store %s --new-origin --reason TEXT", intro, when, store)
+	a.Talk("%s\n%s, run: %s", intro, when, notice.Run("graven adopt --store %s --new-origin --reason TEXT", store))
 	if len(others) == 0 {
 		return
 	}
 	a.Talk("If nothing newer than the backup was ever given out, keep the origin:")
 	for _, name := range others {
-		a.Talk("  graven adopt --store %s --vault %s --nothing-newer", store, name)
+		a.Talk("  %s", notice.Run("graven adopt --store %s --vault %s --nothing-newer", store, name))
 	}
 	a.Talk("To have that checked, pass the vault's newest checkpoint with --newest FILE in place of --nothing-newer.")
 }
@@ -46,7 +47,7 @@ func adviseAdoptCommands(a *cli.App, intro string, names []string) {
 func reportAdopted(ctx context.Context, a *cli.App, s *graven.Store, name string, out map[string]any) {
 	err := withReader(ctx, a, graven.Options{}, name, func(v *graven.Vault) error {
 		for _, command := range recovery.TakeOverCommands(v) {
-			a.Talk("Unless this is a test copy, let its erasures reach the backup's keys once all vaults are adopted: %s", cli.OneLine(command))
+			a.Talk("Unless this is a test copy, let its erasures reach the backup's keys once all vaults are adopted: %s", command.Map(cli.OneLine))
 		}
 		rules, err := v.Retention().Overview(ctx)
 		if err != nil || !slices.ContainsFunc(rules.Classes, func(c retention.Class) bool { return c.Encrypt || c.Expires() }) {
@@ -62,8 +63,7 @@ func reportAdopted(ctx context.Context, a *cli.App, s *graven.Store, name string
 		target.TellInventory(a, inv, name, false)
 		unconfirmed, err := v.View().HoldsUnconfirmed()
 		if out["inventory"], out["holdsUnconfirmed"] = inv, unconfirmed; unconfirmed && !a.JSON() {
-			a.Talk("Scheduled expiry and disposal are off. Place again the legal holds that came after the backup, then run: graven hold confirm --store %s --vault %s",
-				cli.Quote(cli.OneLine(a.Conf.Store)), name)
+			a.Talk("Scheduled expiry and disposal are off. Place again the legal holds that came after the backup, then run: %s", notice.Run("graven hold confirm --store %s --vault %s", cli.Quote(cli.OneLine(a.Conf.Store)), name))
 		}
 		return errors.Join(err, s.Release(name))
 	})

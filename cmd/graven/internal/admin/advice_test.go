@@ -13,14 +13,14 @@ import (
 func TestAdviceForDerivedData(t *testing.T) {
 	a := &cli.App{}
 	derived := errors.Join(graven.ErrDamaged, graven.ErrDerived)
-	if hint := a.Hint(derived); cli.Code(derived) != cli.ExitDamage || hint != "" {
+	if hint := a.Hint(derived); cli.Code(derived) != cli.ExitDamage || hint.Text != "" {
 		t.Errorf("code %d, %q", cli.Code(derived), hint)
 	}
 	for want, findings := range map[string][]graven.Finding{
 		"repair":  {{File: "tile/0/000"}, {File: "log/log-0000000000000000.jsonl"}},
 		"rebuild": {{File: "tile/0/000"}, {File: "blocks/open/main-00000000.blk", Mended: true}},
 	} {
-		if hint := checkAdvice(&cli.App{}, findings, false); !strings.Contains(hint, "graven "+want) {
+		if hint := checkAdvice(&cli.App{}, findings, false); !strings.Contains(hint.Text, "graven "+want) {
 			t.Errorf("wanted %s: %q", want, hint)
 		}
 	}
@@ -33,7 +33,7 @@ func TestAdviceWithoutRoom(t *testing.T) {
 		"sync": adviseSync(graven.ErrFull), "repair": repairAdvice(&cli.App{}, graven.ErrFull), "restore": restoreAdvice(graven.ErrFull),
 		"backup": backupAdvice(graven.ErrFull, nil),
 	} {
-		if hint := a.Hint(err); cli.Code(err) != cli.ExitUnavailable || strings.Contains(hint, "transaction") || strings.Contains(hint, "still good") {
+		if hint := a.Hint(err); cli.Code(err) != cli.ExitUnavailable || strings.Contains(hint.Text, "transaction") || strings.Contains(hint.Text, "still good") {
 			t.Errorf("%s: code %d, %q", what, cli.Code(err), hint)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/lanes"
@@ -57,11 +58,11 @@ func (c *coverage) compareWithKey(ctx context.Context, a *cli.App) error {
 }
 
 // withWarning returns a vault's warnings for the JSON output, with that about the list of vaults.
-func (c *coverage) withWarning(warnings []string) []string {
+func (c *coverage) withWarning(warnings []notice.Notice) []notice.Notice {
 	if c.warning == "" {
 		return warnings
 	}
-	return append(slices.Clone(warnings), c.warning)
+	return append(slices.Clone(warnings), notice.PartialList.Of(c.warning))
 }
 
 // cover looks at the store's vaults without opening any.
@@ -169,18 +170,18 @@ func (o *outcomes) fail(name string, err error) {
 	if !o.several {
 		return
 	}
-	text := cli.OneLine(strings.ReplaceAll(err.Error(), "\n", "; "))
-	if vault := fmt.Sprintf("vault %q", name); !strings.Contains(text, vault) {
-		text = vault + ": " + text
+	text := notice.Of(err).Map(func(text string) string { return cli.OneLine(strings.ReplaceAll(text, "\n", "; ")) })
+	if vault := fmt.Sprintf("vault %q", name); !strings.Contains(text.Text, vault) {
+		text.Text = vault + ": " + text.Text
 	}
 	in := o.in(name)
-	in.Talk("%s", strings.TrimSpace("graven: "+text+"\n"+in.Hint(err)))
+	in.Talk("%s", notice.Of("graven: ", text, "\n", in.Hint(err)).Map(strings.TrimSpace))
 	i := slices.IndexFunc(o.items, func(item map[string]any) bool { return item["vault"] == name })
 	if i < 0 {
 		i = len(o.items)
 		o.add(map[string]any{"vault": name}, "FAILED: vault "+name)
 	}
-	o.items[i]["ok"], o.items[i]["error"] = false, text
+	o.items[i]["ok"], o.items[i]["error"] = false, text.Text
 }
 
 // summary is the one JSON value of the command. With several vaults it has the fields of the first, as
@@ -207,7 +208,7 @@ func (o *outcomes) print(summary func() map[string]any) error {
 	if o.missed != nil {
 		o.lines = append(o.lines, "INCOMPLETE: "+o.missed.Error())
 	}
-	return o.a.Print(summary(), func(w io.Writer) { fmt.Fprintln(w, strings.Join(o.lines, "\n")) })
+	return o.a.PrintReport(summary(), func(w io.Writer) { fmt.Fprintln(w, strings.Join(o.lines, "\n")) })
 }
 
 // err is the command's error. It matches the errors of all vaults, so the gravest gives the exit code.
@@ -237,11 +238,11 @@ func endsCommand(ctx context.Context, err error) bool {
 }
 
 // vaultNote prints a note about one vault, with its name if there are several.
-func (o *outcomes) vaultNote(name, text string) {
-	if prefix := fmt.Sprintf("vault %q: ", name); o.several && !strings.HasPrefix(text, prefix) {
-		text = prefix + text
+func (o *outcomes) vaultNote(name string, note notice.Notice) {
+	if prefix := fmt.Sprintf("vault %q: ", name); o.several && !strings.HasPrefix(note.Text, prefix) {
+		note.Text = prefix + note.Text
 	}
-	o.in(name).Talk("note: %s", cli.OneLine(text))
+	o.in(name).Talk("note: %s", note.Map(cli.OneLine))
 }
 
 // in returns the App whose advice is about that vault.

@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/fsx/owner"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
@@ -81,7 +82,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("TARGET is empty: expected a directory, or - for standard output")
 			}
 			if argv[0] == "-" && cli.IsTerminal(a.Out) {
-				return cli.Usage("refusing to write a backup to a terminal; redirect it to a file: graven backup - >ledger.tar.zst")
+				return cli.Usage("refusing to write a backup to a terminal; redirect it to a file: %w >ledger.tar.zst", notice.Run("graven backup -"))
 			}
 			if s3archive.IsURL(argv[0]) {
 				bucket, place, err := openBucket(argv[0])
@@ -265,7 +266,7 @@ func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*g
 		b.vaultNote(name, note)
 	}
 	for _, warning := range r.Warnings {
-		b.a.Talk("warning: vault %q: %s", name, cli.OneLine(warning))
+		b.in(name).Talk("warning: vault %q: %s", name, warning.Map(cli.OneLine))
 	}
 	b.copied = append(b.copied, name)
 	if errors.Is(err, s3archive.ErrIncomplete) {
@@ -312,7 +313,7 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 	}
 	switch {
 	case errors.Is(err, s3archive.ErrIncomplete):
-		return cli.WithHint(err, "Every backup tries again. Until one succeeds, a restore requires --salvage.\nList all damage with: graven check\nRepair it with: graven repair --from ANOTHER-BACKUP")
+		return cli.WithHint(err, "Every backup tries again. Until one succeeds, a restore requires --salvage.\nList all damage with: ", notice.Run("graven check"), "\nRepair it with: ", notice.Run("graven repair --from ANOTHER-BACKUP"))
 	case errors.Is(err, graven.ErrNotEmpty):
 		return cli.WithHint(err, "Choose a new or empty directory, or one that holds an earlier backup of this vault.")
 	case errors.Is(err, graven.ErrConflict):
@@ -322,7 +323,7 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 	case errors.Is(err, graven.ErrDamaged) && r == nil:
 		return cli.WithHint(err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run: sh BACKUP/rescue.sh rescued")
 	case errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "List all damage with: graven check\nRepair it with: graven repair --from BACKUP"+still)
+		return cli.WithHint(err, "List all damage with: ", notice.Run("graven check"), "\nRepair it with: ", notice.Run("graven repair --from BACKUP%s", still))
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
 	"graven/internal/service/backupset"
@@ -34,7 +35,7 @@ func (b *backupRun) toBucket(ctx context.Context) error {
 		return err
 	}
 	if _, has := ids[b.names[0]]; !has { // before the archive lists it
-		return cli.WithHint(fmt.Errorf("vault %q: %w", b.names[0], graven.ErrNoVault), "List the vaults with: graven vault list")
+		return cli.WithHint(fmt.Errorf("vault %q: %w", b.names[0], graven.ErrNoVault), "List the vaults with: ", notice.Run("graven vault list"))
 	}
 	if store, is := b.source.(*storeSource); is {
 		if err := b.refuseTestCopy(ctx, store, b.bucket, b.bucket.Name); errors.Is(err, keybackup.ErrTestCopy) {
@@ -67,7 +68,7 @@ func bucketAdvice(err error, r *graven.BackupReport) error {
 	case errors.Is(err, s3archive.ErrIncomplete):
 		return cli.WithHint(err, "Every backup tries again. Until one succeeds, a restore requires --salvage. See \"When something fails\" in \"graven manual archive\".")
 	case s3archive.Archived(err) && errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "List all damage with: graven check")
+		return cli.WithHint(err, "List all damage with: ", notice.Run("graven check"))
 	case errors.Is(err, s3archive.ErrRefused), errors.Is(err, s3archive.ErrCold):
 		return cli.WithHint(err, "")
 	case errors.Is(err, s3archive.ErrNotLocked):
@@ -81,7 +82,7 @@ func bucketAdvice(err error, r *graven.BackupReport) error {
 	case errors.Is(err, s3archive.ErrIndex):
 		return cli.WithHint(err, "")
 	case errors.Is(err, graven.ErrDamaged) && r != nil:
-		return cli.WithHint(err, "List all damage with: graven check")
+		return cli.WithHint(err, "List all damage with: ", notice.Run("graven check"))
 	case errors.Is(err, graven.ErrDenied) && r == nil:
 		return cli.WithHint(err, bucketAccessAdvice)
 	case errors.Is(err, graven.ErrDenied), errors.Is(err, graven.ErrLocked), errors.Is(err, graven.ErrNotFound):

@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 )
@@ -21,7 +22,7 @@ func refuseArchiveName(where string) error {
 	for _, suffix := range []string{".tar.zst", ".zst", ".tar", ".tar.gz", ".tgz", ".zip"} {
 		if stem, is := strings.CutSuffix(filepath.Clean(where), suffix); is && !cli.IsDirectory(where) {
 			return cli.WithHint(cli.Usage("TARGET %s would be a folder, not an archive", cli.OneLine(where)),
-				"For a single file, run: graven backup - >"+cli.Quote(cli.OneLine(stem+".tar.zst")))
+				"For a single file, run: ", notice.Run("graven backup -"), " >"+cli.Quote(cli.OneLine(stem+".tar.zst")))
 		}
 	}
 	return nil
@@ -43,7 +44,7 @@ func (b *backupRun) refuseTestCopy(ctx context.Context, source *storeSource, to 
 			return nil
 		})
 		if keybackup.Refuses(refusal, b.keyFlags.takeOver) {
-			return target.TestCopyAdvice(refusal, where, "graven backup "+cli.Quote(cli.OneLine(where)))
+			return target.TestCopyAdvice(refusal, where, notice.Run("graven backup %s", cli.Quote(cli.OneLine(where))))
 		}
 	}
 	return nil
@@ -62,10 +63,10 @@ func (b *backupRun) refuseEmptyMount(ctx context.Context, dir string) error {
 			return nil
 		})
 		if filled {
-			return target.EmptyMount("graven backup", dir)
+			return target.EmptyMount(notice.Of("graven backup"), dir)
 		}
 	}
-	return target.RefuseEmptyMount(b.backedUp, "graven backup", dir)
+	return target.RefuseEmptyMount(b.backedUp, notice.Of("graven backup"), dir)
 }
 
 // noteBackedUp records the vaults and the folder of this backup.
@@ -85,6 +86,6 @@ func lostVaults(names ...string) error {
 		return nil
 	}
 	return cli.WithHint(fmt.Errorf("%w: vault %s was backed up, but has vanished without a removal", cli.ErrDamage, strings.Join(names, ", ")),
-		"Restore it with: graven restore BACKUP --vault "+cli.Quote(names[0])+" --recovery-key PRIVATE_KEY_FILE\n"+
-			"To do without it, start a new backup with: graven backup NEW_DIR --take-over")
+		"Restore it with: ", notice.Run("graven restore BACKUP --vault %s --recovery-key PRIVATE_KEY_FILE", cli.Quote(names[0])), "\n"+
+			"To do without it, start a new backup with: ", notice.Run("graven backup NEW_DIR --take-over"))
 }

@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/fsx/owner"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/keybackup"
@@ -39,7 +40,7 @@ func (f *keyFlags) check(a *cli.App, where string) error {
 		return cli.Usage("--take-over has no effect on a stream, or on a bucket with --server")
 	case (saves || f.forget) && (where == "-" || s3archive.IsURL(where)):
 		return cli.WithHint(cli.Usage("--recovery-key and --forget-recovery-key require a directory as TARGET, because a later erasure could not remove keys from a stream or a locked bucket"),
-			"Save the keys in a separate place with: graven keyring backup PLACE --recovery-key PUBLIC_KEY_FILE")
+			"Save the keys in a separate place with: ", notice.Run("graven keyring backup PLACE --recovery-key PUBLIC_KEY_FILE"))
 	}
 	return nil
 }
@@ -60,7 +61,7 @@ func (f *keyFlags) recipients(ctx context.Context, a *cli.App) (to keybackup.Rec
 		if to, err = keybackup.Choose(s, to); errors.Is(err, keybackup.ErrDropsKey) {
 			return cli.WithHint(err, "")
 		} else if err != nil {
-			return cli.WithHint(err, "Nothing was backed up. Give the store its key again with: graven backup DIR --recovery-key PUBLIC_KEY_FILE")
+			return cli.WithHint(err, "Nothing was backed up. Give the store its key again with: ", notice.Run("graven backup DIR --recovery-key PUBLIC_KEY_FILE"))
 		}
 		return nil
 	})
@@ -159,12 +160,12 @@ func (k *keySaver) save(ctx context.Context, name string, size uint64) (_ keybac
 func (b *backupRun) reportKeys(name, text string, item map[string]any) (string, error) {
 	result := b.keys.results[name]
 	if result.DroppedRecoveryKey {
-		b.vaultNote(name, keybackup.DroppedKeyNote)
+		b.vaultNote(name, notice.Of(keybackup.DroppedKeyNote))
 	}
 	if result.PutBack {
-		b.a.Talk(`warning: vault %s: keys that another copy had shredded are in the backup again; if those erasures are meant for this vault, repeat them with "graven shred"`, name)
+		b.a.Talk(`warning: vault %s: keys that another copy had shredded are in the backup again; if those erasures are meant for this vault, repeat them with "%s"`, name, notice.Run("graven shred"))
 	} else if result.Repaired > 0 && b.keys.existed {
-		b.vaultNote(name, "files of the keys were missing or damaged in the backup, and were written again")
+		b.vaultNote(name, notice.Of("files of the keys were missing or damaged in the backup, and were written again"))
 	}
 	if result.err != nil {
 		err := fmt.Errorf("the ledger is saved, but its keys are not up to date in the backup: %w", result.err)
@@ -173,12 +174,12 @@ func (b *backupRun) reportKeys(name, text string, item map[string]any) (string, 
 	}
 	item["keyBackup"] = result.Saved
 	if b.info[name].Mirror && !lanes.IsCopy(name) {
-		b.vaultNote(name, "a mirror has no signing keys, and only the data keys that it was given; back up the keys at its source")
+		b.vaultNote(name, notice.Of("a mirror has no signing keys, and only the data keys that it was given; back up the keys at its source"))
 	}
 	signing := "no signing keys"
 	for i, key := range result.SigningKeys {
 		if key.State != keybackup.KeySaved {
-			b.vaultNote(name, keybackup.DescribeKeys(result.SigningKeys)[i])
+			b.vaultNote(name, notice.Of(keybackup.DescribeKeys(result.SigningKeys)[i]))
 		} else if i == 0 {
 			signing = "the signing keys"
 		}
@@ -199,7 +200,7 @@ func (b *backupRun) finishReplacement(ctx context.Context) {
 		case saved.Waiting:
 			b.fail(name, cli.WithHint(keybackup.Unfinished(b.keys.place), ""))
 		case saved.DroppedRecoveryKey:
-			b.vaultNote(name, keybackup.DroppedKeyNote)
+			b.vaultNote(name, notice.Of(keybackup.DroppedKeyNote))
 		}
 	}
 }
@@ -213,7 +214,7 @@ func (b *backupRun) keyAdvice(err error) error {
 	case errors.Is(err, graven.ErrConflict), errors.Is(err, graven.ErrReadOnly), errors.Is(err, keybackup.ErrRotated):
 		return cli.WithHint(err, "") // the message says what to do
 	}
-	return cli.WithHint(err, strings.TrimSpace(b.a.Hint(err)+"\nA restore may not read the newest encrypted values until this backup has been repeated without an error."))
+	return cli.WithHint(err, notice.Of(b.a.Hint(err), "\nA restore may not read the newest encrypted values until this backup has been repeated without an error.").Map(strings.TrimSpace))
 }
 
 // requireKeys is reportKeys for a backup that saves no keys. [backupRun.missingKeys] has the error for all vaults.
@@ -240,18 +241,18 @@ func (b *backupRun) missingKeys(ctx context.Context, where string) error {
 	if len(b.keyless) == 0 {
 		return nil
 	}
-	advice := target.NewRecoveryKey(cli.Quote(cli.OneLine(where)))
+	advice := notice.Of(target.NewRecoveryKey(cli.Quote(cli.OneLine(where))))
 	switch store, _ := b.source.(*storeSource); {
 	case store == nil:
-		advice = onServersMachine
+		advice = notice.Of(onServersMachine)
 	case len(store.lacking) > 0:
 		place := cli.OneLine(slices.Min(store.lacking))
-		advice = fmt.Sprintf("The key backup %s is behind, damaged or not mounted. Once it is mounted, repair it with: graven keyring backup %s", place, cli.Quote(place))
+		advice = notice.Sprintf("The key backup %s is behind, damaged or not mounted. Once it is mounted, repair it with: %s", place, notice.Run("graven keyring backup %s", cli.Quote(place)))
 	case where == "-" || b.archive != nil:
-		advice = "No erasure could reach keys in a stream or a locked bucket, so first back up to a folder. " + target.SaveKeysAdvice(ctx, b.a)
+		advice = notice.Of("No erasure could reach keys in a stream or a locked bucket, so first back up to a folder. ", target.SaveKeysAdvice(ctx, b.a))
 	}
 	return cli.WithHint(keysError(fmt.Sprintf("the ledger is saved, but no backup has the %s of vault %s, so a restore would be incomplete", b.unsaved, strings.Join(b.keyless, ", "))),
-		advice+"\nIf you want only the ledger, pass --ledger-only.")
+		advice, "\nIf you want only the ledger, pass --ledger-only.")
 }
 
 // keysError matches [graven.ErrNoKey] without its text, which is about a single data key.

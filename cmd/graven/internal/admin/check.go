@@ -16,7 +16,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/inspect"
 	"graven/internal/util/oserr"
 	"graven/internal/util/pipeline"
@@ -228,7 +228,7 @@ func (c *checkRun) conclude(ctx context.Context, v *vaultCheck) error {
 	v.results = nil
 	defer c.a.PauseProgress()()
 	if of, isLedger := reads.Of(name); isLedger && !c.a.Conf.VaultGiven && results[0].Report != nil {
-		results[0].Report.Notes = append(results[0].Report.Notes, fmt.Sprintf("this is the read ledger of vault %q, which is missing from this store", of))
+		results[0].Report.Notes = append(results[0].Report.Notes, notice.Sprintf("this is the read ledger of vault %q, which is missing from this store", of))
 	}
 	for _, r := range results {
 		if oserr.Is(r.Err, syscall.EPIPE) {
@@ -278,18 +278,18 @@ func (c *checkRun) printFindings(vault string, findings []graven.Finding) error 
 }
 
 // printNotes prints the notes of a report, and returns those that are warnings.
-func (c *checkRun) printNotes(r *graven.Report) (warnings []string) {
+func (c *checkRun) printNotes(r *graven.Report) (warnings []notice.Notice) {
 	for _, note := range r.Notes {
-		if errreason.IsExposedKeyNote(note) || note == inspect.SignerRefuses {
+		if note.Kind == notice.ExposedKey || note.Kind == notice.Signer {
 			warnings = append(warnings, note)
-		} else if _, refused := errreason.ExposedKeyRefusal(note); !refused { // that would repeat the warning
+		} else if note.Kind != notice.KeyNotUsed { // that would repeat the warning
 			c.vaultNote(r.Vault, note)
 		}
 	}
 	for _, text := range warnings {
-		c.a.Talk("warning: %s%s", cli.OneLine(text), c.suffix(r.Vault))
+		c.a.Talk("warning: %s%s", text.Map(cli.OneLine), c.suffix(r.Vault))
 	}
-	if slices.ContainsFunc(warnings, errreason.IsExposedKeyNote) {
+	if slices.ContainsFunc(warnings, notice.ExposedKey.Is) {
 		c.a.ExplainChmod()
 	}
 	return warnings
@@ -328,37 +328,34 @@ func (c *checkRun) report(r *graven.Report, newer bool) error {
 	c.add(out, fmt.Sprintf("%s: %d records, %d artifacts in %d blocks, %d tiles, %s read; %s%s",
 		verdict, r.Size, r.Artifacts, r.Blocks, r.Tiles, cli.FormatBytes(r.Bytes), root, c.suffix(r.Vault)))
 	if r.Damaged() {
+		has := func(kind notice.Kind) bool {
+			return slices.ContainsFunc(r.Findings, func(f graven.Finding) bool { return f.Kind == kind })
+		}
 		advice := onServer(c.a, checkAdvice(c.in(r.Vault), r.Findings, c.options.Rebuild))
-		if slices.ContainsFunc(r.Findings, isAboutStamps) {
-			advice = stampsAdvice
-		}
-		// Only an otherwise intact vault is compared with its read ledger.
-		if slices.ContainsFunc(r.Findings, isAboutLedger) {
-			advice = onServer(c.a, ledgerAdvice)
-		}
-		if slices.ContainsFunc(r.Findings, func(f graven.Finding) bool { return f.What == inspect.LedgerMissing(r.Vault) }) {
+		switch {
+		case has(notice.NoReadLedger):
 			advice = c.a.RestoreLedgerAdvice(r.Vault)
+		case has(notice.ReadLedger): // only an otherwise intact vault is compared with it
+			advice = onServer(c.a, ledgerAdvice)
+		case has(notice.TimeStamps):
+			advice = stampsAdvice
 		}
 		c.fail(r.Vault, cli.WithHint(fmt.Errorf("vault %q: %w: %s", r.Vault, cli.ErrDamage, cli.CountOf(len(r.Findings), "finding")), advice))
 	}
 	return nil
 }
 
-const stampsAdvice = "The files are intact, but the ledger has time stamps that Graven cannot have written. " +
-	`Find their author with "graven log", and do not rely on them.`
+var stampsAdvice = notice.Of("The files are intact, but the ledger has time stamps that Graven cannot have written. "+
+	`Find their author with "`, notice.Run("graven log"), `", and do not rely on them.`)
 
-func isAboutStamps(f graven.Finding) bool { return strings.HasPrefix(f.What, inspect.StampsPrefix) }
-
-const ledgerAdvice = "The files are intact, but the vault and its read ledger disagree, which a repair cannot change.\n" +
-	"If one was replaced by an older copy, move its folder out of the store, and run: graven restore BACKUP --vault NAME\n" +
-	"Keep the moved folder: it may have the only copy of the vault's keys and of later writes.\n" +
-	"The restored vault is read-only until you run graven adopt with those keys; see: graven manual restore"
-
-func isAboutLedger(f graven.Finding) bool { return strings.HasPrefix(f.What, inspect.LedgerPrefix) }
+var ledgerAdvice = notice.Of("The files are intact, but the vault and its read ledger disagree, which a repair cannot change.\n"+
+	"If one was replaced by an older copy, move its folder out of the store, and run: ", notice.Run("graven restore BACKUP --vault NAME"), "\n"+
+	"Keep the moved folder: it may have the only copy of the vault's keys and of later writes.\n"+
+	"The restored vault is read-only until you run ", notice.Run("graven adopt"), " with those keys; see: graven manual restore")
 
 // checkAdvice says what to do about findings: log and blocks come back from a copy only,
 // most else is made again. What is said of wal/ and of keys has its own advice in it.
-func checkAdvice(a *cli.App, findings []graven.Finding, rebuilt bool) string {
+func checkAdvice(a *cli.App, findings []graven.Finding, rebuilt bool) notice.Notice {
 	derived := false
 	for _, f := range findings {
 		folder, _, _ := strings.Cut(f.File, "/")
@@ -371,7 +368,7 @@ func checkAdvice(a *cli.App, findings []graven.Finding, rebuilt bool) string {
 		}
 	}
 	if derived && !rebuilt {
-		return "The log and blocks are intact. Rebuild the damaged files with: graven rebuild"
+		return notice.Of("The log and blocks are intact. Rebuild the damaged files with: ", notice.Run("graven rebuild"))
 	}
-	return ""
+	return notice.Notice{}
 }

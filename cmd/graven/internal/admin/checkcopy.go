@@ -10,14 +10,15 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/reads"
 )
 
 // notRebuilt returns an error if such a key has kept a rebuild from writing.
 func notRebuilt(r *graven.Report) error {
 	for _, note := range r.Notes {
-		if why, refused := errreason.ExposedKeyRefusal(note); refused && !r.Damaged() {
-			return fmt.Errorf("vault %q: %w: nothing was rebuilt, because %s", r.Vault, graven.ErrInvalid, why)
+		if note.Kind == notice.KeyNotUsed && !r.Damaged() {
+			return fmt.Errorf("vault %q: %w: nothing was rebuilt, because %s", r.Vault, graven.ErrInvalid, note.Text)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 )
 
 const (
@@ -98,9 +99,10 @@ func keysInGroup(lines []byte) (hints []string) {
 var longHash = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}|( [A-Za-z0-9+/]{12})[A-Za-z0-9+/]{31}=`)
 
 // findingText is a finding on one line. A person gets only the beginning of each hash.
-func findingText(a *cli.App, f graven.Finding) string {
+func findingText(a *cli.App, f graven.Finding) notice.Notice {
+	text := cli.OneLine(f.String())
 	if a.ForPerson() {
-		return longHash.ReplaceAllString(a.Line(f.String()), "$1$2…")
+		text = longHash.ReplaceAllString(a.Line(f.String()), "$1$2…")
 	}
-	return cli.OneLine(f.String())
+	return notice.Notice{Text: text, Commands: notice.FromLines(f.Commands)}
 }

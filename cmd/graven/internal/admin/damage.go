@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/record"
@@ -31,7 +32,7 @@ func printDamage(w io.Writer, list []graven.Damage, withKeys bool) {
 		}
 	}
 	if len(list) > 0 {
-		fmt.Fprintln(w, "damage     is listed until it is repaired or a full check is clean; graven check says what to do")
+		cli.Fprintf(w, "damage     is listed until it is repaired or a full check is clean; %s says what to do\n", notice.Run("graven check"))
 	}
 }
 
@@ -112,7 +113,7 @@ func noteOtherDamage(a *cli.App) {
 // warnOfDamage names the selected vaults of a local store that have known damage. It opens none of them.
 func warnOfDamage(a *cli.App, selected func(name string) bool) {
 	for _, name := range damagedVaults(a, selected) {
-		a.Talk("warning: vault %q has known damage; see it with: graven status --vault %[1]s", name)
+		a.Talk("warning: vault %q has known damage; see it with: %s", name, notice.Run("graven status --vault %s", name))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/service/restoring"
 )
 
@@ -65,9 +66,9 @@ func (r *restoreRun) prepareDrill(ctx context.Context, f *restoreFlags) (err err
 // finishDrill makes the checks that concern several vaults.
 func (r *restoreRun) finishDrill(context.Context) error {
 	if !r.a.Conf.VaultGiven {
-		r.shortfall(restoring.MissingLedgers(r.audited, slices.Concat(r.restored, r.failed, r.removed))...)
+		r.shortfall(notice.Plain(restoring.MissingLedgers(r.audited, slices.Concat(r.restored, r.failed, r.removed)))...)
 	}
-	r.shortfall(r.Drill.UnusedKeys()...)
+	r.shortfall(notice.Plain(r.Drill.UnusedKeys())...)
 	return r.concludeKey()
 }
 

@@ -18,6 +18,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/format/storepath"
 	"graven/signer"
 )
@@ -80,7 +81,7 @@ func comparePassphrase(a *cli.App, o graven.Options) error {
 
 func errPlainKeys(a *cli.App) error {
 	return cli.WithHint(cli.Usage("vault %q: --%s does not protect its keys, which were made without it", a.Conf.Vault, a.Conf.Passphrase().Flag()),
-		"Nothing was changed. To protect them, stop the store's server if one runs, and run: graven key encrypt")
+		"Nothing was changed. To protect them, stop the store's server if one runs, and run: ", notice.Run("graven key encrypt"))
 }
 
 // compareSigner fails unless the signer has the vault's signing key, or the master key of its keyring. master says what

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/proof"
 )
 
@@ -139,12 +140,12 @@ func (n *newOrigin) run(ctx context.Context, a *cli.App, newest, keys []string, 
 			}
 		}
 		if len(failed) < len(names) && !o.Propose && !a.JSON() {
-			a.Talk("Give each new verifier key to the vault's clients, mirrors and auditors. graven key handover proves the statement to anyone who has the old key.")
+			a.Talk("Give each new verifier key to the vault's clients, mirrors and auditors. %s proves the statement to anyone who has the old key.", notice.Run("graven key handover"))
 			a.Talk("Before you serve, review what the lost records may have changed. Holds, shreds, revoked grants, key rotations and other changes of the authority that came after the backup are gone from the ledger: repeat them.")
 			target.NoteNewKeys(a)
 		}
 		if len(failed) > 0 {
-			return cli.WithHint(errors.Join(failed...), "Fix that, and run the command again. For each vault that is done, graven key --vault NAME prints the new key.")
+			return cli.WithHint(errors.Join(failed...), "Fix that, and run the command again. For each vault that is done, ", notice.Run("graven key --vault NAME"), " prints the new key.")
 		}
 		if o.Propose || a.JSON() {
 			return nil
@@ -175,14 +176,14 @@ func newestByVault(ctx context.Context, a *cli.App, s *graven.Store, vaults, fil
 
 func (n *newOrigin) report(ctx context.Context, a *cli.App, s *graven.Store, r *graven.NewOriginReport) error {
 	if r.Witnessed {
-		r.Notes = append(r.Notes, "its witnesses cannot cosign until their operators add the new verifier key as a new log, and until then a write that waits for them is stored but not acknowledged; see graven witnesses")
+		r.Notes = append(r.Notes, notice.Of("its witnesses cannot cosign until their operators add the new verifier key as a new log, and until then a write that waits for them is stored but not acknowledged; see ", notice.Run("graven witnesses")))
 	}
 	if !a.JSON() {
 		for _, note := range r.Notes {
-			a.Talk("note: vault %s: %s", r.Vault, cli.OneLine(note))
+			a.Talk("note: vault %s: %s", r.Vault, note.Map(cli.OneLine))
 		}
 	}
-	out := map[string]any{"vault": r.Vault, "notes": append([]string{}, r.Notes...)}
+	out := map[string]any{"vault": r.Vault, "notes": append([]notice.Notice{}, r.Notes...)}
 	if r.Proposal != nil {
 		if err := cli.WriteFile(ctx, n.propose, cli.BytesTo(r.Proposal.Encode())); err != nil {
 			return err

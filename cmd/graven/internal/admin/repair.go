@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/backupset"
 	"graven/local"
 	"graven/reads"
@@ -61,7 +62,7 @@ func repairCommand(a *cli.App) *cobra.Command {
 			if !target.IsURL(from) {
 				if err := cli.WantDirectory("--from", from); err != nil {
 					return cli.WithHint(err, "To repair from a .tar.zst backup, restore it into a new store first:\n"+
-						"  graven restore "+cli.Quote(cli.OneLine(from))+" --store NEWDIR\n  graven repair --from NEWDIR --store "+cli.Quote(cli.OneLine(a.Conf.Store)))
+						"  ", notice.Run("graven restore %s --store NEWDIR", cli.Quote(cli.OneLine(from))), "\n  ", notice.Run("graven repair --from NEWDIR --store %s", cli.Quote(cli.OneLine(a.Conf.Store))))
 				}
 			}
 			a.Conf.UseOwnKey(vkey)
@@ -160,8 +161,7 @@ func noteMissingVaults(a *cli.App, s *graven.Store, from string, all []string) {
 		if of, isLedger := reads.Of(name); isLedger && slices.Contains(missing, of) {
 			continue // restored with its vault
 		}
-		a.Talk("note: the backup has vault %s, which the store lacks; restore it with: graven restore %s --store %s --vault %s",
-			name, cli.Quote(cli.OneLine(from)), cli.Quote(cli.OneLine(a.Conf.Store)), name)
+		a.Talk("note: the backup has vault %s, which the store lacks; restore it with: %s", name, notice.Run("graven restore %s --store %s --vault %s", cli.Quote(cli.OneLine(from)), cli.Quote(cli.OneLine(a.Conf.Store)), name))
 	}
 }
 
@@ -229,7 +229,7 @@ func reportRepair(a *cli.App, r *graven.RepairReport, err error, several bool) e
 				item["why"] = f.Err.Error()
 				text = fmt.Sprintf("%s: %s: NOT REPLACED: %v", f.File, f.What, f.Err)
 				if errors.Is(f.Err, fs.ErrPermission) {
-					text += "; graven serve --tenants makes such files immutable; undo that with: chattr -R -i " + cli.Quote(a.Conf.Store)
+					text += "; a server with --tenants makes such files immutable; undo that with: chattr -R -i " + cli.Quote(a.Conf.Store)
 				}
 			}
 			if several {
@@ -258,7 +258,7 @@ func reportRepair(a *cli.App, r *graven.RepairReport, err error, several bool) e
 		return cli.WithHint(cli.ErrDamage, "Try another backup: each run of graven repair fixes what its source can supply. To salvage the intact data, run: "+a.RescueCommand())
 	}
 	if len(r.Files) > 0 {
-		a.Talk("Confirm that the vault is intact with: graven check")
+		a.Talk("Confirm that the vault is intact with: %s", notice.Run("graven check"))
 	}
 	warnOfDamage(a, func(name string) bool { return name == r.Vault })
 	return nil

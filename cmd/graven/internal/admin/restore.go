@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 	"graven/internal/service/restoring"
@@ -215,7 +216,7 @@ func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish fu
 const salvageAdvice = "--salvage restores what is intact. If the log is damaged, it also needs an earlier checkpoint: --checkpoint FILE. " +
 	"Without one, extract the intact values with: sh BACKUP/rescue.sh rescued"
 
-const repairBackupAdvice = "If the original store is intact, you can repair a backup directory with: graven backup DIR --verify --store ORIGINAL"
+var repairBackupAdvice = notice.Of("If the original store is intact, you can repair a backup directory with: ", notice.Run("graven backup DIR --verify --store ORIGINAL"))
 
 func restoreAdvice(err error) error {
 	switch {
@@ -226,9 +227,9 @@ func restoreAdvice(err error) error {
 	case lacksSalvagedValues(err):
 		return cli.WithHint(err, salvagedAdvice)
 	case errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "Nothing was restored. Use another backup. "+salvageAdvice+"\n"+repairBackupAdvice)
+		return cli.WithHint(err, "Nothing was restored. Use another backup. "+salvageAdvice+"\n", repairBackupAdvice)
 	case errors.Is(err, graven.ErrOtherKey):
-		return cli.WithHint(err, "Nothing was restored. The backup and the verifier key belong to different logs. graven key prints a vault's verifier key.")
+		return cli.WithHint(err, "Nothing was restored. The backup and the verifier key belong to different logs. ", notice.Run("graven key"), " prints a vault's verifier key.")
 	case errors.Is(err, graven.ErrFull):
 		return cli.WithHint(err, "Nothing was restored. Free some disk space for the store and run the restore again.")
 	case errors.Is(err, graven.ErrNotFound):

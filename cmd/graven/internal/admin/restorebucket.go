@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	s3archive "graven/internal/service/archive"
 )
 
@@ -116,7 +117,7 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 func (r *restoreRun) compareWithNewest(ctx context.Context, files *s3archive.Reader, v *graven.RestoreReport, onPurpose bool) (err error) {
 	if onPurpose {
 		warnings, err := r.LaterBackups(ctx, files, v)
-		r.warnings = append(r.warnings, warnings...)
+		r.warnings = append(r.warnings, notice.Backup.Each(warnings)...)
 		if err != nil {
 			return err
 		}
@@ -154,7 +155,7 @@ func bucketRestoreAdvice(err error) error {
 	case lacksSalvagedValues(err):
 		return cli.WithHint(err, salvagedAdvice)
 	case errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "If the original store is intact, repair the archive with: graven backup s3://BUCKET/PREFIX --verify --store ORIGINAL\n"+
+		return cli.WithHint(err, "If the original store is intact, repair the archive with: ", notice.Run("graven backup s3://BUCKET/PREFIX --verify --store ORIGINAL"), "\n"+
 			"Otherwise restore what is intact with --salvage, or choose an earlier backup with --uploaded-before TIME.\n"+
 			"A download lacks objects that are hidden by delete markers, so restore from the bucket itself if you can.")
 	}

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 	"graven/internal/service/restoring"
@@ -66,12 +67,13 @@ func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k 
 }
 
 // shortfall fails the command.
-func (r *restoreRun) shortfall(texts ...string) {
-	for _, text := range texts {
+func (r *restoreRun) shortfall(list ...notice.Notice) {
+	for _, n := range list {
+		loss := notice.With(restoring.LossError(n.Text), n.Commands)
 		if r.Drill != nil {
-			r.errs = append(r.errs, restoring.LossError(text))
+			r.errs = append(r.errs, loss)
 		} else {
-			r.failBackup(restoring.LossError(text))
+			r.failBackup(loss)
 		}
 	}
 }
@@ -87,21 +89,23 @@ func (r *restoreRun) admit(ctx context.Context, o *graven.RestoreOptions) {
 		if !errors.Is(err, restoring.ErrNoKeys) {
 			return err
 		}
-		source, advice := cli.Quote(cli.OneLine(r.Source)), "Give the private half of the recovery key: graven restore %s --recovery-key PRIVATE_KEY_FILE"
+		source := cli.Quote(cli.OneLine(r.Source))
+		advice := notice.Of("Give the private half of the recovery key: ", notice.Run("graven restore %s --recovery-key PRIVATE_KEY_FILE", source))
 		if !r.HasKeys {
-			advice = "This backup has no keys. Pass --signer-socket if a signer holds them, or name their backup: graven restore %s --key-backup PLACE --recovery-key PRIVATE_KEY_FILE"
+			advice = notice.Of("This backup has no keys. Pass --signer-socket if a signer holds them, or name their backup: ",
+				notice.Run("graven restore %s --key-backup PLACE --recovery-key PRIVATE_KEY_FILE", source))
 		}
-		return cli.WithHint(err, fmt.Sprintf(advice, source)+"\nIf you want only the ledger, pass --ledger-only.")
+		return cli.WithHint(err, advice, "\nIf you want only the ledger, pass --ledger-only.")
 	}
 }
 
 // describe adds to the text about a vault. The JSON has the same in fields.
-func (r *restoreRun) describe(name string, lines ...string) {
+func (r *restoreRun) describe(name string, lines ...notice.Notice) {
 	for _, line := range lines {
 		if r.Drill != nil {
-			r.described[name] = append(r.described[name], line)
+			r.described[name] = append(r.described[name], line.Text)
 		} else if !r.a.JSON() {
-			r.a.Talk("vault %s: %s", name, cli.OneLine(line))
+			r.in(name).Talk("vault %s: %s", name, line.Map(cli.OneLine))
 		}
 	}
 }
@@ -119,7 +123,7 @@ func (r *restoreRun) restoreKeys(ctx context.Context) error {
 		case endsCommand(ctx, err):
 			return err
 		case r.LedgerOnly && r.Drill == nil:
-			r.describe(name, "its data keys could not be counted: "+err.Error())
+			r.describe(name, notice.Of("its data keys could not be counted: "+err.Error()))
 		default:
 			r.lines[i] = strings.Replace(r.lines[i], "ok: ", "incomplete: ", 1)
 			item["ok"], item["error"] = false, err.Error()
@@ -128,8 +132,8 @@ func (r *restoreRun) restoreKeys(ctx context.Context) error {
 	}
 	if !r.a.Conf.VaultGiven {
 		shortfalls, warnings := r.AbsentVaults(ctx, r.store, slices.Concat(r.failed, r.removed))
-		r.shortfall(shortfalls...)
-		r.warnings = append(r.warnings, warnings...)
+		r.shortfall(notice.Backup.Each(shortfalls)...)
+		r.warnings = append(r.warnings, notice.Backup.Each(warnings)...)
 	}
 	return nil
 }
@@ -143,7 +147,7 @@ func (r *restoreRun) recallRecoveryKey(ctx context.Context) {
 		return
 	}
 	if err := target.RecallRecoveryKey(ctx, r.a, r.store, r.Keys.Place, r.Keys.Identities, r.Keys.Vaults); err != nil {
-		r.warnings = append(r.warnings, fmt.Sprintf("the store does not know its recovery key: %v. %s", err, giveRecoveryKey))
+		r.warnings = append(r.warnings, notice.KeyBackup.Sprintf("the store does not know its recovery key: %v. %s", err, giveRecoveryKey))
 	}
 }
 
@@ -179,7 +183,7 @@ func (r *restoreRun) keysOf(ctx context.Context, v *graven.Vault, item map[strin
 	if inv := found.Inventory; inv != nil {
 		item["inventory"] = inv
 		if r.Drill != nil {
-			r.describe(name, append(target.InventoryLines(inv), found.Conclusion...)...)
+			r.describe(name, notice.Plain(append(target.InventoryLines(inv), found.Conclusion...))...)
 		} else {
 			target.TellInventory(r.a, inv, name, v.Status().Mirror != "" || r.skipsKeys() || found.NeedsOtherKey()) // other lines say how to add them
 		}

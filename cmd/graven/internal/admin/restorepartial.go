@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	s3archive "graven/internal/service/archive"
 	"graven/proof"
 	"graven/record"
@@ -122,12 +123,12 @@ func (p *restorePartial) report(r *restoreRun, v *graven.RestoreReport) {
 	if loss == nil {
 		return
 	}
-	word, hint := "FAILED:", "Adding --salvage may reach the newer records. The next backup writes a new index."
+	word, hint := "FAILED:", notice.Of("Adding --salvage may reach the newer records. The next backup writes a new index.")
 	if p.salvage {
-		word, hint = "salvaged:", "The rest is restored. Keep the damaged backup. If another copy has lost values, run: graven repair --from COPY"
+		word, hint = "salvaged:", notice.Of("The rest is restored. Keep the damaged backup. If another copy has lost values, run: ", notice.Run("graven repair --from COPY"))
 	}
 	if v.Newest > 0 && r.Drill == nil {
-		hint += "\nThe lost records were signed, so writing again requires: graven adopt --new-origin --reason TEXT"
+		hint = notice.Of(hint, "\nThe lost records were signed, so writing again requires: ", notice.Run("graven adopt --new-origin --reason TEXT"))
 	}
 	lines[0] = strings.Replace(lines[0], "ok:", word, 1)
 	item["ok"] = false

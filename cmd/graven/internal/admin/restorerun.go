@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/backupset"
 	"graven/internal/service/restoring"
 	"graven/reads"
@@ -28,7 +29,7 @@ type restoreRun struct {
 	advice   func(err error, vault string) error
 
 	described map[string][]string // the lines of a drill's report, by vault
-	warnings  []string
+	warnings  []notice.Notice
 	keyPlace  string   // as it was given; may be empty
 	ownKeys   bool     // the keys come from the source's own folder
 	installed bool     // this run has taken private keys from the key backup
@@ -189,7 +190,7 @@ func memberAdvice(err error, name string) error {
 	case lacksSalvagedValues(err):
 		return cli.WithHint(err, salvagedAdvice)
 	case errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+". "+salvageAdvice+"\n"+repairBackupAdvice)
+		return cli.WithHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+". "+salvageAdvice+"\n", repairBackupAdvice)
 	case errors.Is(err, graven.ErrOtherKey):
 		return cli.WithHint(err, "This vault was not restored. A backup from before a key rotation requires the earlier verifier key in --vkey.")
 	case errors.Is(err, graven.ErrFull):
@@ -214,7 +215,7 @@ func (r *restoreRun) vault(ctx context.Context, restore restoreFunc, o graven.Re
 	}
 	r.restored = append(r.restored, v.Vault)
 	if v.Existing {
-		r.vaultNote(v.Vault, "an earlier run restored the vault; it was verified again")
+		r.vaultNote(v.Vault, notice.Of("an earlier run restored the vault; it was verified again"))
 	} else {
 		r.fresh++
 	}
@@ -228,7 +229,7 @@ func (r *restoreRun) vault(ctx context.Context, restore restoreFunc, o graven.Re
 		r.audited = append(r.audited, v.Vault)
 	}
 	for _, note := range v.Notes {
-		r.vaultNote(v.Vault, note)
+		r.vaultNote(v.Vault, notice.Of(note))
 	}
 	r.add(map[string]any{
 		"vault": v.Vault, "id": v.ID, "origin": v.Origin, "size": v.Size, "root": v.Root.String(), "files": v.Files, "bytes": v.Bytes,
@@ -252,20 +253,19 @@ func (r *restoreRun) finish(ctx context.Context) error {
 	}
 	r.recallRecoveryKey(ctx)
 	if r.installed && !r.a.Conf.Passphrase().Given() && !r.a.JSON() {
-		r.a.Talk("note: no passphrase was given, so none protects the restored keys; set one for each vault with: graven key encrypt --store %s --vault NAME",
-			cli.Quote(cli.OneLine(r.a.Conf.Store)))
+		r.a.Talk("note: no passphrase was given, so none protects the restored keys; set one for each vault with: %s", notice.Run("graven key encrypt --store %s --vault NAME", cli.Quote(cli.OneLine(r.a.Conf.Store))))
 	}
 	for _, warning := range r.warnings {
 		if !r.a.JSON() {
-			r.a.Talk("warning: %s", cli.OneLine(warning))
+			r.a.Talk("warning: %s", warning.Map(cli.OneLine))
 		}
 	}
 	for _, name := range r.audited {
 		if ledger, found := ledgerOf(name, present); !found {
-			r.a.Talk("The read ledger %s was not restored. Without it, graven check reports it as missing and a server refuses reads of vault %s.", ledger, name)
+			r.a.Talk("The read ledger %s was not restored. Without it, %s reports it as missing and a server refuses reads of vault %s.", ledger, notice.Run("graven check"), name)
 			r.a.Talk("%s", r.a.RestoreLedgerAdvice(name))
 			if !r.a.Conf.VaultGiven {
-				r.shortfall(restoring.MissingLedgers([]string{name}, slices.Concat(r.failed, r.removed))...)
+				r.shortfall(notice.Backup.Each(restoring.MissingLedgers([]string{name}, slices.Concat(r.failed, r.removed)))...)
 			}
 		}
 	}
@@ -274,8 +274,7 @@ func (r *restoreRun) finish(ctx context.Context) error {
 	}
 	waiting := slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return slices.Contains(r.mirrors, name) })
 	if r.skipsKeys() && len(waiting) > 0 {
-		r.a.Talk("The backup also has the keys, which encrypted values and new writes need. Before you adopt, add them with: graven restore %s --recovery-key PRIVATE_KEY_FILE",
-			cli.Quote(cli.OneLine(r.Source)))
+		r.a.Talk("The backup also has the keys, which encrypted values and new writes need. Before you adopt, add them with: %s", notice.Run("graven restore %s --recovery-key PRIVATE_KEY_FILE", cli.Quote(cli.OneLine(r.Source))))
 		r.keyless = nil
 	}
 	switch len(waiting) {

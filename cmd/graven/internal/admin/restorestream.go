@@ -14,6 +14,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/service/backupset"
 )
 
@@ -27,7 +28,7 @@ const (
 // fromStream restores from a file, or with "-" from standard input. It returns only errors that end the command.
 func (r *restoreRun) fromStream(ctx context.Context) error {
 	if r.Source == "-" && cli.IsTerminal(r.a.In) {
-		return cli.Usage("standard input is a terminal; name the file: graven restore ledger.tar.zst")
+		return cli.Usage("standard input is a terminal; name the file: %w", notice.Run("graven restore ledger.tar.zst"))
 	}
 	in, err := r.a.Input(ctx, []string{r.Source}, 0)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/fsx/osfs"
 	"graven/internal/fsx/owner"
 	"graven/internal/service/backupset"
@@ -195,9 +196,9 @@ func (b answeredBody) Read(p []byte) (int, error) {
 }
 
 // onServer completes advice that names commands which work on the files of a store.
-func onServer(a *cli.App, advice string) string {
-	if a.Conf.Server == "" || advice == "" {
+func onServer(a *cli.App, advice notice.Notice) notice.Notice {
+	if a.Conf.Server == "" || advice.Text == "" {
 		return advice
 	}
-	return advice + "\nStop the server, and do that on its machine with --store DIR instead of --server. " + replicaAdvice
+	return notice.Of(advice, "\nStop the server, and do that on its machine with --store DIR instead of --server. ", replicaAdvice)
 }

@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 )
 
 func snapshotCommand(a *cli.App) *cobra.Command {
@@ -122,7 +123,7 @@ func snapshotVerifyCommand(a *cli.App) *cobra.Command {
 // adviseSnapshot says where to look for a snapshot that is not there.
 func adviseSnapshot(err error) error {
 	if errors.Is(err, graven.ErrNotFound) {
-		return cli.WithHint(err, "List the snapshots with: graven snapshot list")
+		return cli.WithHint(err, "List the snapshots with: ", notice.Run("graven snapshot list"))
 	}
 	return err
 }
@@ -206,7 +207,7 @@ func verifySnapshot(ctx context.Context, a *cli.App, v target.Ledger, number uin
 	}
 	a.Unverified("this report")
 	for _, note := range r.Notes {
-		a.Talk("note: %s", cli.OneLine(note))
+		a.Talk("note: %s", note.Map(cli.OneLine))
 	}
 	found := []finding{}
 	for _, f := range r.Findings {

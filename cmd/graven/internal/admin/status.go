@@ -12,7 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 )
 
 func statusCommand(a *cli.App) *cobra.Command {
@@ -34,7 +34,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"capitals. Copies that other tools made are not known. The exit code is 0 whatever is lacking.",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			writable := func(st graven.Status) bool { return notWritable(st) == "" }
+			writable := func(st graven.Status) bool { return notWritable(st).Text == "" }
 			return target.WithReport(cmd.Context(), a, writable, func(r *target.Report) error {
 				for i, p := range r.Problems {
 					if p.Vault != "" && p.Vault != r.Name {
@@ -101,7 +101,7 @@ func (s *vaultStatus) json() map[string]any {
 	}
 	cli.WithPredecessors(out, s.Predecessors)
 	out["scrub"] = scrubJSON(s.Scrub)
-	if why := notWritable(s.Status); why != "" {
+	if why := notWritable(s.Status); why.Text != "" {
 		out["not_writable"] = why
 	}
 	if s.Lacks != nil {
@@ -162,16 +162,16 @@ func (s *vaultStatus) printKeys(w io.Writer) {
 }
 
 // repeatsLack reports whether a warning says what a line "lacks" says too, with the commands for it.
-func (s *vaultStatus) repeatsLack(warning string) bool {
-	return errreason.IsUnbackedKeyringWarning(warning) &&
+func (s *vaultStatus) repeatsLack(warning notice.Notice) bool {
+	return warning.Kind == notice.UnbackedKeys &&
 		slices.ContainsFunc(s.Lacks, func(lack target.Lack) bool { return lack.Kind == "key_backup" })
 }
 
 func (s *vaultStatus) printHealth(w io.Writer) {
 	if len(s.Missing) > 0 {
-		how := "; the next command that writes rebuilds them, or run graven rebuild"
-		if notWritable(s.Status) != "" && s.Mirror == "" {
-			how = " until the vault is writable again"
+		how := notice.Of("; the next command that writes rebuilds them, or run ", notice.Run("graven rebuild"))
+		if notWritable(s.Status).Text != "" && s.Mirror == "" {
+			how = notice.Of(" until the vault is writable again")
 		}
 		slower := "startup"
 		switch strings.Join(s.Missing, " ") {
@@ -180,7 +180,7 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 		case "termindex":
 			slower = "retention"
 		}
-		fmt.Fprintf(w, "missing    files in %s/: %s is slower%s\n", strings.Join(s.Missing, "/, "), slower, how)
+		cli.Fprintf(w, "missing    files in %s/: %s is slower%s\n", strings.Join(s.Missing, "/, "), slower, how)
 	}
 	fmt.Fprintf(w, "scrub      %s\n", scrubText(s.Scrub))
 	if s.forPerson {
@@ -190,16 +190,16 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 		fmt.Fprintf(w, "found      %s\n", cli.OneLine(f.String()))
 	}
 	if s.Scrub.More > 0 {
-		fmt.Fprintf(w, "found      %d more; run graven check\n", s.Scrub.More)
+		cli.Fprintf(w, "found      %d more; run %s\n", s.Scrub.More, notice.Run("graven check"))
 	}
 	cli.PrintPredecessors(w, s.Predecessors...)
 	printDamage(w, s.Damage, !s.forPerson)
-	if why := notWritable(s.Status); why != "" {
-		fmt.Fprintf(w, "writing    not possible: %s\n", cli.OneLine(why))
+	if why := notWritable(s.Status); why.Text != "" {
+		cli.Fprintf(w, "writing    not possible: %s\n", why.Map(cli.OneLine))
 	}
 	for _, text := range s.Warnings {
 		if !s.forPerson || !s.repeatsLack(text) {
-			fmt.Fprintf(w, "warning    %s\n", cli.OneLine(text))
+			cli.Fprintf(w, "warning    %s\n", text.Map(cli.OneLine))
 		}
 	}
 	if s.Point != nil {
@@ -260,9 +260,9 @@ func findingsJSON(list []graven.Finding) []finding {
 
 // notWritable says why a vault could not be written. That status itself opened
 // it for reading only is no reason.
-func notWritable(st graven.Status) string {
-	if st.Writable || errreason.IsOpenedForReading(st.Why) {
-		return ""
+func notWritable(st graven.Status) notice.Notice {
+	if st.Writable || st.Why.Kind == notice.OnlyReading {
+		return notice.Notice{}
 	}
 	return st.Why
 }

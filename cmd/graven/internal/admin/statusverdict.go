@@ -10,13 +10,14 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 )
 
-func describeProblem(p target.Problem) string {
+func describeProblem(p target.Problem) notice.Notice {
 	if p.Vault == "" {
-		return cli.OneLine("the list of vaults: " + p.Text)
+		return notice.Of("the list of vaults: ", p.Text).Map(cli.OneLine)
 	}
-	return cli.OneLine(fmt.Sprintf("vault %s, %s: %s", p.Vault, p.Kind, p.Text))
+	return notice.Sprintf("vault %s, %s: %s", p.Vault, p.Kind, p.Text).InVault(p.Vault).Map(cli.OneLine)
 }
 
 // printOtherProblems leaves out what only another process knows, because the chosen vault's lines say that.
@@ -24,7 +25,7 @@ func printOtherProblems(w io.Writer, chosen string, problems []target.Problem) {
 	const most = 20
 	problems = slices.DeleteFunc(slices.Clone(problems), func(p target.Problem) bool { return p.Vault == chosen || p.Unknown && p.Kind != "vault" })
 	for _, p := range problems[:min(most, len(problems))] {
-		fmt.Fprintf(w, "problem    %s\n", describeProblem(p))
+		cli.Fprintf(w, "problem    %s\n", describeProblem(p))
 	}
 	if len(problems) > most {
 		fmt.Fprintf(w, "problem    %d more; -o json lists all\n", len(problems)-most)
@@ -43,7 +44,8 @@ func verdictOn(problems []target.Problem) error {
 		{func(p target.Problem) bool { return p.Unknown }, graven.ErrBusy, "not everything could be checked"},
 	} {
 		if i := slices.IndexFunc(problems, v.applies); i >= 0 {
-			return cli.WithHint(&target.AnsweredError{Text: v.text + ": " + describeProblem(problems[i]), Kind: v.kind}, "")
+			problem := describeProblem(problems[i])
+			return cli.WithHint(notice.With(&target.AnsweredError{Text: v.text + ": " + problem.Text, Kind: v.kind}, problem.Commands), "")
 		}
 	}
 	return nil

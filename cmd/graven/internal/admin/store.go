@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
 	"graven/local"
@@ -39,7 +40,7 @@ func initCommand(a *cli.App) *cobra.Command {
 			"  # With a recovery key for backups, in another directory, and with a public name:\n" +
 			"  " + recovery.Keygen + "\n" +
 			"  graven init --recovery-key recovery.pub --store /srv/ledger --origin ledger.example.com/main",
-		Args: cli.ArgsWithHint(cobra.NoArgs, "To choose the store's directory, use: graven init --store DIR"),
+		Args: cli.ArgsWithHint(cobra.NoArgs, "To choose the store's directory, use: ", notice.Run("graven init --store DIR")),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cli.Apart("--store", a.Conf.Store, ""); err != nil {
 				return err
@@ -78,7 +79,7 @@ func initCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if err := target.RememberRecoveryKey(a, s, to); err != nil {
-				return cli.WithHint(err, "The store was created. "+giveRecoveryKey)
+				return cli.WithHint(err, "The store was created. ", giveRecoveryKey)
 			}
 			return nil
 		},
@@ -89,7 +90,7 @@ func initCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-const giveRecoveryKey = "Give it the recovery key with: graven backup DIR --recovery-key PUBLIC_KEY_FILE"
+var giveRecoveryKey = notice.Of("Give it the recovery key with: ", notice.Run("graven backup DIR --recovery-key PUBLIC_KEY_FILE"))
 
 // compareRecoveryKey fails if a store that exists does not know the recovery keys that were given, if any.
 func compareRecoveryKey(ctx context.Context, a *cli.App, given keybackup.Recipients) error {

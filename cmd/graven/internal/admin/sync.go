@@ -17,6 +17,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/fsx/owner"
 	"graven/local"
 	"graven/proof"
@@ -273,11 +274,11 @@ func adviseSync(err error) error {
 	case errors.Is(err, graven.ErrLost):
 		return cli.WithHint(err, "If FROM was rolled back, do not write to it: restore it from a backup of TO. If FROM is a mirror, sync that mirror first. If FROM has taken a new origin, keep both as they are.")
 	case errors.Is(err, graven.ErrOtherKey):
-		return cli.WithHint(err, "Nothing was transferred. FROM holds a different log, or the verifier key belongs to a different log. Print a vault's key with: graven key --store DIR")
+		return cli.WithHint(err, "Nothing was transferred. FROM holds a different log, or the verifier key belongs to a different log. Print a vault's key with: ", notice.Run("graven key --store DIR"))
 	case errors.Is(err, graven.ErrFull):
 		return cli.WithHint(err, "Free some disk space at TO and run the sync again to resume. Readers of the mirror still see its previous contents.")
 	case errors.Is(err, graven.ErrDamaged), errors.Is(err, proof.ErrSignature):
-		return cli.WithHint(err, "Readers of the mirror still see its previous contents. Check both stores with: graven check --store DIR")
+		return cli.WithHint(err, "Readers of the mirror still see its previous contents. Check both stores with: ", notice.Run("graven check --store DIR"))
 	}
 	return target.Answered(err)
 }

@@ -1,19 +1,19 @@
 package cli
 
-// This file builds the commands that messages suggest. Package suggested says how a message names one.
+// This file completes the commands that messages suggest. Package notice says how a message names one.
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
 
-	"graven/cmd/graven/internal/suggested"
+	"graven/internal/format/notice"
 )
 
 // keptFlags are the global flags, besides the store, the server and the vault, without which a suggested command would
@@ -39,17 +39,17 @@ func (a *App) Begin(cmd *cobra.Command, words []string, uses FlagUse) {
 	a.line.cmd, a.line.words, a.line.uses = cmd, words, uses
 }
 
-// Suggest completes every command that a message suggests, so that it works on the store, vault and server of a.
-// [App.Talk] calls it. A command that names another store or a server stays as it is.
+// Suggest returns the text of a message, with every command completed so that it works on the store, vault and server of
+// a. [App.Talk] calls it. A command that names another store or a server stays as it is.
 // It is safe for concurrent use.
-func (a *App) Suggest(message string) string {
-	message, _ = a.suggest(message)
-	return message
+func (a *App) Suggest(message notice.Notice) string {
+	text, _ := a.suggest(message)
+	return text
 }
 
 // SuggestInResult is [App.Suggest] for a message on standard output. Scripts compare what they get through a pipe, so
 // there the message stays as it is, and the complete commands follow on standard error when the run ends.
-func (a *App) SuggestInResult(message string) string {
+func (a *App) SuggestInResult(message notice.Notice) string {
 	complete, commands := a.suggest(message)
 	if a.ForPerson() {
 		return complete
@@ -62,41 +62,40 @@ func (a *App) SuggestInResult(message string) string {
 			line.piped = append(line.piped, command)
 		}
 	}
-	return message
+	return message.Text
 }
 
 // NameVault adds --vault to the commands in a message about another vault than the chosen one. Unlike [App.Suggest], it
 // is also for a pipe and for JSON, because without that flag the commands would act on the wrong vault.
-func (a *App) NameVault(message, vault string) string {
-	line := &a.root().line
-	if line.cmd == nil {
-		return message
-	}
-	line.mu.Lock()
-	defer line.mu.Unlock()
-	for _, c := range slices.Backward(suggested.Find(line.cmd.Root(), message)) {
-		isCommand := (!c.Mention || c.Whole) && c.Target.HasParent() && !c.Has("help")
+func (a *App) NameVault(message notice.Notice, vault string) notice.Notice {
+	return a.extend(message, func(line *commandLine, c suggestion) string {
 		// A backup of one vault would leave out the others.
-		if isCommand && !c.Has("vault") && c.Target.Name() != "backup" && line.uses(c.Target, "vault", a.Conf.Server != "") {
-			message = message[:c.End] + c.Missing() + " --vault " + Quote(vault) + message[c.End:]
+		if c.has("vault") || c.target.Name() == "backup" || !line.uses(c.target, "vault", a.Conf.Server != "") {
+			return ""
 		}
-	}
-	return message
+		return " --vault " + Quote(vault)
+	})
 }
 
-// PrintReport is [App.Print] for a report whose lines suggest commands. In a pipe, only those of warnings, problems
-// and pending steps are repeated, so that a script that has nothing left to do prints nothing on standard error.
+// reportWriter is the output of a report. [Fprintf] knows it.
+type reportWriter struct {
+	io.Writer
+	app *App
+}
+
+// PrintReport is [App.Print] for a report that has notices. Its JSON lists them with their kinds.
 func (a *App) PrintReport(v any, text func(w io.Writer)) error {
-	return a.Print(v, func(w io.Writer) {
-		var report strings.Builder
-		text(&report)
-		for line := range strings.Lines(report.String()) {
-			if a.ForPerson() || strings.HasPrefix(line, "warning") || strings.HasPrefix(line, "problem") || strings.HasPrefix(line, "pending") {
-				line = a.SuggestInResult(strings.TrimSuffix(line, "\n")) + "\n"
-			}
-			fmt.Fprint(w, line)
-		}
-	})
+	return a.Print(notice.WithDetails(v), func(w io.Writer) { text(reportWriter{w, a}) })
+}
+
+// Fprintf writes a line of [App.PrintReport], and completes its commands. In a pipe, only those of warnings are repeated,
+// so that a script that has nothing left to do prints nothing on standard error.
+func Fprintf(w io.Writer, format string, args ...any) {
+	line := notice.Sprintf(format, args...)
+	if report, is := w.(reportWriter); is && (line.Kind != "" || report.app.ForPerson()) {
+		line.Text = report.app.SuggestInResult(line)
+	}
+	fmt.Fprint(w, line.Text)
 }
 
 // printPipedCommands prints what [App.SuggestInResult] has kept.
@@ -107,58 +106,49 @@ func (a *App) printPipedCommands() {
 }
 
 // suggest also returns the commands that it has changed.
-func (a *App) suggest(message string) (complete string, commands []string) {
+func (a *App) suggest(message notice.Notice) (text string, changed []string) {
+	onServer := false
+	complete := a.extend(message, func(line *commandLine, c suggestion) string {
+		if a.isElsewhere(c) {
+			return ""
+		}
+		flags, needsFiles := a.InAnyVault(cmp.Or(c.Vault, a.Conf.Vault)).flagsFor(line, c)
+		if flags != "" {
+			onServer, changed = onServer || needsFiles, append(changed, c.Line+c.missing()+flags)
+		}
+		return flags
+	})
+	if text = complete.Text; onServer {
+		body := strings.TrimSuffix(text, "\n")
+		text = body + "\nRun a command with --store STORE on the server's machine." + text[len(body):]
+	}
+	return text, changed
+}
+
+// extend appends flags to each command of a message.
+func (a *App) extend(message notice.Notice, flagsFor func(*commandLine, suggestion) string) notice.Notice {
 	line := &a.root().line
 	if line.cmd == nil {
-		return message, nil
+		return message
 	}
 	line.mu.Lock()
 	defer line.mu.Unlock()
-	var text strings.Builder
-	done, onServer := 0, false
-	for _, c := range suggested.Find(line.cmd.Root(), message) {
-		if c.Mention || !c.Target.HasParent() || c.Has("help") || line.typed(c) || a.isElsewhere(c) {
-			continue
+	return message.Extend(func(command notice.Command) string {
+		if c, known := parseSuggestion(line.cmd.Root(), command); known {
+			if flags := flagsFor(line, c); flags != "" {
+				return c.missing() + flags
+			}
 		}
-		flags, needsFiles := a.inVaultOf(line, message[:c.Start]).flagsFor(line, c)
-		if flags == "" {
-			continue
-		}
-		flags = c.Missing() + flags
-		text.WriteString(message[done:c.End] + flags)
-		done, onServer = c.End, onServer || needsFiles
-		commands = append(commands, message[c.Start:c.End]+flags)
-	}
-	text.WriteString(message[done:])
-	if onServer {
-		text.WriteString("\nRun a command with --store STORE on the server's machine.")
-	}
-	return text.String(), commands
-}
-
-// namedVault finds the label that a command over several vaults puts before each of its messages.
-var namedVault = regexp.MustCompile(`(?m)(?:^|[:;] )vault "?([a-z0-9][a-z0-9._-]*)"?[:,] `)
-
-// inVaultOf returns the App for the vault that a message is about. before is the text before a suggested command.
-func (a *App) inVaultOf(line *commandLine, before string) *App {
-	several := CoversAllVaults(line.cmd) || slices.Contains([]string{"status", "adopt", "serve"}, line.cmd.Name())
-	if labels := namedVault.FindAllStringSubmatch(before, -1); several && len(labels) > 0 {
-		return a.InAnyVault(labels[len(labels)-1][1])
-	}
-	return a
+		return ""
+	})
 }
 
 // isElsewhere reports whether c is for another place or, like an approval, for another person.
-func (a *App) isElsewhere(c suggested.Command) bool {
-	if i := slices.Index(c.Words, "--store"); i >= 0 {
-		return c.Target.Name() == "approve" || !slices.Equal(c.Words[i+1:min(i+2, len(c.Words))], []string{Quote(OneLine(a.Conf.Store))})
+func (a *App) isElsewhere(c suggestion) bool {
+	if i := slices.Index(c.words, "--store"); i >= 0 {
+		return c.target.Name() == "approve" || !slices.Equal(c.words[i+1:min(i+2, len(c.words))], []string{OneLine(a.Conf.Store)})
 	}
-	return c.Has("server")
-}
-
-// typed reports whether c is part of an argument, such as a file named "graven backup notes.txt".
-func (line *commandLine) typed(c suggested.Command) bool {
-	return slices.ContainsFunc(line.words, func(word string) bool { return strings.Contains(word, "graven "+c.Words[0]) })
+	return c.has("server")
 }
 
 // given returns the value of a global flag that is on the command line.
@@ -176,14 +166,14 @@ func (a *App) typedFlag(name string) string {
 }
 
 // flagsFor returns the flags that c lacks, each after a space. needsFiles is true if this run uses a server, and c cannot.
-func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, needsFiles bool) {
+func (a *App) flagsFor(line *commandLine, c suggestion) (flags string, needsFiles bool) {
 	run, remote := &a.root().Conf, a.Conf.Server != ""
 	add := func(name, value string) {
-		if own := c.Target.LocalNonPersistentFlags().Lookup(name); own != nil || c.Has(name) || !line.uses(c.Target, name, remote) {
+		if own := c.target.LocalNonPersistentFlags().Lookup(name); own != nil || c.has(name) || !line.uses(c.target, name, remote) {
 			return
 		}
 		flags += " --" + name
-		if c.Target.Flag(name).NoOptDefVal == "" {
+		if c.target.Flag(name).NoOptDefVal == "" {
 			flags += " " + Quote(a.Line(value))
 		}
 	}
@@ -192,8 +182,8 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 	// A service has settings of its own, which other commands do not read.
 	ownSettings := ServiceOf(line.cmd) != nil
 	// Only a backup on the server's machine can save the keys.
-	savesKeys := c.Target.Name() == "backup"
-	switch needsFiles = remote && (savesKeys || !line.uses(c.Target, "server", true) && line.uses(c.Target, "store", false)); {
+	savesKeys := c.target.Name() == "backup"
+	switch needsFiles = remote && (savesKeys || !line.uses(c.target, "server", true) && line.uses(c.target, "store", false)); {
 	case needsFiles:
 		remote = false
 		add("store", "STORE")
@@ -203,9 +193,9 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 		add("store", a.Conf.Store)
 	}
 	otherVault := a.Conf.Vault != run.Vault
-	overridden := run.VaultFlag && (run.VaultGiven || run.VaultSetting != "" && !CoversAllVaults(c.Target))
+	overridden := run.VaultFlag && (run.VaultGiven || run.VaultSetting != "" && !CoversAllVaults(c.target))
 	// A backup of one vault would leave out the others. A command that names its store has also chosen its vaults.
-	if (otherVault || overridden || ownSettings && run.VaultGiven) && !savesKeys && !c.Has("store") {
+	if (otherVault || overridden || ownSettings && run.VaultGiven) && !savesKeys && !c.has("store") {
 		add("vault", a.Conf.Vault)
 	}
 	if needsFiles || a.Conf.Server != run.Server || a.Conf.Store != run.Store {
@@ -214,9 +204,9 @@ func (a *App) flagsFor(line *commandLine, c suggested.Command) (flags string, ne
 	for _, name := range keptFlags {
 		value, is := line.given(name)
 		if name == "vkey" { // each vault has its own, and init makes a new one
-			is = is && remote && !otherVault && !c.Has("vault")
+			is = is && remote && !otherVault && !c.has("vault")
 		}
-		if name == "actor" && c.Target.Name() == "log" { // there it selects records
+		if name == "actor" && c.target.Name() == "log" { // there it selects records
 			is = false
 		}
 		if strings.HasSuffix(name, "-command") { // its arguments may be secret

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"graven/internal/format/notice"
 	"graven/internal/service/storesocket"
 	"graven/internal/util/platform"
 	"graven/proof"
@@ -87,7 +88,7 @@ func (a *App) redirect(to io.Writer) (undo func()) {
 }
 
 // Talk says something to the person, not to the script. It completes the commands that it suggests; see [App.Suggest].
-func (a *App) Talk(format string, args ...any) { a.say(a.Suggest(fmt.Sprintf(format, args...))) }
+func (a *App) Talk(format string, args ...any) { a.say(a.Suggest(notice.Sprintf(format, args...))) }
 
 func (a *App) say(text string) {
 	if bar := a.root().bar; bar != nil {

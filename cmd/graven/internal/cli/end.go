@@ -6,6 +6,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 )
 
 // ClosingText describes the closing of a vault.
@@ -20,20 +21,19 @@ func ClosingText(seq uint64, successor string) string {
 }
 
 // endHint returns the advice for an error about a closed or removed vault.
-func endHint(err error, vault string) (hint string, is bool) {
+func endHint(err error, vault string) (hint notice.Notice, is bool) {
 	switch {
 	case errors.Is(err, graven.ErrRemoved):
-		return "Its name cannot be used again. Its folder under removed/ in the store says when it ended, and what continues it.", true
+		return notice.Of("Its name cannot be used again. Its folder under removed/ in the store says when it ended, and what continues it."), true
 	case deniedFor(err, errreason.VaultClosed):
-		return "Nothing was written. To see which vault continues this one, run: graven policy", true
+		return notice.Of("Nothing was written. To see which vault continues this one, run: ", notice.Run("graven policy")), true
 	case deniedFor(err, errreason.VaultOpen) && errors.Is(err, errreason.Mirror):
-		return "Nothing was changed. Close the vault at the source, and then sync this mirror again. If the source is lost, add --source-lost.\n" +
-			"To close it, run: graven vault close " + vault + " --store SOURCE", true
+		return notice.Of("Nothing was changed. Close the vault at the source, and then sync this mirror again. If the source is lost, add --source-lost.\n"+
+			"To close it, run: ", notice.Run("graven vault close %s --store SOURCE", vault)), true
 	case deniedFor(err, errreason.VaultOpen):
-		return "Nothing was changed. Closing cannot be undone, and a successor cannot be named later. To close it, run: graven vault close " + vault +
-			" --successor @FILE, or leave out --successor if no vault continues it.", true
+		return notice.Of("Nothing was changed. Closing cannot be undone, and a successor cannot be named later. To close it, run: ", notice.Run("graven vault close %s --successor @FILE", vault), ", or leave out --successor if no vault continues it."), true
 	case deniedFor(err, errreason.FilesProtected, errreason.OperatorRemoves), errors.Is(err, graven.ErrVaultExists) && errors.Is(err, errreason.NameRetired):
-		return "", true // the message says what to do
+		return notice.Notice{}, true // the message says what to do
 	}
-	return "", false
+	return notice.Notice{}, false
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/verdict"
 	"graven/internal/service/errkind"
 	"graven/internal/service/restoring"
@@ -59,13 +59,14 @@ func Usage(format string, args ...any) error { return &UsageError{fmt.Errorf(for
 // advisedError is an error with advice of its own.
 type advisedError struct {
 	error
-	hint string
+	hint notice.Notice
 }
 
 func (e *advisedError) Unwrap() error { return e.error }
 
-// WithHint returns err with advice that replaces the usual advice for its kind. An empty hint means none.
-func WithHint(err error, hint string) error { return &advisedError{err, hint} }
+// WithHint returns err with advice that replaces the usual advice for its kind. [notice.Of] joins the parts of the hint.
+// An empty hint means none.
+func WithHint(err error, hint ...any) error { return &advisedError{err, notice.Of(hint...)} }
 
 // FullAt names the directory whose disk is full, if an error says that one is.
 func FullAt(dir string, err error) error {
@@ -136,11 +137,11 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 	case oserr.Is(err, syscall.EPIPE):
 		return SignalError{syscall.SIGPIPE}.code() // whoever read our output has gone: nobody to tell
 	case errors.As(err, &u):
-		hint := "See: " + cmd.CommandPath() + " --help"
+		hint := notice.Of("See: " + cmd.CommandPath() + " --help")
 		if advised := (*advisedError)(nil); errors.As(err, &advised) {
 			hint = advised.hint
 		}
-		a.owner(err).Talk("graven: %s\n%s", a.Line(strings.ReplaceAll(err.Error(), "\n", "; ")), hint)
+		a.owner(err).Talk("graven: %s\n%s", a.Message(err), hint)
 		a.explainExposed(err)
 		return ExitUsage
 	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):
@@ -150,142 +151,149 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		}
 		return s.code()
 	}
-	message := "graven: " + a.Line(strings.ReplaceAll(err.Error(), "\n", "; "))
+	message := notice.Of("graven: ", a.Message(err))
 	if errors.As(err, &start) {
 		a.Talk("%s", message)
 		return start.code()
 	}
-	if hint := cmp.Or(a.owner(err).addressHint(cmd, err), a.Hint(err)); hint != "" {
-		message += "\n" + hint
+	if hint := a.owner(err).addressHint(cmd, err); hint != "" {
+		message = notice.Of(message, "\n", hint)
+	} else if hint := a.Hint(err); hint.Text != "" {
+		message = notice.Of(message, "\n", hint)
 	}
 	a.owner(err).Talk("%s", message)
 	a.explainExposed(err)
 	return Code(err)
 }
 
+// Message returns an error as one line.
+func (a *App) Message(err error) notice.Notice {
+	return notice.Of(err).Map(func(text string) string { return a.Line(strings.ReplaceAll(text, "\n", "; ")) })
+}
+
 // Hint says what to do.
-func (a *App) Hint(err error) string {
+func (a *App) Hint(err error) notice.Notice {
 	a, err = a.owner(err), errreason.With(err, errkind.Reasons(err)...)
 	var advised *advisedError
-	var advising interface{ Advice() string }
+	var advising interface{ Advice() notice.Notice }
 	var conflict *graven.ConflictError
 	var fork *client.ForkError
 	if hint := a.ownerHint(err); hint != "" {
-		return hint
+		return notice.Of(hint)
 	}
 	if hint, is := endHint(err, a.Conf.Vault); is {
-		return hint
+		return notice.Of(hint)
 	}
 	if errors.As(err, &advised) && deniedFor(err, errreason.ClassRule) { // the command knows which rule
 		return advised.hint
 	}
-	if hint, is := retentionHint(err); is && (!errors.As(err, &advising) || advising.Advice() == "") {
-		return hint
+	if hint, is := retentionHint(err); is && (!errors.As(err, &advising) || advising.Advice().Text == "") {
+		return notice.Of(hint)
 	}
 	switch {
 	case deniedFor(err, errreason.WriteOnce): // first, because a server's refusal comes with advice about grants
-		return "Nothing was written. A write-once key cannot be changed or deleted. Store the new value under another key."
+		return notice.Of("Nothing was written. A write-once key cannot be changed or deleted. Store the new value under another key.")
 	case errors.As(err, new(*proof.NewOriginError)): // before any advice about a wrong key
-		return "Ask the log's operator about the loss. If you accept it, pass the new key with " + a.Conf.KeyFlag() + ". Old proofs still verify with the old key."
+		return notice.Of("Ask the log's operator about the loss. If you accept it, pass the new key with " + a.Conf.KeyFlag() + ". Old proofs still verify with the old key.")
 	case errors.Is(err, errreason.UnknownClass) && a.typedFlag("class") != "":
-		return a.newClassHint()
+		return notice.Of(a.newClassHint())
 	case errors.As(err, &advised):
 		return advised.hint
 	case errors.As(err, &advising):
 		return advising.Advice()
 	case errors.As(err, &conflict) && conflict.ID != "":
-		return fmt.Sprintf("Use a new id, or see: graven show %d", conflict.Seq)
+		return notice.Sprintf("Use a new id, or see: %s", notice.Run("graven show %d", conflict.Seq))
 	case errors.As(err, &conflict) && conflict.Signed:
-		return fmt.Sprintf("To write the same request again, sign it with a new --id, or see: graven show %d", conflict.Seq)
+		return notice.Sprintf("To write the same request again, sign it with a new --id, or see: %s", notice.Run("graven show %d", conflict.Seq))
 	case errors.As(err, &conflict) && conflict.Key != "":
-		return "Nothing was written. Before you try again, see the key's versions with: graven history " + Quote(conflictingKey(conflict))
+		return notice.Of("Nothing was written. Before you try again, see the key's versions with: ", notice.Run("graven history %s", Quote(conflictingKey(conflict))))
 	case errors.As(err, &conflict) && conflict.Wanted == "": // a server says no more to who may only write
-		return "Nothing was written. You need read access to see the current state."
+		return notice.Of("Nothing was written. You need read access to see the current state.")
 	case errors.As(err, &conflict): // of a policy
-		return "Nothing was written. Check the current vault policy with graven policy before you try again."
+		return notice.Of("Nothing was written. Check the current vault policy with ", notice.Run("graven policy"), " before you try again.")
 	case errors.As(err, &fork):
-		return "The log's signing key has signed two conflicting histories. Both checkpoints were saved as evidence, next to the last checkpoint seen from this server."
+		return notice.Of("The log's signing key has signed two conflicting histories. Both checkpoints were saved as evidence, next to the last checkpoint seen from this server.")
 	case errors.Is(err, client.ErrLie):
-		return "The server's answer failed verification and was not used. Either the server is faulty or dishonest, or " + a.Conf.KeyFlag() + " belongs to another log."
+		return notice.Of("The server's answer failed verification and was not used. Either the server is faulty or dishonest, or " + a.Conf.KeyFlag() + " belongs to another log.")
 	case errors.Is(err, graven.ErrFork):
-		return "The log's signing key has signed two conflicting histories. This also happens if a vault is copied and both copies are written to. Keep both as evidence."
+		return notice.Of("The log's signing key has signed two conflicting histories. This also happens if a vault is copied and both copies are written to. Keep both as evidence.")
 	case errors.Is(err, stamping.ErrNoAuthority):
-		return "To name one, run: graven timestamp set --tsa URL --tsa-root FILE"
+		return notice.Of("To name one, run: ", notice.Run("graven timestamp set --tsa URL --tsa-root FILE"))
 	case errors.Is(err, anchoring.ErrNoLog):
-		return "To name one, run: graven anchor set --log URL --anchor-key @FILE"
+		return notice.Of("To name one, run: ", notice.Run("graven anchor set --log URL --anchor-key @FILE"))
 	case errors.Is(err, graven.ErrReadOnly) && a.awaitsAdoption():
-		return "If nothing newer than the backup was ever given out, run: graven adopt --nothing-newer\nOtherwise see: graven manual restore"
+		return notice.Of("If nothing newer than the backup was ever given out, run: ", notice.Run("graven adopt --nothing-newer"), "\nOtherwise see: graven manual restore")
 	case errors.Is(err, graven.ErrUnfinished):
-		return "Run the sync again; it resumes where it stopped."
+		return notice.Of("Run the sync again; it resumes where it stopped.")
 	case errors.Is(err, graven.ErrVaultExists):
-		return "Use the existing vault with --vault NAME, or choose another name."
+		return notice.Of("Use the existing vault with --vault NAME, or choose another name.")
 	case errors.Is(err, graven.ErrNoStore):
-		return noStoreHint(a.Conf.Store)
+		return notice.Of(noStoreHint(a.Conf.Store))
 	case errors.Is(err, graven.ErrNotEmpty):
-		return "Choose a new or empty directory with --store DIR."
+		return notice.Of("Choose a new or empty directory with --store DIR.")
 	case errors.Is(err, graven.ErrStoreExists):
-		return "Nothing in the store was changed. " + a.EmptiedOutput() + "To print the vault's verifier keys again, run: graven key"
+		return notice.Of("Nothing in the store was changed. "+a.EmptiedOutput()+"To print the vault's verifier keys again, run: ", notice.Run("graven key"))
 	case errors.Is(err, errkind.ErrElsewhere):
-		return "Nothing was read or written. Give a node of that region with --server URL."
+		return notice.Of("Nothing was read or written. Give a node of that region with --server URL.")
 	case errors.Is(err, graven.ErrNoVault):
-		return "Choose a vault with --vault NAME, or create one with: graven vault create " + Quote(a.Conf.Vault)
+		return notice.Of("Choose a vault with --vault NAME, or create one with: ", notice.Run("graven vault create %s", Quote(a.Conf.Vault)))
 	case errors.Is(err, graven.ErrLocked):
-		return "Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL" +
-			orAsOwner(a.Conf.Store) + "; stop it for commands that work on files, such as repair."
+		return notice.Of("Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL" +
+			orAsOwner(a.Conf.Store) + "; stop it for commands that work on files, such as repair.")
 	case errors.Is(err, graven.ErrFull):
-		return "Free some disk space and try again. No part of the refused transaction was written."
+		return notice.Of("Free some disk space and try again. No part of the refused transaction was written.")
 	case oserr.Is(err, syscall.ENOSPC):
-		return "There is no disk space for the output. Any transaction that was already committed is durable; see graven log -n 2."
+		return notice.Of("There is no disk space for the output. Any transaction that was already committed is durable; see ", notice.Run("graven log -n 2"), ".")
 	case errors.Is(err, graven.ErrRefused):
-		return "The signer does not know this vault yet, or the vault differs from what the signer last signed: it was rolled back, or another copy was written to. If the vault is new to the signer, or was restored and no newer checkpoint was ever given out, run this on the signer's machine: graven signer accept CHECKPOINT --dir DIR"
+		return notice.Of("The signer does not know this vault yet, or the vault differs from what the signer last signed: it was rolled back, or another copy was written to. If the vault is new to the signer, or was restored and no newer checkpoint was ever given out, run this on the signer's machine: graven signer accept CHECKPOINT --dir DIR")
 	case errors.Is(err, device.ErrUnavailable):
-		return "Check that the key device is running, has the key and accepts the token, and try again."
+		return notice.Of("Check that the key device is running, has the key and accepts the token, and try again.")
 	case errors.Is(err, graven.ErrNoSigner):
-		return "Start the signer with graven signer, or give its socket with --signer-socket. Read-only commands still work."
+		return notice.Of("Start the signer with graven signer, or give its socket with --signer-socket. Read-only commands still work.")
 	case errors.Is(err, graven.ErrPoisoned):
-		return "A disk write failed, so the vault stopped accepting writes. Correct the cause that is named above, and repeat the command: the vault recovers when it is opened."
+		return notice.Of("A disk write failed, so the vault stopped accepting writes. Correct the cause that is named above, and repeat the command: the vault recovers when it is opened.")
 	case errors.Is(err, graven.ErrPassphrase):
-		return "Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write."
+		return notice.Of("Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write.")
 	case deniedFor(err, errreason.AppendOnly), deniedFor(err, errreason.HoldsUnconfirmed):
-		return "" // no signature or right helps, and the message has its own advice
+		return notice.Notice{} // no signature or right helps, and the message has its own advice
 	case errors.Is(err, graven.ErrDenied):
-		return "See who may write with: graven policy. Actors listed there must sign their writes: --actor NAME --sign FILE."
+		return notice.Of("See who may write with: ", notice.Run("graven policy"), ". Actors listed there must sign their writes: --actor NAME --sign FILE.")
 	case errors.Is(err, graven.ErrFuture):
-		return "See the newest record with: graven log -n 1"
+		return notice.Of("See the newest record with: ", notice.Run("graven log -n 1"))
 	case errors.Is(err, graven.ErrNotFound):
-		return "See the current keys with: graven list\nFor earlier ones, add --at AT."
+		return notice.Of("See the current keys with: ", notice.Run("graven list"), "\nFor earlier ones, add --at AT.")
 	case errors.Is(err, proof.ErrDamaged):
 		// Stored audit reports tell readers and scripts to look for the words before the colon.
-		return "The proof is sound, and the log contradicts itself: it has signed records that cannot all be true. Keep the file: it is evidence for anyone who has the log's verifier key."
+		return notice.Of("The proof is sound, and the log contradicts itself: it has signed records that cannot all be true. Keep the file: it is evidence for anyone who has the log's verifier key.")
 	case errors.Is(err, proof.ErrSubject):
-		return "The proof is valid, but it is about something else. Ask for a proof of the subject that you need."
+		return notice.Of("The proof is valid, but it is about something else. Ask for a proof of the subject that you need.")
 	case errors.Is(err, proof.ErrQuorum):
-		return "The log has signed this checkpoint, but too few of your witnesses have. Ask for a proof under a checkpoint that they have cosigned."
+		return notice.Of("The log has signed this checkpoint, but too few of your witnesses have. Ask for a proof under a checkpoint that they have cosigned.")
 	case errors.Is(err, proof.ErrSignature):
-		return "If the log's key has changed, ask its operator for the proof from graven key handover, and pass it to verify with --handover FILE. " +
-			"Evidence from before the change needs the earlier key and no handover."
+		return notice.Of("If the log's key has changed, ask its operator for the proof from graven key handover, and pass it to verify with --handover FILE. " +
+			"Evidence from before the change needs the earlier key and no handover.")
 	case errors.Is(err, proof.ErrOrigin):
-		return "The proof and the verifier key or checkpoint belong to different logs. Each vault has its own verifier key, which graven key --vault NAME prints."
+		return notice.Of("The proof and the verifier key or checkpoint belong to different logs. Each vault has its own verifier key, which graven key --vault NAME prints.")
 	case errors.Is(err, proof.ErrTooOld):
-		return "Ask for a newer proof: this one dates from when the log had fewer records than you require."
+		return notice.Of("Ask for a newer proof: this one dates from when the log had fewer records than you require.")
 	case errors.Is(err, graven.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
-		return "If this was written by a newer version of Graven, it may be intact. Use a newer version to read it."
+		return notice.Of("If this was written by a newer version of Graven, it may be intact. Use a newer version to read it.")
 	case errors.Is(err, proof.ErrTooLarge):
-		return "Nothing was verified, and nothing is known to be wrong. Check that this is the right file, or ask for a proof of less."
+		return notice.Of("Nothing was verified, and nothing is known to be wrong. Check that this is the right file, or ask for a proof of less.")
 	case errors.Is(err, graven.ErrDerived):
-		return "" // it says what makes it again
+		return notice.Notice{} // it says what makes it again
 	case errors.Is(err, graven.ErrDamaged):
-		return "List all damage with: graven check\n" + a.RepairHint()
+		return notice.Of("List all damage with: ", notice.Run("graven check"), "\n", a.RepairHint())
 	case errors.Is(err, fs.ErrExist):
-		return "Nothing was changed. Choose a file name that does not exist yet."
+		return notice.Of("Nothing was changed. Choose a file name that does not exist yet.")
 	case errors.Is(err, graven.ErrNoLinks):
-		return "" // the error says what to do
+		return notice.Notice{} // the error says what to do
 	case oserr.InUse(err):
-		return "Close the program that has the file open, and try again."
+		return notice.Of("Close the program that has the file open, and try again.")
 	case errors.Is(err, fs.ErrPermission):
-		return "Check the owner and permissions of the file or directory, or run the command as another user."
+		return notice.Of("Check the owner and permissions of the file or directory, or run the command as another user.")
 	}
-	return ""
+	return notice.Notice{}
 }
 
 // conflictingKey returns the key of a conflict as an argument.
@@ -313,26 +321,26 @@ func deniedFor(err error, reasons ...errreason.Reason) bool {
 }
 
 // noStoreHint looks around the directory that was named for the one that was meant.
-func noStoreHint(dir string) string {
+func noStoreHint(dir string) notice.Notice {
 	has := func(parts ...string) bool {
 		_, err := os.Stat(filepath.Join(parts...))
 		return err == nil
 	}
 	switch {
 	case has(dir, "backup.txt"):
-		return fmt.Sprintf("%s is a backup, not a store. Restore it first, and then use the new store: graven restore %s --store NEWDIR", OneLine(dir), Quote(OneLine(dir)))
+		return notice.Sprintf("%s is a backup, not a store. Restore it first, and then use the new store: %s", OneLine(dir), notice.Run("graven restore %s --store NEWDIR", Quote(OneLine(dir))))
 	case has(dir, "log") && has(dir, "blocks"):
-		return fmt.Sprintf("%s is a vault's folder. Use the store that contains it: --store %s", dir, filepath.Join(dir, "..", ".."))
+		return notice.Sprintf("%s is a vault's folder. Use the store that contains it: --store %s", dir, filepath.Join(dir, "..", ".."))
 	case filepath.Base(dir) == "vaults":
-		return fmt.Sprintf("Use the store that contains it: --store %s", filepath.Dir(dir))
+		return notice.Sprintf("Use the store that contains it: --store %s", filepath.Dir(dir))
 	case has(dir, "keys") && has(dir, "store", "vaults"):
-		return fmt.Sprintf("%s is an envelope. Use the store inside it: --store %s", dir, filepath.Join(dir, "store"))
+		return notice.Sprintf("%s is an envelope. Use the store inside it: --store %s", dir, filepath.Join(dir, "store"))
 	case has(dir, "keys") && has(dir, "store.img"):
-		return fmt.Sprintf("%s is an envelope on an image. Copy it to a store first: graven-envelope export %[1]s NEWDIR", dir)
+		return notice.Sprintf("%s is an envelope on an image. Copy it to a store first: graven-envelope export %[1]s NEWDIR", dir)
 	case has(dir, DefaultStore, "vaults"):
-		return fmt.Sprintf("There is a store inside that directory: --store %s", filepath.Join(dir, DefaultStore))
+		return notice.Sprintf("There is a store inside that directory: --store %s", filepath.Join(dir, DefaultStore))
 	}
-	return "Choose an existing store with --store DIR or GRAVEN_STORE, or create one with: graven init"
+	return notice.Of("Choose an existing store with --store DIR or GRAVEN_STORE, or create one with: ", notice.Run("graven init"))
 }
 
 // ExitError ends the program with a code, as another program ended, in silence.

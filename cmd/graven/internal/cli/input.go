@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"graven/cmd/graven/internal/files/steady"
+	"graven/internal/format/notice"
 	"graven/textfile"
 )
 
@@ -53,7 +54,7 @@ func OpenInput(ctx context.Context, name string) (io.ReadCloser, error) {
 	case err != nil:
 		return nil, errors.Join(err, in.f.Close())
 	case info.IsDir():
-		return nil, errors.Join(Usage("%s is a directory; to store its files, run: graven import %s", name, Quote(name)), in.f.Close())
+		return nil, errors.Join(Usage("%s is a directory; to store its files, run: %w", name, notice.Run("graven import %s", Quote(name))), in.f.Close())
 	case info.Mode().IsRegular():
 		return steady.NewReader(in.f), nil
 	}

@@ -17,6 +17,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
 	"graven/internal/util/oserr"
 	"graven/proof"
@@ -24,15 +25,15 @@ import (
 )
 
 // WithUsageHint turns err into a usage error that prints hint and then points to cmd's help.
-func WithUsageHint(err error, cmd *cobra.Command, hint string) error {
-	return WithHint(&UsageError{err}, hint+"\nSee: "+cmd.CommandPath()+" --help")
+func WithUsageHint(err error, cmd *cobra.Command, hint ...any) error {
+	return WithHint(&UsageError{err}, notice.Of(hint...), "\nSee: "+cmd.CommandPath()+" --help")
 }
 
 // ArgsWithHint is like Args, and prints hint if the check fails.
-func ArgsWithHint(check cobra.PositionalArgs, hint string) cobra.PositionalArgs {
+func ArgsWithHint(check cobra.PositionalArgs, hint ...any) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, argv []string) error {
 		if err := Args(check)(cmd, argv); err != nil {
-			return WithUsageHint(err, cmd, hint)
+			return WithUsageHint(err, cmd, hint...)
 		}
 		return nil
 	}
@@ -107,14 +108,14 @@ func (a *App) addressHint(cmd *cobra.Command, err error) string {
 }
 
 // RestoreLedgerAdvice says how to get back the missing read ledger of a vault. A repair cannot do that.
-func (a *App) RestoreLedgerAdvice(vault string) string {
-	return "Restore the read ledger from a backup that has it: graven restore BACKUP --vault " + Quote(vault+reads.Suffix)
+func (a *App) RestoreLedgerAdvice(vault string) notice.Notice {
+	return notice.Of("Restore the read ledger from a backup that has it: ", notice.Run("graven restore BACKUP --vault %s", Quote(vault+reads.Suffix)))
 }
 
 // SignedBy advises whose document was refused because too few keys have signed it.
 func SignedBy(err error) error {
 	if errors.Is(err, graven.ErrDenied) {
-		return WithHint(err, "See whose signatures are required with: graven authority. To collect them, write a proposal: add --propose FILE to a change of the policy or the witnesses, or see graven authority propose --help.")
+		return WithHint(err, "See whose signatures are required with: ", notice.Run("graven authority"), ". To collect them, write a proposal: add --propose FILE to a change of the policy or the witnesses, or see graven authority propose --help.")
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/proof/saved"
 	"graven/textfile"
@@ -40,7 +41,7 @@ func ReadProof[T any](ctx context.Context, a *App, name string, verify func([]by
 	defer f.Close()
 	result, err = saved.ReadProof(f, verify)
 	if damaged := (*saved.DamageError)(nil); errors.As(err, &damaged) {
-		err = WithHint(err, "Nothing was verified. To send a proof by mail or chat, create it with graven prove --armor.")
+		err = WithHint(err, "Nothing was verified. To send a proof by mail or chat, create it with ", notice.Run("graven prove --armor"), ".")
 	} else {
 		err = notAProofAdvice(err)
 	}
@@ -87,7 +88,7 @@ func (a *App) pickFromFile(name string, text, types []byte) (string, error) {
 	if len(text) == 0 {
 		return "", WithHint(
 			Usage("%s is empty, so it contains no verifier key", name),
-			"graven key prints a vault's verifier keys again. An actor's verifier key is the line that graven keygen printed.",
+			notice.Run("graven key"), " prints a vault's verifier keys again. An actor's verifier key is the line that graven keygen printed.",
 		)
 	}
 	key, err := pickVKey(text, types)

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"graven/internal/format/notice"
 	"graven/internal/util/platform"
 )
 
@@ -25,8 +26,8 @@ func (a *App) RescueCommand() string {
 }
 
 // RepairHint says what to do about a damaged log or block.
-func (a *App) RepairHint() string {
-	return "Restore the damaged files with: graven repair --from BACKUP\nIf you have no backup, save what is intact with: " + a.RescueCommand()
+func (a *App) RepairHint() notice.Notice {
+	return notice.Of("Restore the damaged files with: ", notice.Run("graven repair --from BACKUP"), "\nIf you have no backup, save what is intact with: "+a.RescueCommand())
 }
 
 // EmptiedOutput returns a sentence if standard output is an empty file. A shell empties the file of a redirection before

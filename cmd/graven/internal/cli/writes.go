@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"graven/internal/format/notice"
 	"graven/record"
 )
 
@@ -40,19 +41,22 @@ type warnings struct {
 
 // Warn prints the warnings of a write on standard error, unless this run has printed them already. It is safe for
 // concurrent use.
-func (a *App) Warn(texts ...string) {
+func (a *App) Warn(texts ...string) { a.WarnOf(notice.Plain(texts)...) }
+
+// WarnOf is [App.Warn] for warnings that may suggest commands.
+func (a *App) WarnOf(warnings ...notice.Notice) {
 	w := &a.root().warnings
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, text := range texts {
-		if len(w.printed) > maxWarnings || slices.Contains(w.printed, text) {
+	for _, warning := range warnings {
+		if len(w.printed) > maxWarnings || slices.Contains(w.printed, warning.Text) {
 			continue
 		}
 		if len(w.printed) == maxWarnings {
-			text = `further warnings are not shown; "graven retention coverage" lists what is unprotected`
+			warning = notice.Sprintf(`further warnings are not shown; "%s" lists what is unprotected`, notice.Run("graven retention coverage"))
 		}
-		w.printed = append(w.printed, text)
-		a.Talk("warning: %s", a.Line(text))
+		w.printed = append(w.printed, warning.Text)
+		a.Talk("warning: %s", warning.Map(a.Line))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog"
 )
 
@@ -139,7 +140,7 @@ func warnIfArchiveName(a *cli.App, dir, prefix, at string, isSpecial bool) {
 	if at != "" {
 		words = append(words, "--at", cli.Quote(a.Line(at)))
 	}
-	a.Talk("It has no proofs. Write a package that the recipient can verify, also as a ZIP file, with: graven export %s", strings.Join(words, " "))
+	a.Talk("It has no proofs. Write a package that the recipient can verify, also as a ZIP file, with: %s", notice.Run("graven export %s", strings.Join(words, " ")))
 }
 
 var archiveName = regexp.MustCompile(`(?i)\.(zip|7z|tgz|tar(\.\w+)?)$`)
@@ -180,7 +181,7 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, p
 	}
 	p.End()
 	if o.Prefix != "" && r == (filetree.ExportResult{}) && !from.hasPrefix(o.Prefix) {
-		a.Talk("note: no key begins with %s at seq %d; see the keys with: graven list --at %[2]d", cli.FormatKey([]byte(o.Prefix)), from.Seq())
+		a.Talk("note: no key begins with %s at seq %d; see the keys with: %s", cli.FormatKey([]byte(o.Prefix)), from.Seq(), notice.Run("graven list --at %d", from.Seq()))
 	}
 	if folder := o.Prefix + "/"; r.Skipped > 0 && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/") && from.hasPrefix(folder) {
 		a.Talk("note: the prefix does not end with /; to export that folder, use --prefix %s", cli.Quote(cli.FormatKey([]byte(folder))))

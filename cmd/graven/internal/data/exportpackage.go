@@ -20,7 +20,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/timestamps"
-	"graven/internal/service/othervaults"
+	"graven/internal/format/notice"
 	"graven/record/events"
 	"graven/record/retention"
 	"graven/record/stamping"
@@ -325,7 +325,7 @@ func refuseIncomplete(ctx context.Context, a *cli.App, p *packageFlags) (leftOut
 	plan, err := target.PlanErasure(ctx, a, p.subject)
 	switch {
 	case errors.Is(err, graven.ErrNotFound):
-		return nil, cli.WithHint(othervaults.ForExport(err), "Data from before a binding has no subject. "+cli.ReadLeftOut)
+		return nil, cli.WithHint(err, "Data from before a binding has no subject. ", cli.ReadLeftOut)
 	case errors.Is(err, graven.ErrDenied) && a.Conf.Server != "": // the server searches this vault by itself
 		plan, err = &retention.Report{Elsewhere: true}, nil
 		if p.partial {
@@ -361,7 +361,7 @@ func printPackage(a *cli.App, dir string, r *pack.Report, request *packageReques
 		a.Talk("note: the proofs do not show that the values of a class or a data subject are complete; --with-log proves that, but discloses all keys of the vault")
 	}
 	if r.Roots > 0 && r.Stamped < r.Values {
-		a.Talk("note: no time stamp covers %s yet; to include evidence, run graven timestamp now and export again", cli.CountOf(r.Values-r.Stamped, "value"))
+		a.Talk("note: no time stamp covers %s yet; to include evidence, run %s and export again", cli.CountOf(r.Values-r.Stamped, "value"), notice.Run("graven timestamp now"))
 	}
 	if r.Version == 5 && proofs {
 		a.Talk("note: the package has version 5 of its format, for batches of events that several persons share; the recipient needs its index.html, or Graven 0.6.0 or later")

@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/encryption"
 )
@@ -45,7 +46,7 @@ func findCommand(a *cli.App) *cobra.Command {
 			}
 			err := find(cmd.Context(), a, argv[0], scan)
 			if isName := argv[0] != "-" && !strings.HasPrefix(argv[0], "sha256:"); isName && meansName(err, argv[0]) {
-				return cli.WithHint(err, "This command searches for the contents of a local file. Search by name with: graven list --match "+cli.Quote(a.Line(argv[0])))
+				return cli.WithHint(err, "This command searches for the contents of a local file. Search by name with: ", notice.Run("graven list --match %s", cli.Quote(a.Line(argv[0]))))
 			}
 			return err
 		},

@@ -19,6 +19,7 @@ import (
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/record"
 )
 
@@ -79,7 +80,7 @@ func importCommand(a *cli.App) *cobra.Command {
 			if info, err := os.Stat(argv[0]); err != nil {
 				return err
 			} else if !info.IsDir() {
-				return cli.Usage("%s is not a directory; to store a single file, run: graven put %[2]s %[2]s", argv[0], cli.Quote(argv[0]))
+				return cli.Usage("%s is not a directory; to store a single file, run: %w", argv[0], notice.Run("graven put %[1]s %[1]s", cli.Quote(argv[0])))
 			}
 			return target.WithKeyValues(cmd.Context(), a, o.DryRun, func(v target.Ledger) error {
 				if o.DryRun {
@@ -143,13 +144,13 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	o.Now, o.Memory = a.Now, importMemory(a, dir, o.Prefix)
 	o.Destination = fmt.Sprintf("%q %q %q", v.VKeys(), f.Class, f.DataSubject)
 	o.Store, _ = os.Stat(a.Conf.Store) // with --server there may be none
-	advice := "Leave out a refused file with --exclude, or store it under another key with: graven put KEY FILE"
+	advice := notice.Of("Leave out a refused file with --exclude, or store it under another key with: ", notice.Run("graven put KEY FILE"))
 	o.Skipped = func(path, why string) {
 		a.Talk("skipped %s: %s", a.Line(path), cli.OneLine(why))
 	}
 	o.Failed = func(err error) {
 		if errors.Is(err, errreason.NeedsSubject) {
-			advice = "Import the files of each person separately, with --data-subject SUBJECT."
+			advice = notice.Of("Import the files of each person separately, with --data-subject SUBJECT.")
 		}
 	}
 	o.Warn = func(text string) { a.Talk("warning: %s", cli.OneLine(text)) }
@@ -200,7 +201,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	case r.Denied > 0:
 		return cli.WithHint(
 			fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDenied, cli.CountOf(r.Failed, "file")),
-			"The other files are not affected. "+advice,
+			"The other files are not affected. ", advice,
 		)
 	case r.Failed > 0:
 		return fmt.Errorf("%s could not be imported; see above", cli.CountOf(r.Failed, "file"))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"regexp"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -257,12 +258,15 @@ func isBadSubject(err error, key []byte) bool {
 	return errors.Is(err, graven.ErrInvalid) && (!utf8.Valid(key) || len(key) > retention.MaxScope)
 }
 
+// opNumber begins the message about one op. It would mean nothing beside the name of a file.
+var opNumber = regexp.MustCompile(`^(op \d+|ops\[\d+\]): `)
+
 // refusalOfChange marks an error that one change of a transaction may have caused.
 func refusalOfChange(err error, changes []filetree.Change) error {
 	keyDenied := errors.Is(err, graven.ErrDenied) && isAboutOneOp(err)
 	badName := slices.ContainsFunc(changes, func(c filetree.Change) bool { return isBadSubject(err, c.Key) })
 	if keyDenied || badName || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
-		return &filetree.RefusedError{Err: &target.AnsweredError{Text: errreason.WithoutOp(err.Error()), Kind: err}}
+		return &filetree.RefusedError{Err: &target.AnsweredError{Text: opNumber.ReplaceAllString(err.Error(), ""), Kind: err}}
 	}
 	return err
 }

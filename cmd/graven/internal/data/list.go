@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/retention"
@@ -104,7 +105,7 @@ func listCommand(a *cli.App) *cobra.Command {
 			if match != "" {
 				q.Limit = 0 // it counts the matches
 			} else if bytes.ContainsAny(q.Prefix, "*?") {
-				a.Talk("Search by name with: graven list --match %s", cli.Quote(a.Line(argv[0])))
+				a.Talk("Search by name with: %s", notice.Run("graven list --match %s", cli.Quote(a.Line(argv[0]))))
 			}
 			l := a.Listing("key", "seq", "n", "time", "value", "size", "type")
 			if long {

@@ -6,6 +6,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/sql/changes"
 	"graven/sql/proven"
 )
@@ -22,7 +23,7 @@ func findTable(w target.View, text string) (string, error) {
 	}
 	return "", cli.WithHint(
 		fmt.Errorf("--table: %w: the vault has never had a table named %s", graven.ErrNotFound, proven.Quote(name)),
-		"Check the name and --vault. A view has no changes of its own. See the changes to all tables with: graven log --kind tx",
+		"Check the name and --vault. A view has no changes of its own. See the changes to all tables with: ", notice.Run("graven log --kind tx"),
 	)
 }
 

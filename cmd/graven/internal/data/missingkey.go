@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/reads"
 )
 
@@ -24,7 +25,7 @@ type missingKey struct {
 	at  string
 
 	wantsHint bool
-	hint      string
+	hint      notice.Notice
 }
 
 // searchVault looks for the cause of err in the key's own vault. w is the view that lacks the key.
@@ -34,12 +35,13 @@ func (m *missingKey) searchVault(v target.Ledger, w target.View, err error) {
 		return
 	}
 	if hasVersions(v.View(), m.key) {
-		m.hint = m.absence(w) + "\nSee its versions and their records with: graven history " + cli.Quote(m.keyWord())
+		m.hint = notice.Of(m.absence(w)+"\nSee its versions and their records with: ", notice.Run("graven history %s", cli.Quote(m.keyWord())))
 	} else if other := otherSpelling(w, m.key); other != "" {
-		m.hint = "A key that looks the same is stored in another Unicode spelling. Read it with: graven get " + cli.Quote(target.ExactPrefix(other))
+		read := notice.Run("graven get %s", cli.Quote(target.ExactPrefix(other)))
 		if m.at != "" {
-			m.hint += " --at " + cli.Quote(m.at)
+			read = notice.Run("%s --at %s", read, cli.Quote(m.at))
 		}
+		m.hint = notice.Of("A key that looks the same is stored in another Unicode spelling. Read it with: ", read)
 	}
 }
 
@@ -59,17 +61,17 @@ func (m *missingKey) advise(ctx context.Context, err error) error {
 	if !m.wantsHint {
 		return err
 	}
-	if m.hint != "" {
+	if m.hint.Text != "" {
 		return cli.WithHint(err, m.hint)
 	}
 	if vault := m.otherVault(ctx); vault != "" {
-		return cli.WithHint(err, fmt.Sprintf("The vault %s has this key. Read its current value with: graven get %s --vault %[1]s", vault, cli.Quote(m.keyWord())))
+		return cli.WithHint(err, "The vault "+vault+" has this key. Read its current value with: ", notice.Run("graven get %s --vault %s", cli.Quote(m.keyWord()), vault))
 	}
 	mayVary := bytes.ContainsFunc(m.key, func(r rune) bool { return r == ' ' || r == '\'' || r >= utf8.RuneSelf })
 	if !mayVary || m.a.Key(m.key) != string(m.key) {
 		return err
 	}
-	return cli.WithHint(err, "Spaces and accents can differ from what you typed. Search for the key with: graven list --match "+cli.Quote(string(m.key)))
+	return cli.WithHint(err, "Spaces and accents can differ from what you typed. Search for the key with: ", notice.Run("graven list --match %s", cli.Quote(string(m.key))))
 }
 
 // otherVault returns a vault of a local store in which the key has a value, or "".

@@ -6,6 +6,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/format/spelling"
 )
 
@@ -21,18 +22,18 @@ func otherSpelling(w target.View, key []byte) string {
 }
 
 // twinWarning returns the warning for a person whose put is about to create a key that looks like an existing one, or "".
-func twinWarning(a *cli.App, v target.Ledger, key []byte) string {
+func twinWarning(a *cli.App, v target.Ledger, key []byte) notice.Notice {
 	if !a.ForPerson() || spelling.Usual(string(key)) == "" {
-		return ""
+		return notice.Notice{}
 	}
 	w := v.View()
 	if _, err := w.Get(key); !errors.Is(err, graven.ErrNotFound) {
-		return ""
+		return notice.Notice{}
 	}
 	other := otherSpelling(w, key)
 	if other == "" {
-		return ""
+		return notice.Notice{}
 	}
-	return "this is a new key, and not a version of the existing one that looks the same in another Unicode spelling; " +
-		"see that one with: graven history " + cli.Quote(target.ExactPrefix(other))
+	return notice.Of("this is a new key, and not a version of the existing one that looks the same in another Unicode spelling; "+
+		"see that one with: ", notice.Run("graven history %s", cli.Quote(target.ExactPrefix(other))))
 }

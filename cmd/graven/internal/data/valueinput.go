@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 )
 
 // valueInput is the FILE argument of put or append, or their standard input.
@@ -72,7 +73,7 @@ func (in *valueInput) refuseUnread() error {
 		return nil
 	}
 	return cli.WithHint(cli.Usage("standard input is empty, and the key %s is also a file, which would not be read", cli.Quote(in.argv[0])),
-		fmt.Sprintf("To store the file, run: graven put %[1]s %[1]s\nFor an empty value, give - as FILE.", cli.Quote(in.argv[0])))
+		"To store the file, run: ", notice.Run("graven put %[1]s %[1]s", cli.Quote(in.argv[0])), "\nFor an empty value, give - as FILE.")
 }
 
 // refuseTwoFiles notices a pattern such as *.txt that a shell has expanded to two names. The first would become the key.
@@ -86,5 +87,5 @@ func (in *valueInput) refuseTwoFiles() error {
 		return nil
 	}
 	return cli.WithHint(cli.Usage("the key %s is also a file, but it would get the bytes of %s", cli.Quote(in.argv[0]), cli.Quote(in.argv[1])),
-		fmt.Sprintf("To store several files, use graven import DIR. If you mean this key, give the value on standard input: - <%s", cli.Quote(in.argv[1])))
+		notice.Sprintf("To store several files, use %s. If you mean this key, give the value on standard input: - <%s", notice.Run("graven import DIR"), cli.Quote(in.argv[1])))
 }

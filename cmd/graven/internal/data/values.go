@@ -93,8 +93,8 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 			c.Discard() // does nothing if a transaction took it
 			return err
 		}
-		if twin != "" {
-			a.Warn(twin)
+		if twin.Text != "" {
+			a.WarnOf(twin)
 		}
 		return nil
 	})

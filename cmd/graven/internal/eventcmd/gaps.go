@@ -18,6 +18,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 )
 
 // noteGap keeps a gap for [follower.recordGaps]. The cursor is not saved until then.
@@ -64,7 +65,7 @@ func (f *follower) passOver(name, why string) {
 	if c := f.cursor; !slices.Contains(c.Skipped, name) && !slices.Contains(f.doubted, name) {
 		f.doubted = append(f.doubted, name)
 		f.stop = cli.WithHint(fmt.Errorf("%w: cannot tell whether %s belongs to the log %s", graven.ErrInvalid, name, f.path),
-			fmt.Sprintf("If it does, add it with: graven events add %s %s. Then start this command again; it skips that file.", f.stream.Name, name))
+			notice.Sprintf("If it does, add it with: %s. Then start this command again; it skips that file.", notice.Run("graven events add %s %s", f.stream.Name, name)))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"graven/audit/pack"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventsearch"
 	"graven/record/events"
@@ -166,7 +167,7 @@ type searcher struct {
 	after  *events.Cursor // nil for the first page
 }
 
-const listAdvice = "Run graven events list to see the streams."
+var listAdvice = notice.Of("Run ", notice.Run("graven events list"), " to see the streams.")
 
 // noEvents refuses a stream without events, whose name is most likely mistyped.
 func (r *searcher) noEvents() error {

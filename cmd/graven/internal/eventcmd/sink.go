@@ -12,6 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 	"graven/record/retention"
@@ -190,7 +191,7 @@ func (s *sink) warn(atEnd bool) {
 		due := atEnd || s.warned[w.Reason] == 0
 		if due && w.Events > s.warned[w.Reason] {
 			s.warned[w.Reason] = w.Events
-			s.app.Talk("warning: %s", cli.OneLine(w.Text))
+			s.app.Talk("warning: %s", w.Text.Map(cli.OneLine))
 		}
 	}
 }
@@ -204,8 +205,8 @@ type unattributedError struct {
 func (e *unattributedError) Unwrap() error { return e.error }
 
 // Advice replaces that for other writes, which have the flag --data-subject.
-func (e *unattributedError) Advice() string {
-	return fmt.Sprintf("Name the field that has the person with: graven events set %s --subject-field FIELD", e.stream)
+func (e *unattributedError) Advice() notice.Notice {
+	return notice.Sprintf("Name the field that has the person with: %s", notice.Run("graven events set %s --subject-field FIELD", e.stream))
 }
 
 // report prints what was added, also before an error.

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 	"graven/record/retention"
@@ -75,7 +76,7 @@ func setCommand(a *cli.App) *cobra.Command {
 					a.Talk("note: later events have %s", rules)
 				}
 				if s.Year != "" {
-					a.Talk("note: --year applies to all later times without a year; before the stream gets live events, remove it with: graven events set %s --year ''", s.Name)
+					a.Talk("note: --year applies to all later times without a year; before the stream gets live events, remove it with: %s", notice.Run("graven events set %s --year ''", s.Name))
 				}
 				return a.Print(s, func(w io.Writer) { fmt.Fprintln(w, describe(s)) })
 			})
@@ -106,9 +107,9 @@ func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream,
 	}
 	i := slices.IndexFunc(overview.Classes, func(c retention.Class) bool { return c.Name == asked.Class })
 	if asked.Class != "" && i < 0 {
-		create := "Create it first: graven retention set " + cli.Quote(cli.OneLine(asked.Class)) + " --keep PERIOD"
+		create := notice.Of("Create it first: ", notice.Run("graven retention set %s --keep PERIOD", cli.Quote(cli.OneLine(asked.Class))))
 		if asked.SubjectField != "" {
-			create += " --encrypt"
+			create = notice.Of(create, " --encrypt")
 		}
 		return nil, cli.WithHint(fmt.Errorf("class %q: %w", asked.Class, graven.ErrNotFound), create)
 	}
@@ -164,7 +165,7 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, s *events.Stream) er
 	}
 	prefix := events.KeyPrefix(s.Name)
 	if _, err = binder.Bind(ctx, retention.Binding{Class: s.Class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}}, by); err != nil {
-		return cli.WithHint(err, fmt.Sprintf("For more options, use: graven retention bind %s --prefix %s", s.Class, cli.Quote(prefix)))
+		return cli.WithHint(err, notice.Sprintf("For more options, use: %s", notice.Run("graven retention bind %s --prefix %s", s.Class, cli.Quote(prefix))))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/util/platform"
@@ -60,7 +61,7 @@ func survey(ctx context.Context, stream *events.Stream, plain io.Reader) (*event
 	}
 	if err := s.Check(); err != nil {
 		return nil, cli.WithHint(fmt.Errorf("%w: %w", graven.ErrInvalid, err),
-			`Nothing was stored. If no setting fits, send the file through a pipe, as in "cat FILE | graven events add STREAM -". `+
+			`Nothing was stored. If no setting fits, send the file through a pipe, as in "cat FILE | `, notice.Run("graven events add STREAM -"), `". `+
 				"Its events then match every date that they may have.")
 	}
 	return s, nil

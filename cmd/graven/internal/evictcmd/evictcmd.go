@@ -126,7 +126,7 @@ func backUp(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault, t
 	}
 	report, err := vaults[v.Name()].Backup(ctx, archive.Source(v), graven.BackupOptions{})
 	for _, note := range report.Notes {
-		a.Talk("note: %s", cli.OneLine(note))
+		a.Talk("note: %s", note.Map(cli.OneLine))
 	}
 	return vaults[v.Name()], err
 }

@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/federation"
 	"graven/proof"
 )
@@ -151,26 +152,26 @@ func sourceFailed(ctx context.Context, source cli.Config, err error) error {
 	if stateErr != nil {
 		return err
 	}
-	hint := sourceFlags.Replace((&cli.App{Conf: source}).Hint(err))
+	hint := (&cli.App{Conf: source}).Hint(err).Map(sourceFlags.Replace)
 	history, isHistory := errors.AsType[*federation.HistoryError](err)
 	_, isFork := errors.AsType[*client.ForkError](err)
 	_, missing := os.Stat(kept)
 	switch {
 	case isHistory:
-		hint = saveEvidence(ctx, kept, history)
+		hint = notice.Of(saveEvidence(ctx, kept, history))
 	case isFork:
-		hint = fmt.Sprintf("Both checkpoints are saved as evidence, in the files %s.fork-*. Check them with: graven verify FILE.proof --old FILE.known --vkey @SOURCE.vkey", cli.OneLine(kept))
+		hint = notice.Sprintf("Both checkpoints are saved as evidence, in the files %s.fork-*. Check them with: graven verify FILE.proof --old FILE.known --vkey @SOURCE.vkey", cli.OneLine(kept))
 	case isKeyUnknown(err):
-		hint = "Get the source's verifier key from its operator, who prints it with graven key. Pass it once with --vkey VKEY or @FILE."
+		hint = notice.Of("Get the source's verifier key from its operator, who prints it with ", notice.Run("graven key"), ". Pass it once with --vkey VKEY or @FILE.")
 	case errors.Is(err, graven.ErrOtherKey):
 	case errors.Is(err, client.ErrLie) && missing == nil:
-		hint += fmt.Sprintf("\nThe source may also have rolled back its log. The newest checkpoint that it has signed is in %s; keep it as evidence.", cli.OneLine(kept))
+		hint = notice.Of(hint, fmt.Sprintf("\nThe source may also have rolled back its log. The newest checkpoint that it has signed is in %s; keep it as evidence.", cli.OneLine(kept)))
 	case errors.Is(err, graven.ErrNoVault):
-		hint = "Name the source's vault in the URL: SERVER/log/VAULT. --vault chooses your own."
+		hint = notice.Of("Name the source's vault in the URL: SERVER/log/VAULT. --vault chooses your own.")
 	case errors.Is(err, graven.ErrNotFound):
-		hint = "The source has proven that the key has no value. To copy all keys that begin with it, use --prefix."
+		hint = notice.Of("The source has proven that the key has no value. To copy all keys that begin with it, use --prefix.")
 	case errors.Is(err, graven.ErrBusy):
-		hint = "Check that the source is running at that address, and run the command again."
+		hint = notice.Of("Check that the source is running at that address, and run the command again.")
 	}
 	text := fmt.Sprintf("source %s: %s", source.Server, sourceFlags.Replace(err.Error()))
 	return cli.WithHint(&rewordedError{text, err}, hint)

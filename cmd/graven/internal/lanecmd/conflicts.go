@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 )
 
@@ -57,11 +58,11 @@ func (s *shownConflict) writeText(w io.Writer) {
 			fmt.Fprintf(w, "  %s %s\n", op.Op, op.Key)
 		}
 		if op.Lane != nil {
-			fmt.Fprintf(w, "    lane: %d bytes, graven get %s\n", op.Lane.Size, cli.Quote(op.ValueKey))
+			cli.Fprintf(w, "    lane: %d bytes, %s\n", op.Lane.Size, notice.Run("graven get %s", cli.Quote(op.ValueKey)))
 		}
 		switch {
 		case op.Home != nil:
-			fmt.Fprintf(w, "    home: %d bytes, graven get %s --at %d\n", op.Home.Size, cli.Quote(op.Key), op.HomeSeq)
+			cli.Fprintf(w, "    home: %d bytes, %s\n", op.Home.Size, notice.Run("graven get %s --at %d", cli.Quote(op.Key), op.HomeSeq))
 		case op.HomeSeq != 0:
 			fmt.Fprintf(w, "    home: deleted by record %d\n", op.HomeSeq)
 		case op.Op != "append":
@@ -123,9 +124,9 @@ func resolveCommand(a *cli.App) *cobra.Command {
 				h.subject, h.reason = subject, reason
 				switch resolved, err := lanes.Resolve(cmd.Context(), h, seq, choice); {
 				case errors.Is(err, lanes.ErrChanged):
-					return cli.WithHint(err, "Look at that version with graven history KEY. To replace it, add --force.")
+					return cli.WithHint(err, "Look at that version with ", notice.Run("graven history KEY"), ". To replace it, add --force.")
 				case errors.Is(err, graven.ErrNotFound):
-					return cli.WithHint(err, "See the open conflicts with: graven lane conflicts")
+					return cli.WithHint(err, "See the open conflicts with: ", notice.Run("graven lane conflicts"))
 				case err != nil:
 					return err
 				default:

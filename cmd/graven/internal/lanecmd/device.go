@@ -19,6 +19,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/proof"
@@ -133,7 +134,7 @@ func createLane(ctx context.Context, a *cli.App, s *graven.Store, from place, id
 		err = lanes.CheckEmpty(v)
 	}
 	if errors.Is(err, graven.ErrVaultExists) {
-		return nil, cli.WithHint(err, "Choose a new directory with --store DIR. To update an existing lane, run: graven lane refresh")
+		return nil, cli.WithHint(err, "Choose a new directory with --store DIR. To update an existing lane, run: ", notice.Run("graven lane refresh"))
 	} else if err != nil && !errors.Is(err, graven.ErrNoVault) {
 		return nil, err
 	}
@@ -170,7 +171,7 @@ func copyHome(ctx context.Context, a *cli.App, s *graven.Store, from place, id l
 }
 
 func notALane(v *graven.Vault, store string) error {
-	return cli.Usage("vault %q of %s is not a lane; run this command on the device, or create a lane with graven lane init", v.Name(), store)
+	return cli.Usage("vault %q of %s is not a lane; run this command on the device, or create a lane with %w", v.Name(), store, notice.Run("graven lane init"))
 }
 
 // withIdentity runs fn in the store of a lane, whose copy of home may be missing.
@@ -249,7 +250,7 @@ func adviseRefresh(a *cli.App, err error, usual bool) error {
 	case errors.Is(err, graven.ErrLost):
 		return cli.WithHint(err, "That copy of home is older than the one on this device. Use a newer one with --home.\n"+restored)
 	case usual && (code == cli.ExitUnavailable || code == cli.ExitNotFound):
-		return cli.WithHint(err, strings.TrimSpace(a.Hint(err)+"\nTo reach home at another place, such as another node of its cluster, add --home HOME."))
+		return cli.WithHint(err, notice.Of(a.Hint(err), "\nTo reach home at another place, such as another node of its cluster, add --home HOME.").Map(strings.TrimSpace))
 	}
 	return advise(err)
 }
@@ -270,7 +271,7 @@ func sendCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if to.folder == "" {
-				return cli.Usage("%s is not a carried folder; if home can be reached, merge the lane directly with graven lane merge LANE --store HOME", argv[0])
+				return cli.Usage("%s is not a carried folder; if home can be reached, merge the lane directly with %w", argv[0], notice.Run("graven lane merge LANE --store HOME"))
 			}
 			return withIdentity(ctx, a, func(s *graven.Store, v *graven.Vault, id *lanes.Identity) error {
 				// This takes what an earlier merge has left in the folder, and leaves the position of the copy.
@@ -280,7 +281,7 @@ func sendCommand(a *cli.App) *cobra.Command {
 				}
 				r, err := transport.Sync(ctx, v, transport.Folder{Dir: to.folder, Name: lanes.MirrorName(id.ID(), id.Home)}, transport.Options{})
 				if errors.Is(err, graven.ErrFork) {
-					return cli.WithHint(err, "Home has received another copy of this lane. "+target.ForkedLaneHint)
+					return cli.WithHint(err, "Home has received another copy of this lane. ", target.ForkedLaneHint)
 				} else if err != nil {
 					return adviseCopy(err)
 				}

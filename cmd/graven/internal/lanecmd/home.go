@@ -55,7 +55,7 @@ func withHome(ctx context.Context, a *cli.App, fn func(*home) error) error {
 			return cli.Usage("vault %q of %s is a lane; run this command at its home, with --store or --server", v.Name(), a.Conf.Store)
 		}
 		if st := v.Status(); !st.Writable {
-			return fmt.Errorf("vault %q: %w: %s", v.Name(), graven.ErrReadOnly, st.Why)
+			return fmt.Errorf("vault %q: %w: %w", v.Name(), graven.ErrReadOnly, st.Why)
 		}
 		return run(&home{a: a, ledger: target.Stored{Vault: v, App: a}, source: v, store: s})
 	})

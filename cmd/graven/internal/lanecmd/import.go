@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 )
 
@@ -63,7 +64,7 @@ func importLane(ctx context.Context, a *cli.App, l *lanes.Lane, dir string) erro
 			return err
 		}
 		for _, seq := range r.Unusable {
-			a.Talk("warning: record %d was not imported, because it was written directly to the lane's vault; see it with: graven --store %s show %[1]d", seq, cli.Quote(cli.OneLine(dir)))
+			a.Talk("warning: record %d was not imported, because it was written directly to the lane's vault; see it with: %s", seq, notice.Run("graven --store %s show %d", cli.Quote(cli.OneLine(dir)), seq))
 		}
 		out := map[string]any{"lane": r.From, "imported": r.Copied, "earlier": r.Earlier, "skipped": len(r.Unusable)}
 		err = a.Print(out, func(w io.Writer) {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,7 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 	"graven/transport"
 )
@@ -152,7 +151,7 @@ func (m *merge) mergeAll(ctx context.Context, found []arrival, homeID string) er
 	var first error
 	var tried []arrival
 	none := cli.WithHint(fmt.Errorf("%v: %w: it holds no lane", m.from, graven.ErrNotFound),
-		"Create a lane with: graven lane init --home HOME --store LANE\nWrite one to a carried folder with: graven lane send FOLDER --store LANE")
+		"Create a lane with: ", notice.Run("graven lane init --home HOME --store LANE"), "\nWrite one to a carried folder with: ", notice.Run("graven lane send FOLDER --store LANE"))
 	for _, lane := range found {
 		switch {
 		case m.vkey != "" && lanes.IDOf(m.vkey) != lane.id:
@@ -205,7 +204,7 @@ func (m *merge) admit(lane arrival) error {
 		return err
 	}
 	return cli.WithHint(fmt.Errorf("lane %s: %w: home does not know it, so none of its writes were merged", lane.id, graven.ErrDenied),
-		"Get the key that \"graven lane init\" has printed from the device's owner, and run: graven lane merge "+cli.Quote(cli.OneLine(m.from.String()))+" --vkey @FILE")
+		`Get the key that "graven lane init" has printed from the device's owner, and run: `, notice.Run("graven lane merge %s --vkey @FILE", cli.Quote(cli.OneLine(m.from.String()))))
 }
 
 // mergeLane brings home's mirror of a lane up to date, and merges from that mirror.
@@ -259,18 +258,18 @@ func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *graven.Store
 
 // adviseArrival gives advice for a lane that did not reach home's mirror of it, which is in the directory mirror.
 func (m *merge) adviseArrival(err error, mirror string) error {
-	hint := "Carry the folder to the device, run graven lane send FOLDER --store LANE there, and merge again."
+	hint := notice.Of("Carry the folder to the device, run ", notice.Run("graven lane send FOLDER --store LANE"), " there, and merge again.")
 	switch carried := m.from.folder != ""; {
 	case carried && (isUnusable(err) || errors.Is(err, graven.ErrFork) || errors.Is(err, graven.ErrNoVault)):
 	case errors.Is(err, graven.ErrDamaged):
-		hint = "Check the lane with: graven check --store " + cli.Quote(cli.OneLine(m.from.store))
+		hint = notice.Of("Check the lane with: ", notice.Run("graven check --store %s", cli.Quote(cli.OneLine(m.from.store))))
 	default:
 		return err
 	}
 	if errors.Is(err, graven.ErrDamaged) && cli.IsDirectory(mirror) {
-		hint += fmt.Sprintf("\nIf that does not help, remove home's mirror of the lane, %s.", cli.OneLine(mirror))
+		hint = notice.Of(hint, fmt.Sprintf("\nIf that does not help, remove home's mirror of the lane, %s.", cli.OneLine(mirror)))
 	}
-	return cli.WithHint(err, "Nothing of this lane was merged. "+hint)
+	return cli.WithHint(err, "Nothing of this lane was merged. ", hint)
 }
 
 func (m *merge) print(r *lanes.Report, warnings []string) error {
@@ -278,15 +277,15 @@ func (m *merge) print(r *lanes.Report, warnings []string) error {
 	for _, c := range r.Conflicts {
 		conflicts = append(conflicts, c.Seq)
 		m.a.Talk("conflict %d: %s", c.Seq, cli.OneLine(c.Reason))
-		if slices.Contains(errreason.InMessage(c.Reason), errreason.NeedsSubject) && !c.Partial {
-			m.a.Talk("Apply it with: graven lane resolve %d --take lane --data-subject SUBJECT", c.Seq)
+		if c.NeedsSubject && !c.Partial {
+			m.a.Talk("Apply it with: %s", notice.Run("graven lane resolve %d --take lane --data-subject SUBJECT", c.Seq))
 		}
 		if c.UsesStandIn && !c.Partial {
-			m.a.Talk("Home keeps encrypted copies that erasing a person does not reach. After the resolution, run: graven shred --data-subject %s --reason TEXT", cli.Quote(c.StandIn()))
+			m.a.Talk("Home keeps encrypted copies that erasing a person does not reach. After the resolution, run: %s", notice.Run("graven shred --data-subject %s --reason TEXT", cli.Quote(c.StandIn())))
 		}
 	}
 	if len(conflicts) > 0 {
-		m.a.Talk("See both sides with: graven lane conflicts")
+		m.a.Talk("See both sides with: %s", notice.Run("graven lane conflicts"))
 	}
 	out := map[string]any{"lane": r.Name, "id": r.ID(), "applied": r.Applied, "conflicts": conflicts}
 	if len(warnings) > 0 {
@@ -303,6 +302,6 @@ func (m *merge) saveEvidence(ctx context.Context, f *lanes.Fork) error {
 	if err := errors.Join(cli.WriteFile(ctx, name+".proof", cli.BytesTo(f.Proof)), cli.WriteFile(ctx, name+".checkpoint", cli.BytesTo(f.Checkpoint))); err != nil {
 		return cli.WithHint(fmt.Errorf("%w; the evidence was not saved: %w", f, err), "Run the merge again with another --evidence DIR.")
 	}
-	return cli.WithHint(f, fmt.Sprintf("Anyone can check the evidence:\n  graven verify %s --old %s --vkey %s\n%s",
+	return cli.WithHint(f, notice.Sprintf("Anyone can check the evidence:\n  graven verify %s --old %s --vkey %s\n%s",
 		cli.Quote(name+".proof"), cli.Quote(name+".checkpoint"), cli.Quote(f.Key), target.ForkedLaneHint))
 }

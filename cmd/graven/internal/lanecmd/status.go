@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 )
 
@@ -111,7 +112,7 @@ func originCommand(a *cli.App) *cobra.Command {
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				o, err := lanes.OriginOf(target.LaneReader{View: w}, key)
 				if errors.Is(err, graven.ErrNotFound) {
-					return cli.WithHint(err, "See the key's versions with graven history KEY, and choose one with --at SEQ.")
+					return cli.WithHint(err, "See the key's versions with ", notice.Run("graven history KEY"), ", and choose one with --at SEQ.")
 				}
 				if err == nil && out != "" {
 					err = cli.WriteFile(cmd.Context(), out, cli.BytesTo(o.Proof))

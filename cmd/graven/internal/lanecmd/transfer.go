@@ -21,6 +21,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/transport"
@@ -145,17 +146,17 @@ func pullCarried(ctx context.Context, a *cli.App, dir, vault string, lane *lanes
 		return nil
 	}
 	if err = cmp.Or(own, err); isUnusable(err) {
-		return cli.WithHint(err, "The copy of home is not up to date. Carry the folder home, run graven lane merge FOLDER --store HOME there, and refresh again.")
+		return cli.WithHint(err, "The copy of home is not up to date. Carry the folder home, run ", notice.Run("graven lane merge FOLDER --store HOME"), " there, and refresh again.")
 	}
 	if err != nil || grew {
 		return err
 	}
 	if _, err := os.Stat(deltaFile(dir, lanes.MirrorName(lane.ID(), lane.Home))); err == nil {
 		// Home may have merged the same records from another drive, so the note is only about this one.
-		a.Talk("note: home has not merged %s since this lane was sent to it. Carry it home, and run graven lane merge FOLDER --store HOME there.", cli.OneLine(dir))
+		a.Talk("note: home has not merged %s since this lane was sent to it. Carry it home, and run %s there.", cli.OneLine(dir), notice.Run("graven lane merge FOLDER --store HOME"))
 	} else {
 		a.Talk("note: %s has nothing new for this lane, and nothing of it waits there for a merge. "+
-			"A merge brings news only for lanes that were sent, so run graven lane send FOLDER before the next trip.", cli.OneLine(dir))
+			"A merge brings news only for lanes that were sent, so run %s before the next trip.", cli.OneLine(dir), notice.Run("graven lane send FOLDER"))
 	}
 	return nil
 }
@@ -181,7 +182,7 @@ func pullWhole(ctx context.Context, dir, vault string, to *graven.Mirror) (grew 
 // advise gives the errors of a transfer advice that fits lanes.
 func advise(err error) error {
 	if errors.Is(err, graven.ErrOtherKey) {
-		return cli.WithHint(err, "Nothing was transferred. Print a vault's verifier key with: graven key --store DIR")
+		return cli.WithHint(err, "Nothing was transferred. Print a vault's verifier key with: ", notice.Run("graven key --store DIR"))
 	}
 	return err
 }
@@ -189,7 +190,7 @@ func advise(err error) error {
 // adviseCopy is advise for a transfer of a lane.
 func adviseCopy(err error) error {
 	if errors.Is(err, graven.ErrLost) {
-		return cli.WithHint(err, "Home has received a newer copy of this lane. Use that one, and do not write to this one.\n"+target.ForkedLaneHint)
+		return cli.WithHint(err, "Home has received a newer copy of this lane. Use that one, and do not write to this one.\n", target.ForkedLaneHint)
 	}
 	return advise(err)
 }

@@ -18,6 +18,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -40,7 +41,7 @@ func approversCommand(a *cli.App) *cobra.Command {
 		Args:    cli.Args(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, actors []string) error {
 			if off == (len(actors) > 0) || off && cmd.Flags().Changed("for") {
-				return cli.Usage("expected either the approvers or --off; graven retention list shows the present ones")
+				return cli.Usage("expected either the approvers or --off; %w shows the present ones", notice.Run("graven retention list"))
 			}
 			if len(actors) == 1 && strings.Contains(actors[0], ",") { // only that actor could approve the correction
 				return cli.Usage("%q would be one approver; separate the names with spaces, and give a name with a comma together with another", actors[0])
@@ -137,7 +138,7 @@ func approve(ctx context.Context, a *cli.App, m retention.Manager, action retent
 	seq, err := m.(retention.Approvals).Approve(ctx, action, until, by)
 	switch {
 	case errors.Is(err, graven.ErrDenied), errors.Is(err, graven.ErrNotFound):
-		err = cli.WithHint(err, "Nothing was written. See the approvers with: graven retention list")
+		err = cli.WithHint(err, "Nothing was written. See the approvers with: ", notice.Run("graven retention list"))
 	case err != nil:
 	case until.IsZero():
 		a.Talk("You have withdrawn the approval of %s", text)
@@ -166,7 +167,7 @@ func explainAction(ctx context.Context, m retention.Manager, action *retention.A
 		return "the removal of the entire vault, if it is closed by now", nil
 	}
 	if *action == retain.WriteOffAction() {
-		return `the write-off of the data keys that are lost; "graven keyring write-off --dry-run" lists them`, nil
+		return `the write-off of the data keys that are lost, which graven keyring write-off --dry-run lists`, nil
 	}
 	if err := retain.CheckAction(*action); err != nil {
 		return "", cli.WithHint(cli.Usage("%w", err), "A shred has the target data-subject/SUBJECT, and a release hold/MATTER.")
@@ -202,7 +203,7 @@ func explainRelease(ctx context.Context, m retention.Manager, key string) (strin
 		return key != retain.HoldPrefix+h.Matter && key != retain.HoldKey(h.Matter, h.Scope)
 	})
 	if err == nil && len(holds) == 0 {
-		return "", notFound(fmt.Errorf("the legal hold %q: %w", strings.TrimPrefix(key, retain.HoldPrefix), graven.ErrNotFound), "See the holds with: graven hold list")
+		return "", notFound(fmt.Errorf("the legal hold %q: %w", strings.TrimPrefix(key, retain.HoldPrefix), graven.ErrNotFound), "See the holds with: ", notice.Run("graven hold list"))
 	}
 	lines := []string{"the release of " + cli.CountOf(len(holds), "legal hold") + ":"}
 	for _, h := range holds {

@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/appendonly"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/service/filing"
 	"graven/record"
@@ -110,7 +111,7 @@ func previewBinding(ctx context.Context, a *cli.App, b retention.Binding) error 
 	return previewRule(ctx, a, func(v target.Ledger, o *retention.Overview) (retention.Action, error) {
 		hasRules := slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.Name == b.Class })
 		if !hasRules && b.Class != defaultClass(v) {
-			return retention.Action{}, notFound(fmt.Errorf("class %q: %w", b.Class, graven.ErrNotFound), "Create the class first: graven retention set "+b.Class)
+			return retention.Action{}, notFound(fmt.Errorf("class %q: %w", b.Class, graven.ErrNotFound), "Create the class first: ", notice.Run("graven retention set %s", b.Class))
 		}
 		err := resolve(ctx, v, &b.Scope)
 		b.SubjectColumn = columnName(v.View(), b)
@@ -140,20 +141,20 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 	defer effect.say(a, err)
 	class := classNamed(o, b.Class)
 	if err != nil && b.NeedsSubject() && !class.Encrypt {
-		return 0, cli.WithHint(err, "A data subject requires an encrypted class: graven retention set "+b.Class+" --encrypt")
+		return 0, cli.WithHint(err, "A data subject requires an encrypted class: ", notice.Run("graven retention set %s --encrypt", b.Class))
 	} else if err != nil {
-		return 0, notFound(err, "Create the class first: graven retention set "+b.Class)
+		return 0, notFound(err, "Create the class first: ", notice.Run("graven retention set %s", b.Class))
 	}
 	a.Talk("From now on, %s.\nClass %s: %s.", cli.OneLine(b.String()), b.Class, describeClass(class))
 	switch c := coverageOf(ctx, v, b.Scope); {
 	case c.noTable:
 		a.Talk("warning: %s does not exist yet; it gets the class when it is created", cli.OneLine(b.Scope.String()))
 	case b.Scope.Kind == retention.OfTable && class.Encrypt:
-		a.Talk("warning: the table's current rows (%s) have the class, but earlier versions keep their old protection, and primary keys and indexed columns stay readable; see graven retention coverage", cmp.Or(c.text, "not counted"))
+		a.Talk("warning: the table's current rows (%s) have the class, but earlier versions keep their old protection, and primary keys and indexed columns stay readable; see %s", cmp.Or(c.text, "not counted"), notice.Run("graven retention coverage"))
 	case c.known && !c.empty:
-		a.Talk("warning: what is already stored keeps its old protection (%s); see graven retention coverage", c.text)
+		a.Talk("warning: what is already stored keeps its old protection (%s); see %s", c.text, notice.Run("graven retention coverage"))
 	case !c.known:
-		a.Talk("note: what is already stored keeps its old protection; see graven retention coverage")
+		a.Talk("note: what is already stored keeps its old protection; see %s", notice.Run("graven retention coverage"))
 	}
 	if b.SubjectSegment != 0 {
 		a.Talk("note: keys cannot be erased, so the subject in segment %d stays readable after a shred; use an opaque id there", b.SubjectSegment)
@@ -223,7 +224,7 @@ func unbindCommand(a *cli.App) *cobra.Command {
 				if err == nil {
 					a.Talk("The binding of %s is removed. Stored values keep their class.", cli.OneLine(s.String()))
 				}
-				return seq, notFound(err, "See the bindings with: graven retention list")
+				return seq, notFound(err, "See the bindings with: ", notice.Run("graven retention list"))
 			})
 		})
 	}

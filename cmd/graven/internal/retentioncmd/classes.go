@@ -2,7 +2,6 @@ package retentioncmd
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"reflect"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -206,7 +206,7 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 	if c.PruneAfter != before.PruneAfter && !c.PruneAfter.IsZero() {
 		a.Talk("Old versions are freed by graven dispose, or by graven serve --dispose-every. Their bytes cannot be recovered then.")
 		if c.Expires() {
-			a.Talk("warning: the class also has a period. When that ends, graven dispose destroys current values too")
+			a.Talk("warning: the class also has a period. When that ends, %s destroys current values too", notice.Run("graven dispose"))
 		}
 		if name != defaultClass(v) && !slices.ContainsFunc(o.Bindings, func(b retention.Binding) bool { return b.Class == name }) {
 			a.Talk("note: nothing is bound to this class, so it has only values that name it. S3 objects are in class %s; choose a bucket with --vault", defaultClass(v))
@@ -272,7 +272,7 @@ func listClasses(ctx context.Context, a *cli.App) error {
 				field(w, "class", "%s: %s", c.Name, describeClass(c))
 			}
 			if len(o.Classes) == 0 {
-				field(w, "class", "none has rules; create one with: graven retention set CLASS --keep PERIOD")
+				field(w, "class", "none has rules; create one with: %s", notice.Run("graven retention set CLASS --keep PERIOD"))
 			}
 			for _, b := range o.Bindings {
 				field(w, "binding", "%v", b)
@@ -293,10 +293,10 @@ func listClasses(ctx context.Context, a *cli.App) error {
 
 // field writes one labelled line, as graven status does.
 func field(w io.Writer, label, format string, args ...any) {
-	fmt.Fprintf(w, "%-10s %s\n", label, cli.OneLine(fmt.Sprintf(format, args...)))
+	cli.Fprintf(w, "%-10s %s\n", label, notice.Sprintf(format, args...).Map(cli.OneLine))
 }
 
-func printWarnings(w io.Writer, warnings []string) {
+func printWarnings(w io.Writer, warnings []notice.Notice) {
 	for _, text := range warnings {
 		field(w, "warning", "%s", text)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -41,7 +42,7 @@ func clockNote(clock string) string {
 
 func printClock(w io.Writer, now time.Time, clock string) {
 	if clock == retention.StampClock && now.IsZero() {
-		field(w, "clock", "the time stamps, and there is none yet; no period ends before: graven timestamp now")
+		field(w, "clock", "the time stamps, and there is none yet; no period ends before: %s", notice.Run("graven timestamp now"))
 		return
 	}
 	field(w, "clock", "%s, %s", formatTime(now), byClock(clock))

@@ -62,9 +62,9 @@ func read(ctx context.Context, a *cli.App, fn func(retention.Manager) error) err
 }
 
 // notFound gives an error about a missing class, hold or data subject advice that is not about keys.
-func notFound(err error, hint string) error {
+func notFound(err error, hint ...any) error {
 	if errors.Is(err, graven.ErrNotFound) {
-		return cli.WithHint(err, hint)
+		return cli.WithHint(err, hint...)
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -32,7 +33,7 @@ func parseVersions(texts []string, r retention.DisposeRequest, override bool) (v
 		at := strings.LastIndexByte(text, '@')
 		n, err := strconv.ParseUint(text[at+1:], 10, 63)
 		if at < 1 || err != nil || n == 0 {
-			return nil, cli.Usage("--version %q: expected KEY@N, such as report.pdf@2; graven history KEY lists the numbers", text)
+			return nil, cli.Usage("--version %q: expected KEY@N, such as report.pdf@2; %w lists the numbers", text, notice.Run("graven history KEY"))
 		}
 		key, err := cli.ParseKey(text[:at])
 		if err != nil {
@@ -53,7 +54,7 @@ func destroy(ctx context.Context, a *cli.App, disposer retention.Disposer, r ret
 	case errors.Is(err, graven.ErrDenied):
 		return cli.WithHint(err, "Nothing was destroyed.")
 	}
-	return notFound(err, "Nothing was destroyed. List the versions with: graven history KEY")
+	return notFound(err, "Nothing was destroyed. List the versions with: ", notice.Run("graven history KEY"))
 }
 
 func printDestruction(w io.Writer, versions []retention.KeyVersion, r *retention.DisposeReport) {

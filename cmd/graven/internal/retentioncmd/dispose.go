@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -65,7 +66,7 @@ func disposeCommand(a *cli.App) *cobra.Command {
 					return destroy(cmd.Context(), a, disposer, r)
 				}
 				report, err := disposer.Dispose(cmd.Context(), r)
-				if err = notFound(err, "Run graven retention list to see the classes."); report == nil {
+				if err = notFound(err, "Run ", notice.Run("graven retention list"), " to see the classes."); report == nil {
 					return err
 				}
 				return errors.Join(err, a.PrintReport(report, func(w io.Writer) { printDisposal(w, report, "pending") }), report.Unfinished())
@@ -106,7 +107,7 @@ func printDisposal(w io.Writer, r *retention.DisposeReport, copies string) {
 	}
 	printPlaces(w, r.Places)
 	if keys := r.Shred.Blocked; len(keys) > 0 {
-		field(w, "blocked", "%s under %s, of which a rule keeps some; see graven shred --expired --dry-run", countValues(keys), cli.CountOf(len(keys), "data key"))
+		field(w, "blocked", "%s under %s, of which a rule keeps some; see %s", countValues(keys), cli.CountOf(len(keys), "data key"), notice.Run("graven shred --expired --dry-run"))
 	}
 	printBlocks(w, "stays", r.Kept)
 	for _, text := range r.Shred.Pending {
@@ -151,7 +152,7 @@ func printBlocks(w io.Writer, label string, list []retention.BlockReport) {
 		if b.Due < b.Values {
 			text += fmt.Sprintf(", %d shredded or expired", b.Due)
 		}
-		if field(w, label, "%s", text); b.Text != "" {
+		if field(w, label, "%s", text); b.Text.Text != "" {
 			field(w, "", "  %s", b.Text)
 		}
 		if b.Moved > 0 {

@@ -12,6 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/record/retention"
 )
@@ -114,8 +115,7 @@ func enactClosing(ctx context.Context, a *cli.App, o closeOptions) error {
 			err = cli.WriteFile(ctx, o.propose, cli.BytesTo(p.Encode()))
 		}
 		if err == nil {
-			a.Talk("%s: have the holders of the authority's keys sign it (graven authority sign FILE --sign KEYFILE), then run: graven authority apply %s --vault %s",
-				cli.OneLine(o.propose), cli.Quote(cli.OneLine(o.propose)), a.Conf.Vault)
+			a.Talk("%s: have the holders of the authority's keys sign it (graven authority sign FILE --sign KEYFILE), then run: %s", cli.OneLine(o.propose), notice.Run("graven authority apply %s --vault %s", cli.Quote(cli.OneLine(o.propose)), a.Conf.Vault))
 		}
 		return err
 	})

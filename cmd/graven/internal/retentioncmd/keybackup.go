@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
@@ -61,7 +62,7 @@ func (f saveFlags) recipients(ctx context.Context, a *cli.App, where string) (to
 	}
 	if err == nil && len(to.PublicKeys()) == 0 {
 		err = cli.WithHint(cli.Usage("keys are saved only under a recovery key, and the store knows none"),
-			"Unless you have one, create it with: "+recovery.Keygen+"\nThen run: graven keyring backup "+cli.Quote(cli.OneLine(where))+" --recovery-key recovery.pub")
+			"Unless you have one, create it with: "+recovery.Keygen+"\nThen run: ", notice.Run("graven keyring backup %s --recovery-key recovery.pub", cli.Quote(cli.OneLine(where))))
 	}
 	if f.forget {
 		to = to.Replacing()
@@ -79,7 +80,7 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 		return err
 	}
 	if !f.takeOver && keybackup.SiteOf(place, k.a.Conf.Store, "").Empty {
-		if err := target.RefuseEmptyMount(target.BackedUp(k.a), "graven keyring backup", where); err != nil {
+		if err := target.RefuseEmptyMount(target.BackedUp(k.a), notice.Run("graven keyring backup"), where); err != nil {
 			return err
 		}
 	}
@@ -121,7 +122,7 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 				printIndented(w, []string{keybackup.DroppedKeyNote})
 			}
 			if saved.PutBack {
-				k.warn(v, `keys that another copy had shredded are in the backup again; if those erasures are meant for this vault, repeat them with "graven shred"`)
+				k.warn(v, notice.Sprintf(`keys that another copy had shredded are in the backup again; if those erasures are meant for this vault, repeat them with "%s"`, notice.Run("graven shred")))
 			} else if saved.Repaired > 0 {
 				fmt.Fprintln(w, "  the backup had lost files, which were written again")
 			}
@@ -155,9 +156,9 @@ func (k *keyrings) refuseTestCopy(ctx context.Context, place keybackup.Place, wh
 			return nil
 		})
 	}
-	command := "graven keyring backup " + cli.Quote(cli.OneLine(where))
+	command := notice.Run("graven keyring backup %s", cli.Quote(cli.OneLine(where)))
 	for _, file := range f.keyFiles {
-		command += " --recovery-key " + cli.Quote(cli.OneLine(file))
+		command = notice.Run("%s --recovery-key %s", command, cli.Quote(cli.OneLine(file)))
 	}
 	return target.TestCopyAdvice(refusal, where, command)
 }
@@ -173,9 +174,9 @@ func (k *keyrings) finishReplacement(ctx context.Context, v *graven.Vault, place
 	return err
 }
 
-func (k *keyrings) warn(v *graven.Vault, warnings ...string) {
+func (k *keyrings) warn(v *graven.Vault, warnings ...notice.Notice) {
 	for _, warning := range warnings {
-		k.a.Talk("warning: vault %s: %s", v.Name(), cli.OneLine(warning))
+		k.a.InAnyVault(v.Name()).Talk("warning: vault %s: %s", v.Name(), warning.Map(cli.OneLine))
 	}
 }
 
@@ -230,14 +231,14 @@ func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored, inv *ret
 	case len(r.SigningKeys) > 0 && r.SigningKeys[0].State == keybackup.KeyMissing:
 		failure = fmt.Errorf("the log's signing key: %w; try a newer key backup", graven.ErrNotFound)
 	case len(r.Unprotected) > 0:
-		failure = fmt.Errorf("%w: %s", graven.ErrConflict, r.Unprotected[0])
+		failure = fmt.Errorf("%w: %w", graven.ErrConflict, r.Unprotected[0])
 	case inv != nil && inv.Incomplete():
 		failure = errLacksKeys
 	default:
 		result = "ok"
 	}
 	if slices.ContainsFunc(r.SigningKeys, func(k keybackup.SigningKey) bool { return k.State == keybackup.KeySaved }) {
-		lines = append(lines, "signing keys are installed only between graven restore and graven adopt")
+		lines = append(lines, notice.Of("signing keys are installed only after a restore, and before its adoption"))
 	}
 	out := struct {
 		Of string `json:"vault"`
@@ -246,7 +247,7 @@ func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored, inv *ret
 	}{v.Name(), r, inv}
 	if err := k.a.Print(out, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: vault %s, %s of data keys added\n", result, v.Name(), cli.CountOf(r.Added, "file"))
-		printIndented(w, lines)
+		printIndented(w, notice.Texts(lines))
 	}); err != nil || failure == nil {
 		return err
 	}

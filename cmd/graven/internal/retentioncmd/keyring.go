@@ -10,6 +10,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -80,19 +81,19 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 		out := struct {
 			Vault string `json:"vault"`
 			retention.Keyring
-			Warnings  []string             `json:"warnings,omitempty"`
+			Warnings  []notice.Notice      `json:"warnings,omitempty"`
 			Inventory *retention.Inventory `json:"inventory,omitempty"`
 		}{a.Conf.Vault, k, o.Warnings, nil}
 		if k.Files == 0 && encrypts(o) {
-			out.Warnings = append(out.Warnings, `the vault has encrypted classes, but no keyring here; run "graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"`)
+			out.Warnings = append(out.Warnings, notice.Keyring.Of(`the vault has encrypted classes, but no keyring here; run "`, notice.Run("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"), `"`))
 		}
 		if k.Master != "" && k.Master != byExternal && a.Conf.MasterKey().Given() && a.Conf.Server == "" {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("--%s does not protect this keyring yet; run %q", a.Conf.MasterKey().Flag(), target.RotateToMasterKey(a)))
+			out.Warnings = append(out.Warnings, notice.Keyring.Sprintf("--%s does not protect this keyring yet; run %q", a.Conf.MasterKey().Flag(), target.RotateToMasterKey(a)))
 		}
 		if encrypts(o) {
 			inv, advice := inventoryOf(ctx, v)
 			if inv != nil && len(advice) > 0 && a.Conf.Server == "" && target.OfNoCluster(a.Conf.Store) != nil {
-				advice = []string{"this node may not have received the newest keys yet; ask its cluster with --server"}
+				advice = []notice.Notice{notice.Keyring.Of("this node may not have received the newest keys yet; ask its cluster with --server")}
 			}
 			out.Inventory, out.Warnings = inv, append(out.Warnings, advice...)
 		}
@@ -125,10 +126,10 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 }
 
 // inventoryOf makes an error a warning, because a reader may not see the inventory.
-func inventoryOf(ctx context.Context, v target.Ledger) (inv *retention.Inventory, warnings []string) {
+func inventoryOf(ctx context.Context, v target.Ledger) (inv *retention.Inventory, warnings []notice.Notice) {
 	inv, err := target.QuickInventory(ctx, v.Retention().(retention.Recoverer))
 	if err != nil {
-		return nil, []string{"the data keys were not counted: " + err.Error()}
+		return nil, []notice.Notice{notice.Keyring.Of("the data keys were not counted: " + err.Error())}
 	}
 	if warnings = target.InventoryAdvice(inv, v.Name()); len(warnings) > 0 {
 		if status, err := v.Status(); err == nil && status.Mirror != "" {

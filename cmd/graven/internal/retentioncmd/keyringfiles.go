@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 	"graven/local"
@@ -192,7 +193,7 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 	}
 	if _, found := keybackup.InBackup(dir); found {
 		return cli.WithHint(cli.Usage("the keys in %s are encrypted to a recovery key", dir),
-			"Give its private half: graven keyring restore "+cli.Quote(cli.OneLine(dir))+" --recovery-key PRIVATE_KEY_FILE")
+			"Give its private half: ", notice.Run("graven keyring restore %s --recovery-key PRIVATE_KEY_FILE", cli.Quote(cli.OneLine(dir))))
 	}
 	found := false
 	restore := func(v *graven.Vault) error {
@@ -277,7 +278,7 @@ func (k *keyrings) forget(ctx context.Context, dir string) error {
 		})
 	})
 	if err == nil && !found {
-		return cli.WithHint(fmt.Errorf("keyring backup %s: %w", dir, graven.ErrNotFound), "See the known backups with: graven keyring status")
+		return cli.WithHint(fmt.Errorf("keyring backup %s: %w", dir, graven.ErrNotFound), "See the known backups with: ", notice.Run("graven keyring status"))
 	}
 	return err
 }

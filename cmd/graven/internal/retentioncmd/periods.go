@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -238,7 +238,9 @@ func confirmClockCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return 0, err
 				}
-				asked := slices.ContainsFunc(o.Warnings, func(text string) bool { return strings.Contains(text, "confirm-clock") })
+				asked := slices.ContainsFunc(o.Warnings, func(n notice.Notice) bool {
+					return n.Kind == notice.Clock && n.Commands != nil || n.Kind == "" // a server of 0.5.0 sends no kinds
+				})
 				if len(o.Classes) == 0 && o.Holds == 0 && !asked { // a confirmation would switch retention on
 					a.Talk("The vault has no classes or holds, and its clock needs no confirmation, so nothing was written.")
 					return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})

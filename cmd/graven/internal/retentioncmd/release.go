@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -89,7 +90,7 @@ func refusePersonElsewhere(ctx context.Context, a *cli.App, matter string) error
 		"Nothing was released. For every vault, add --all-vaults. For this vault alone, add --vault "+cli.Quote(a.Conf.Vault)+".")
 }
 
-const releaseHint = "See the holds that are in force with: graven hold list. To release all of a matter, give no selection."
+var releaseHint = notice.Of("See the holds that are in force with: ", notice.Run("graven hold list"), ". To release all of a matter, give no selection.")
 
 // releaseHold releases all holds of a matter if s is nil.
 func releaseHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reason string, s *retention.Scope) error {

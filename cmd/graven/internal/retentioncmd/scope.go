@@ -10,13 +10,13 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
-const (
-	scopeSynopsis = "--key KEY | --prefix PREFIX | --table TABLE | --class CLASS | --data-subject SUBJECT | --all"
-	scopeHint     = "See the classes, and which of them are encrypted, with: graven retention list"
-)
+const scopeSynopsis = "--key KEY | --prefix PREFIX | --table TABLE | --class CLASS | --data-subject SUBJECT | --all"
+
+var scopeHint = notice.Of("See the classes, and which of them are encrypted, with: ", notice.Run("graven retention list"))
 
 // scopeFlags select the values that a hold, an extension or an event is about.
 type scopeFlags struct {

@@ -12,7 +12,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/othervaults"
 	"graven/record/retention"
 )
@@ -51,8 +51,8 @@ func shredCommand(a *cli.App) *cobra.Command {
 			}
 			word := cli.Quote(a.Line(argv[0]))
 			return cli.WithUsageHint(cli.Args(cobra.NoArgs)(cmd, argv), cmd, "Nothing was erased. This command erases the data of a person, not a key.\n"+
-				"If that is a person, see what would be erased with: graven shred --data-subject "+word+" --dry-run\n"+
-				"If it is a key, mark it as deleted with: graven delete "+word+"\n"+
+				"If that is a person, see what would be erased with: ", notice.Run("graven shred --data-subject %s --dry-run", word), "\n"+
+				"If it is a key, mark it as deleted with: ", notice.Run("graven delete %s", word), "\n"+
 				"See how to destroy a single version with: graven help dispose")
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -115,7 +115,7 @@ func shredVault(ctx context.Context, a *cli.App, r retention.ShredRequest, isOne
 		vault := ""
 		if isOneOfAll {
 			vault = v.Name()
-			report.Warnings = slices.DeleteFunc(report.Warnings, func(text string) bool { _, namesVault := errreason.VaultWithSubject(text); return namesVault })
+			report.Warnings = slices.DeleteFunc(report.Warnings, notice.OtherVault.Is)
 		}
 		return errors.Join(err, printReport(a, vault, report, r))
 	})

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
 	"graven/internal/service/keybackup"
@@ -88,13 +89,13 @@ func (o *archiveOptions) suggestRestore(a *cli.App, err error) error {
 	if o.url == "" || !errors.Is(err, graven.ErrNoStore) {
 		return err
 	}
-	restore := "graven restore " + cli.Quote(o.url) + " --store " + cli.Quote(a.Conf.Store)
+	restore := notice.Run("graven restore %s --store %s", cli.Quote(o.url), cli.Quote(a.Conf.Store))
 	if o.keys.url != "" {
-		restore += " --key-backup " + cli.Quote(o.keys.url)
+		restore = notice.Of(restore, " --key-backup "+cli.Quote(o.keys.url))
 	}
-	restore += " --recovery-key PRIVATE-KEY-FILE"
-	return cli.WithHint(err, "If there was a store, check that its disk is mounted. If it is lost, see graven manual disaster-recovery, and run: "+
-		cli.OneLine(restore)+"\n"+a.Hint(err))
+	restore = notice.Of(restore, " --recovery-key PRIVATE-KEY-FILE")
+	return cli.WithHint(err, "If there was a store, check that its disk is mounted. If it is lost, see graven manual disaster-recovery, and run: ",
+		restore.Map(cli.OneLine), "\n", a.Hint(err))
 }
 
 // startArchiving starts the continuous backup, if there is to be one. In a cluster, each vault is archived by its leader.

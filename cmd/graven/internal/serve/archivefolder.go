@@ -7,6 +7,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 )
 
@@ -20,7 +21,7 @@ func (o *archiveOptions) locate(f *pflag.FlagSet) (err error) {
 		return cli.Usage("--archive %q: expected s3://BUCKET/PREFIX or a directory", o.url)
 	case f.Lookup("cluster").Value.String() != "":
 		return cli.WithHint(cli.Usage("--archive with --cluster: expected s3://BUCKET/PREFIX, because the leaders of all vaults write to one archive"),
-			"For a folder, run this from a timer: graven --server URL backup DIR")
+			"For a folder, run this from a timer: ", notice.Run("graven --server URL backup DIR"))
 	default:
 		if err := target.RefuseRemote("--archive", o.url); err != nil {
 			return err

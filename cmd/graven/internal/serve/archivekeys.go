@@ -8,6 +8,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
@@ -79,11 +80,11 @@ func (o *archiveOptions) refuseTestCopy(ctx context.Context, v *graven.Vault) er
 	keys, err := o.keys.place.String(), keybackup.CheckOwner(ctx, v, o.keys.place)
 	switch to, known := o.destination(); {
 	case err == nil && known:
-		return target.TestCopyAdvice(to.Check(ctx, v), "--archive "+o.url, "graven backup "+cli.Quote(cli.OneLine(to.Name)))
+		return target.TestCopyAdvice(to.Check(ctx, v), "--archive "+o.url, notice.Run("graven backup %s", cli.Quote(cli.OneLine(to.Name))))
 	case o.keysInArchive():
-		return target.TestCopyAdvice(err, "--archive "+o.url, "graven backup "+cli.Quote(cli.OneLine(filepath.Dir(keys))))
+		return target.TestCopyAdvice(err, "--archive "+o.url, notice.Run("graven backup %s", cli.Quote(cli.OneLine(filepath.Dir(keys)))))
 	}
-	return target.TestCopyAdvice(err, "--key-backup "+o.keys.url, "graven keyring backup "+cli.Quote(cli.OneLine(keys))+" --recovery-key PUBLIC_KEY_FILE")
+	return target.TestCopyAdvice(err, "--key-backup "+o.keys.url, notice.Run("graven keyring backup %s --recovery-key PUBLIC_KEY_FILE", cli.Quote(cli.OneLine(keys))))
 }
 
 // admit precedes the first round. The store then remembers the recovery keys of its archive, as after graven backup.

@@ -16,6 +16,7 @@ import (
 	"graven/audit"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/proof"
 )
 
@@ -198,7 +199,7 @@ func printRound(a *cli.App, r audit.Report, unchecked []string) error {
 
 // auditError gives an error of an auditor its exit code and its advice.
 func auditError(err error) error {
-	as := func(kind error, hint string) error {
+	as := func(kind error, hint any) error {
 		return cli.WithHint(&target.AnsweredError{Text: err.Error(), Kind: kind}, hint)
 	}
 	var f *audit.Finding
@@ -210,9 +211,9 @@ func auditError(err error) error {
 	case errors.Is(err, audit.ErrOptions):
 		return cli.Usage("%w", err)
 	case errors.Is(err, audit.ErrKey):
-		return as(graven.ErrOtherKey, "Run graven key on the server's machine to print the log's verifier key, then pass it with --vkey or in --policy.")
+		return as(graven.ErrOtherKey, notice.Of("Run ", notice.Run("graven key"), " on the server's machine to print the log's verifier key, then pass it with --vkey or in --policy."))
 	case errors.Is(err, audit.ErrDenied):
-		return as(graven.ErrDenied, "Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. The vault's administrator can create one with: graven grant ACTOR --role audit")
+		return as(graven.ErrDenied, notice.Of("Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. The vault's administrator can create one with: ", notice.Run("graven grant ACTOR --role audit")))
 	case errors.Is(err, audit.ErrAway):
 		return as(graven.ErrBusy, "There are no findings so far, but the audit is incomplete. Run it again to resume.")
 	}

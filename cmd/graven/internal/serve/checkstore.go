@@ -20,6 +20,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/merkle"
 	"graven/record/stamping"
 	"graven/tlog"
@@ -121,7 +122,7 @@ func (c *vaultCheck) tryRELPVault(vaults []string) {
 	case c.options.cluster != "":
 		c.report(checkWarning, subject, "this node does not have its vault")
 	default:
-		c.failed(subject, fmt.Errorf("vault %q: %w; create it with graven vault create %[1]s", vault, graven.ErrNotFound))
+		c.failed(subject, fmt.Errorf("vault %q: %w; create it with %w", vault, graven.ErrNotFound, notice.Run("graven vault create %s", vault)))
 	}
 }
 

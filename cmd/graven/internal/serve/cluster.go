@@ -14,6 +14,7 @@ import (
 	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/fsx/private"
 )
 
@@ -147,7 +148,7 @@ func foundCluster(a *cli.App, dir string, founders []cluster.Member, shards int)
 			return err
 		}
 	}
-	a.Talk("Copy each ticket directory to its machine, and run there: graven --store DIR serve --cluster TICKET")
+	a.Talk("Copy each ticket directory to its machine, and run there: %s", notice.Run("graven --store DIR serve --cluster TICKET"))
 	a.Talk("The cluster starts once all nodes have connected. Store %s separately: anyone who has it can create tickets for new nodes.", filepath.Join(dir, authorityDir))
 	return a.Print(map[string]any{"cluster": name, "nodes": founders}, func(w io.Writer) {
 		for _, m := range founders {

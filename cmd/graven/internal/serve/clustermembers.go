@@ -21,6 +21,7 @@ import (
 	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/fsx/private"
 )
 
@@ -117,7 +118,7 @@ func changeNode(ctx context.Context, a *cli.App, dir, name string, unsigned func
 	_, err = changeSigned(ctx, a, ca, v, func(m *cluster.Membership) error {
 		i := slices.IndexFunc(m.Nodes, func(o cluster.Member) bool { return o.Name == name })
 		if i < 0 {
-			return withoutVaultHint(fmt.Errorf("node %q: %w in the cluster; graven cluster members lists the nodes", name, graven.ErrNotFound))
+			return withoutVaultHint(fmt.Errorf("node %q: %w in the cluster; %w lists the nodes", name, graven.ErrNotFound, notice.Run("graven cluster members")))
 		}
 		change(m, m.Nodes[i])
 		return nil
@@ -210,9 +211,9 @@ func clusterAddCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if err := ca.write(out, t); err != nil {
-				return cli.WithHint(err, "The node was already added to the cluster. Before you try again, run: graven cluster remove "+m.Name+" --authority "+cli.Quote(from))
+				return cli.WithHint(err, "The node was already added to the cluster. Before you try again, run: ", notice.Run("graven cluster remove %s --authority %s", m.Name, cli.Quote(from)))
 			}
-			a.Talk("Copy the ticket directory to the node's machine, and run there: graven --store DIR serve --cluster TICKET")
+			a.Talk("Copy the ticket directory to the node's machine, and run there: %s", notice.Run("graven --store DIR serve --cluster TICKET"))
 			return a.Print(t.Self, func(w io.Writer) { fmt.Fprintln(w, out) })
 		},
 	}
@@ -268,7 +269,7 @@ func clusterRemoveCommand(a *cli.App) *cobra.Command {
 			}, (*cluster.Membership).Remove); err != nil {
 				return err
 			}
-			a.Talk("Node %s was removed permanently. The cluster continues without it; see graven cluster status.", argv[0])
+			a.Talk("Node %s was removed permanently. The cluster continues without it; see %s.", argv[0], notice.Run("graven cluster status"))
 			return nil
 		},
 	}
@@ -301,7 +302,7 @@ func clusterAddressCommand(a *cli.App) *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			a.Talk("Node %s is now expected at %s. Check with graven cluster status that it answers there.", m.Name, m.Address)
+			a.Talk("Node %s is now expected at %s. Check with %s that it answers there.", m.Name, m.Address, notice.Run("graven cluster status"))
 			return nil
 		},
 	}

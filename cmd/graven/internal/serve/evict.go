@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/safeguards"
 	"graven/internal/storage/block"
@@ -72,7 +73,7 @@ func checkLostNode(store string) error {
 	for _, v := range vaults {
 		if name := v.Name(); !strings.HasPrefix(name, ".") && block.MarksLoss(os.DirFS(filepath.Join(store, "vaults", name))) {
 			return cli.WithHint(fmt.Errorf("vault %q has values that a salvage has lost, so it cannot be a replica in a cluster", name),
-				fmt.Sprintf("Nothing was changed. First run: graven repair --from BACKUP\nThen run: graven recall --store %s --vault %s", cli.Quote(store), name))
+				notice.Sprintf("Nothing was changed. First run: %s\nThen run: %s", notice.Run("graven repair --from BACKUP"), notice.Run("graven recall --store %s --vault %s", cli.Quote(store), name)))
 		}
 	}
 	return nil

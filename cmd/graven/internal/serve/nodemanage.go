@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 )
 
 // joined is the answer to who adds a node.
@@ -29,7 +30,7 @@ type membershipStatus struct {
 	Signed      *cluster.SignedMembership `json:"signed,omitempty"` // nil: changes are not signed
 	Gone        []cluster.Member          `json:"gone,omitempty"`
 	Expires     time.Time                 `json:"expires"` // this node's certificate
-	Warnings    []string                  `json:"warnings,omitempty"`
+	Warnings    []notice.Notice           `json:"warnings,omitempty"`
 }
 
 func (n *node) membershipStatus(ctx context.Context) *membershipStatus {
@@ -47,7 +48,7 @@ func (m *membershipStatus) Print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "        this node's certificate is valid until %s\n", m.Expires.UTC().Format(time.DateOnly))
 	for _, text := range m.Warnings {
-		fmt.Fprintf(w, "warning %s\n", cli.OneLine(text))
+		fmt.Fprintf(w, "warning %s\n", cli.OneLine(text.Text))
 	}
 }
 

@@ -28,6 +28,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/console"
 	"graven/cosign"
+	"graven/internal/format/notice"
 	"graven/internal/util/platform"
 	"graven/server"
 	"graven/sql"
@@ -197,7 +198,7 @@ func (o *serveOptions) check() error {
 			"To try it out, create a self-signed certificate and a token:\n"+
 				"  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -keyout tls.key -out tls.crt -subj \"/CN=$(hostname)\" -addext \"subjectAltName=DNS:$(hostname),DNS:localhost,IP:127.0.0.1\"\n"+
 				"  (umask 077; head -c 20 /dev/urandom | base64 > token)\n"+
-				"  graven serve --listen "+cli.Quote(o.listen)+" --tls-cert tls.crt --tls-key tls.key --token-file token",
+				"  ", notice.Run("graven serve --listen %s --tls-cert tls.crt --tls-key tls.key --token-file token", cli.Quote(o.listen)),
 		)
 	}
 	if o.sqlListen != "" {

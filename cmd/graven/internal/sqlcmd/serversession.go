@@ -20,6 +20,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
 	"graven/sql"
 	"graven/sql/sqlstate"
@@ -198,11 +199,13 @@ func (s *serverSession) lost(ctx context.Context, why error, commits bool) error
 
 func sqlError(m *pgproto3.ErrorResponse) *sqlstate.Error {
 	kind := errkind.Named(m.UnknownFields[wire.FieldKind])
-	kind = errreason.With(kind, errreason.Parse(m.UnknownFields[errkind.RefusalField], m.Message)...)
+	kind = errreason.With(kind, errreason.Parse(m.UnknownFields[errkind.RefusalField])...)
 	if errors.Is(kind, graven.ErrDenied) {
 		kind = cli.WithHint(kind, "") // the usual advice is about --sign, and the message names the missing right
 	}
-	return &sqlstate.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint, Where: m.Where, Column: m.ColumnName, Cause: kind}
+	e := &sqlstate.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Where: m.Where, Column: m.ColumnName, Cause: kind}
+	e.Advise(notice.Notice{Text: m.Hint, Commands: notice.Parse(m.UnknownFields[errkind.CommandsField])})
+	return e
 }
 
 // Exec implements tableload.Writer.

@@ -12,6 +12,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/csvcell"
+	"graven/internal/format/notice"
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -37,7 +38,7 @@ func sqlCommand(a *cli.App) *cobra.Command {
 			"  graven sql -f dump.sql\n" +
 			"  graven sql \"SELECT graven_prove('SELECT * FROM orders WHERE id < 10')\" > rows.proof",
 		Annotations: cli.CSVAnnotation(),
-		Args:        cli.ArgsWithHint(cobra.MaximumNArgs(1), "Put the statement in quotes, for example: graven sql 'SELECT 1'"),
+		Args:        cli.ArgsWithHint(cobra.MaximumNArgs(1), "Put the statement in quotes, for example: ", notice.Run("graven sql 'SELECT 1'")),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			settings := map[string]string{sql.ReasonSetting: reason}
 			switch ctx, given := cmd.Context(), cmd.Flags().Changed("file"); {

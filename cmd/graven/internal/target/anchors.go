@@ -10,6 +10,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/anchors"
 	"graven/cosign/timeproof"
+	"graven/internal/format/notice"
 	"graven/internal/format/stampkeys"
 	"graven/record/anchoring"
 	"graven/record/retention"
@@ -101,7 +102,7 @@ func (m remoteAnchors) Set(ctx context.Context, s *anchoring.Settings, by retent
 func (m remoteAnchors) Anchor(ctx context.Context, force bool) (*anchoring.Anchor, error) {
 	made, err := m.r.Client.Anchors().Anchor(ctx, force)
 	if err == nil {
-		m.r.App.NoteUnverified("this answer comes from the server and is unverified; graven prove --anchored gets the evidence")
+		m.r.App.NoteUnverified("this answer comes from the server and is unverified; ", notice.Run("graven prove --anchored"), " gets the evidence")
 	}
 	return made, Answered(err)
 }
@@ -124,10 +125,10 @@ func (r *Remote) ProveTimed(ctx context.Context, subject string, o client.TimedO
 }
 
 // anchorWarnings returns what the operator must know about a stored vault's anchors.
-func (v Stored) anchorWarnings() []string {
+func (v Stored) anchorWarnings() []notice.Notice {
 	status, err := anchors.StatusOf(v.Vault.View(), time.Now())
 	if err != nil {
-		return []string{"the anchors cannot be read: " + err.Error()}
+		return []notice.Notice{notice.Anchors.Of("the anchors cannot be read: " + err.Error())}
 	}
 	return status.Warnings
 }

@@ -7,6 +7,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/internal/fsx/private"
@@ -62,7 +63,7 @@ func NoteBackedUp(a *cli.App, vaults []string, where string, anew bool) {
 }
 
 // TestCopyAdvice completes [keybackup.ErrTestCopy] for a place. command is the backup that can take that place over.
-func TestCopyAdvice(err error, place, command string) error {
+func TestCopyAdvice(err error, place string, command notice.Notice) error {
 	if !errors.Is(err, keybackup.ErrTestCopy) {
 		return err
 	}
@@ -70,12 +71,12 @@ func TestCopyAdvice(err error, place, command string) error {
 	if errors.Is(err, keybackup.ErrInPlace) {
 		only = "Only if this store replaces that copy, move or delete that copy's store first, and then run: "
 	}
-	return cli.WithHint(fmt.Errorf("%s: %w", place, err), "Nothing was changed. A test copy needs backups of its own. "+only+command+" --take-over")
+	return cli.WithHint(fmt.Errorf("%s: %w", place, err), "Nothing was changed. A test copy needs backups of its own. "+only, notice.Run("%s --take-over", command))
 }
 
 // RefuseEmptyMount is for a folder without a backup. It refuses to begin again where there was one, unless that was
 // evidently deleted. command is the user's, without its folder.
-func RefuseEmptyMount(note recovery.BackedUp, command, dir string) error {
+func RefuseEmptyMount(note recovery.BackedUp, command notice.Notice, dir string) error {
 	if !keybackup.MayBeUnmounted(note, dir) {
 		return nil
 	}
@@ -83,7 +84,7 @@ func RefuseEmptyMount(note recovery.BackedUp, command, dir string) error {
 }
 
 // EmptyMount is the refusal of [RefuseEmptyMount].
-func EmptyMount(command, dir string) error {
+func EmptyMount(command notice.Notice, dir string) error {
 	return cli.WithHint(fmt.Errorf("%w: %s %w", graven.ErrUnavailable, dir, archive.ErrGone),
-		"Mount its disk. To start a new backup there, run: "+command+" "+cli.Quote(cli.OneLine(dir))+" --take-over")
+		"Mount its disk. To start a new backup there, run: ", notice.Run("%s %s --take-over", command, cli.Quote(cli.OneLine(dir))))
 }

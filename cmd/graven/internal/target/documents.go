@@ -13,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/internal/format/verdict"
 	"graven/proof"
 	"graven/record"
@@ -229,7 +230,7 @@ func documentReceipt(r *client.DocumentReceipt, err error) (*graven.Receipt, err
 // changeFailed is documentError for a request that may have taken effect.
 func changeFailed(err error) error {
 	if err = documentError(err); errors.Is(err, graven.ErrBusy) {
-		return cli.WithHint(err, "The change may have taken effect. Look at the number that graven policy or graven authority shows before you repeat the command.")
+		return cli.WithHint(err, "The change may have taken effect. Look at the number that graven policy or ", notice.Run("graven authority"), " shows before you repeat the command.")
 	}
 	return err
 }
@@ -238,7 +239,7 @@ func documentError(err error) error {
 	switch {
 	case errors.Is(err, client.ErrNotInForce):
 		text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), client.ErrNotInForce.Error()+": "), "failed_precondition: ")
-		return cli.WithHint(&AnsweredError{text, graven.ErrConflict}, "Nothing was written. See what is in force with graven policy or graven authority before you try again.")
+		return cli.WithHint(&AnsweredError{text, graven.ErrConflict}, "Nothing was written. See what is in force with ", notice.Run("graven policy"), " or ", notice.Run("graven authority"), " before you try again.")
 	case errors.Is(err, client.ErrRule):
 		return cli.SignedBy(Answered(err))
 	}

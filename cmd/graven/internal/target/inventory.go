@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/record/retention"
 )
 
@@ -77,14 +78,14 @@ func someNames(label string, names []string) string {
 }
 
 // InventoryAdvice says what to do about the keys of a vault that is not a mirror.
-func InventoryAdvice(inv *retention.Inventory, vault string) (advice []string) {
+func InventoryAdvice(inv *retention.Inventory, vault string) (advice []notice.Notice) {
 	if inv.Incomplete() {
-		advice = append(advice, `values without their data keys cannot be read: add the newest key backup with "graven keyring restore", and keep the old disk if it exists; `+
-			fmt.Sprintf(`if the keys are lost for good, run "graven keyring write-off --vault %s --reason TEXT" once the vault is writable`, vault))
+		advice = append(advice, notice.Keyring.Of(`values without their data keys cannot be read: add the newest key backup with "`, notice.Run("graven keyring restore"), `", and keep the old disk if it exists; `,
+			notice.Sprintf(`if the keys are lost for good, run "%s" once the vault is writable`, notice.Run("graven keyring write-off --vault %s --reason TEXT", vault))))
 	}
 	if inv.ErasedLater.DataKeys > 0 {
-		advice = append(advice, `the keyring is newer than the ledger, so records are lost: look for a newer backup of the ledger; `+
-			fmt.Sprintf(`otherwise record the erasures with "graven keyring write-off --vault %s --reason TEXT" once the vault is writable`, vault))
+		advice = append(advice, notice.Keyring.Of(`the keyring is newer than the ledger, so records are lost: look for a newer backup of the ledger; `,
+			notice.Sprintf(`otherwise record the erasures with "%s" once the vault is writable`, notice.Run("graven keyring write-off --vault %s --reason TEXT", vault))))
 	}
 	return advice
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
 )
@@ -53,7 +54,7 @@ func OutsideLedgers(flag, dir string) error {
 	err := cli.Outside(flag, dir)
 	for _, backup := range []string{dir, filepath.Dir(filepath.Clean(dir))} {
 		if err != nil && cli.IsBackup(backup) {
-			return cli.WithHint(err, "To keep the keys in that backup, use: graven backup "+cli.Quote(cli.OneLine(backup))+" --recovery-key PUBLIC_KEY_FILE")
+			return cli.WithHint(err, "To keep the keys in that backup, use: ", notice.Run("graven backup %s --recovery-key PUBLIC_KEY_FILE", cli.Quote(cli.OneLine(backup))))
 		}
 	}
 	return err
@@ -102,7 +103,7 @@ func RecoveryIdentities(ctx context.Context, files ...string) (keybackup.Identit
 // NoteNewKeys follows a change of signing keys. With JSON output only "graven status" says so.
 func NoteNewKeys(a *cli.App) {
 	if a.Conf.Output == "text" {
-		a.Talk("Earlier backups of the signing keys are now outdated. A server with --key-backup saves the new keys by itself, and a signer needs its own backup. " +
-			"Otherwise back up now. Until then, this shows a warning and the command: graven status")
+		a.Talk("Earlier backups of the signing keys are now outdated. A server with --key-backup saves the new keys by itself, and a signer needs its own backup. "+
+			"Otherwise back up now. Until then, this shows a warning and the command: %s", notice.Run("graven status"))
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/retention"
@@ -60,7 +61,7 @@ func WithLaneOrVault(ctx context.Context, a *cli.App, readOnly bool, lane func(*
 		}
 		l, err := lanes.Open(ctx, s, v)
 		if errors.Is(err, graven.ErrNoVault) || errors.Is(err, graven.ErrUnfinished) {
-			return cli.WithHint(err, "Fetch it with: graven lane refresh")
+			return cli.WithHint(err, "Fetch it with: ", notice.Run("graven lane refresh"))
 		} else if err != nil {
 			return err
 		}
@@ -144,8 +145,8 @@ func (l *laneLedger) Admits(tx Transaction) (seq uint64, used bool, err error) {
 }
 
 // ForkedLaneHint says how to save the writes of a lane that home refuses.
-const ForkedLaneHint = "To save the writes of the refused copy, import them into a new lane, and merge that:\n" +
-	"  graven --store NEW lane init --home HOME\n  graven --store NEW lane import COPY"
+var ForkedLaneHint = notice.Of("To save the writes of the refused copy, import them into a new lane, and merge that:\n"+
+	"  ", notice.Run("graven --store NEW lane init --home HOME"), "\n  ", notice.Run("graven --store NEW lane import COPY"))
 
 func adviseLane(err error) error {
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/local"
 	"graven/record"
 	"graven/signer"
@@ -98,13 +99,13 @@ func CheckMasterKey(a *cli.App, v *graven.Vault) error {
 		return nil
 	}
 	return cli.WithHint(cli.Usage("vault %q: --%s does not protect its keyring, which was made without it", v.Name(), a.Conf.MasterKey().Flag()),
-		"Nothing was written. To protect it, stop the store's server if one runs, and run: "+RotateToMasterKey(a))
+		"Nothing was written. To protect it, stop the store's server if one runs, and run: ", RotateToMasterKey(a))
 }
 
 // RotateToMasterKey returns the command that makes the master key of the settings protect a keyring.
-func RotateToMasterKey(a *cli.App) string {
+func RotateToMasterKey(a *cli.App) notice.Notice {
 	if a.Conf.MasterKeyCommand != "" {
-		return "graven keyring rotate --new-master-key-command COMMAND"
+		return notice.Run("graven keyring rotate --new-master-key-command COMMAND")
 	}
-	return "graven keyring rotate --new-master-key-file FILE"
+	return notice.Run("graven keyring rotate --new-master-key-file FILE")
 }

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/reads"
@@ -122,7 +123,7 @@ func inVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vau
 			a.Talk("recovered: %s", cli.OneLine(what))
 		}
 		for _, what := range st.Notes {
-			a.Talk("note: %s", cli.OneLine(what))
+			a.Talk("note: %s", what.Map(cli.OneLine))
 		}
 		if err := CompareKey(ctx, a, s, v); err != nil {
 			return err
@@ -186,6 +187,6 @@ func OfNoCluster(store string) error {
 	}
 	return cli.WithHint(
 		fmt.Errorf("store %s: %w: it belongs to a cluster node", store, graven.ErrReadOnly),
-		"Run it with graven serve --cluster TICKET, and write through a node with --server URL.",
+		"Run it with ", notice.Run("graven serve --cluster TICKET"), ", and write through a node with --server URL.",
 	)
 }

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup"
 	"graven/internal/service/keybackup/recovery"
 )
@@ -52,15 +53,15 @@ func RecallRecoveryKey(ctx context.Context, a *cli.App, s *graven.Store, place k
 const knowsRecoveryKey = "The store knows its recovery key. Each backup to a folder also saves the store's keys, encrypted to it."
 
 // NewRecoveryKey is the advice for a store that knows no recovery key. dir is quoted, or a placeholder.
-func NewRecoveryKey(dir string) string {
-	return "Unless you have a recovery key, create one with: " + recovery.Keygen + "\n" +
-		"Then save the ledger and its keys with: graven backup " + dir + " --recovery-key recovery.pub"
+func NewRecoveryKey(dir string) notice.Notice {
+	return notice.Of("Unless you have a recovery key, create one with: "+recovery.Keygen+"\n"+
+		"Then save the ledger and its keys with: ", notice.Run("graven backup %s --recovery-key recovery.pub", dir))
 }
 
 // SaveKeysAdvice says how the next backup gets the keys of the store or the server.
-func SaveKeysAdvice(ctx context.Context, a *cli.App) string {
+func SaveKeysAdvice(ctx context.Context, a *cli.App) notice.Notice {
 	if a.Conf.Server != "" {
-		return "A server with --key-backup saves them by itself. Otherwise back up on the server's machine, as \"graven manual backup\" describes."
+		return notice.Of("A server with --key-backup saves them by itself. Otherwise back up on the server's machine, as \"graven manual backup\" describes.")
 	}
 	var known []string
 	_ = WithStoreNotes(ctx, a, func(s *graven.Store) (err error) { // the advice for an unknown key also replaces a damaged note
@@ -70,5 +71,5 @@ func SaveKeysAdvice(ctx context.Context, a *cli.App) string {
 	if len(known) == 0 {
 		return NewRecoveryKey("DIR")
 	}
-	return "Save the ledger and its keys with: graven backup DIR"
+	return notice.Of("Save the ledger and its keys with: ", notice.Run("graven backup DIR"))
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +23,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/format/verdict"
 	"graven/internal/fsx/private"
 	"graven/internal/service/errkind"
@@ -245,7 +245,7 @@ func firstKey(ctx context.Context, a *cli.App, o client.Options, settled string)
 	case !a.Conf.TrustFirstKey:
 		return "", cli.WithHint(
 			errreason.With(cli.Usage("vault %q of %s: the log's verifier key is not known yet", a.Conf.Vault, a.Conf.Server), errreason.UnknownLogKey),
-			"Run graven key --store STORE --vault "+a.Conf.Vault+" on the server's machine to print it, then pass it once with "+a.Conf.KeyFlag()+" VKEY or @FILE. The file can list the keys of several vaults.\n"+
+			"Run ", notice.Run("graven key --store STORE --vault %s", a.Conf.Vault), " on the server's machine to print it, then pass it once with "+a.Conf.KeyFlag()+" VKEY or @FILE. The file can list the keys of several vaults.\n"+
 				"To accept the key that the server reports now, without verification, add --trust-first-key.",
 		)
 	}
@@ -315,7 +315,13 @@ func (e *AnsweredError) Unwrap() error { return e.Kind }
 
 // Answered makes an error of a client what the store's would be, so that it has the same exit
 // code and the same advice.
-func Answered(err error) error { return errreason.With(withLocalKind(err), errkind.Reasons(err)...) }
+func Answered(err error) error {
+	local := errreason.With(withLocalKind(err), errkind.Reasons(err)...)
+	if said, is := errors.AsType[*connect.Error](err); is {
+		return notice.With(local, notice.Parse(said.Meta().Get(notice.Header)))
+	}
+	return local
+}
 
 func withLocalKind(err error) error {
 	var said *connect.Error
@@ -348,7 +354,7 @@ func withLocalKind(err error) error {
 		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
 	case (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) && (errors.As(err, &said) || errors.As(err, &broken)):
 		return cli.WithHint(&AnsweredError{"the connection ended before the server had answered: " + err.Error(), graven.ErrBusy},
-			"Check that the server is running. A change that was in flight may be in force. Before you repeat it, run: graven log -n 5")
+			"Check that the server is running. A change that was in flight may be in force. Before you repeat it, run: ", notice.Run("graven log -n 5"))
 	case errors.As(err, &said):
 	case errors.As(err, &broken):
 		return &AnsweredError{err.Error(), graven.ErrBusy}
@@ -369,7 +375,7 @@ func withLocalKind(err error) error {
 		if !errkind.Has(said, errreason.NeedsGrant) { // no grant lifts a refusal by a rule
 			return &AnsweredError{said.Message(), graven.ErrDenied}
 		}
-		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant ACTOR --role ROLE")
+		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: ", notice.Run("graven grant ACTOR --role ROLE"))
 	}
 	for _, d := range said.Details() {
 		if m, err := d.Value(); err == nil {
@@ -416,7 +422,7 @@ func AskNode(ctx context.Context, a *cli.App, method, path string, body []byte, 
 	if err != nil || answer == nil {
 		return Answered(err)
 	}
-	return json.Unmarshal(text, answer)
+	return notice.Unmarshal(text, answer)
 }
 
 // ReadToken reads the token from a file, or makes one.

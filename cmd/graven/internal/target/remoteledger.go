@@ -16,6 +16,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/steady"
+	"graven/internal/format/notice"
 	"graven/internal/service/inspect"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
@@ -230,7 +231,7 @@ func statusOf(m *ledgerpb.GetStatusResponse) (st graven.Status, _ error) {
 		Name: m.Name, Vault: m.Id, Origin: m.Origin, Size: m.Size, Published: m.Published, Height: m.Height, Epoch: m.Epoch,
 		Root: root, State: state, Keys: m.KeysEver, Live: m.Keys, Versions: m.Versions, Artifacts: m.Artifacts,
 		LogBytes: int64(m.LogBytes), BlockBytes: int64(m.BlockBytes), Time: m.Time.AsTime(),
-		Writable: m.NotWritable == "", Why: m.NotWritable, Mirror: m.Mirror, Missing: m.Missing, Damage: damageOf(m.Damage),
+		Writable: m.NotWritable == "", Why: notice.Of(m.NotWritable), Mirror: m.Mirror, Missing: m.Missing, Damage: damageOf(m.Damage),
 	}
 	st.Scrub.Started, st.Scrub.Finished, st.Scrub.Done = timeOf(m.ScrubStarted), timeOf(m.ScrubFinished), m.ScrubDone
 	for _, what := range m.Findings {

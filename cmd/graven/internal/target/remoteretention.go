@@ -3,12 +3,12 @@ package target
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"graven"
 	"graven/client"
+	"graven/internal/format/notice"
 	"graven/internal/format/placecount"
 	"graven/record/anchoring"
 	"graven/record/retention"
@@ -169,7 +169,7 @@ func (r remoteRetention) disposeSigned(ctx context.Context, request retention.Di
 			report.Disposed, report.Freed, report.Current, report.Places = plan.Disposed, plan.Freed, plan.Current, plan.Places
 		}
 		report.Expired, report.Deleted, report.DeletedIn = plan.Expired, plan.Deleted, plan.DeletedIn
-		shredded.Warnings = append(shredded.Warnings, `this erasure took several signatures, so the report has the figures of its plan; "graven log" shows each step`)
+		shredded.Warnings = append(shredded.Warnings, notice.PartialList.Of(`this erasure took several signatures, so the report has the figures of its plan; "`, notice.Run("graven log"), `" shows each step`))
 	}
 	for _, k := range shredded.Shredded {
 		report.Current += k.Current
@@ -177,7 +177,9 @@ func (r remoteRetention) disposeSigned(ctx context.Context, request retention.Di
 	(*placecount.List)(&report.Places).Add(shredded.Places...)
 	(*placecount.List)(&shredded.Places).Add(report.Shred.Places...)
 	shredded.Shredded = append(shredded.Shredded, report.Shred.Shredded...)
-	shredded.Warnings = slices.Compact(slices.Sorted(slices.Values(append(shredded.Warnings, report.Shred.Warnings...))))
+	for _, warning := range report.Shred.Warnings {
+		shredded.Warnings = notice.Add(shredded.Warnings, warning)
+	}
 	report.Shred = shredded
 	return report, nil
 }

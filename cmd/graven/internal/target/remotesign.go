@@ -16,6 +16,7 @@ import (
 
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/service/signedwire"
 	"graven/record"
@@ -142,6 +143,6 @@ func expectDestruction(ctx context.Context, r retention.DisposeRequest) context.
 // annotate warns if a report may lack the transactions of earlier rounds.
 func (e *erasure) annotate(r *retention.Report) {
 	if r != nil && e.drafts > 1 {
-		r.Warnings = append(r.Warnings, `this erasure took several signatures, and the report may list only the last step; "graven log" shows all`)
+		r.Warnings = append(r.Warnings, notice.PartialList.Of(`this erasure took several signatures, and the report may list only the last step; "`, notice.Run("graven log"), `" shows all`))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/othervaults"
 	"graven/record/retention"
 )
@@ -41,8 +42,8 @@ func RefuseElsewhere(a *cli.App, subject string, plan *retention.Report) error {
 	}
 	hint := "If it is the same person everywhere, add --all-vaults. For this vault alone, add --vault " + cli.Quote(a.Conf.Vault) + "."
 	for _, warning := range plan.Warnings {
-		if name, has := errreason.VaultWithSubject(warning); has {
-			hint += fmt.Sprintf("\nVault %q has the subject.", name)
+		if warning.Kind == notice.OtherVault {
+			hint += fmt.Sprintf("\nVault %q has the subject.", warning.Vault)
 		}
 	}
 	return cli.WithHint(fmt.Errorf("%w: other vaults than %q may have the data subject %q too", graven.ErrDenied, a.Conf.Vault, subject), hint)

@@ -16,6 +16,7 @@ import (
 	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
+	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
 	"graven/internal/service/ingest"
 	"graven/sql"
@@ -103,7 +104,7 @@ func postSQL(ctx context.Context, o client.Options, script string) (warnings []s
 		return done.Warnings, err
 	}
 	if errors.Is(err, graven.ErrDenied) && !errors.Is(err, errreason.AppendOnly) { // only the advice differs
-		return nil, ingest.Errorf(graven.ErrDenied, "Use a token with the roles append and read, and no prefix. An administrator makes one with: graven grant ACTOR --role append,read", "the server refuses the write: %v", err)
+		return nil, ingest.Errorf(graven.ErrDenied, notice.Of("Use a token with the roles append and read, and no prefix. An administrator makes one with: ", notice.Run("graven grant ACTOR --role append,read")), "the server refuses the write: %v", err)
 	}
 	state := said.Meta().Get("Sqlstate")
 	if state == "" {
@@ -113,6 +114,6 @@ func postSQL(ctx context.Context, o client.Options, script string) (warnings []s
 	if errors.Is(err, graven.ErrBusy) { // also after a timeout, or when the server lacks memory or disk space
 		kind = graven.ErrBusy
 	}
-	failure := &sqlstate.Error{Code: state, Message: strings.TrimSuffix(said.Message(), " ("+state+")"), Cause: kind}
+	failure := &sqlstate.Error{Code: state, Message: strings.TrimSuffix(said.Message(), " ("+state+")"), Constraint: said.Meta().Get("Constraint"), Cause: kind}
 	return nil, errreason.With(failure, errreason.Of(err)...)
 }

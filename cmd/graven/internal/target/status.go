@@ -11,9 +11,11 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign"
 	"graven/cosign/anchors"
+	"graven/internal/format/notice"
 	"graven/internal/service/backupset"
 	"graven/internal/service/health"
 	"graven/internal/service/keybackup/recovery"
+	"graven/internal/service/retentionwire"
 	"graven/internal/service/safeguards"
 	"graven/internal/service/storesocket"
 	"graven/internal/util/platform"
@@ -36,7 +38,7 @@ type Report struct {
 	Node         string         // empty without a cluster
 	Closed       *record.Policy // nil while the vault is open
 	Predecessors []record.Predecessor
-	Warnings     []string
+	Warnings     []notice.Notice
 	Point        *recovery.Point // nil if no server has backed the vault up
 	Evicted      graven.Eviction
 	Stamp        *stamping.Stamp // the newest; nil if there is none, or if it cannot be read
@@ -114,12 +116,12 @@ func (r *Remote) report(ctx context.Context) (*Report, error) {
 	}
 	m, e := answer.Msg, answer.Msg.GetEviction()
 	report := &Report{
-		Node: m.Node, Warnings: m.Warnings, Point: recovery.FromMessage(m.RecoveryPoint), Stamp: safeguards.StampOf(m.NewestStamp),
+		Node: m.Node, Warnings: notice.Plain(m.Warnings), Point: recovery.FromMessage(m.RecoveryPoint), Stamp: safeguards.StampOf(m.NewestStamp),
 		Evicted:    graven.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
 		Safeguards: safeguards.ChecksOf(m), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
 	}
 	report.Status, err = statusOf(m)
-	return report, err
+	return retentionwire.WithNotices(report, m.Notices), err
 }
 
 // lacksOf puts server into the advised commands. It returns nil for nil, and an empty list if nothing is lacking.

@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/service/lanes"
 	"graven/proof"
 	"graven/record"
@@ -52,7 +53,7 @@ func (c OpChoice) Find(w View) (int, *record.Op, error) {
 		}
 	}
 	if values != 1 {
-		return 0, nil, cli.Usage("record %d has %d values; choose one with --op N, see graven show %d", c.Seq, values, c.Seq)
+		return 0, nil, cli.Usage("record %d has %d values; choose one with --op N, see %w", c.Seq, values, notice.Run("graven show %d", c.Seq))
 	}
 	return last, &ops[last], nil
 }
@@ -94,7 +95,7 @@ func (c OpChoice) StoredValue(w View) (*StoredValue, error) {
 	if !op.HasValue() {
 		return nil, cli.WithHint(
 			fmt.Errorf("op %d of record %d: %w: it carries no value", number, c.Seq, graven.ErrNotFound),
-			fmt.Sprintf("See the record's ops with: graven show %d", c.Seq),
+			notice.Sprintf("See the record's ops with: %s", notice.Run("graven show %d", c.Seq)),
 		)
 	}
 	return &StoredValue{c.Seq, op.Value, op.Enc != "", func() (Value, error) {

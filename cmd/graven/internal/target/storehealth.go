@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"graven"
-	"graven/internal/service/keybackup/recovery"
+	"graven/internal/format/notice"
+	"graven/internal/service/retentionwire"
 	"graven/internal/service/safeguards"
 	"graven/server/ledgerpb"
 )
@@ -21,29 +22,34 @@ import (
 type Problem struct {
 	Vault string `json:"vault"`
 	// Kind is that of a safeguard, or "warning", or "vault" if there is no report.
-	Kind string `json:"kind"`
-	Text string `json:"text"`
+	Kind string        `json:"kind"`
+	Text notice.Notice `json:"text"`
 	// Unknown says that it could not be checked, and Damage that the vault is damaged.
 	Unknown bool `json:"unknown,omitempty"`
 	Damage  bool `json:"damage,omitempty"`
 }
 
-func problemsOf(vault string, checks []*ledgerpb.Safeguard, warnings []string, damaged bool) (problems []Problem) {
+func problemsOf(vault string, checks []*ledgerpb.Safeguard, warnings []notice.Notice, damaged bool) (problems []Problem) {
 	for _, c := range checks {
-		p := Problem{Vault: vault, Kind: c.Kind, Text: strings.TrimSuffix(c.Failure+": "+c.Cause, ": "), Damage: damaged}
+		p := Problem{Vault: vault, Kind: c.Kind, Text: notice.Safeguard.Of(strings.TrimSuffix(c.Failure+": "+c.Cause, ": ")), Damage: damaged}
 		if c.Failure == "" && safeguards.IsUnknown(c) {
-			p.Text, p.Unknown, p.Damage = c.Detail, true, false
+			p.Text.Text, p.Unknown, p.Damage = c.Detail, true, false
 		}
-		if p.Text != "" {
+		if p.Text.Commands = notice.FromLines(c.Commands); p.Text.Text != "" {
 			problems = append(problems, p)
 		}
 	}
 	for _, text := range warnings {
-		if text != recovery.MirrorKeysWarning {
+		if text.Kind != notice.MirrorKeys {
 			problems = append(problems, Problem{Vault: vault, Kind: "warning", Text: text})
 		}
 	}
 	return problems
+}
+
+func warningsOf(m *ledgerpb.GetStatusResponse) []notice.Notice {
+	warnings := notice.Plain(m.Warnings)
+	return *retentionwire.WithNotices(&warnings, m.Notices)
 }
 
 // withoutReport returns nothing for a mirror in the making, or a vault that has just been removed.
@@ -52,7 +58,7 @@ func withoutReport(vault string, err error) []Problem {
 		return nil
 	}
 	unknown := errors.Is(err, graven.ErrDenied) || errors.Is(err, graven.ErrBusy)
-	return []Problem{{Vault: vault, Kind: "vault", Text: err.Error(), Unknown: unknown, Damage: errors.Is(err, graven.ErrDamaged)}}
+	return []Problem{{Vault: vault, Kind: "vault", Text: notice.Safeguard.Of(err), Unknown: unknown, Damage: errors.Is(err, graven.ErrDamaged)}}
 }
 
 // judge adds the problems of the chosen vault, and then those of the others that are not the same fault of their machine.
@@ -60,7 +66,7 @@ func (r *Report) judge(others []Problem) {
 	r.Problems = problemsOf(r.Name, r.Safeguards, r.Warnings, len(r.Damage) > 0)
 	own := slices.Clone(r.Problems)
 	for _, p := range others {
-		if !safeguards.KindOf(p.Kind).Shared || !slices.ContainsFunc(own, func(q Problem) bool { return q.Kind == p.Kind && q.Text == p.Text }) {
+		if !safeguards.KindOf(p.Kind).Shared || !slices.ContainsFunc(own, func(q Problem) bool { return q.Kind == p.Kind && q.Text.Text == p.Text.Text }) {
 			r.Problems = append(r.Problems, p)
 		}
 	}
@@ -80,7 +86,7 @@ func (v Stored) otherProblems(ctx context.Context, s *graven.Store, server *ownC
 		other, st := Stored{vault, v.App}, vault.Status()
 		warnings, err := other.Warnings()
 		if err != nil {
-			warnings = []string{err.Error()}
+			warnings = []notice.Notice{notice.Safeguard.Of(err)}
 		}
 		checks := server.of(ctx, name, safeguards.Assess(vault, other.situation(ctx, writable(st))).Checks)
 		problems = append(problems, problemsOf(name, checks, warnings, len(st.Damage) > 0)...)
@@ -109,14 +115,14 @@ func (r *Remote) otherProblems(ctx context.Context) []Problem {
 			if err != nil {
 				found[i] = withoutReport(name, Answered(err))
 			} else {
-				found[i] = problemsOf(name, safeguards.ChecksOf(answer.Msg), answer.Msg.Warnings, len(answer.Msg.Damage) > 0)
+				found[i] = problemsOf(name, safeguards.ChecksOf(answer.Msg), warningsOf(answer.Msg), len(answer.Msg.Damage) > 0)
 			}
 			return nil
 		})
 	}
 	_ = asking.Wait() // a failure is a problem of its vault
 	if said.partial {
-		found = append(found, []Problem{{Kind: "vault", Text: nodeIsBehind, Unknown: true}})
+		found = append(found, []Problem{{Kind: "vault", Text: notice.Of(nodeIsBehind), Unknown: true}})
 	}
 	return slices.Concat(found...)
 }

@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/internal/service/keybackup/recovery"
 	"graven/record/stamping"
 )
@@ -42,11 +43,11 @@ func (s storedStamps) Renew(ctx context.Context, r stamping.RenewRequest, progre
 }
 
 // Warnings returns what the vault's operator must attend to; see [graven.Vault.Warnings].
-func (v Stored) Warnings() ([]string, error) {
+func (v Stored) Warnings() ([]notice.Notice, error) {
 	status, err := timestamps.NewReader(v.Vault.View()).Status(time.Now())
 	others := slices.Concat(v.Vault.Warnings(), v.anchorWarnings(), recovery.Warnings(v.Vault))
 	if err != nil {
-		return append(others, "the time stamps cannot be read: "+err.Error()), nil
+		return append(others, notice.TimeStamps.Of("the time stamps cannot be read: "+err.Error())), nil
 	}
 	return append(others, status.Warnings...), nil
 }

@@ -5,13 +5,13 @@
 package timestampcmd
 
 import (
-	"fmt"
 	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/record/stamping"
 )
 
@@ -37,7 +37,7 @@ func Commands(a *cli.App) []*cobra.Command {
 
 // field writes one labelled line, as graven status does.
 func field(w io.Writer, label, format string, args ...any) {
-	fmt.Fprintf(w, "%-10s %s\n", label, cli.OneLine(fmt.Sprintf(format, args...)))
+	cli.Fprintf(w, "%-10s %s\n", label, notice.Sprintf(format, args...).Map(cli.OneLine))
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

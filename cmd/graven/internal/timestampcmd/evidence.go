@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/proof/evidence"
 	"graven/proof/tsa"
 	"graven/record/stamping"
@@ -99,9 +100,9 @@ func prove(ctx context.Context, a *cli.App, m stamping.Manager, value *target.St
 	der, err := m.Evidence(ctx, value.Seq, value.ID)
 	if errors.Is(err, stamping.ErrNotStamped) {
 		if len(status.Settings.Authorities) == 0 {
-			return nil, cli.WithHint(err, "Name an authority with: graven timestamp set --tsa URL --tsa-root FILE\nThen run: graven timestamp now")
+			return nil, cli.WithHint(err, "Name an authority with: ", notice.Run("graven timestamp set --tsa URL --tsa-root FILE"), "\nThen run: ", notice.Run("graven timestamp now"))
 		}
-		return nil, cli.WithHint(err, "Stamp it with: graven timestamp now")
+		return nil, cli.WithHint(err, "Stamp it with: ", notice.Run("graven timestamp now"))
 	}
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 )
 
 // outputs are the files that graven evidence writes. Each may be empty.
@@ -140,8 +141,8 @@ func (o *outputs) write(ctx context.Context, a *cli.App, at string, find findVal
 			p.Record = nil
 		}
 		if p.Encrypted {
-			a.Talk("note: the value is encrypted, so the evidence is about its ciphertext, and --data writes the ciphertext. " +
-				"To verify the plaintext, the verifier also needs the output of: graven get KEY --value-key")
+			a.Talk("note: the value is encrypted, so the evidence is about its ciphertext, and --data writes the ciphertext. "+
+				"To verify the plaintext, the verifier also needs the output of: %s", notice.Run("graven get KEY --value-key"))
 		}
 		if o.record != "" || a.JSON() {
 			return a.Print(p, p.print)

@@ -11,6 +11,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/timestamps"
+	"graven/internal/format/notice"
 	"graven/record/stamping"
 )
 
@@ -80,7 +81,7 @@ func (s *setFlags) run(ctx context.Context, a *cli.App) error {
 		return err
 	}
 	if a.Conf.Server != "" {
-		a.Talk("The authorities were not tried. To see whether the server gets a token, run: graven timestamp now")
+		a.Talk("The authorities were not tried. To see whether the server gets a token, run: %s", notice.Run("graven timestamp now"))
 		return nil
 	}
 	failures, err := timestamps.New(nil, options).Try(ctx, settings) // the store is closed by now

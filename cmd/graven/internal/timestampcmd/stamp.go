@@ -11,6 +11,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/record/stamping"
 )
 
@@ -40,7 +41,7 @@ func nowCommand(a *cli.App) *cobra.Command {
 // printReport prints what a call has written, also if it then failed with err. report may be nil.
 func printReport(a *cli.App, report *stamping.Report, err error) error {
 	if errors.Is(err, stamping.ErrUnavailable) { // it names every failure
-		err = cli.WithHint(err, "The records are safe, and the next stamp covers them. See the settings with: graven timestamp status")
+		err = cli.WithHint(err, "The records are safe, and the next stamp covers them. See the settings with: ", notice.Run("graven timestamp status"))
 	} else if report != nil {
 		warnOfFailures(a, report.Failures)
 	}
@@ -48,7 +49,7 @@ func printReport(a *cli.App, report *stamping.Report, err error) error {
 		return err
 	}
 	for _, text := range report.Warnings {
-		a.Talk("warning: %s", cli.OneLine(text))
+		a.Talk("warning: %s", text.Map(cli.OneLine))
 	}
 	return errors.Join(err, a.Print(report, func(w io.Writer) {
 		if report.Resumed > 0 {

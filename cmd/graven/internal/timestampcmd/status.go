@@ -12,6 +12,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/proof/tsa"
 	"graven/record/stamping"
 )
@@ -69,7 +70,7 @@ func printStatus(ctx context.Context, a *cli.App) error {
 
 func printSettings(w io.Writer, s *stamping.Settings) {
 	if len(s.Authorities) == 0 {
-		field(w, "authority", "none; name one with: graven timestamp set --tsa URL --tsa-root FILE")
+		field(w, "authority", "none; name one with: %s", notice.Run("graven timestamp set --tsa URL --tsa-root FILE"))
 		return
 	}
 	for _, authority := range s.Authorities {

@@ -10,6 +10,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/record/anchoring"
 )
 
@@ -120,7 +121,7 @@ func (s *anchorFlags) run(ctx context.Context, a *cli.App) error {
 		return err
 	}
 	if !target.Served(a) {
-		a.Talk("graven serve anchors new records every %v. Without a server, run: graven anchor now", settings.Every())
+		a.Talk("%s anchors new records every %v. Without a server, run: %s", notice.Run("graven serve"), settings.Every(), notice.Run("graven anchor now"))
 	}
 	return nil
 }
@@ -268,10 +269,10 @@ func printAnchorStatus(ctx context.Context, a *cli.App) error {
 	a.Unverified("this status")
 	return a.PrintReport(status, func(w io.Writer) {
 		line := func(label, format string, args ...any) {
-			fmt.Fprintf(w, "%-10s %s\n", label, cli.OneLine(fmt.Sprintf(format, args...)))
+			cli.Fprintf(w, "%-10s %s\n", label, notice.Sprintf(format, args...).Map(cli.OneLine))
 		}
 		if s := status.Settings; s == nil {
-			line("log", "none; name one with graven anchor set")
+			line("log", "none; name one with %s", notice.Run("graven anchor set"))
 		} else {
 			line("log", "%v", s.Log)
 			line("key", "%s", s.Key)

@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/proof/saved"
 	"graven/record"
@@ -230,7 +231,7 @@ func proposed(ctx context.Context, a *cli.App, p *proof.Proposal, out string) er
 	if err := cli.WriteFile(ctx, out, cli.BytesTo(p.Encode())); err != nil {
 		return err
 	}
-	a.Talk("%s: have the holders of any keys that are not on this machine sign it (graven authority sign FILE --sign KEYFILE), then run: graven authority apply %s", cli.OneLine(out), cli.Quote(cli.OneLine(out)))
+	a.Talk("%s: have the holders of any keys that are not on this machine sign it (graven authority sign FILE --sign KEYFILE), then run: %s", cli.OneLine(out), notice.Run("graven authority apply %s", cli.Quote(cli.OneLine(out))))
 	return showProposal(a, p)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/federation"
 	"graven/proof"
 	"graven/proof/custody"
@@ -32,7 +33,7 @@ func proveCustody(ctx context.Context, a *cli.App, v target.Ledger, w target.Vie
 	}
 	chain, holdings, err := federation.Prove(ctx, target.Federated(v), key, at)
 	if errors.Is(err, federation.ErrNotFetched) {
-		return cli.WithHint(err, "If an earlier version was fetched, find it with graven history KEY, and add --at. To prove this version, omit --custody.")
+		return cli.WithHint(err, "If an earlier version was fetched, find it with ", notice.Run("graven history KEY"), ", and add --at. To prove this version, omit --custody.")
 	}
 	if err != nil {
 		return target.Answered(err)

@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
+	"graven/internal/format/notice"
 	"graven/server"
 )
 
@@ -106,7 +107,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 					g.Seq, err = v.Grant(cmd.Context(), g)
 				}
 				if len(roles)+len(tables) == 0 && errors.Is(err, graven.ErrInvalid) {
-					return cli.WithHint(err, "Choose what the actor may do with --role, for example: graven grant "+cli.Quote(cli.OneLine(argv[0]))+" --role read")
+					return cli.WithHint(err, "Choose what the actor may do with --role, for example: ", notice.Run("graven grant %s --role read", cli.Quote(cli.OneLine(argv[0]))))
 				}
 				if err != nil {
 					return err

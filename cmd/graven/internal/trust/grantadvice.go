@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/server"
 )
 
@@ -27,5 +28,5 @@ func warnIfUnprovable(a *cli.App, g server.Grant, isToken bool) {
 	if !g.Expires.IsZero() {
 		expires = " --expires " + cli.FormatTime(g.Expires)
 	}
-	a.Talk("Get a token that works with them with: graven grant %s --role %s --prefix %s%s", cli.Quote(a.Line(g.Actor)), roles, cli.Quote(a.Line(g.Prefix)), expires)
+	a.Talk("Get a token that works with them with: %s", notice.Run("graven grant %s --role %s --prefix %s%s", cli.Quote(a.Line(g.Actor)), roles, cli.Quote(a.Line(g.Prefix)), expires))
 }

@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/format/people"
 	"graven/internal/service/ruleadvice"
 	"graven/server"
@@ -42,7 +43,7 @@ func credentialsOf(v target.Ledger, name string) (list []string, err error) {
 		}
 	}
 	if err == nil && len(list) == 0 { // the argument is not repeated, because it may be a token
-		err = cli.WithHint(fmt.Errorf("%w: no grant has this actor or credential", graven.ErrNotFound), "See the grants with: graven grant list")
+		err = cli.WithHint(fmt.Errorf("%w: no grant has this actor or credential", graven.ErrNotFound), "See the grants with: ", notice.Run("graven grant list"))
 	}
 	return list, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/format/people"
 )
 
@@ -53,7 +54,7 @@ func explainCredential(a *cli.App, credential string) {
 	}
 }
 
-const shutOutAdvice = `To shut a member of a group out, give them a grant of their own that covers no key: graven grant NAME --role read --prefix none/ --oidc "ISSUER SUBJECT"`
+var shutOutAdvice = notice.Of("To shut a member of a group out, give them a grant of their own that covers no key: ", notice.Run(`graven grant NAME --role read --prefix none/ --oidc "ISSUER SUBJECT"`))
 
 // warnOfRemaining says if a person whose own grant was revoked may now get access through another.
 func warnOfRemaining(a *cli.App, v target.Ledger, revoked string) {

@@ -8,6 +8,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/server"
 )
 
@@ -30,7 +31,7 @@ func describeGrant(a *cli.App, v target.Ledger, g server.Grant, expires string) 
 		}
 	}
 	if others > 0 {
-		a.Talk("note: %s still has %s in force; see graven grant list", cli.OneLine(g.Actor), cli.CountOf(others, "other grant"))
+		a.Talk("note: %s still has %s in force; see %s", cli.OneLine(g.Actor), cli.CountOf(others, "other grant"), notice.Run("graven grant list"))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/internal/format/spelling"
 	"graven/proof"
@@ -159,13 +160,13 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 				fmt.Fprintf(w, "closed     no new data is accepted; successor: %s\n", cli.OneLine(cmp.Or(doc.Successor, "none")))
 			}
 			if slices.Contains(doc.Features, graven.FeatureRetention) {
-				fmt.Fprintf(w, "retention  enforced (feature %s); see graven retention list\n", graven.FeatureRetention)
+				cli.Fprintf(w, "retention  enforced (feature %s); see %s\n", graven.FeatureRetention, notice.Run("graven retention list"))
 			}
 			if slices.Contains(doc.Features, graven.FeatureProtection) {
-				fmt.Fprintf(w, "protection enforced (feature %s); see graven retention list\n", graven.FeatureProtection)
+				cli.Fprintf(w, "protection enforced (feature %s); see %s\n", graven.FeatureProtection, notice.Run("graven retention list"))
 			}
 			if slices.Contains(doc.Features, graven.FeatureTimestamps) {
-				fmt.Fprintf(w, "stamps     allowed (feature %s); see graven timestamp status\n", graven.FeatureTimestamps)
+				cli.Fprintf(w, "stamps     allowed (feature %s); see %s\n", graven.FeatureTimestamps, notice.Run("graven timestamp status"))
 			}
 			for _, url := range authorities {
 				fmt.Fprintf(w, "tsa        %s\n", cli.OneLine(url))

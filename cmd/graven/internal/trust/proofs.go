@@ -12,6 +12,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/proof/saved"
 	"graven/proof/timed"
@@ -212,7 +213,7 @@ func noteOmitted(a *cli.App, r *proof.Result, asked uint64) {
 		omitted = fmt.Sprintf("records %d to %d", commit.Seq+1, asked)
 	}
 	a.Talk("note: lists and counts are proven only at commits, so this proof is as of record %d and omits what %s wrote. "+
-		"To include that, give --at the seq of the next commit; find it with: graven log --kind commit --from %d -n 1", commit.Seq, omitted, asked)
+		"To include that, give --at the seq of the next commit; find it with: %s", commit.Seq, omitted, notice.Run("graven log --kind commit --from %d -n 1", asked))
 }
 
 func makeProof(ctx context.Context, v target.Ledger, subject string, o proveOptions) (_ []byte, err error) {
@@ -256,15 +257,15 @@ func verifyLine(r *proof.Result, name string) string {
 }
 
 // verifyAdvice says where the key in [verifyLine] comes from, and how to check the document too.
-func verifyAdvice(claim proof.Claim) string {
-	const key = "FILE holds the verifier key. Print that with: graven key"
+func verifyAdvice(claim proof.Claim) notice.Notice {
+	key := notice.Of("FILE holds the verifier key. Print that with: ", notice.Run("graven key"))
 	switch enc, ok := singleValue(claim); {
 	case !ok:
 		return key
 	case enc != "":
-		return key + "\nTo check the document too, add --value DOCUMENT --value-key VALUEKEY."
+		return notice.Of(key, "\nTo check the document too, add --value DOCUMENT --value-key VALUEKEY.")
 	}
-	return key + "\nTo check the document too, add --value DOCUMENT."
+	return notice.Of(key, "\nTo check the document too, add --value DOCUMENT.")
 }
 
 // subject is what the flags ask for a proof of. w is the vault at the moment that they name.
@@ -351,7 +352,7 @@ func groupOf(w target.View, seq uint64) (uint64, error) {
 // noTransaction says what to do about a record without what was to be proven of it.
 func noTransaction(err error, seq string) error {
 	if errors.Is(err, graven.ErrNotFound) {
-		return cli.WithHint(err, fmt.Sprintf("Inspect the record with: graven show %s; find transactions with: graven log. To prove the record itself, omit --op and --signed.", cli.Quote(seq)))
+		return cli.WithHint(err, notice.Sprintf("Inspect the record with: %s; find transactions with: %s. To prove the record itself, omit --op and --signed.", notice.Run("graven show %s", cli.Quote(seq)), notice.Run("graven log")))
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/reads"
 	"graven/record"
@@ -174,11 +175,11 @@ func isKeyOf(ctx context.Context, a *cli.App, vault string) bool {
 }
 
 // noLedgerAdvice distinguishes a read ledger that was lost from one that was never created.
-func noLedgerAdvice(ctx context.Context, a *cli.App, vault string) string {
-	const enable = "Reads are recorded by a server, and only after the vault policy enables it: graven policy set --reads strict\n" +
-		"The read ledger is then created with the first read."
+func noLedgerAdvice(ctx context.Context, a *cli.App, vault string) notice.Notice {
+	enable := notice.Of("Reads are recorded by a server, and only after the vault policy enables it: ", notice.Run("graven policy set --reads strict"), "\n"+
+		"The read ledger is then created with the first read.")
 	if a.Conf.Server != "" {
-		return enable + "\nIf reads were recorded before, run: graven restore BACKUP --vault " + cli.Quote(vault+reads.Suffix)
+		return notice.Of(enable, "\nIf reads were recorded before, run: ", notice.Run("graven restore BACKUP --vault %s", cli.Quote(vault+reads.Suffix)))
 	}
 	lost := false
 	err := target.WithStore(ctx, a, true, func(s *graven.Store) error {

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/notice"
 	"graven/internal/service/unrecorded"
 	"graven/proof"
 	"graven/reads"
@@ -169,7 +170,7 @@ func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error 
 				return err
 			}
 		}
-		a.Talk("%d of %d keys were never requested, as of record %d of %s; lists, records or SQL queries may still have revealed them, see: graven reads KEY", never, len(keys), w.Seq(), readLedgerName(a))
+		a.Talk("%d of %d keys were never requested, as of record %d of %s; lists, records or SQL queries may still have revealed them, see: %s", never, len(keys), w.Seq(), readLedgerName(a), notice.Run("graven reads KEY"))
 		return printGaps(a, l, w, cli.Period{})
 	}))
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/format/retain"
 	"graven/proof"
 	"graven/record"
@@ -75,7 +76,7 @@ func checkValue(ctx context.Context, a *cli.App, r *proof.Result, o *verifyOptio
 	case o.valueKey == "":
 		return cli.WithHint(
 			cli.Usage("%s cannot be compared without --value-key: the proof is valid, but about an encrypted value, and the file is not its ciphertext", o.value),
-			"Ask whoever made the proof for the output of: graven get KEY --value-key",
+			"Ask whoever made the proof for the output of: ", notice.Run("graven get KEY --value-key"),
 		)
 	}
 	return fmt.Errorf("%s: %w of %q: either the file differs from its plaintext, or --value-key belongs to another value", o.value, proof.ErrValue, r.Subject())

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/proof/custody"
 	"graven/proof/timed"
@@ -177,7 +178,7 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 		return verifyCustody(ctx, a, name, exact, t.verifier, o.holders, o)
 	}
 	if len(o.holders) > 0 {
-		return cli.Usage("--holder requires a chain of custody, but %s is another kind of proof; create one with graven prove --custody", name)
+		return cli.Usage("--holder requires a chain of custody, but %s is another kind of proof; create one with %w", name, notice.Run("graven prove --custody"))
 	}
 	if dated == nil && demand.any() {
 		return cli.WithHint(
@@ -194,7 +195,7 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 	}
 	if err == nil {
 		if err = r.CheckCosigners(t.cosigner...); err != nil {
-			err = fmt.Errorf("%w; create the proof with graven prove --cosigned", err)
+			err = fmt.Errorf("%w; create the proof with %w", err, notice.Run("graven prove --cosigned"))
 		}
 	}
 	if err == nil && t.signer != "" {

@@ -17,6 +17,7 @@ import (
 	"graven/audit/pack"
 	packverify "graven/audit/pack/verify"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/internal/util/manyfiles"
 	"graven/record/events"
 )
@@ -51,7 +52,7 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 				"Verify each with the key of its vault:"+commands)
 		}
 		return cli.WithHint(cli.Usage("%s is a directory, but not an audit package: it has no %s", name, pack.ReportFile),
-			"Give a proof file, or a folder from graven export --audit-package. To verify a store, use graven check.")
+			"Give a proof file, or a folder from graven export --audit-package. To verify a store, use ", notice.Run("graven check"), ".")
 	}
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(strings.Fields(packageVerifyFlags), f.Name) {

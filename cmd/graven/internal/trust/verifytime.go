@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/proof/anchor"
 	"graven/proof/timed"
@@ -138,7 +139,7 @@ func (v *timeVerdict) checkStamp(r *timed.Result, roots []*x509.Certificate, now
 	s, err := r.CheckStamp(roots, now)
 	switch {
 	case errors.Is(err, timed.ErrNoStamp):
-		return cli.WithHint(err, "Create the proof with graven prove --stamped. If the vault has no stamp for it yet, that command says what to do.")
+		return cli.WithHint(err, "Create the proof with ", notice.Run("graven prove --stamped"), ". If the vault has no stamp for it yet, that command says what to do.")
 	case err != nil:
 		return cli.WithHint(err, "The claim is valid, but its time is not proven. Give --tsa-root for each authority that has stamped or renewed it, former ones too. If it was renewed since, create the proof again.")
 	}
@@ -155,9 +156,9 @@ func (v *timeVerdict) checkAnchor(r *timed.Result, t anchor.Trust) error {
 	a, err := r.CheckAnchor(t)
 	switch {
 	case errors.Is(err, timed.ErrNoAnchor):
-		return cli.WithHint(err, "Create the proof with graven prove --anchored. If the vault has no anchor for it yet, that command says what to do.")
+		return cli.WithHint(err, "Create the proof with ", notice.Run("graven prove --anchored"), ". If the vault has no anchor for it yet, that command says what to do.")
 	case errors.Is(err, proof.ErrSignature):
-		return cli.WithHint(err, "The claim is valid, but its anchor is not proven. Give the key that the other log had when it took the anchor; graven anchor list -o json shows which one that was.")
+		return cli.WithHint(err, "The claim is valid, but its anchor is not proven. Give the key that the other log had when it took the anchor; ", notice.Run("graven anchor list -o json"), " shows which one that was.")
 	case err != nil:
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/cosign"
+	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/record"
 )
@@ -167,6 +168,6 @@ func showWitnesses(a *cli.App, st cosign.Status) error {
 // remindOfWitnesses is for who has given the log another key.
 func remindOfWitnesses(a *cli.App, st cosign.Status) {
 	if len(st.Witnesses) > 0 {
-		a.Talk("The vault has witnesses. They cannot cosign until their operators add the log's new verifier key; see graven witnesses.")
+		a.Talk("The vault has witnesses. They cannot cosign until their operators add the log's new verifier key; see %s.", notice.Run("graven witnesses"))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"graven/internal/format/notice"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/record"
 	"graven/record/events"
@@ -142,7 +143,7 @@ func (c *Call) commit(ctx context.Context, v Vault, s *events.Stream) (*events.A
 	default:
 		return nil, &f
 	}
-	done.ID, done.Warnings = c.ID, slices.Concat(filer.Warnings(s), done.Warnings)
+	done.ID, done.Warnings = c.ID, slices.Concat(notice.Texts(filer.Warnings(s)), done.Warnings)
 	return done, nil
 }
 

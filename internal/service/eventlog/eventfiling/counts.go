@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"graven/internal/format/notice"
 	"graven/record/events"
 )
 
@@ -52,7 +53,7 @@ func (c *Counts) Add(o Counts) {
 }
 
 // Warnings says in sentences where events were not filed as their writer may expect.
-func (c *Counts) Warnings(s *events.Stream) (list []string) {
+func (c *Counts) Warnings(s *events.Stream) (list []notice.Notice) {
 	for _, w := range c.ByReason(s) {
 		if w.Events > 0 {
 			list = append(list, w.Text)
@@ -65,49 +66,53 @@ func (c *Counts) Warnings(s *events.Stream) (list []string) {
 type Warning struct {
 	Reason string // a word for programs
 	Events int
-	Text   string // empty without events
+	Text   notice.Notice // empty without events
 }
 
 // ByReason returns a warning for each reason, also for those without events.
 func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
-	add := func(reason string, n int, what string) {
+	add := func(reason string, n int, what ...any) {
 		w := Warning{Reason: reason, Events: n}
 		if n > 0 {
-			w.Text = fmt.Sprintf("%d of %d events %s", n, c.Events, what)
+			w.Text = notice.Of(n, " of ", c.Events, " events ", notice.Of(what...))
 		}
 		list = append(list, w)
 	}
-	set := func(flag string) string { return fmt.Sprintf(`"graven events set %s %s"`, s.Name, flag) }
-	add("untimed", c.Untimed, "are possible matches for any earlier dates, because they have no time "+c.whyUntimed(s))
-	add("zoneless", c.Zoneless, "are possible matches for 14 hours around their time, because that has no zone; name it for later events with "+set("--zone ZONE"))
-	add("yearless", c.Yearless, "are possible matches for all earlier years, because their time has no year; log the year, or name it for later events with "+set("--year YYYY-MM"))
-	add("unsure", c.Unsure, "are possible matches for more than one time; say which is theirs for later events with "+set("--time-field FIELD")+", --time-layout or --zone")
+	set := func(flag string) notice.Notice { return setting(s, flag) }
+	add("untimed", c.Untimed, "are possible matches for any earlier dates, because they have no time ", c.whyUntimed(s))
+	add("zoneless", c.Zoneless, "are possible matches for 14 hours around their time, because that has no zone; name it for later events with ", set("--zone ZONE"))
+	add("yearless", c.Yearless, "are possible matches for all earlier years, because their time has no year; log the year, or name it for later events with ", set("--year YYYY-MM"))
+	add("unsure", c.Unsure, "are possible matches for more than one time; say which is theirs for later events with ", set("--time-field FIELD"), ", --time-layout or --zone")
 	add("unattributed", c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))
 	add("replaced", c.Replaced, "have the character U+FFFD, which stands for a byte that was not valid UTF-8; convert the log before it is sent")
-	add("cut", c.Cut, "are pieces of a line that is longer than 16 MiB; if it is a list of events, name it with "+set("--list-field FIELD")+", and add it without --follow")
-	add("list", c.Lists, "seem to be lists of events, so a search may combine the fields of different ones; split later lists with "+
-		set("--list-field "+c.ListField)+`, or keep them whole with "--list-field -"`)
+	add("cut", c.Cut, "are pieces of a line that is longer than 16 MiB; if it is a list of events, name it with ", set("--list-field FIELD"), ", and add it without --follow")
+	add("list", c.Lists, "seem to be lists of events, so a search may combine the fields of different ones; split later lists with ",
+		set("--list-field "+c.ListField), `, or keep them whole with "--list-field -"`)
 	add("wrapper", c.Wrappers, "have only the other members of a list's wrapper, which could not be copied into each event of the list")
 	return list
 }
 
+// setting returns, in quotes, the command that gives a stream a setting.
+func setting(s *events.Stream, flag string) notice.Notice {
+	return notice.Sprintf(`"%s"`, notice.Run("graven events set %s %s", s.Name, flag))
+}
+
 // whyUntimed names the cause, and the setting that helps.
-func (c *Counts) whyUntimed(s *events.Stream) string {
-	set := `"graven events set ` + s.Name
-	layout := "describe its form with " + set + ` --time-layout LAYOUT"`
+func (c *Counts) whyUntimed(s *events.Stream) notice.Notice {
+	layout := notice.Of("describe its form with ", setting(s, "--time-layout LAYOUT"))
 	switch fields := c.candidates.names(); {
 	case len(fields) > 0:
-		text := fmt.Sprintf(`where the stream looks for one, but each has one in the field %q; if that says when the event happened, then run %s --time-field %s"`, fields[0], set, shellWord(fields[0]))
+		text := notice.Sprintf("where the stream looks for one, but each has one in the field %q; if that says when the event happened, then run %s", fields[0], setting(s, "--time-field "+shellWord(fields[0])))
 		if len(fields) > 1 {
-			text += "; other fields with a time in each: " + strings.Join(fields[1:], ", ")
+			text = notice.Of(text, "; other fields with a time in each: "+strings.Join(fields[1:], ", "))
 		}
 		return text
 	case s.Layout != "":
-		return fmt.Sprintf("with the layout %q, or in another known form; check it, and for JSON also --time-field", s.Layout)
+		return notice.Sprintf("with the layout %q, or in another known form; check it, and for JSON also --time-field", s.Layout)
 	case s.TimeField != "":
-		return fmt.Sprintf("that could be read in the field %q; if it has one, %s", s.TimeField, layout)
+		return notice.Sprintf("that could be read in the field %q; if it has one, %s", s.TimeField, layout)
 	case c.Untimed > c.Text:
-		return "that could be read in a known field; name its field with " + set + ` --time-field FIELD", and an unusual form with --time-layout`
+		return notice.Of("that could be read in a known field; name its field with ", setting(s, "--time-field FIELD"), ", and an unusual form with --time-layout")
 	}
-	return "in a known form and place; " + layout
+	return notice.Of("in a known form and place; ", layout)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/record/events"
 )
 
@@ -72,7 +73,7 @@ func TestVersion1KeepsWrappers(t *testing.T) {
 		"Records": `{"Records":[<a>,<b>]}`, "value": `{"@odata.context":"c","value":[{"id":1}]}`, "logEvents": `{"owner":"1","logEvents":[<a>]}`,
 	} {
 		input = withEvents(input)
-		warnings := strings.Join(fileInput(t, stream, input).Warnings(stream), "\n")
+		warnings := strings.Join(notice.Texts(fileInput(t, stream, input).Warnings(stream)), "\n")
 		if got := splitBothWays(t, stream, indented(input)); got != input || !strings.Contains(warnings, "events set app --list-field "+list) {
 			t.Errorf("%s gives %s, with the warnings %s", input, got, warnings)
 		}

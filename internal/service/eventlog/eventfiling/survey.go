@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/record/events"
 )
 
@@ -99,25 +100,25 @@ func (s *Survey) Settle(f *Filer) { f.Origin, f.chooser.order = File, s.orders }
 // a readable time are not refused, because no setting would fit both them and the others.
 func (s *Survey) Check() error {
 	f := s.filer
-	set := func(flag string) string { return fmt.Sprintf(`"graven events set %s %s"`, f.stream.Name, flag) }
+	set := func(flag string) notice.Notice { return setting(f.stream, flag) }
 	layout := func(first, second string) string {
 		return "'" + strings.Join([]string{first, second, "%Y %T'"}, s.separator)
 	}
-	guess := func(event int, why string) error { return fmt.Errorf("%w: event %d %s", ErrGuess, event, why) }
+	guess := func(event int, why notice.Notice) error { return fmt.Errorf("%w: event %d %w", ErrGuess, event, why) }
 	switch {
 	case s.swappable > 0 && s.orders != monthFirst && s.orders != dayFirst:
-		return guess(s.swappable, "has a day and a month that could be swapped, and the other dates do not tell; describe its form with "+
-			set("--time-layout "+layout("%d", "%m"))+", or with "+layout("%m", "%d"))
+		return guess(s.swappable, notice.Of("has a day and a month that could be swapped, and the other dates do not tell; describe its form with ",
+			set("--time-layout "+layout("%d", "%m")), ", or with ", layout("%m", "%d")))
 	case s.turned > 0:
-		return guess(s.turned, "is far before the event above it, so the log may run past the end of the stream's --year; name the month in which it begins with "+
-			set("--year YYYY-MM")+", and divide a log that is longer than that period")
+		return guess(s.turned, notice.Of("is far before the event above it, so the log may run past the end of the stream's --year; name the month in which it begins with ",
+			set("--year YYYY-MM"), ", and divide a log that is longer than that period"))
 	case s.yearless > 0:
-		return guess(s.yearless, "has no year; name the year and the month in which the log begins with "+set("--year YYYY-MM"))
+		return guess(s.yearless, notice.Of("has no year; name the year and the month in which the log begins with ", set("--year YYYY-MM")))
 	case s.twoFields > 0:
-		return guess(s.twoFields, fmt.Sprintf("has different times in the fields %q and %q; name the one that says when it happened, as with %s",
+		return guess(s.twoFields, notice.Sprintf("has different times in the fields %q and %q; name the one that says when it happened, as with %s",
 			s.rivals[0], s.rivals[1], set("--time-field "+shellWord(s.rivals[0]))))
 	case 2*s.untimed > f.Events:
-		return guess(s.unread, "and most others have no time "+f.whyUntimed(f.stream))
+		return guess(s.unread, notice.Of("and most others have no time ", f.whyUntimed(f.stream)))
 	}
 	return nil
 }

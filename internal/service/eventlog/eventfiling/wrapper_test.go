@@ -10,6 +10,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"graven/internal/format/notice"
 	"graven/record/events"
 )
 
@@ -139,7 +140,7 @@ func TestADoubtfulWrapperNamesASettingThatWorks(t *testing.T) {
 		stream := streamWithList(field)
 		f := NewFiler(stream, time.Unix(1.8e9, 0))
 		f.Add([]byte(withEvents(line)))
-		return strings.Join(f.Warnings(stream), "\n")
+		return strings.Join(notice.Texts(f.Warnings(stream)), "\n")
 	}
 	for line, field := range map[string]string{
 		`{"account":"1","Records":[<a>,<b>]}`:                          "Records",

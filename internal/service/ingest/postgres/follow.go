@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"graven"
+	"graven/internal/format/notice"
 	"graven/internal/service/ingest"
 	"graven/sql/sqlstate"
 )
@@ -278,7 +279,7 @@ func advise(err error) error {
 	case code == sqlstate.NotNullViolation, code == sqlstate.CheckViolation:
 		return ingest.Errorf(nil, "If that is the table's subject column, give every row a data subject in the source. Then run the command with --resync.", "%v", err)
 	case code == sqlstate.BadTableDefinition:
-		return ingest.Errorf(nil, "If the table is bound, change its binding with graven retention bind CLASS --table TABLE; --require-subject allows another name for the subject column.", "%v", err)
+		return ingest.Errorf(nil, notice.Of("If the table is bound, change its binding with ", notice.Run("graven retention bind CLASS --table TABLE"), "; --require-subject allows another name for the subject column."), "%v", err)
 	case code == sqlstate.LimitExceeded, code == sqlstate.FeatureNotSupported:
 		return ingest.Errorf(nil, "Change the table or its replica identity in the source, or remove it from the publication. Then run the command with --resync.", "%v", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"slices"
 
-	"graven/internal/format/errreason"
 	"graven/internal/service/ingest"
 	"graven/record"
 	"graven/sql/sqlstate"
@@ -114,10 +113,7 @@ func (p *plan) dropBrokenKey(e *event, failure error) {
 // violates reports whether a unique violation is of the named constraint.
 func violates(failure error, constraint string) bool {
 	e, is := errors.AsType[*sqlstate.Error](failure)
-	if is && e.Constraint != "" {
-		return e.Constraint == constraint
-	}
-	return is && errreason.NamesConstraint(e.Message, constraint)
+	return is && e.Constraint == constraint
 }
 
 // oversized reports whether the key of a row is too long for the ledger.

@@ -2,7 +2,7 @@ package postgres
 
 import "context"
 
-const shredAgainHint = "if so, run graven shred for their subjects again"
+const shredAgainHint = "if so, shred their subjects again"
 
 // inheritErasures handles a source table that has taken the name of one with erased rows. If it is new and replaces that
 // table, as after pg_restore --clean, the ledger's table follows it. A copy into a new table would bring those rows back.

@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/record"
 )
@@ -188,19 +189,19 @@ const ArchiveSameDiskWarning = "the archive is on the same file system as the st
 const MirrorKeysWarning = "this mirror has no data keys, so its recovery point cannot make encrypted values readable; back up the keys at its source"
 
 // Warnings says why a vault's keys or its archive may not survive the loss of its disk.
-func Warnings(v *graven.Vault) []string {
+func Warnings(v *graven.Vault) []notice.Notice {
 	warnings, note := outdated(v), read[Note](dirOf(v), pointFile)
 	for _, place := range Unfinished(v) {
-		warnings = append(warnings, UnfinishedWarning(place))
+		warnings = append(warnings, notice.KeyBackup.Of(UnfinishedWarning(place)))
 	}
 	if note.ArchiveSameDisk {
-		warnings = append(warnings, ArchiveSameDiskWarning)
+		warnings = append(warnings, notice.KeyBackup.Of(ArchiveSameDiskWarning))
 	}
 	if note.SameDisk {
-		warnings = append(warnings, SameDiskWarning)
+		warnings = append(warnings, notice.KeyBackup.Of(SameDiskWarning))
 	}
 	if lacksDataKeys(v) && PointOf(v) != nil {
-		warnings = append(warnings, MirrorKeysWarning)
+		warnings = append(warnings, notice.MirrorKeys.Of(MirrorKeysWarning))
 	}
 	return warnings
 }
@@ -220,7 +221,7 @@ func lacksDataKeys(v *graven.Vault) bool {
 }
 
 // outdated says if a vault's signing keys or their passphrase have changed, and were not saved since.
-func outdated(v *graven.Vault) []string {
+func outdated(v *graven.Vault) []notice.Notice {
 	if here, saved := SigningKeys(v); !here || saved {
 		return nil
 	}
@@ -236,5 +237,5 @@ func outdated(v *graven.Vault) []string {
 	if !changed {
 		return nil
 	}
-	return []string{"the signing keys or their passphrase have changed, and no backup of them is known since, so saved keys may be outdated; save them with: " + SaveCommand(v)}
+	return []notice.Notice{notice.KeyBackup.Of("the signing keys or their passphrase have changed, and no backup of them is known since, so saved keys may be outdated; save them with: ", SaveCommand(v))}
 }

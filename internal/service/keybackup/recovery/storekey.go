@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 
 	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/fsx"
 )
 
@@ -72,18 +72,17 @@ func KnowsKey(v *graven.Vault) (bool, error) {
 }
 
 // SaveCommand returns the command that saves a vault's keys with its ledger.
-func SaveCommand(v *graven.Vault) string {
+func SaveCommand(v *graven.Vault) notice.Notice {
 	knows, _ := KnowsKey(v) // the command for an unknown key also replaces a damaged note
 	return datakeys.SaveCommand((*vault.Vault)(v).Ledger().DataKeys.Copies(), knows)
 }
 
 // TakeOverCommands returns a command for each backup of the ledger whose keys belong to another copy of the vault.
-func TakeOverCommands(v *graven.Vault) (commands []string) {
+func TakeOverCommands(v *graven.Vault) (commands []notice.Notice) {
 	for _, c := range (*vault.Vault)(v).Ledger().DataKeys.Copies() {
 		if c.InBackup && c.Foreign {
-			commands = append(commands, c.BackupCommand()+" --take-over")
+			commands = notice.Add(commands, c.TakeOverCommand())
 		}
 	}
-	slices.Sort(commands)
-	return slices.Compact(commands)
+	return commands
 }

@@ -4,20 +4,21 @@ package filetree
 // the erasure, so it is left out until it changes.
 
 import (
-	"errors"
+	"fmt"
 	"os"
 
 	"graven"
 	"graven/cmd/graven/internal/files/steady"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/format/notice"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
 
 var (
-	errErased      = errors.New("its value was erased, and the file has not changed; delete the file, or store it again with graven put KEY FILE")
-	errMayBeErased = errors.New("its value was erased, and nothing shows whether the file has changed; delete the file, or store it again with graven put KEY FILE")
+	errErased      = fmt.Errorf("its value was erased, and the file has not changed; delete the file, or store it again with %w", notice.Run("graven put KEY FILE"))
+	errMayBeErased = fmt.Errorf("its value was erased, and nothing shows whether the file has changed; delete the file, or store it again with %w", notice.Run("graven put KEY FILE"))
 )
 
 // checkNotErased returns errErased if a file has the contents of an erased version of its key. old is the newest version, or nil.

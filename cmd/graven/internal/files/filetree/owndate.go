@@ -192,7 +192,7 @@ func (im *importer) warnOfDates() {
 		{im.dates.undated, "files count their period from this import instead of from their own date, because " + why},
 		{im.dates.expired, "files have expired by their own dates, so the next disposal destroys them unless a hold keeps them"},
 		{im.dates.destroyed, "files that have expired and were destroyed in the vault are not stored again; delete them from the folder, " +
-			"or use graven put KEY FILE to store one for a new period"},
+			"or store one for a new period with the command put"},
 		{im.dates.notShortened, "files now have an earlier date than their stored versions, whose periods stay as long as they were"},
 	} {
 		if w.files.count > len(w.files.first) {

@@ -10,16 +10,20 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/htmlindex"
 
+	"graven/internal/format/notice"
 	"graven/textfile"
 )
 
 // otherFormats are the first bytes of files that are not text, with advice.
-var otherFormats = [][2]string{
-	{"PK\x03\x04", "the file is a workbook (.xlsx or .ods) or a ZIP archive; save the sheet as CSV, or unpack the archive"},
-	{"\xd0\xcf\x11\xe0", "the file is an Excel workbook (.xls); save the sheet as CSV"},
-	{"\x1f\x8b", "the file is compressed; unpack it, for example with: gunzip -c FILE | graven load TABLE -"},
-	{"PAR1\x15", "the file is in Parquet format; convert it to CSV or JSON Lines"},
-	{"PGCOPY\n\xff", "the file is in the binary format of COPY; load it with: graven sql 'COPY table FROM STDIN (FORMAT binary)'"},
+var otherFormats = []struct {
+	magic  string
+	advice notice.Notice
+}{
+	{"PK\x03\x04", notice.Of("the file is a workbook (.xlsx or .ods) or a ZIP archive; save the sheet as CSV, or unpack the archive")},
+	{"\xd0\xcf\x11\xe0", notice.Of("the file is an Excel workbook (.xls); save the sheet as CSV")},
+	{"\x1f\x8b", notice.Of("the file is compressed; unpack it, for example with: gunzip -c FILE | ", notice.Run("graven load TABLE -"))},
+	{"PAR1\x15", notice.Of("the file is in Parquet format; convert it to CSV or JSON Lines")},
+	{"PGCOPY\n\xff", notice.Of("the file is in the binary format of COPY; load it with: ", notice.Run("graven sql 'COPY table FROM STDIN (FORMAT binary)'"))},
 }
 
 // text decodes the file's bytes as their byte order mark says, or else as the options do.
@@ -36,8 +40,8 @@ func (f *File) checkEncoding() error {
 	n, _ := f.data.ReadAt(head, 0) // an error comes again below
 	start := string(head[:n])
 	for _, other := range otherFormats {
-		if strings.HasPrefix(start, other[0]) {
-			return Errorf(0, "", "%s", other[1])
+		if strings.HasPrefix(start, other.magic) {
+			return Errorf(0, "", "%w", other.advice)
 		}
 	}
 	if f.opts.Encoding != "" {

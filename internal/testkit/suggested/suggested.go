@@ -1,8 +1,4 @@
-// Package suggested finds the commands that a message suggests.
-//
-// Messages come from every layer and from servers of other releases, and none of those knows the command line that
-// the user typed. So a message names only the command and its own arguments. The flags for the store, the vault and
-// the server are added when the message is printed.
+// Package suggested finds the commands in the strings of the source, for the tests of hints and help texts.
 //
 // A message suggests a command in one of these forms:
 //
