@@ -52,7 +52,7 @@ func TestEveryFeatureHasAMatrixRow(t *testing.T) {
 // TestMatrix gives every reader an honest sample of every feature, and the feature's forgeries.
 func TestMatrix(t *testing.T) {
 	tally.FromCI(t)
-	bench, env := readertest.NewBench(t, program(t, current)), startOwnServices(t)
+	bench, env := newBench(t), startOwnServices(t)
 	for name := range scenarios {
 		t.Run(nameOf(name), func(t *testing.T) {
 			t.Parallel()

@@ -147,15 +147,21 @@ func keyInVariable(f forgery) forgery {
 	}}
 }
 
-// TestReadersOfReleasedData gives the packages and vaults that releases have written to the readers of those.
-func TestReadersOfReleasedData(t *testing.T) {
-	tally.FromCI(t)
+// newBench returns a bench that verifies packages with the page of this release. A bench keeps the page of its first
+// package, which could otherwise be a released one.
+func newBench(t *testing.T) *readertest.Bench {
 	bench := readertest.NewBench(t, program(t, current))
-	// The bench keeps the page of its first package. It must be the current one: that of 0.4.0 refuses moves.
 	fresh := newShell(t, "main")
 	fresh.run("--store store init\n--store store put a one\n--store store export package --audit-package")
 	vkey, _, _ := strings.Cut(fresh.run("--store store key").stdout, "\n")
 	readertest.Require(t, readertest.Genuine, bench.Page(t, readertest.Sample{VKey: vkey, Files: []readertest.File{{Path: fresh.path("package")}}}))
+	return bench
+}
+
+// TestReadersOfReleasedData gives the packages and vaults that releases have written to the readers of those.
+func TestReadersOfReleasedData(t *testing.T) {
+	tally.FromCI(t)
+	bench := newBench(t)
 	for _, part := range []string{"046d5e4d/more", "2f9acc6b/third", "05c13234/fourth", "5e02791f/fifth"} {
 		t.Run(part, func(t *testing.T) {
 			t.Parallel()
