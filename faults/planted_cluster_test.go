@@ -135,8 +135,8 @@ var clusterBugs = subsystem{name: "cluster", fromCI: []row{
 	},
 	{
 		"a mistyped address takes the majority away", "cluster TestMistypedAddress", "cluster/majority.go",
-		`case short && len(off)`,
-		`case !BUG && short && len(off)`,
+		`true); short && len(off)`,
+		`true); !BUG && short && len(off)`,
 	},
 	{
 		"a copy takes a block with a wrong byte", "internal/maintenance/transfer TestWrongByte", "internal/maintenance/transfer/files.go",

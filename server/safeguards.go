@@ -137,7 +137,7 @@ func (a *assessor) withLeader(ctx context.Context, v *graven.Vault, at safeguard
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderReportsWithin)
 	defer cancel()
-	at.Witnesses = a.s.opts.Cosigning.LeaderStatus(ctx, v) // which older leaders answer too
+	at.Witnesses = a.s.opts.Cosigning.LeaderStatus(ctx, v)
 	report := safeguards.Assess(v, at)
 	if a.s.region != nil {
 		peers := map[string]safeguards.Peer{}
