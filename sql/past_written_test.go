@@ -181,6 +181,38 @@ func TestHistoryOfLargeTransactions(t *testing.T) {
 	k.wants("151", "SELECT graven_check('a')")
 }
 
+// TestHistoryOfReplacedRows replays the records in which release 0.5.0 replaced the rows of a table of version 1, and marked that.
+func TestHistoryOfReplacedRows(t *testing.T) {
+	text, err := os.ReadFile("testdata/history-0.5.0.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stored struct {
+		Records []struct {
+			Keys map[string]*string
+			Rows []string
+		}
+		History []string // like the rows, as that release showed it
+	}
+	if err := json.Unmarshal(text, &stored); err != nil || len(stored.History) == 0 {
+		t.Fatalf("%d versions, %v", len(stored.History), err)
+	}
+	k := newKit(t)
+	var at []string
+	for _, r := range stored.Records {
+		at = append(at, k.commitKeys(r.Keys))
+	}
+	k.wantsFormat(1)
+	for _, next := range []string{"SELECT graven_check('t')", "TRUNCATE t"} {
+		k.must(next)
+		k.wants(strings.Join(stored.History, "\n"), "SELECT id, s, g, operation, version FROM t_history ORDER BY id, seq, operation")
+		for i, r := range stored.Records {
+			k.wants(strings.Join(r.Rows, "\n"), "SELECT * FROM t AS OF SYSTEM TIME "+at[i]+" ORDER BY id")
+		}
+	}
+	k.wantsFormat(2)
+}
+
 // TestHistoryOfFirstRelease replays the records in which release 0.1.0 rewrote and truncated a table in place.
 func TestHistoryOfFirstRelease(t *testing.T) {
 	text, err := os.ReadFile("testdata/history-0.1.0.json")

@@ -60,7 +60,7 @@ func (d *definer) createView(st *syntax.CreateView) error {
 			names = append(names, name)
 		}
 	}
-	if allColumns(st.Query) && len(names) == len(columns) { // for clients of 0.1.0 and 0.2.0, which ignore Sources
+	if allColumns(st.Query) && len(names) == len(columns) { // the stored text then names the columns too, and not only Sources
 		text = "SELECT " + strings.Join(names, ", ") + " FROM (" + text + "\n) AS " + builtin.QuoteName(st.Name.Name)
 	}
 	v := tables.ViewDef{Name: n.Name}

@@ -48,22 +48,41 @@ func rich(t testing.TB) *fixture {
 	return f
 }
 
+// tamperings returns other contents for a file. nil stands for its removal.
+func tamperings(data []byte) map[string][]byte {
+	all := map[string][]byte{"longer": append(slices.Clone(data), '\n'), "removed": nil}
+	if len(data) > 0 {
+		all["changed"] = slices.Clone(data)
+		all["changed"][min(len(data)/2, 100)] ^= 1 // not in a cosignature, which this verifier does not ask for
+	}
+	return all
+}
+
+func (m memory) with(name string, content []byte) memory {
+	m = maps.Clone(m)
+	if m.set(name, string(content)); content == nil {
+		delete(m, name)
+	}
+	return m
+}
+
+// isProven reports whether the proofs rule a tampering out. Only the signature binds the page and the README, and a byte of
+// a certificate need not matter.
+func isProven(what, name string) bool {
+	signed := slices.Contains([]string{layout.Page, layout.Readme, layout.Sums, pack.ReportFile, layout.Authorities}, name)
+	return !signed && (what != "changed" || !strings.HasSuffix(name, ".ers"))
+}
+
 func TestEveryFileIsBound(t *testing.T) {
 	tally.FromCI(t)
 	f := rich(t)
 	good, _ := f.export(pack.Selection{}, 0)
 	for name, file := range good {
-		flipped := slices.Clone(file.Data)
-		flipped[min(len(flipped)/2, 100)] ^= 1 // not in a cosignature, which this verifier does not ask for
-		for what, content := range map[string][]byte{"changed": flipped, "longer": append(slices.Clone(file.Data), '\n'), "removed": nil} {
-			m := maps.Clone(good)
-			if m.set(name, string(content)); content == nil {
-				delete(m, name)
-			}
+		for what, content := range tamperings(file.Data) {
+			m := good.with(name, content)
 			_, err := f.verify(m, verify.Options{})
 			refused(t, what+" "+name, err, "")
-			// Only the signature binds the page and the README. A byte of a certificate need not matter.
-			if slices.Contains([]string{layout.Page, layout.Readme, layout.Sums, pack.ReportFile, layout.Authorities}, name) || what == "changed" && strings.HasSuffix(name, ".ers") {
+			if !isProven(what, name) {
 				continue
 			}
 			f.reseal(m, nil)

@@ -10,7 +10,7 @@ import (
 )
 
 // A replica asks the leader to seal blocks with this line, followed by the classes as a JSON array. The answer is the
-// leader's newest record. A leader of release 0.2.0 or earlier refuses it as a malformed transaction.
+// leader's newest record.
 const sealRequest = "seal\n"
 
 // sealAtLeader is [Vault.SealBlocks] on a replica that does not lead.

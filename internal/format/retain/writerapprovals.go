@@ -1,7 +1,7 @@
 package retain
 
 // A writer asks for more approvals than a verifier does, because release 0.3.0 wrote logs without them. It uses only the
-// forms of actions that 0.3.0 accepts.
+// forms of actions that every verifier accepts.
 
 import (
 	"cmp"

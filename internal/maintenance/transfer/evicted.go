@@ -62,7 +62,7 @@ func (c *copier) copyEvicted(ctx context.Context, f File, b record.Block) error 
 	return err
 }
 
-// markEvicted writes the file that keeps release 0.1.0 from opening the vault, if the copy has stubs.
+// markEvicted writes the marker of evicted blocks, if the copy has stubs.
 func (c *copier) markEvicted() error {
 	if len(c.list.Evicted) == 0 {
 		return nil

@@ -1,7 +1,6 @@
 // Package paging names the request headers with which a client asks for a part of a long answer.
 //
-// They are not fields of the requests, because a server refuses a field that it does not know. A server before
-// release 0.5.0 ignores the headers and sends its usual answer, so a client must accept that too.
+// They are not fields of the requests, because a server refuses a field that it does not know.
 package paging
 
 const (

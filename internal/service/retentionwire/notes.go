@@ -12,8 +12,8 @@ import (
 	"graven/server/ledgerpb"
 )
 
-// Notes collects what a server says about the versions in its answers. Nothing in it is proven, and a server before
-// release 0.4.0 says nothing. The zero value is empty and safe for concurrent use.
+// Notes collects what a server says about the versions in its answers. Nothing in it is proven.
+// The zero value is empty and safe for concurrent use.
 type Notes struct {
 	mu        sync.Mutex
 	versions  map[notedVersion]*ledgerpb.VersionNote

@@ -143,7 +143,7 @@ func (b *sandbox) opened(ctx context.Context, store offered, options *server.Opt
 }
 
 // checkEvicted refuses an adopted vault with blocks in an archive that the worker cannot read. Any other vault gets a
-// warning, because release 0.2.0 serves it.
+// warning, and is served.
 func (b *sandbox) checkEvicted() error {
 	for _, v := range b.vaults {
 		problem := b.unreadableBlocks(v)
