@@ -226,6 +226,13 @@ func (f *fixture) export(s pack.Selection, at uint64) (memory, *pack.Report) {
 // the signature fit again. Only the proofs are left to expose the change. edit may be nil.
 func (f *fixture) reseal(m memory, edit func(*pack.Report)) {
 	f.T.Helper()
+	sign, err := f.Vault.View().ReportSigner()
+	f.Must(err)
+	f.resealWith(sign, m, edit)
+}
+
+func (f *fixture) resealWith(sign func([]byte) ([]byte, error), m memory, edit func(*pack.Report)) {
+	f.T.Helper()
 	note, err := proof.ParseNote(m[pack.ReportFile].Data)
 	f.Must(err)
 	report, err := pack.ParseReport(note.Text)
@@ -242,8 +249,6 @@ func (f *fixture) reseal(m memory, edit func(*pack.Report)) {
 		}
 	}
 	report.Sums = record.IDOf(sums.Bytes())
-	sign, err := f.Vault.View().ReportSigner()
-	f.Must(err)
 	signed, err := sign(report.Text())
 	f.Must(err)
 	f.Must(writeSum(&sums, pack.ReportFile, record.IDOf(signed)))

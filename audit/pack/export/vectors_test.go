@@ -3,13 +3,16 @@ package export
 import (
 	"errors"
 	"flag"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/fstest"
 
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
 	"graven/audit/pack/verify"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 )
 
@@ -41,6 +44,38 @@ func TestVectors(t *testing.T) {
 	}
 	if _, err := verify.Package(ctx, os.DirFS(filepath.Join(vectors, "future")), v, verify.Options{}); !errors.Is(err, proof.ErrUnknownVersion) {
 		t.Errorf("version 6 gives %v", err)
+	}
+}
+
+// Both verifiers must find a forgery in the versions that no writer makes. The key of a vector is gone, so the forged
+// report is unsigned.
+func TestEveryFileOfAFrozenVersionIsProven(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	f := newFixture(t)
+	f.page.off = false
+	unsigned, options := func(text []byte) ([]byte, error) { return text, nil }, verify.Options{AllowUnsigned: true}
+	for _, vector := range []string{"hold", "v2/companions", "v3/attached"} {
+		dir := filepath.Join(vectors, vector)
+		vkey, err := os.ReadFile(filepath.Join(filepath.Dir(dir), "log.vkey"))
+		f.Must(err)
+		v, err := proof.NewVerifier(string(vkey))
+		f.Must(err)
+		check := func(m memory) error {
+			f.resealWith(unsigned, m, nil)
+			_, err := verify.Package(ctx, fstest.MapFS(m), v, options)
+			f.page.add(m, string(vkey), options, err)
+			return err
+		}
+		good := readVector(t, dir)
+		f.Must(check(maps.Clone(good)))
+		for name, file := range good {
+			for what, content := range tamperings(file.Data) {
+				if isProven(what, name) {
+					refused(t, vector+": "+what+" "+name, check(good.with(name, content)), "")
+				}
+			}
+		}
 	}
 }
 

@@ -158,7 +158,7 @@ func filingCases(t *testing.T, random *rand.Rand, s *events.Stream, lines []stri
 	call := eventcalls.Call{Stream: "app", ID: "é-1", Time: at}
 	for i, line := range lines {
 		e := eventcalls.Event{Text: []byte(line)}
-		if json.Valid(e.Text) && line[0] == '{' && line[1] == '"' {
+		if json.Valid(e.Text) && line[0] == '{' && line[1] == '"' && strings.HasSuffix(line, "}") { // as an encoder writes it
 			e.Kind = eventcalls.Kind(i % 3)
 		}
 		call.Events = append(call.Events, e)
