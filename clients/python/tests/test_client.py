@@ -190,8 +190,8 @@ class ClientTest(ServerTest):
         def without_pages(request):
             del request.headers["Graven-Limit"]
 
-        with self.assertRaisesRegex(graven.UnverifiedError, r"upgrade it to 0\.5\.0 or later"):
-            self.store.client(Proxy(self.store, before=without_pages).url).history("h", limit=2)
+        unpaged = self.store.client(Proxy(self.store, before=without_pages).url)
+        self.assertEqual([v.value for v in unpaged.history("h", limit=2)], [v.value for v in whole[:2]])
 
     def test_pages_are_of_one_moment(self):
         ledger, keys = self.ledger, [b"l/%04d" % i for i in range(1010)]

@@ -1,6 +1,6 @@
 // The versions of a key, in pages.
 import { showKey } from "./bytes.js";
-import { NotFoundError, UnsupportedError, checked } from "./errors.js";
+import { NotFoundError, checked } from "./errors.js";
 import type { When } from "./input.js";
 import type { Asking, Session } from "./session.js";
 import { type RecordedVersion, type Result, type StoredVersion, bytesOf, historyPage, subjects } from "./verifier.js";
@@ -17,7 +17,11 @@ export async function history(session: Session, key: string, when: When, asking:
     const subject = subjects.history(bytesOf(key), last ? { at: last.seq - 1 } : when);
     const pageLength = Math.min(limit - versions.length, MAX_PAGE);
     const { result, file, answer } = await session.prove(subject, { ...asking, pageLength });
-    if (result.kind === "history") throw new UnsupportedError("the server is too old to send a history in pages; upgrade it to 0.5.0 or later");
+    if (result.kind === "history") { // the whole history in one proof says the same as its pages
+      const rest = [...versions, ...result.versions];
+      if (rest.length === 0) throw new NotFoundError(showKey(key), file, null);
+      return rest.slice(0, limit).map(versionOf);
+    }
     const ops: Result[] = [];
     for (const op of answer.texts("versions")) ops.push(await session.trust.verify(op, 0, asking.signal));
     const page = checked(() => historyPage(result, file, ops, last));

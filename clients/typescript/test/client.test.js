@@ -60,7 +60,7 @@ test("history comes in pages", served, async () => {
   }
   const withoutPages = (url, init) => fetch(url, { ...init, headers: [...new Headers(init.headers)].filter(([name]) => name !== "graven-limit") });
   const old = server.client({ fetch: withoutPages });
-  await assert.rejects(old.history("paged", { limit: 2 }), { name: "UnsupportedError", message: /upgrade it to 0\.5\.0 or later/ });
+  assert.deepEqual(await old.history("paged", { at: seqs[1], limit: 2 }), await server.client().history("paged", { at: seqs[1], limit: 2 }));
 });
 
 test("keys are bytes", served, async () => {

@@ -7,7 +7,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from .entries import not_found
-from .errors import ProofError, ServerError, UnverifiedError
+from .errors import ProofError, ServerError
 from .listing import Item
 from .session import Session
 from .transport import TooLargeError
@@ -46,8 +46,9 @@ def _paged(session: Session, key: bytes, at: Moment, limit: int | None) -> Itera
         subject = subjects.history(key, last.seq - 1 if last else at)
         length = _MAX_PAGE if limit is None else min(limit - count, _MAX_PAGE)
         result, answer = session.ask("Prove", {"subject": subject}, subject, StateResult, length)
-        if isinstance(result, HistoryResult):
-            raise UnverifiedError("the server is too old to send a history in pages; upgrade it to 0.5.0 or later")
+        if isinstance(result, HistoryResult):  # the whole history in one proof says the same as its pages
+            yield from _whole(result)
+            return
         if not isinstance(result, KeyResult):
             raise ProofError(f"the page of a history has the unexpected kind {result.kind}", "subject")
         ops = [session.trust.verify(file, 0) for file in answer.texts("versions")]
