@@ -66,7 +66,7 @@ type Report struct {
 	Tiles     uint64
 	Bytes     int64 // read and hashed
 	Findings  []Finding
-	Notes     []notice.Notice // what opening the vault did first
+	Notes     []Notice // what opening the vault did first
 }
 
 // Damaged reports whether there is a finding that was not repaired.
@@ -115,15 +115,15 @@ type SnapshotOptions struct {
 // SnapshotReport is the result of verifying a snapshot.
 type SnapshotReport struct {
 	SnapshotInfo
-	Root, State merkle.Hash     // that the log has at the snapshot's position
-	Blocks      int             // sealed blocks that were read and match the list
-	Segments    int             // files of the index and the state that were read and match it
-	Bytes       int64           // read and hashed
-	Gone        int             // listed files of the index and the state that no longer exist; they can be rebuilt
-	Paged       bool            // the state was read from its pages
-	Replayed    bool            // the state was rebuilt from the log
-	Findings    []Finding       // damage
-	Notes       []notice.Notice // differences that are not damage
+	Root, State merkle.Hash // that the log has at the snapshot's position
+	Blocks      int         // sealed blocks that were read and match the list
+	Segments    int         // files of the index and the state that were read and match it
+	Bytes       int64       // read and hashed
+	Gone        int         // listed files of the index and the state that no longer exist; they can be rebuilt
+	Paged       bool        // the state was read from its pages
+	Replayed    bool        // the state was rebuilt from the log
+	Findings    []Finding   // damage
+	Notes       []Notice    // differences that are not damage
 }
 
 // Damaged reports whether there is a finding.
@@ -192,12 +192,12 @@ type BackupReport struct {
 	Time    time.Time // of the newest record
 	Before  uint64    // the size of the earlier backup that this one extends; 0 if there was none
 	Files   int
-	Bytes   int64           // of all files
-	Written int64           // of those that had to be written
-	Keys    bool            // it has the signing keys
-	Notes   []notice.Notice // what was noticed and corrected on the way
+	Bytes   int64    // of all files
+	Written int64    // of those that had to be written
+	Keys    bool     // it has the signing keys
+	Notes   []Notice // what was noticed and corrected on the way
 
-	Warnings []notice.Notice // what [Vault.Warnings] returned for the vault
+	Warnings []Notice // what [Vault.Warnings] returned for the vault
 }
 
 // Backup copies a vault into a folder, up to its published checkpoint. It publishes one first if this process may
@@ -337,7 +337,7 @@ type AdoptReport struct {
 	Epoch uint64
 	Root  merkle.Hash
 	Keys  []string // the files of the signing keys that were installed
-	Notes []notice.Notice
+	Notes []Notice
 }
 
 // Adopt makes a vault writable that was restored from a backup, or that lost its write-ahead log in a crash. It commits

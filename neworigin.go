@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"graven/internal/engine/vault"
-	"graven/internal/format/notice"
 	"graven/proof"
 	"graven/record"
 )
@@ -38,7 +37,7 @@ type NewOriginReport struct {
 	VKeys     []string // the new verifier keys, the log's first
 	Loss      record.Predecessor
 	Witnessed bool // the vault has witnesses, which need the new key
-	Notes     []notice.Notice
+	Notes     []Notice
 }
 
 // AdoptNewOrigin makes a restored vault writable although newer checkpoints, receipts or proofs may exist. The vault

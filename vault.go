@@ -65,11 +65,11 @@ type Status struct {
 	LogBytes, BlockBytes int64
 	Time                 time.Time // of the newest record
 	Writable             bool
-	Why                  notice.Notice   // why it is not writable
-	Mirror               string          // what it is a mirror of; empty if it is none
-	Recovered            []string        // what was recovered or rebuilt when it was opened
-	Notes                []notice.Notice // what was noticed then, and left unchanged
-	Missing              []string        // folders that lack derived files, which makes opening slower
+	Why                  Notice   // why it is not writable
+	Mirror               string   // what it is a mirror of; empty if it is none
+	Recovered            []string // what was recovered or rebuilt when it was opened
+	Notes                []Notice // what was noticed then, and left unchanged
+	Missing              []string // folders that lack derived files, which makes opening slower
 	Scrub                ScrubStatus
 	Damage               []Damage // what any process has found and nobody has repaired; [Vault.Damage] adds the keys
 }
@@ -99,9 +99,13 @@ func (v *Vault) Status() Status {
 	}
 }
 
+// Notice is a warning or a note. Its Text is for people, and may be reworded. Its Kind, such as "clock", is for programs.
+// In JSON it is its text.
+type Notice = notice.Notice
+
 // Warnings returns what needs an operator's attention: a clock that is wrong or unconfirmed, data keys without a
 // backup, and half of any limit that the vault can grow into.
-func (v *Vault) Warnings() []notice.Notice {
+func (v *Vault) Warnings() []Notice {
 	w := v.engine().View()
 	warnings := slices.Concat(v.Retention().engine().Warnings(), backup.CapacityWarnings(v.engine().Ledger()), w.Policy().CapacityWarnings(), w.Authority().CapacityWarnings())
 	if v.engine().RefusesDefaultLocks() {

@@ -18,7 +18,7 @@ const (
 	KeyBackup    Kind = "key-backup"
 	KeyNotUsed   Kind = "key-not-used" // an exposed signing key has kept a check from writing
 	Keyring      Kind = "keyring"
-	MirrorKeys   Kind = "mirror-keys" // it needs no action
+	MirrorKeys   Kind = "mirror-keys" // only the source of a mirror can save the data keys
 	NoCosigner   Kind = "no-cosigner"
 	NoReadLedger Kind = "no-read-ledger"
 	OnlyReading  Kind = "only-reading" // a vault is read-only just because its caller opened it so
