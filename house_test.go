@@ -188,7 +188,7 @@ func TestLightSideStaysLight(t *testing.T) {
 
 // hostUtility reports whether a package is a utility that may reach the operating system.
 func hostUtility(path string) bool {
-	return under(path, "internal/util") && !under(path, "internal/util/drive", "internal/util/pipeline", "internal/util/progress")
+	return under(path, "internal/util") && !under(path, "internal/util/drive", "internal/util/iox", "internal/util/pipeline", "internal/util/progress", "internal/util/slicex", "internal/util/syncx")
 }
 
 func TestNoAmbientAuthority(t *testing.T) {

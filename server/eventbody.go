@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/service/eventlog"
+	"graven/internal/util/iox"
 )
 
 // maxEventBody bounds a request in bytes, before and after decompression.
@@ -59,9 +59,9 @@ func readEventBody(r *http.Request, memory *eventMemory, decode func(io.Reader) 
 	// Both sides of the decoder watch the context, because it can read much without writing, and the reverse.
 	ctx := r.Context()
 	var decoded [][]byte
-	from, err := decode(eventlog.Arrived{Reader: &untilCanceled{ctx, &pieces}})
+	from, err := decode(eventlog.Arrived{Reader: iox.ContextReader(ctx, &pieces)})
 	if err == nil {
-		decoded, err = readDecoded(&untilCanceled{ctx, from}, size+1, memory)
+		decoded, err = readDecoded(iox.ContextReader(ctx, from), size+1, memory)
 	}
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
@@ -106,17 +106,4 @@ func joinDecoded(pieces [][]byte, memory *eventMemory) ([]byte, error) {
 	}
 	defer memory.free(capacity)
 	return bytes.Join(pieces, nil), nil
-}
-
-// untilCanceled is a reader that fails once its context has ended.
-type untilCanceled struct {
-	ctx  context.Context
-	from io.Reader
-}
-
-func (u *untilCanceled) Read(p []byte) (int, error) {
-	if err := u.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return u.from.Read(p)
 }

@@ -21,6 +21,7 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
 	"graven/internal/util/cleartext"
+	"graven/internal/util/iox"
 	"graven/internal/util/proxy"
 )
 
@@ -106,7 +107,7 @@ func (r *Remote) ask(ctx context.Context, q request) (http.Header, error) {
 	watch := time.AfterFunc(silence, func() { cut(fmt.Errorf("no data was transferred for %v", silence)) })
 	defer watch.Stop()
 	watched := func(from io.Reader) io.Reader {
-		return readerFunc(func(p []byte) (int, error) {
+		return iox.ReaderFunc(func(p []byte) (int, error) {
 			watch.Reset(silence)
 			return from.Read(p)
 		})

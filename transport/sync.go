@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/util/iox"
 )
 
 // Options say how long a sync is tried. The zero value is useful.
@@ -96,7 +97,7 @@ func (t *tracked) Position(ctx context.Context) (graven.Position, error) {
 
 func (t *tracked) ReadDelta(ctx context.Context, r io.Reader) (graven.SyncReport, error) {
 	count, asked, from := &counter{}, t.asked, t.from
-	return t.Target.ReadDelta(ctx, readerFunc(func(p []byte) (int, error) {
+	return t.Target.ReadDelta(ctx, iox.ReaderFunc(func(p []byte) (int, error) {
 		n, err := r.Read(p)
 		if t.records != nil && count.scan(p[:n]) {
 			if !asked {
@@ -110,7 +111,3 @@ func (t *tracked) ReadDelta(ctx context.Context, r io.Reader) (graven.SyncReport
 		return n, err
 	}))
 }
-
-type readerFunc func(p []byte) (int, error)
-
-func (f readerFunc) Read(p []byte) (int, error) { return f(p) }

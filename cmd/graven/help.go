@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/iox"
 )
 
 const about = `Graven is a tamper-evident database. It keeps every version of what you store, in a signed log that
@@ -150,7 +151,7 @@ func helpCommand() *cobra.Command {
 			root := cmd.Root()
 			for _, topic := range helpTopics() {
 				if len(words) > 0 && words[0] == topic.name {
-					w := &cli.ErrWriter{W: cmd.OutOrStdout()}
+					w := &iox.ErrWriter{W: cmd.OutOrStdout()}
 					fmt.Fprintln(w, topic.text)
 					if topic.list != nil {
 						topic.list(w, root)

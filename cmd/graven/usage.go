@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/iox"
 )
 
 // helpWidth is the column at which the synopsis and the flag descriptions wrap.
@@ -38,7 +39,7 @@ func globalFlagSections() []flagSection {
 
 // printHelp prints a command's help, which leads with its examples. all adds the global flags that affect the command.
 func printHelp(cmd *cobra.Command, all bool) error {
-	w := &cli.ErrWriter{W: cmd.OutOrStdout()}
+	w := &iox.ErrWriter{W: cmd.OutOrStdout()}
 	if !cmd.HasParent() {
 		printFirstPage(w)
 		return w.Err

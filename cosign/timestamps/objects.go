@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"graven"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -124,7 +125,8 @@ type objectReader struct {
 // digest hashes an object's data. end is a boundary of groups after the object.
 func (r *objectReader) digest(ctx context.Context, h crypto.Hash, o object, end uint64) ([]byte, error) {
 	state := h.New()
-	err := r.writeTo(countingWriter{ctx, state, &r.bytes}, o, end)
+	count := iox.Count(func(n int) { r.bytes += uint64(n) })
+	err := r.writeTo(iox.ContextWriter(ctx, io.MultiWriter(count, state)), o, end)
 	return state.Sum(nil), err
 }
 
@@ -181,19 +183,4 @@ func (r *objectReader) writeOpLines(out io.Writer) (err error) {
 		}
 	}
 	return err
-}
-
-// countingWriter also stops a long value when its context ends.
-type countingWriter struct {
-	ctx   context.Context
-	to    io.Writer
-	count *uint64
-}
-
-func (w countingWriter) Write(p []byte) (int, error) {
-	if err := w.ctx.Err(); err != nil {
-		return 0, err
-	}
-	*w.count += uint64(len(p))
-	return w.to.Write(p)
 }

@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/audit/pack/internal/batch"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -128,16 +129,11 @@ func copyFile(ctx context.Context, sink Sink, name string, value *graven.Value) 
 		return id, err
 	}
 	h := sha256.New()
-	if _, err := value.WriteTo(io.MultiWriter(untilDone{ctx}, out, h)); err != nil {
+	if _, err := value.WriteTo(iox.ContextWriter(ctx, io.MultiWriter(out, h))); err != nil {
 		return id, err
 	}
 	return record.ID(h.Sum(nil)), out.Close()
 }
-
-// untilDone is a writer that fails once its context has ended.
-type untilDone struct{ ctx context.Context }
-
-func (u untilDone) Write(p []byte) (int, error) { return len(p), u.ctx.Err() }
 
 // written counts a file, and writes its line of SHA256SUMS to sums.
 func (w *writer) written(sums io.Writer, name string, size uint64, id record.ID) error {

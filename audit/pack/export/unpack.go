@@ -10,6 +10,7 @@ import (
 	"graven/audit/pack"
 	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
+	"graven/internal/util/iox"
 )
 
 // ErrStream means that a tar stream is not a complete audit package.
@@ -86,7 +87,7 @@ func (u *unpacker) copy(name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyBuffer(io.MultiWriter(untilDone{u.ctx}, f), u.in, u.buffer)
+	_, err = io.CopyBuffer(iox.ContextWriter(u.ctx, f), u.in, u.buffer)
 	return errors.Join(err, f.Close())
 }
 

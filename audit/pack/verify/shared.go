@@ -10,6 +10,7 @@ import (
 
 	"graven/audit/pack/internal/layout"
 	"graven/internal/format/retain"
+	"graven/internal/util/iox"
 	"graven/record"
 	"graven/record/encryption"
 )
@@ -44,7 +45,7 @@ func (t *trail) readShared(s *step, e *entry, w io.Writer) error {
 		return wrong(e.FullKey(), "it is not the full key of the shared batch in record %d", e.Record)
 	}
 	var plain bytes.Buffer
-	_, size, err := t.files.copyIn(s, e.File, io.MultiWriter(w, &limitedWriter{&plain, min(e.Op.Size, maxRow)}))
+	_, size, err := t.files.copyIn(s, e.File, io.MultiWriter(w, iox.KeepFirst(&plain, int64(min(e.Op.Size, maxRow)))))
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
+	"graven/internal/util/iox"
 	"graven/proof"
 	"graven/proof/evidence"
 	"graven/record"
@@ -28,7 +29,7 @@ func (t *trail) readValue(s *step, e *entry, claimed *claims) error {
 	var row bytes.Buffer
 	copyTo, inCSV := io.Discard, e.Kind == layout.KindRow && e.Latest && t.current[e.Table]
 	if inCSV || e.Explains(e.Op) || t.plan.Searches(e.Entry) {
-		copyTo = &limitedWriter{&row, min(e.Op.Size, maxRow)}
+		copyTo = iox.KeepFirst(&row, int64(min(e.Op.Size, maxRow))) // a file that is too long fails by its hash
 	}
 	stored, err := t.readFiles(s, e, claimed.ValueKey, copyTo)
 	if err != nil {
@@ -62,19 +63,6 @@ func (t *trail) readValue(s *step, e *entry, claimed *claims) error {
 		return wrong(e.File, "it has no time stamp; the vault must stamp record %d before the package is written", e.Record)
 	}
 	return nil
-}
-
-// limitedWriter drops what goes beyond a limit. A file that is too long fails by its hash.
-type limitedWriter struct {
-	to   io.Writer
-	left uint64
-}
-
-func (w *limitedWriter) Write(p []byte) (int, error) {
-	n := min(uint64(len(p)), w.left)
-	w.left -= n
-	_, err := w.to.Write(p[:n])
-	return len(p), err
 }
 
 // readFiles checks the file of a value, and the ciphertext if it is encrypted. It copies the first to w, and returns

@@ -3,7 +3,6 @@ package base
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"strings"
 
@@ -101,16 +100,4 @@ func OfVault(name string, err error) error {
 		err = fmt.Errorf("%s%w", prefix, err)
 	}
 	return notice.With(err, notice.Of(err).InVault(name).Commands)
-}
-
-// WatchedWriter remembers whether a write has failed.
-type WatchedWriter struct {
-	W      io.Writer
-	Failed bool
-}
-
-func (w *WatchedWriter) Write(p []byte) (int, error) {
-	n, err := w.W.Write(p)
-	w.Failed = err != nil
-	return n, err
 }

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/util/iox"
 	"graven/internal/util/pipeline"
 	"graven/record"
 	"graven/record/retention"
@@ -84,15 +86,10 @@ func (w *View) holdsLargeOf(ctx context.Context, line []byte, seq uint64, tx *re
 		}
 		var value *Value
 		if value, err = w.StoredValueOf(&ops[i]); err == nil {
-			_, err = value.WriteTo(discardUntil{ctx})
+			_, err = value.WriteTo(iox.ContextWriter(ctx, io.Discard))
 		} else if errors.Is(err, retention.ErrErased) {
 			err = nil
 		}
 	}
 	return err
 }
-
-// discardUntil is [io.Discard] until a context ends.
-type discardUntil struct{ ctx context.Context }
-
-func (d discardUntil) Write(p []byte) (int, error) { return len(p), d.ctx.Err() }

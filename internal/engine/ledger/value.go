@@ -10,6 +10,7 @@ import (
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/index"
+	"graven/internal/util/iox"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -177,9 +178,9 @@ func (c *chunked) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (c *chunked) WriteTo(w io.Writer) (int64, error) {
-	to := &base.WatchedWriter{W: w}
+	to := &iox.ErrWriter{W: w}
 	n, err := c.value.WriteTo(to)
-	if to.Failed { // the caller's error says nothing about this vault
+	if to.Err != nil { // the caller's error says nothing about this vault
 		return n, err
 	}
 	return n, c.ledger.DamagedIn(readOf(c.id), err)

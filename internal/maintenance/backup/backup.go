@@ -16,6 +16,7 @@ import (
 	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/util/iox"
 	"graven/merkle"
 	"graven/record"
 )
@@ -273,24 +274,11 @@ func (t *backupStream) finish(*Manifest) ([]notice.Notice, error) { return nil, 
 // copyTo puts out a file's bytes and verifies them. It ends with the context.
 func (f *planned) copyTo(ctx context.Context, w io.Writer) error {
 	sum := sha256.New()
-	if err := f.write(&ctxWriter{ctx, io.MultiWriter(sum, w, f.pass)}); err != nil {
+	if err := f.write(iox.ContextWriter(ctx, io.MultiWriter(sum, w, f.pass))); err != nil {
 		return err
 	}
 	if got := record.ID(sum.Sum(nil)); got != f.Hash {
 		return f.explain(got)
 	}
 	return nil
-}
-
-// ctxWriter writes until the context ends.
-type ctxWriter struct {
-	ctx context.Context
-	w   io.Writer
-}
-
-func (c *ctxWriter) Write(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.w.Write(p)
 }

@@ -17,6 +17,7 @@ import (
 	"graven/internal/format/notice"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -319,7 +320,7 @@ func HashFirst(ctx context.Context, dir fsx.Dir, name string, size int64) (recor
 	}
 	defer f.Close()
 	sum := sha256.New()
-	if _, err := io.Copy(&ctxWriter{ctx, sum}, io.NewSectionReader(f, 0, size)); err != nil {
+	if _, err := io.Copy(iox.ContextWriter(ctx, sum), io.NewSectionReader(f, 0, size)); err != nil {
 		return record.ID{}, err
 	}
 	return record.ID(sum.Sum(nil)), nil

@@ -20,6 +20,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
+	"graven/internal/util/iox"
 	"graven/proof"
 	"graven/record"
 )
@@ -163,9 +164,9 @@ func (m *Manifest) Write(to io.Writer) error {
 // measure returns the length of the manifest's file, and its SHA-256.
 func (m *Manifest) measure() (size int64, id record.ID) {
 	sum := sha256.New()
-	n := &counter{to: sum}
-	_ = m.Write(n) // a hash takes everything
-	return n.n, record.ID(sum.Sum(nil))
+	var n iox.Counter
+	_ = m.Write(io.MultiWriter(sum, &n)) // a hash takes everything
+	return int64(n), record.ID(sum.Sum(nil))
 }
 
 // equal reports whether both have the same file; nil has none.
@@ -176,18 +177,6 @@ func (m *Manifest) equal(other *Manifest) bool {
 	_, mine := m.measure()
 	_, theirs := other.measure()
 	return mine == theirs
-}
-
-// counter counts what is written.
-type counter struct {
-	to io.Writer
-	n  int64
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.to.Write(p)
-	c.n += int64(n)
-	return n, err
 }
 
 const manifestTime = "2006-01-02T15:04:05.000000000Z"

@@ -17,6 +17,7 @@ import (
 	"graven/internal/format/backupwire"
 	"graven/internal/format/notice"
 	"graven/internal/storage/block"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -108,7 +109,7 @@ func (p *backupPlan) damagedOpen(ctx context.Context, w *vaultdir.OpenWalk, dama
 			return err
 		}
 		sum := rest.sum()
-		if err := rest.write(&ctxWriter{ctx, sum}); err != nil {
+		if err := rest.write(iox.ContextWriter(ctx, sum)); err != nil {
 			return f, err
 		}
 		w.Mended = 0
@@ -118,18 +119,6 @@ func (p *backupPlan) damagedOpen(ctx context.Context, w *vaultdir.OpenWalk, dama
 	f.fault = faultOf(&f, damage)
 	f.fault.Earlier = earlier
 	return f, nil
-}
-
-// firstBytes passes on only the first bytes that are written to it.
-type firstBytes struct {
-	w    io.Writer
-	left int64
-}
-
-func (f *firstBytes) Write(p []byte) (int, error) {
-	n, err := f.w.Write(p[:min(f.left, int64(len(p)))])
-	f.left -= int64(n)
-	return len(p), err
 }
 
 // checkReplaceable refuses to write over an intact open block, whose values a salvaged vault may have lost.

@@ -21,6 +21,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
+	"graven/internal/util/iox"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -216,12 +217,12 @@ func (p *backupPlan) copyOf(name string, from, size int64) func(w io.Writer) err
 func (p *backupPlan) sealed(rec record.Block) planned {
 	f := planned{backedUp: backedUp{Name: SealedBlock(rec.ID), Hash: rec.ID, Size: int64(rec.Size)}, block: &rec}
 	f.write = func(w io.Writer) error {
-		to := &base.WatchedWriter{W: w}
+		to := &iox.ErrWriter{W: w}
 		mended, err := p.copySealed(rec, to)
 		if mended > 0 {
 			p.mended(f.Name, mended)
 		}
-		if err = disposedMeanwhile(err); !to.Failed {
+		if err = disposedMeanwhile(err); to.Err == nil {
 			p.report(err)
 		}
 		return err
@@ -322,7 +323,7 @@ func (p *backupPlan) mended(name string, n int) {
 func (p *backupPlan) openBlock(ctx context.Context, w *vaultdir.OpenWalk) (planned, error) {
 	sum, first := sha256.New(), sha256.New()
 	had, listed := p.held.earlier.File(w.Name)
-	size, err := w.Copy(&ctxWriter{ctx, io.MultiWriter(sum, &firstBytes{first, had.Size})})
+	size, err := w.Copy(iox.ContextWriter(ctx, io.MultiWriter(sum, iox.KeepFirst(first, had.Size))))
 	if err != nil {
 		return p.damagedOpen(ctx, w, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/util/iox"
 	"graven/internal/util/pipeline"
 	"graven/record"
 )
@@ -129,7 +130,7 @@ func (r *restorer) take(f backedUp, in io.Reader, w io.Writer) error {
 
 // takeUnhashed copies a file and verifies its length. It writes no more bytes than are listed.
 func (r *restorer) takeUnhashed(f backedUp, in io.Reader, w io.Writer) error {
-	in = &ctxReader{r.ctx, in}
+	in = iox.ContextReader(r.ctx, in)
 	n, err := io.Copy(io.MultiWriter(w, r.copied), io.LimitReader(in, f.Size))
 	if err == nil && n == f.Size {
 		var more int64
@@ -169,17 +170,4 @@ func (r *restorer) compare(f backedUp, in io.Reader) error {
 		return nil
 	}
 	return err
-}
-
-// ctxReader reads until the context ends.
-type ctxReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (c *ctxReader) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(p)
 }

@@ -18,6 +18,7 @@ import (
 	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -243,19 +244,19 @@ func (s *stage) takeEarlier(ctx context.Context, out fsx.File, f backedUp, had i
 		return had, nil // it is downloaded
 	}
 	defer in.Close()
-	n, err := io.Copy(io.NewOffsetWriter(out, had), &ctxReader{ctx, io.NewSectionReader(in, had, f.Size-had)})
+	n, err := io.Copy(io.NewOffsetWriter(out, had), iox.ContextReader(ctx, io.NewSectionReader(in, had, f.Size-had)))
 	return had + n, err
 }
 
 // extend hashes the first bytes of a file, and downloads the others.
 func (s *stage) extend(ctx context.Context, out fsx.File, f backedUp, had int64) error {
 	sum := sha256.New()
-	n, err := io.Copy(io.MultiWriter(sum, s), &ctxReader{ctx, io.NewSectionReader(out, 0, had)})
+	n, err := io.Copy(io.MultiWriter(sum, s), iox.ContextReader(ctx, io.NewSectionReader(out, 0, had)))
 	if err == nil && had < f.Size {
 		var in io.ReadCloser
 		if in, err = s.from.OpenRange(ctx, f.Path(), had, f.Size-had); err == nil {
 			defer in.Close()
-			n, err = io.Copy(io.MultiWriter(io.NewOffsetWriter(out, had), sum, s), &ctxReader{ctx, io.LimitReader(in, f.Size-had)})
+			n, err = io.Copy(io.MultiWriter(io.NewOffsetWriter(out, had), sum, s), iox.ContextReader(ctx, io.LimitReader(in, f.Size-had)))
 			n += had
 		}
 	}

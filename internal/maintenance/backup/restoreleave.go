@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -26,7 +27,7 @@ func (s *stage) walk(size uint64, visit func(line []byte, rec *record.Record) er
 			return base.WrapDamage(err)
 		}
 		defer f.Close()
-		for in := logscan.NewLineReader(&ctxReader{s.r.ctx, f}); seq < size; seq++ {
+		for in := logscan.NewLineReader(iox.ContextReader(s.r.ctx, f)); seq < size; seq++ {
 			line, err := in.Next()
 			var rec *record.Record
 			switch {

@@ -18,6 +18,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
+	"graven/internal/util/iox"
 	"graven/merkle"
 	"graven/record"
 )
@@ -167,7 +168,7 @@ func (e *earlierBackup) lists(b record.Block) bool {
 func (p *backupPlan) resumeBlock(ctx context.Context, w *vaultdir.OpenWalk, e *earlierBackup) (planned, bool) {
 	had, listed := e.File(w.Name)
 	sum, size := e.states.resumed(had), p.v.Ledger().Blocks.OpenSize(strings.TrimPrefix(w.Name, "blocks/open/"))
-	if !listed || sum == nil || size < had.Size || w.CopyRange(&ctxWriter{ctx, sum}, had.Size, size) != nil {
+	if !listed || sum == nil || size < had.Size || w.CopyRange(iox.ContextWriter(ctx, sum), had.Size, size) != nil {
 		return planned{}, false
 	}
 	f := p.walked(w, sum, size)
@@ -183,7 +184,7 @@ func (t *backupDir) appendTail(ctx context.Context, f *planned, size int64) (wri
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
 	sum := f.tail.sum()
-	err = f.tail.write(&ctxWriter{ctx, io.MultiWriter(sum, io.NewOffsetWriter(out, f.tail.from), f.pass)})
+	err = f.tail.write(iox.ContextWriter(ctx, io.MultiWriter(sum, io.NewOffsetWriter(out, f.tail.from), f.pass)))
 	if got := record.ID(sum.Sum(nil)); err == nil && got != f.Hash {
 		err = f.explain(got)
 	}

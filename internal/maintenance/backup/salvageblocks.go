@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -236,7 +237,7 @@ func copyIntact(ctx context.Context, f fragment, wanted []block.Entry, out io.Wr
 		return nil, err
 	}
 	defer body.Close()
-	in := bufio.NewReaderSize(&ctxReader{ctx, body}, 64<<10)
+	in := bufio.NewReaderSize(iox.ContextReader(ctx, body), 64<<10)
 	var left []block.Entry
 	for _, e := range wanted[from:to] {
 		b := make([]byte, e.Size)

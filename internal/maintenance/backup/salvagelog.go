@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/journal"
+	"graven/internal/util/iox"
 	"graven/merkle"
 	"graven/record"
 )
@@ -40,7 +41,7 @@ func readGroups(ctx context.Context, f fragment, at logPlace, visit func(text []
 		return err
 	}
 	defer in.Close()
-	scan, lines := logscan.Resume(at.genesis, at.Position), logscan.NewLineReader(&ctxReader{ctx, in})
+	scan, lines := logscan.Resume(at.genesis, at.Position), logscan.NewLineReader(iox.ContextReader(ctx, in))
 	var text []byte
 	for file := at.next.File; at.next.File == file; {
 		line, err := lines.Next()

@@ -12,6 +12,7 @@ import (
 	"sort"
 
 	"graven/internal/fsx"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -92,7 +93,7 @@ func (p *samplePosition) advance(ctx context.Context, dir fsx.Dir, length int64)
 		return record.ID{}, err
 	}
 	defer f.Close()
-	if _, err := io.CopyN(&ctxWriter{ctx, sum}, io.NewSectionReader(f, p.Offset, length), length); err != nil {
+	if _, err := io.CopyN(iox.ContextWriter(ctx, sum), io.NewSectionReader(f, p.Offset, length), length); err != nil {
 		return record.ID{}, err
 	}
 	p.Offset += length

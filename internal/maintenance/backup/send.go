@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -112,10 +113,10 @@ func (t *sender) put(ctx context.Context, f *planned) (int64, error) {
 		return 0, err
 	}
 	if f.tail == nil || f.tail.from != from {
-		return f.Size - from, f.copyTo(ctx, &skipper{t.out, from})
+		return f.Size - from, f.copyTo(ctx, iox.SkipFirst(t.out, from))
 	}
 	sum := f.tail.sum()
-	err = f.tail.write(&ctxWriter{ctx, io.MultiWriter(sum, t.out)})
+	err = f.tail.write(iox.ContextWriter(ctx, io.MultiWriter(sum, t.out)))
 	if got := record.ID(sum.Sum(nil)); err == nil && got != f.Hash {
 		err = f.explain(got)
 	}
@@ -123,16 +124,3 @@ func (t *sender) put(ctx context.Context, f *planned) (int64, error) {
 }
 
 func (t *sender) finish(*Manifest) ([]notice.Notice, error) { return nil, nil }
-
-// skipper drops the first bytes that are written to it.
-type skipper struct {
-	w    io.Writer
-	left int64
-}
-
-func (s *skipper) Write(p []byte) (int, error) {
-	skip := min(s.left, int64(len(p)))
-	s.left -= skip
-	n, err := s.w.Write(p[skip:])
-	return int(skip) + n, err
-}

@@ -14,6 +14,7 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/storage/block"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -94,9 +95,9 @@ func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
 // lost plans the stub of a lost block, which has all of the block that the vault can still read.
 func (p *backupPlan) lost(rec record.Block) (planned, error) {
 	blocks, sum := p.v.Ledger().Blocks, sha256.New()
-	size := &counter{to: sum}
-	lost, err := blocks.WriteLost(rec, size)
-	f := planned{backedUp: backedUp{Name: block.EvictedFile(rec.ID), Hash: record.ID(sum.Sum(nil)), Size: size.n}, block: &rec}
+	var size iox.Counter
+	lost, err := blocks.WriteLost(rec, io.MultiWriter(sum, &size))
+	f := planned{backedUp: backedUp{Name: block.EvictedFile(rec.ID), Hash: record.ID(sum.Sum(nil)), Size: int64(size)}, block: &rec}
 	f.write = func(w io.Writer) error {
 		_, err := blocks.WriteLost(rec, w)
 		return base.WrapDamage(err)

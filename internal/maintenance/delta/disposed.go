@@ -14,6 +14,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -80,9 +81,9 @@ func (d *sender) block(rec record.Block) error {
 	if _, err := io.WriteString(d.out, kind.header(int64(rec.Size))); err != nil {
 		return err
 	}
-	to, sum, from := &base.WatchedWriter{W: d.out}, sha256.New(), damage.Source{By: "sync"}
+	to, sum, from := &iox.ErrWriter{W: d.out}, sha256.New(), damage.Source{By: "sync"}
 	_, err := l.Blocks.CopySealed(rec, io.MultiWriter(sum, to))
-	if to.Failed { // the receiver's error says nothing about this vault
+	if to.Err != nil { // the receiver's error says nothing about this vault
 		return err
 	}
 	if got := record.ID(sum.Sum(nil)); err == nil && got != rec.ID { // the receiver refuses the block

@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
+	"graven/internal/util/iox"
 	"graven/record"
 )
 
@@ -188,11 +189,11 @@ func Send(l *ledger.Ledger, p Part, to io.Writer) (err error) {
 	case p.Block != nil && p.Local && isEvicted():
 		err = fs.ErrNotExist
 	case p.Block != nil && (hasSecondCopies(l) || isEvicted()):
-		_, err = l.Blocks.CopySealed(*p.Block, &skipping{to, p.From})
+		_, err = l.Blocks.CopySealed(*p.Block, iox.SkipFirst(to, p.From))
 	case p.Block != nil:
 		p.Name = block.SealedFile(p.Block.ID)
 		if err = sendPlain(l, p, to); errors.Is(err, fs.ErrNotExist) && !p.Local && isEvicted() { // just now
-			_, err = l.Blocks.CopySealed(*p.Block, &skipping{to, p.From})
+			_, err = l.Blocks.CopySealed(*p.Block, iox.SkipFirst(to, p.From))
 		}
 	case open:
 		err = sendOpen(l, h, p, to)
@@ -231,7 +232,7 @@ func sendOpen(l *ledger.Ledger, h block.Header, p Part, to io.Writer) error {
 		_, err = io.CopyBuffer(to, io.NewSectionReader(f, p.From, p.Size-p.From), make([]byte, bufferFor(p.Size-p.From)))
 		return err
 	}
-	to, header := &skipping{to, p.From}, block.AppendHeader(nil, h)
+	to, header := iox.SkipFirst(to, p.From), block.AppendHeader(nil, h)
 	if _, err := to.Write(header); err != nil {
 		return err
 	}
@@ -250,18 +251,3 @@ func hasSecondCopies(l *ledger.Ledger) bool {
 
 // bufferFor returns the size of a buffer for copying so many bytes.
 func bufferFor(size int64) int { return int(min(max(size, 1), 512<<10)) }
-
-// skipping drops the first bytes that are written to it.
-type skipping struct {
-	to   io.Writer
-	skip int64
-}
-
-func (s *skipping) Write(p []byte) (int, error) {
-	n := int(min(s.skip, int64(len(p))))
-	if s.skip -= int64(n); n == len(p) {
-		return n, nil
-	}
-	m, err := s.to.Write(p[n:])
-	return n + m, err
-}

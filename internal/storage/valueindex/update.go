@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"graven/internal/storage/segment"
+	"graven/internal/util/iox"
 	"graven/merkle"
 )
 
@@ -231,7 +232,7 @@ func (u *update) writeMerged(sources []part) (part, error) {
 // write makes a file durable. It gives up when the update's context ends.
 func (u *update) write(p part, keys uint64, rows segment.Rows) error {
 	err := u.x.dir.ReplaceFrom(u.x.name(p.address), func(w io.Writer) error {
-		buffered := bufio.NewWriterSize(contextWriter{u.ctx, w}, 64<<10)
+		buffered := bufio.NewWriterSize(iox.ContextWriter(u.ctx, w), 64<<10)
 		footer := segment.Summary{Txs: p.summary.Encrypted, Versions: p.summary.Largest}
 		if _, err := segment.Write(buffered, p.Header, footer, segment.Filter{Keys: keys}, rows); err != nil {
 			return err
@@ -242,16 +243,4 @@ func (u *update) write(p part, keys uint64, rows segment.Rows) error {
 		u.x.damaged.Delete(p.address)
 	}
 	return err
-}
-
-type contextWriter struct {
-	ctx context.Context
-	w   io.Writer
-}
-
-func (c contextWriter) Write(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.w.Write(p)
 }

@@ -19,6 +19,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/backupset"
+	"graven/internal/util/iox"
 	"graven/internal/util/oserr"
 )
 
@@ -34,7 +35,7 @@ func (b *backupRun) toStream(ctx context.Context) error {
 	if err := b.a.KeepOutputPrivate(); err != nil {
 		return err
 	}
-	out := &cli.ErrWriter{W: b.a.Out}
+	out := &iox.ErrWriter{W: b.a.Out}
 	err := b.writeArchive(ctx, out)
 	if oserr.Is(out.Err, syscall.ENOSPC) {
 		return cli.WithHint(err, "Free some disk space and run the backup again. The output so far is incomplete and cannot be restored.")
@@ -42,7 +43,7 @@ func (b *backupRun) toStream(ctx context.Context) error {
 	return err
 }
 
-func (b *backupRun) writeArchive(ctx context.Context, out *cli.ErrWriter) error {
+func (b *backupRun) writeArchive(ctx context.Context, out *iox.ErrWriter) error {
 	buffered := bufio.NewWriterSize(out, 1<<20)
 	z, err := zstd.NewWriter(buffered, zstd.WithEncoderConcurrency(1))
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven/internal/util/filename"
+	"graven/internal/util/iox"
 	"graven/internal/util/replace"
 )
 
@@ -50,7 +51,7 @@ func writeFile(ctx context.Context, name string, from io.WriterTo, private bool)
 		return err
 	}
 	_, err = replace.File(replace.Path(dir), base, replace.Options{LinkTarget: true, Private: private}, func(w io.Writer) error {
-		_, err := from.WriteTo(&CtxWriter{ctx, w})
+		_, err := from.WriteTo(iox.ContextWriter(ctx, w))
 		return err
 	})
 	return err
@@ -81,7 +82,7 @@ func writePipe(ctx context.Context, name string, from io.WriterTo, flag int) err
 			return err
 		}
 		stop := context.AfterFunc(ctx, func() { _ = f.SetWriteDeadline(time.Now()) })
-		_, err = from.WriteTo(&CtxWriter{ctx, f})
+		_, err = from.WriteTo(iox.ContextWriter(ctx, f))
 		if !stop() {
 			err = ctx.Err()
 		}
@@ -109,12 +110,7 @@ type CtxWriter struct {
 	W   io.Writer
 }
 
-func (c *CtxWriter) Write(p []byte) (int, error) {
-	if err := c.Ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.W.Write(p)
-}
+func (c *CtxWriter) Write(p []byte) (int, error) { return iox.ContextWriter(c.Ctx, c.W).Write(p) }
 
 // BytesTo is a value in memory as WriteFile wants it.
 type BytesTo []byte

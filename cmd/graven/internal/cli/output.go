@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"graven"
+	"graven/internal/util/iox"
 )
 
 // JSON reports whether output is to be JSON.
@@ -19,7 +20,7 @@ func (a *App) Print(v any, text func(w io.Writer)) error {
 		}
 		return err
 	}
-	w := &ErrWriter{W: a.Out}
+	w := &iox.ErrWriter{W: a.Out}
 	text(w)
 	return w.Err
 }
@@ -36,19 +37,6 @@ func (a *App) PrintStored(v any, terminal bool) error {
 		_, err = a.Out.Write(append(line, '\n'))
 	}
 	return err
-}
-
-// ErrWriter keeps the first error, so that text may be printed line by line.
-type ErrWriter struct {
-	W   io.Writer
-	Err error
-}
-
-func (e *ErrWriter) Write(p []byte) (n int, err error) {
-	if e.Err == nil {
-		n, e.Err = e.W.Write(p)
-	}
-	return n, e.Err
 }
 
 // Receipt prints what a commit returned. A person gets the words of did instead, such as "stored a.txt, version 2", and

@@ -17,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
+	"graven/internal/util/iox"
 	"graven/record"
 	"graven/record/encryption"
 )
@@ -109,7 +110,7 @@ func valueID(ctx context.Context, a *cli.App, s string, largest func() (uint64, 
 	if err != nil {
 		return id, 0, err
 	}
-	id, err = hashInput(ctx, s, io.TeeReader(in, byteCounter(func(n int) { size += int64(n) })), small, largest)
+	id, err = hashInput(ctx, s, io.TeeReader(in, iox.Count(func(n int) { size += int64(n) })), small, largest)
 	return id, size, errors.Join(err, in.Close())
 }
 
@@ -120,7 +121,7 @@ const smallInput = 64 << 20
 // of the vault's largest value, because longer input cannot be found and may be endless.
 func hashInput(ctx context.Context, name string, in io.Reader, small int64, limit func() (uint64, error)) (id record.ID, err error) {
 	h := sha256.New()
-	to := &cli.CtxWriter{Ctx: ctx, W: h}
+	to := iox.ContextWriter(ctx, h)
 	n, err := io.Copy(to, io.LimitReader(in, small))
 	if err != nil || n < small {
 		return record.ID(h.Sum(nil)), err

@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/util/iox"
 )
 
 func getCommand(a *cli.App) *cobra.Command {
@@ -210,7 +211,7 @@ func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole
 		if _, err := fmt.Fprintf(a.Out, `%s,"bytes":"`, strings.TrimSuffix(string(head), "}")); err != nil {
 			return err
 		}
-		to := base64.NewEncoder(base64.StdEncoding, &cli.CtxWriter{Ctx: ctx, W: a.Out})
+		to := base64.NewEncoder(base64.StdEncoding, iox.ContextWriter(ctx, a.Out))
 		if n, err := val.WriteTo(to); err != nil {
 			return fmt.Errorf("key %s: the output is incomplete, %d of %d bytes: %w", item.Key, n, val.Size(), err)
 		}
@@ -220,7 +221,7 @@ func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole
 		_, err = io.WriteString(a.Out, "\"}\n")
 		return err
 	}
-	if n, err := val.WriteTo(&cli.CtxWriter{Ctx: ctx, W: a.Out}); err != nil {
+	if n, err := val.WriteTo(iox.ContextWriter(ctx, a.Out)); err != nil {
 		return fmt.Errorf("key %s: the output is incomplete, %d of %d bytes: %w", item.Key, n, val.Size(), err)
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	"graven/internal/service/errkind"
 	"graven/internal/service/filing"
 	"graven/internal/service/lanes"
+	"graven/internal/util/iox"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -144,7 +145,7 @@ func (t treeVault) Keeps(e graven.Entry) (bool, error) {
 
 func (t treeVault) Stage(ctx context.Context, key []byte, r io.Reader, progress func(int)) (filetree.Content, error) {
 	if _, remote := t.v.(*target.Remote); !remote { // an upload needs the file itself, to resume without a copy
-		r = io.TeeReader(r, byteCounter(progress))
+		r = io.TeeReader(r, iox.Count(progress))
 	}
 	c, err := t.v.StageKey(ctx, r, t.filingOf(key), key)
 	isBound := t.rules.Binding(key).Class != ""
@@ -152,14 +153,6 @@ func (t treeVault) Stage(ctx context.Context, key []byte, r io.Reader, progress 
 		err = &filetree.RefusedError{Err: err}
 	}
 	return c, err
-}
-
-// byteCounter is a writer that reports how much is written to it.
-type byteCounter func(n int)
-
-func (count byteCounter) Write(p []byte) (int, error) {
-	count(len(p))
-	return len(p), nil
 }
 
 func (t treeVault) begin(changes ...filetree.Change) (target.Transaction, error) {

@@ -13,6 +13,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/util/iox"
 	"graven/merkle"
 	"graven/record"
 	"graven/sql/changes"
@@ -195,7 +196,7 @@ func showFields(o io.Writer, rec *record.Record, line []byte) {
 }
 
 func (s *recordShower) printText(ctx context.Context) error {
-	o := &cli.ErrWriter{W: s.out.App.Out}
+	o := &iox.ErrWriter{W: s.out.App.Out}
 	if words := s.why.words(); words != "" {
 		showField(o, "reason", words)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
+	"graven/internal/util/iox"
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -44,10 +45,14 @@ func copyFrom(ctx context.Context, a *cli.App, s *sqlSession, server *serverSess
 		tag, err = server.run(ctx, c.Text, request{commits: server.status == 'I', data: data})
 		line = server.line
 	} else {
-		counted := &copyProgress{Reader: data, bar: a.NewProgress("copying")}
-		defer counted.bar.End()
+		var read iox.Counter
+		bar := a.NewProgress("copying")
+		defer bar.End()
 		// The session's notices come from another goroutine, so progress is shown only between batches.
-		tag, err = in.Load(ctx, counted, sql.CopyControl{Check: counted.show})
+		tag, err = in.Load(ctx, io.TeeReader(data, &read), sql.CopyControl{Check: func() error {
+			bar.Show(0, int64(read), -1)
+			return nil
+		}})
 		line, _ = in.Failed()
 		err = in.Told(err)
 	}
@@ -75,24 +80,6 @@ func copyInput(ctx context.Context, a *cli.App, file string) (io.ReadCloser, err
 		return cli.UntilDone(ctx, a.In), nil
 	}
 	return a.Input(ctx, nil, 0)
-}
-
-// copyProgress counts the bytes that a COPY has read.
-type copyProgress struct {
-	io.Reader
-	bar  *cli.ProgressBar
-	done int64
-}
-
-func (c *copyProgress) Read(p []byte) (int, error) {
-	n, err := c.Reader.Read(p)
-	c.done += int64(n)
-	return n, err
-}
-
-func (c *copyProgress) show() error {
-	c.bar.Show(0, c.done, -1)
-	return nil
 }
 
 // copyTo runs a COPY TO, into the command's file or, if it has none, to standard output.

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/files/steady"
 	"graven/internal/format/retain"
+	"graven/internal/util/iox"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -74,7 +75,7 @@ func (im *importer) wasSent(key string, in *os.File, size int64) (bool, error) {
 func (im *importer) hash(in *os.File, size int64) (record.ID, error) {
 	h := sha256.New()
 	buffer := make([]byte, min(size+1, 256<<10))
-	if _, err := io.CopyBuffer(&meteredWriter{ctx: im.ctx, w: h, add: im.meter.add}, steady.NewReader(in), buffer); err != nil {
+	if _, err := io.CopyBuffer(iox.ContextWriter(im.ctx, io.MultiWriter(h, iox.Count(im.meter.add))), steady.NewReader(in), buffer); err != nil {
 		return record.ID{}, err
 	}
 	_, err := in.Seek(0, io.SeekStart)
@@ -134,7 +135,7 @@ func (im *importer) plainID(old *version) (id record.ID, ok bool) {
 		return id, false
 	}
 	if err == nil {
-		err = im.vault.WriteValue(&meteredWriter{ctx: im.ctx, w: h, add: func(int) {}}, e)
+		err = im.vault.WriteValue(iox.ContextWriter(im.ctx, h), e)
 	}
 	if err != nil && !errors.Is(err, graven.ErrErased) { // the vault reports an erasure
 		im.warnOfRepeat("their encrypted values cannot be read for a comparison", old.key, err)

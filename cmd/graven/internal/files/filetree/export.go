@@ -15,6 +15,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/util/filename"
+	"graven/internal/util/iox"
 	"graven/internal/util/oserr"
 	"graven/internal/util/replace"
 	"graven/record/events"
@@ -195,12 +196,13 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 		if events.IsShared(e.Type) {
 			w = io.MultiWriter(w, &erased)
 		}
-		to := &meteredWriter{ctx: ex.ctx, w: w, add: func(n int) {
+		to := &iox.ErrWriter{W: w}
+		count := iox.Count(func(n int) {
 			size += int64(n)
 			ex.meter.add(n)
-		}}
-		err := ex.source.WriteValue(to, e)
-		if to.err == nil {
+		})
+		err := ex.source.WriteValue(iox.ContextWriter(ex.ctx, io.MultiWriter(to, count)), e)
+		if to.Err == nil {
 			readErr = err
 		}
 		return err

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/util/iox"
 	"graven/internal/util/platform"
 	"graven/internal/util/replace"
 	"graven/record"
@@ -118,7 +119,7 @@ func (ex *exporter) obsolete(dir *os.Root, name, key string, replacedAt uint64) 
 	}
 	defer in.Close()
 	h := sha256.New()
-	size, err := io.Copy(&meteredWriter{ctx: ex.ctx, w: h, add: func(int) {}}, in)
+	size, err := io.Copy(iox.ContextWriter(ex.ctx, h), in)
 	if err != nil {
 		return false
 	}

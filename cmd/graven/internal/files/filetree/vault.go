@@ -165,20 +165,3 @@ func (m *meter) end() {
 	m.begin(0)
 	m.add(0)
 }
-
-// meteredWriter counts what is written, and fails once ctx has ended.
-type meteredWriter struct {
-	ctx context.Context
-	w   io.Writer
-	add func(n int)
-	err error // of w
-}
-
-func (m *meteredWriter) Write(p []byte) (n int, err error) {
-	if err := m.ctx.Err(); err != nil {
-		return 0, err
-	}
-	n, m.err = m.w.Write(p)
-	m.add(n)
-	return n, m.err
-}
