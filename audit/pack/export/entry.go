@@ -111,7 +111,7 @@ func extensionOf(e *layout.Entry, value *graven.Value) string {
 	if isCompressedBatch(e.Op) {
 		return "gz"
 	}
-	if ext := layout.KeptExtension(string(e.Op.Key), e.Op.Type); ext != "" && e.Kind == layout.KindKey {
+	if ext := keptExtension(e.Op, &e.Selected); ext != "" && e.Version > 3 {
 		return ext
 	}
 	switch e.Kind {

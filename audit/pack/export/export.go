@@ -69,7 +69,8 @@ type Options struct {
 	PreferVersion4 bool
 }
 
-// baseVersion is the version of the format that a package has, unless it has a search or a shared batch of events.
+// baseVersion is the version of the format that a package has, unless it has a search or a shared batch of events, or
+// can withhold the bindings in version 1.
 const baseVersion = 4
 
 // writer writes one package.
@@ -83,6 +84,7 @@ type writer struct {
 	stamps  *timestamps.Reader
 	basis   layout.Basis
 	plan    *layout.Plan
+	columns int     // of trail.csv
 	wanted  *seqSet // the records that may have entries
 	sign    func(text []byte) ([]byte, error)
 	report  pack.Report
@@ -197,8 +199,10 @@ func (w *writer) writeSelection() (wanted *seqSet, err error) {
 	if err := w.put(w.sums, layout.BasisFile, w.basis.Encode()); err != nil {
 		return nil, err
 	}
-	if err := w.put(w.sums, layout.NamedFile, w.plan.Named.Encode()); err != nil {
-		return nil, err
+	if w.plan.Version > 1 {
+		if err := w.put(w.sums, layout.NamedFile, w.plan.Named.Encode()); err != nil {
+			return nil, err
+		}
 	}
 	if err := w.writeRoots(); err != nil {
 		return nil, err

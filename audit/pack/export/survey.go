@@ -31,7 +31,7 @@ func PseudonymOf(v *graven.Vault, subject string) (string, error) {
 	return "", fmt.Errorf("the data subject: %w: no encrypted value was written for it", graven.ErrNotFound)
 }
 
-// survey finds the records of the package, and reads no values. It then chooses the version of the format.
+// survey finds the records of the package, and reads no values but rows. It then chooses the version of the format.
 func (w *writer) survey() (err error) {
 	if w.wanted, err = w.candidates(); err != nil {
 		return err
@@ -44,11 +44,22 @@ func (w *writer) survey() (err error) {
 		return err
 	}
 	maps.Copy(w.plan.Named, s.named)
+	var withoutRules layout.Basis
+	if s.first, withoutRules, err = w.planWithoutRules(); err != nil {
+		return err
+	}
 	if err := w.log.each(w.ctx, w.wanted, w.report.Position, w.log.parse, s.record); err != nil {
 		return err
 	}
-	if w.report.Version = w.plan.Version; s.shared {
+	w.report.Version, w.columns = w.plan.Version, layout.LossColumns
+	if s.shared {
 		w.report.Version = layout.SharedVersion
+	} else if s.first != nil {
+		if fits, err := s.tablesFitVersion1(); err != nil {
+			return err
+		} else if fits {
+			w.report.Version, w.basis, s.named, w.columns = 1, withoutRules, nil, layout.BasicColumns
+		}
 	}
 	if w.plan, err = layout.NewPlan(w.report.Version, w.report.Selection, w.basis); err == nil {
 		maps.Copy(w.plan.Named, s.named)
@@ -60,6 +71,9 @@ type survey struct {
 	*writer
 	named  layout.Named
 	shared bool // the package needs a shared batch
+
+	first    *layout.Plan // of version 1; nil once an op does not fit it
+	erasures *erasures    // nil until that needs them
 }
 
 func (s *survey) record(r *loaded) error {
@@ -73,6 +87,12 @@ func (s *survey) record(r *loaded) error {
 		if err == nil {
 			s.effort.expect(op, &selected)
 			err = s.follow(op, &selected)
+		}
+		if err == nil && s.first != nil {
+			var fits bool
+			if fits, err = s.opFitsVersion1(r.Record, op, facts, &selected); !fits {
+				s.first = nil
+			}
 		}
 		if err != nil {
 			return err

@@ -21,15 +21,17 @@ func (w *writer) writeTable(t *layout.Table) error {
 	if _, err := f.Write(t.Header(w.plan.Version)); err != nil {
 		return err
 	}
-	if err := batch.Run(w.ctx, readMemory, func(q *queue) error { return w.addRows(q, f, t) }); err != nil {
+	write := func(s *step, view *graven.View, e graven.Entry) error { return w.writeRow(s, f, view, t, e) }
+	listed := func(keys int) { w.effort.spend(keyCost * uint64(keys)) }
+	if err := batch.Run(w.ctx, readMemory, func(q *queue) error { return w.addRows(q, t, write, listed) }); err != nil {
 		return err
 	}
 	w.report.Tables++
 	return f.close(w.sums)
 }
 
-// addRows adds a task for each row of a table, which writes it to f.
-func (w *writer) addRows(q *queue, f *file, t *layout.Table) error {
+// addRows adds a task for each row of a table, and calls listed after each page of keys.
+func (w *writer) addRows(q *queue, t *layout.Table, task func(*step, *graven.View, graven.Entry) error, listed func(keys int)) error {
 	view, prefix := w.then.In(record.SpaceSQL), proven.RowPrefix(t.Number)
 	for page, err := range w.pages(view, layout.Range{Space: record.SpaceSQL, From: prefix, To: proven.After(prefix)}) {
 		if err != nil {
@@ -39,11 +41,11 @@ func (w *writer) addRows(q *queue, f *file, t *layout.Table) error {
 			if !e.Live {
 				continue
 			}
-			if err := q.Add(entryBytes+2*int64(e.Size), func(s *step) error { return w.writeRow(s, f, view, t, e) }); err != nil {
+			if err := q.Add(entryBytes+2*int64(e.Size), func(s *step) error { return task(s, view, e) }); err != nil {
 				return err
 			}
 		}
-		w.effort.spend(keyCost * uint64(len(page.entries)))
+		listed(len(page.entries))
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ const (
 type trail struct {
 	*writer
 	csv, jsonl    *file
-	omitted       *file
+	omitted       *file    // nil in version 1
 	matches       *file    // nil unless the package is for a search
 	possible      *file    // as matches
 	reads, writes *queue   // the second and the third stage
@@ -61,8 +61,10 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 	if t.jsonl, err = w.create(layout.TrailJSONL); err != nil {
 		return nil, err
 	}
-	if t.omitted, err = w.create(layout.Omitted); err != nil {
-		return nil, err
+	if w.plan.Version > 1 {
+		if t.omitted, err = w.create(layout.Omitted); err != nil {
+			return nil, err
+		}
 	}
 	if w.report.Selection.Events != nil {
 		if t.matches, err = w.create(layout.Matches); err != nil {
@@ -72,7 +74,7 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 			return nil, err
 		}
 	}
-	if _, err := t.csv.Write(layout.Header(layout.LossColumns)); err != nil {
+	if _, err := t.csv.Write(layout.Header(w.columns)); err != nil {
 		return nil, err
 	}
 	if err := t.walk(wanted); err != nil {
@@ -271,7 +273,7 @@ func (t *trail) writePart(s *step, p *part, proven *layout.Part) error {
 	csv, jsonl := make([]byte, 0, p.trailBytes()), make([]byte, 0, p.trailBytes())
 	for _, e := range p.listed {
 		if e.Omitted == "" {
-			csv, jsonl = e.AppendLines(csv, jsonl, layout.LossColumns)
+			csv, jsonl = e.AppendLines(csv, jsonl, t.columns)
 		} else {
 			_, omitted = e.AppendLines(nil, omitted, 0)
 		}
