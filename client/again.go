@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/util/syncx"
 	"graven/proof"
 )
 
@@ -51,12 +52,7 @@ func (a *attempts) again(ctx context.Context, err error) bool {
 	if refused || errors.Is(err, ErrLie) || errors.As(err, new(*finalError)) || ctx.Err() != nil || time.Since(a.since)+wait > a.patience {
 		return false
 	}
-	select {
-	case <-time.After(wait):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return syncx.Sleep(ctx, wait) == nil
 }
 
 // forget says that something got further.

@@ -20,6 +20,7 @@ import (
 
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/util/syncx"
 	"graven/proof"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -143,7 +144,7 @@ func (c *commitStream) await(ctx context.Context, call *sharedCall) error {
 	c.taken++
 	before := c.answered
 	c.mu.Unlock()
-	c.signal()
+	syncx.Signal(c.wake)
 
 	select {
 	case <-call.done:
@@ -191,19 +192,12 @@ func refusalOf(a *ledgerpb.CommitStreamResponse) *connect.Error {
 	return e
 }
 
-func (c *commitStream) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
-
 // retire ends the request after the commits that are queued. The server still answers them.
 func (c *commitStream) retire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.retired.Store(true)
-	c.signal()
+	syncx.Signal(c.wake)
 }
 
 // Read implements [io.Reader] for the HTTP transport. It returns all queued commits together.

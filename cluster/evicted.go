@@ -15,6 +15,7 @@ import (
 	"graven/internal/maintenance/evict"
 	"graven/internal/maintenance/transfer"
 	"graven/internal/storage/block"
+	"graven/internal/util/syncx"
 )
 
 // Each node evicts blocks by itself, and the cluster's log does not record that (docs/decisions/0065). This file keeps a
@@ -54,9 +55,7 @@ func (p patient) ReadAt(b []byte, off int64) (int, error) {
 		if !errors.Is(err, block.ErrUnavailable) {
 			return n, err
 		}
-		select {
-		case <-time.After(askArchiveEvery):
-		case <-p.ctx.Done():
+		if syncx.Sleep(p.ctx, askArchiveEvery) != nil {
 			return n, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/util/syncx"
 )
 
 // loop drives all Raft groups of this node: it alone uses the host. Whoever wants something of
@@ -54,10 +55,7 @@ func (l *loop) post(do func()) bool {
 		return false
 	}
 	l.todo = append(l.todo, do)
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	syncx.Signal(l.wake)
 	return true
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"graven/cluster/groups"
+	"graven/internal/util/syncx"
 )
 
 // item is what the loop hands to a group. Exactly one of install, entries and role is set.
@@ -29,10 +30,7 @@ func (q *queue) put(it item) {
 	q.mu.Lock()
 	q.items = append(q.items, it)
 	q.mu.Unlock()
-	select {
-	case q.more <- struct{}{}:
-	default:
-	}
+	syncx.Signal(q.more)
 }
 
 func (q *queue) take() []item {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/util/syncx"
 	"graven/proof"
 	"graven/tlog"
 )
@@ -65,13 +66,6 @@ type followed struct {
 	standing bool // another node leads the vault; see standBy
 }
 
-func (f *followed) poke() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
-}
-
 func (f *followed) tell() {
 	close(f.changed)
 	f.changed = make(chan struct{})
@@ -85,7 +79,7 @@ func (f *followed) want(size uint64) (*graven.View, <-chan struct{}) {
 		return f.shown, nil
 	}
 	f.wanted = max(f.wanted, size)
-	f.poke()
+	syncx.Signal(f.wake)
 	return nil, f.changed
 }
 
@@ -98,7 +92,7 @@ func (f *followed) run() {
 	f.asking.Go(func() {
 		defer end()
 		for w, err := f.vault.View(), error(nil); err == nil && ctx.Err() == nil; w, err = f.vault.Await(ctx, w.Size()) {
-			f.poke()
+			syncx.Signal(f.wake)
 		}
 	})
 	timer := time.NewTimer(0)
@@ -220,7 +214,7 @@ func (f *followed) ask(ctx context.Context, p *peer, r *round) {
 	ctx, cancel := context.WithCancel(ctx)
 	p.cancel = cancel
 	f.asking.Go(func() {
-		defer f.poke()
+		defer syncx.Signal(f.wake)
 		defer cancel()
 		sigs, err := p.submit(ctx, r.view, f.c.opts.Timeout)
 		err = f.catchUp(ctx, err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/util/syncx"
 	"graven/server/internal/routes"
 )
 
@@ -43,10 +44,8 @@ func (c *catchUps) reach(ctx context.Context, r Region, age time.Duration) (map[
 // learned of it.
 func awaitReplicas(ctx context.Context, r Region) error {
 	for r.Incomplete() {
-		select {
-		case <-ctx.Done():
+		if syncx.Sleep(ctx, 10*time.Millisecond) != nil {
 			return fmt.Errorf("%w: this node is still copying a vault, and cannot list all; try again, or ask another node", graven.ErrBusy)
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
+	"graven/internal/util/syncx"
 	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -214,14 +215,7 @@ func (s *commitStream) send() (err error) {
 	return err
 }
 
-func (t *streamed) isDone() bool {
-	select {
-	case <-t.done:
-		return true
-	default:
-		return false
-	}
-}
+func (t *streamed) isDone() bool { return syncx.Closed(t.done) }
 
 // finishCall adds the proofs to a receipt, and counts the call. The sender makes the proofs, so
 // that the checkpoints of a stream are in ascending order.

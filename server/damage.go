@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/util/syncx"
 	"graven/reads"
 	"graven/server/ledgerpb"
 )
@@ -21,13 +22,8 @@ func (s *Server) WatchDamage() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(damageEvery):
-				s.surveyDamage(ctx)
-			}
+		for syncx.Sleep(ctx, damageEvery) == nil {
+			s.surveyDamage(ctx)
 		}
 	})
 	return func() {

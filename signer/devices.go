@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/util/syncx"
 	"graven/proof"
 	"graven/signer/device"
 )
@@ -80,9 +81,7 @@ func (s *Signer) watchDevices(ctx context.Context, log *slog.Logger) {
 				probes.Go(func() { w.probe(ctx, log.With("key", k.vkey.KeyName())) })
 			}
 		}
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if syncx.Sleep(ctx, retryEvery) != nil {
 			return
 		}
 	}

@@ -20,6 +20,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"graven/internal/util/syncx"
 )
 
 // child is a process that is started again when it ends, until somebody wants it to end.
@@ -83,10 +85,8 @@ func (c *child) launch() {
 				continue
 			}
 			c.logger.Error("a process exited and will be restarted", "process", c.name, "after", pause, "err", err)
-			select {
-			case <-ctx.Done():
+			if syncx.Sleep(ctx, pause) != nil {
 				return
-			case <-time.After(pause):
 			}
 		}
 	}()

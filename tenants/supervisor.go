@@ -19,6 +19,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"graven/internal/util/syncx"
 )
 
 // Supervisor starts the processes of a server, and starts again those that end. It opens no
@@ -164,10 +166,8 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 		reports.Go(func() { s.reportStart(ctx, gateway, workers) })
 	}
 	for {
-		select {
-		case <-ctx.Done():
+		if syncx.Sleep(ctx, look) != nil {
 			return nil
-		case <-time.After(look):
 		}
 		if err := s.find(); err != nil {
 			s.Logger.Error("the tenants cannot be listed", "err", err)

@@ -17,6 +17,7 @@ import (
 
 	"graven"
 	"graven/internal/util/oserr"
+	"graven/internal/util/syncx"
 	"graven/textfile"
 )
 
@@ -147,10 +148,8 @@ func deliver(ctx context.Context, file *os.File, to graven.Target, o Options) (r
 		if r.Breaks++; o.Broke != nil {
 			o.Broke(err)
 		}
-		select {
-		case <-time.After(min(pause, o.Patience-time.Since(since))):
-		case <-ctx.Done():
-			return r, ctx.Err()
+		if err := syncx.Sleep(ctx, min(pause, o.Patience-time.Since(since))); err != nil {
+			return r, err
 		}
 		pause = min(2*pause, longestPause)
 	}

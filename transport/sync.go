@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/util/iox"
+	"graven/internal/util/syncx"
 )
 
 // Options say how long a sync is tried. The zero value is useful.
@@ -60,10 +61,8 @@ func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) 
 		if o.Broke != nil {
 			o.Broke(err)
 		}
-		select {
-		case <-time.After(min(pause, o.Patience-time.Since(since))):
-		case <-ctx.Done():
-			return r, ctx.Err()
+		if err := syncx.Sleep(ctx, min(pause, o.Patience-time.Since(since))); err != nil {
+			return r, err
 		}
 		pause = min(max(2*pause, shortestPause), longestPause)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"graven/client"
+	"graven/internal/util/syncx"
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -107,10 +108,8 @@ func (c *conn) begin(ctx context.Context) (*tx, error) {
 		if err := errors.Join(err, t.Rollback()); err != nil {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(wait):
+		if err := syncx.Sleep(ctx, wait); err != nil {
+			return nil, err
 		}
 	}
 }

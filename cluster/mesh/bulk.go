@@ -3,7 +3,8 @@ package mesh
 import (
 	"context"
 	"net/http"
-	"time"
+
+	"graven/internal/util/syncx"
 )
 
 // HTTP/2 interleaves the streams of a connection, but TCP sends bytes in the order in which they were written. On a slow
@@ -19,9 +20,7 @@ func (l *link) keepBulk(ctx context.Context) {
 			l.bulk.Store(nil)
 			bulk.close()
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if syncx.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"graven/internal/util/syncx"
 )
 
 // firstPause is how long the first pause between two attempts may be. Each is twice as long as
@@ -77,12 +79,7 @@ func (p *peer) run() {
 		p.box.empty()
 		p.mesh.complaints.tell("a peer cannot be reached", p.name, err.Error())
 		// Jitter keeps nodes that lost the same peer from coming back all at once.
-		timer := time.NewTimer(pause/2 + rand.N(pause/2+1))
-		select {
-		case <-timer.C:
-		case <-p.ctx.Done():
-			timer.Stop()
-		}
+		_ = syncx.Sleep(p.ctx, pause/2+rand.N(pause/2+1)) // the loop checks the context
 	}
 }
 

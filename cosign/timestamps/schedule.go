@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/format/stampkeys"
+	"graven/internal/util/syncx"
 )
 
 const (
@@ -165,10 +166,7 @@ func (s *Schedule) follow(v *graven.Vault) *followed {
 
 // Wake makes the schedule read the settings of its jobs now, instead of within a second.
 func (s *Schedule) Wake() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	syncx.Signal(s.wake)
 }
 
 func (s *Schedule) loop(ctx context.Context) {

@@ -9,6 +9,7 @@ import (
 	"graven"
 	"graven/internal/engine/pace"
 	"graven/internal/envelope/wire"
+	"graven/internal/util/syncx"
 )
 
 const (
@@ -52,19 +53,12 @@ type groups struct {
 	clock atomic.Pointer[time.Time] // nil unless commits are running
 }
 
-func (s *server) signal() {
-	select {
-	case s.events <- struct{}{}:
-	default:
-	}
-}
-
 // callBegan takes a slow call as the sign that the oldest group is built and goes to the disk.
 func (s *server) callBegan() {
 	if len(s.running) > 0 && s.running[0].dispatched.IsZero() {
 		s.running[0].dispatched = s.Now()
 	}
-	s.signal()
+	syncx.Signal(s.events)
 }
 
 // admit starts the next group if it is due. Otherwise it returns how long to wait for more requests.
@@ -116,7 +110,7 @@ func (s *server) dispatch(g *group) {
 			for g := range s.work {
 				s.commit(g.commits)
 				g.ended.Store(true)
-				s.signal()
+				syncx.Signal(s.events)
 			}
 		})
 	}

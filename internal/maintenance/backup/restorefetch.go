@@ -19,6 +19,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/util/iox"
+	"graven/internal/util/syncx"
 	"graven/record"
 )
 
@@ -44,27 +45,6 @@ func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is
 
 // downloads is how many files are fetched at a time. Each has one small buffer.
 const downloads = 8
-
-// inParallel calls fn for all items. The first error cancels the other calls, and is returned.
-func inParallel[T any](ctx context.Context, items []T, fn func(context.Context, T) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var running sync.WaitGroup
-	slots := make(chan struct{}, downloads)
-	for _, item := range items {
-		if slots <- struct{}{}; ctx.Err() != nil {
-			break
-		}
-		running.Go(func() {
-			if err := fn(ctx, item); err != nil {
-				cancel(err)
-			}
-			<-slots
-		})
-	}
-	running.Wait()
-	return context.Cause(ctx)
-}
 
 // stage is the folder that a restore fills by ranges. It outlives an interruption. No file in it is trusted before it
 // has been hashed again, so a crash may leave anything.
@@ -149,7 +129,7 @@ func (s *stage) fill() error {
 	sealed := slices.DeleteFunc(slices.Clone(r.m.Files), func(f backedUp) bool {
 		return f.Name != "" || s.ready[f.Path()] || s.ready[block.EvictedFile(f.Hash)]
 	})
-	if err := inParallel(r.ctx, sealed, s.fetch); err != nil {
+	if err := syncx.Each(r.ctx, downloads, sealed, s.fetch); err != nil {
 		return err
 	}
 	r.report.Bytes = r.meter.Total
@@ -167,7 +147,7 @@ func (s *stage) fetchUnsealed(damaged func(backedUp, error) error) error {
 		return err
 	}
 	files := slices.DeleteFunc(slices.Clone(s.r.m.Files), func(f backedUp) bool { return f.Name == "" })
-	return inParallel(s.r.ctx, files, func(ctx context.Context, f backedUp) error {
+	return syncx.Each(s.r.ctx, downloads, files, func(ctx context.Context, f backedUp) error {
 		err := s.fetch(ctx, f)
 		if errors.Is(err, base.ErrDamaged) {
 			return damaged(f, err)

@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
 	"graven/internal/util/iox"
+	"graven/internal/util/syncx"
 	"graven/record"
 )
 
@@ -118,7 +119,7 @@ func (s *stage) leaveAll() error {
 			ofValues = append(ofValues, rec)
 		}
 	}
-	if err := inParallel(ctx, ofLog, s.fetchBlock); err != nil {
+	if err := syncx.Each(ctx, downloads, ofLog, s.fetchBlock); err != nil {
 		return err
 	}
 	blocks, err := s.openBlocks()
@@ -149,7 +150,7 @@ func (s *stage) leaveAll() error {
 	if err != nil {
 		return err
 	}
-	return inParallel(ctx, ofValues, func(ctx context.Context, rec record.Block) error { return s.leave(ctx, blocks, rec, stay, nil) })
+	return syncx.Each(ctx, downloads, ofValues, func(ctx context.Context, rec record.Block) error { return s.leave(ctx, blocks, rec, stay, nil) })
 }
 
 // openBlocks opens the stage's blocks, without the open ones of an earlier attempt.

@@ -15,6 +15,7 @@ import (
 	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/util/syncx"
 	"graven/proof"
 	"graven/record"
 )
@@ -200,7 +201,7 @@ func (s *salvager) nameBlocks() error {
 			others = append(others, list...)
 		}
 	}
-	return inParallel(s.r.ctx, others, func(ctx context.Context, f fragment) error {
+	return syncx.Each(s.r.ctx, downloads, others, func(ctx context.Context, f fragment) error {
 		text, err := readFragment(ctx, f, 0, 256)
 		if h, _, invalid := block.ParseHeader(text); invalid == nil && !h.Chunks {
 			open := OpenBlockName(h.Class, h.Number)

@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
 	"graven/internal/util/iox"
+	"graven/internal/util/syncx"
 	"graven/record"
 )
 
@@ -23,7 +24,7 @@ func (s *salvager) readLogClass() (limit uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	err = inParallel(s.r.ctx, c.blocks, func(ctx context.Context, b *wantedBlock) error {
+	err = syncx.Each(s.r.ctx, downloads, c.blocks, func(ctx context.Context, b *wantedBlock) error {
 		file, lost, err := "", []block.Entry(nil), base.ErrDamaged
 		if b.rec != nil {
 			file, err = SealedBlock(b.rec.ID), s.fetchBlock(ctx, *b.rec)
@@ -72,7 +73,7 @@ func (s *salvager) fill() error {
 		s.done(vaultdir.LogName(e.at.File))
 	}
 	var holes []byte
-	err = inParallel(s.r.ctx, c.blocks, func(ctx context.Context, b *wantedBlock) error {
+	err = syncx.Each(s.r.ctx, downloads, c.blocks, func(ctx context.Context, b *wantedBlock) error {
 		if b.rec != nil {
 			return s.sealed(ctx, c, blocks, b)
 		}

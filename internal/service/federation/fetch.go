@@ -11,6 +11,7 @@ import (
 	"graven/client"
 	"graven/internal/service/filing"
 	"graven/internal/service/lanes"
+	"graven/internal/util/syncx"
 	"graven/proof"
 	"graven/record"
 )
@@ -189,27 +190,16 @@ func (f *Fetch) batch(ctx context.Context, items []*item) error {
 }
 
 func (f *Fetch) prepareAll(ctx context.Context, items []*item) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var running sync.WaitGroup
-	slots := make(chan struct{}, workers)
-	for _, it := range items {
-		if slots <- struct{}{}; ctx.Err() != nil {
-			break
+	return syncx.Each(ctx, workers, items, func(ctx context.Context, it *item) error {
+		err := f.prepare(ctx, it)
+		if skips(err) {
+			it.Skipped = err
+			it.discard()
+		} else if err != nil {
+			return fmt.Errorf("key %q: %w", it.Key, err)
 		}
-		running.Go(func() {
-			defer func() { <-slots }()
-			err := f.prepare(ctx, it)
-			if skips(err) {
-				it.Skipped = err
-				it.discard()
-			} else if err != nil {
-				cancel(fmt.Errorf("key %q: %w", it.Key, err))
-			}
-		})
-	}
-	running.Wait()
-	return context.Cause(ctx)
+		return nil
+	})
 }
 
 // skips reports whether an error concerns only one key.

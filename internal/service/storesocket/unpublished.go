@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"graven/internal/format/storepath"
+	"graven/internal/util/syncx"
 	"graven/proof"
 	"graven/record"
 )
@@ -33,10 +34,8 @@ func AwaitPublished(ctx context.Context, store string, hasWriter func() bool) er
 	}
 	for i, vault := range vaults {
 		for lags(dir, vault, written[i]) && hasWriter() {
-			select {
-			case <-ctx.Done():
+			if syncx.Sleep(ctx, 20*time.Millisecond) != nil {
 				return fmt.Errorf("vault %q has %d records, and its checkpoint covers fewer", path.Base(vault), written[i])
-			case <-time.After(20 * time.Millisecond):
 			}
 		}
 	}

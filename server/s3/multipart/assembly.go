@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/util/syncx"
 	"graven/server/s3/sigv4"
 )
 
@@ -114,10 +115,7 @@ func (a *assembly) notify() {
 	if a == nil {
 		return
 	}
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
+	syncx.Signal(a.wake)
 }
 
 // stop ends an assembly, waits for it, and discards what it has staged. a may be nil.

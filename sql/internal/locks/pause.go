@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"graven/internal/util/syncx"
 )
 
 // ErrInUse means that a pause has failed because a lock stayed held.
@@ -67,10 +69,7 @@ func (s *Server) idle() bool {
 // notePause tells a waiting Pause that a guest has left or was parked. Callers hold mu.
 func (s *Server) notePause() {
 	if s.pause != nil {
-		select {
-		case s.pause.changed <- struct{}{}:
-		default:
-		}
+		syncx.Signal(s.pause.changed)
 	}
 }
 

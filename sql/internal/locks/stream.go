@@ -5,6 +5,8 @@ import (
 	"encoding/gob"
 	"io"
 	"sync"
+
+	"graven/internal/util/syncx"
 )
 
 // op is the kind of a message. Nodes of different releases exchange these numbers, and the names of message's fields.
@@ -93,10 +95,7 @@ func (s *stream) send(m message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.queued = append(s.queued, m)
-	select {
-	case s.more <- struct{}{}:
-	default:
-	}
+	syncx.Signal(s.more)
 }
 
 // run sends and receives until the stream ends or conn fails, and closes conn.

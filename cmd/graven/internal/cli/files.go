@@ -12,6 +12,7 @@ import (
 	"graven/internal/util/filename"
 	"graven/internal/util/iox"
 	"graven/internal/util/replace"
+	"graven/internal/util/syncx"
 )
 
 // WriteFile writes to a file: beside it first, so that the name never stands
@@ -71,12 +72,10 @@ func writePipe(ctx context.Context, name string, from io.WriterTo, flag int) err
 	for {
 		f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK|flag, 0)
 		if errors.Is(err, syscall.ENXIO) { // nobody reads yet
-			select {
-			case <-time.After(again):
-				continue
-			case <-ctx.Done():
-				return ctx.Err()
+			if err := syncx.Sleep(ctx, again); err != nil {
+				return err
 			}
+			continue
 		}
 		if err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven/internal/util/platform"
+	"graven/internal/util/syncx"
 )
 
 // UntilReaderLeaves returns a context that ends with EPIPE when out is a pipe whose reader has gone.
@@ -26,12 +27,7 @@ func UntilReaderLeaves(parent context.Context, out io.Writer) (ctx context.Conte
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(200 * time.Millisecond):
-			}
+		for syncx.Sleep(ctx, 200*time.Millisecond) == nil {
 			_ = conn.Control(func(fd uintptr) { // if this fails, the next write still finds the closed pipe
 				if platform.ReaderGone(fd) {
 					cancel(syscall.EPIPE)

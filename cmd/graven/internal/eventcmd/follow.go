@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/syncx"
 )
 
 const pollEvery = 200 * time.Millisecond
@@ -57,22 +58,13 @@ func followFile(ctx context.Context, s *sink, names logNames, cursorName string)
 	}
 	for err == nil {
 		if err = f.round(ctx); err == nil || errors.Is(err, errMoved) {
-			err = pause(ctx)
+			err = syncx.Sleep(ctx, pollEvery)
 		}
 	}
 	if ctx.Err() != nil {
 		err = errors.Join(context.Cause(ctx), ctx.Err())
 	}
 	return s.report(errors.Join(err, f.settle(context.WithoutCancel(ctx))))
-}
-
-func pause(ctx context.Context) error {
-	select {
-	case <-time.After(pollEvery):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // begin notes the rotated files that are older than the command, so that they are not added when they are compressed later.

@@ -14,6 +14,7 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/util/syncx"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -92,13 +93,11 @@ func (s *sink) await(ctx context.Context, failure error, pause *time.Duration) e
 		return failure
 	}
 	s.app.Talk("warning: %s; trying again in %v", cli.OneLine(failure.Error()), *pause)
-	select {
-	case <-time.After(*pause):
-		*pause = min(2**pause, 16*time.Second)
-		return nil
-	case <-ctx.Done():
+	if syncx.Sleep(ctx, *pause) != nil {
 		return errors.Join(failure, context.Cause(ctx))
 	}
+	*pause = min(2**pause, 16*time.Second)
+	return nil
 }
 
 // commit makes events durable. A transaction with that idempotency id must have had the same events, and is not repeated.

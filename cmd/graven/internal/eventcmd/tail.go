@@ -19,6 +19,7 @@ import (
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/util/platform"
+	"graven/internal/util/syncx"
 	"graven/record/events"
 )
 
@@ -129,7 +130,7 @@ func (f *follower) read(ctx context.Context, l *logFile) error {
 		if before == len(text)+whole { // nothing came
 			err = f.settle(ctx)
 		}
-		if err := errors.Join(err, pause(ctx)); err != nil {
+		if err := errors.Join(err, syncx.Sleep(ctx, pollEvery)); err != nil {
 			return err
 		}
 	}

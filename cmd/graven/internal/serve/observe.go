@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/service/safeguards"
+	"graven/internal/util/syncx"
 )
 
 // observe adds the eviction, the list of edges, a node's peers and a tenant's gateway to the checks.
@@ -56,10 +57,7 @@ func (n *node) watchPeers(found *atomic.Pointer[safeguards.Peers]) (stop func())
 				peers.Answered = time.Now()
 			}
 			found.Store(&peers)
-			select {
-			case <-ctx.Done():
-			case <-time.After(peersEvery):
-			}
+			_ = syncx.Sleep(ctx, peersEvery) // the loop checks the context
 		}
 	})
 	return func() {

@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/fsx/osfs"
 	"graven/internal/service/storesocket"
+	"graven/internal/util/syncx"
 )
 
 const (
@@ -108,10 +109,8 @@ func awaitSocket(ctx context.Context, a *cli.App) (_ *storesocket.Client, left t
 		if left <= 0 {
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if syncx.Sleep(ctx, lookEvery) != nil {
 			return nil, left
-		case <-time.After(lookEvery):
 		}
 	}
 	return nil, left

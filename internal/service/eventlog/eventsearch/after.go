@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"graven/internal/util/syncx"
 	"graven/proof"
 	"graven/record"
 	"graven/record/events"
@@ -52,14 +53,7 @@ func SearchAfter(ctx context.Context, from Source, s *events.Search, span Span, 
 	return tally, next, err
 }
 
-func (s Span) stopped() bool {
-	select {
-	case <-s.Stop:
-		return true
-	default:
-		return false
-	}
-}
+func (s Span) stopped() bool { return syncx.Closed(s.Stop) }
 
 // spanPart is a range of keys with batches of a span.
 type spanPart struct {

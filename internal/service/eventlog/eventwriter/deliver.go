@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"graven/internal/service/eventlog/eventcalls"
+	"graven/internal/util/syncx"
 	"graven/record/events"
 )
 
@@ -82,10 +83,7 @@ func (d *delivery) retry(ctx context.Context, part []eventcalls.Event) *eventcal
 			return f
 		}
 		d.reports.retrying(f.Err)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = syncx.Sleep(ctx, pause) // the loop checks the context
 	}
 	if last == nil {
 		return &eventcalls.Failure{Err: context.Cause(ctx)}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"graven/internal/service/eventlog/eventcalls"
+	"graven/internal/util/syncx"
 	"graven/record/events"
 )
 
@@ -126,7 +127,7 @@ func (w *Writer) enqueue(ctx context.Context, e eventcalls.Event) error {
 			return events.ErrBufferFull
 		}
 		w.blocked++
-		w.signal()
+		syncx.Signal(w.wake)
 		err := w.await(ctx)
 		w.blocked--
 		if err != nil {
@@ -144,20 +145,13 @@ func (w *Writer) enqueue(ctx context.Context, e eventcalls.Event) error {
 	w.buffered += weight(&e)
 	w.accepted++
 	if len(w.queue) == 1 || w.hasFullBatch() {
-		w.signal()
+		syncx.Signal(w.wake)
 	}
 	return nil
 }
 
 func (w *Writer) hasFullBatch() bool {
 	return w.queued >= w.options.BatchBytes || len(w.queue) >= batchEvents
-}
-
-func (w *Writer) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
 }
 
 // await releases the lock until the next call of announce.
@@ -185,7 +179,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 	defer w.mu.Unlock()
 	target := w.accepted
 	w.urgent = target
-	w.signal()
+	syncx.Signal(w.wake)
 	for w.settled < target {
 		if err := w.await(ctx); err != nil && w.settled < target {
 			return fmt.Errorf("stream %q: events that are not stored yet: %d: %w", w.stream, target-w.settled, err)
@@ -199,7 +193,7 @@ func (w *Writer) Close(ctx context.Context) error {
 	w.mu.Lock()
 	w.closed = true
 	w.announce()
-	w.signal()
+	syncx.Signal(w.wake)
 	w.mu.Unlock()
 	select {
 	case <-w.stopped:

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/service/ingest"
+	"graven/internal/util/syncx"
 )
 
 // Kinds of [Difference].
@@ -61,7 +62,7 @@ func Compare(ctx context.Context, open Opener, o Options, found func(Difference)
 		if !errors.Is(err, errRepairing) || result.Behind != "" || tries == compareTries {
 			return result, err
 		}
-		if err := sleep(ctx, positionEvery); err != nil {
+		if err := syncx.Sleep(ctx, positionEvery); err != nil {
 			return result, err
 		}
 	}
@@ -149,7 +150,7 @@ func (s *source) awaitIngest(ctx context.Context, open Opener, name string, lsn 
 		} else if found.confirmed != last {
 			last, moved = found.confirmed, time.Now()
 		}
-		if err := sleep(ctx, statusEvery); err != nil {
+		if err := syncx.Sleep(ctx, statusEvery); err != nil {
 			return err
 		}
 	}

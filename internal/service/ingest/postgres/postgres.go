@@ -27,6 +27,7 @@ import (
 
 	"graven"
 	"graven/internal/service/ingest"
+	"graven/internal/util/syncx"
 )
 
 // Options say what to ingest.
@@ -119,7 +120,7 @@ func Run(ctx context.Context, db *ingest.DB, o Options) (Report, error) {
 			o.Note(text + "; trying again")
 		}
 		o.Metrics.retries.Inc()
-		if err := sleep(ctx, wait); err != nil {
+		if err := syncx.Sleep(ctx, wait); err != nil {
 			return in.report, err
 		}
 		wait = min(2*wait, lastBackoff)
@@ -129,15 +130,6 @@ func Run(ctx context.Context, db *ingest.DB, o Options) (Report, error) {
 // busy returns an error after which another attempt may succeed.
 func busy(format string, args ...any) error {
 	return ingest.Errorf(graven.ErrBusy, "Run the command again; it resumes where it stopped.", format, args...)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // attempt connects, and ingests until something fails.

@@ -1,0 +1,58 @@
+// Package syncx has the few ways of waiting and waking that packages sync and time lack.
+package syncx
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Sleep waits for d by the machine's clock. If ctx ends first, it returns the context's error.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Signal wakes the receiver of c without waiting for it. Give c room for one signal, so that a busy receiver misses none.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Closed reports, without waiting, whether c is closed. Nothing may be sent on c.
+func Closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// Each calls do for the items, at most limit at a time, and waits for those calls. The first error cancels their
+// context, starts no further call, and is returned. If ctx ends first, Each returns its cause.
+func Each[T any](ctx context.Context, limit int, items []T, do func(context.Context, T) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var running sync.WaitGroup
+	slots := make(chan struct{}, limit)
+	for _, item := range items {
+		if slots <- struct{}{}; ctx.Err() != nil {
+			break
+		}
+		running.Go(func() {
+			if err := do(ctx, item); err != nil {
+				cancel(err)
+			}
+			<-slots
+		})
+	}
+	running.Wait()
+	return context.Cause(ctx)
+}
