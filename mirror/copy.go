@@ -17,6 +17,7 @@ import (
 	"graven"
 	"graven/internal/fsx"
 	"graven/internal/storage/tilestore"
+	"graven/internal/util/slicex"
 	"graven/merkle"
 	"graven/proof"
 	"graven/tlog"
@@ -192,11 +193,7 @@ func (l *logCopy) rebuild(tail [][]byte) (err error) {
 }
 
 func leavesOf(entries [][]byte) []merkle.Hash {
-	leaves := make([]merkle.Hash, len(entries))
-	for i, e := range entries {
-		leaves[i] = merkle.LeafHash(e)
-	}
-	return leaves
+	return slicex.Map(entries, merkle.LeafHash)
 }
 
 // readBundle reads a full one. Nothing in it is verified.

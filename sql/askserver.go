@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/sqlstate"
@@ -25,10 +26,7 @@ func (s *Session) askServer(what string, items []builtin.Field, from string) (ro
 	if !can {
 		return nil, errOnlyServerKnows(what)
 	}
-	var list []string
-	for _, item := range items {
-		list = append(list, item.Name+"::text")
-	}
+	list := slicex.Map(items, func(item builtin.Field) string { return item.Name + "::text" })
 	query := "SELECT " + strings.Join(list, ", ") + from
 	if rows, known := s.observed.rows[query]; known {
 		return rows, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
@@ -155,11 +156,7 @@ func (p *rowProgram) statement(nodes []*bind.Node) (*engine.Stmt, error) {
 	if p.prepared == nil {
 		p.prepared, s.programs.open = map[*bind.Node]*engine.Stmt{}, append(s.programs.open, p)
 	}
-	texts := make([]string, len(nodes))
-	for i, n := range nodes {
-		texts[i] = p.binder.Emit(n)
-	}
-	text := "SELECT " + strings.Join(texts, ",")
+	text := "SELECT " + strings.Join(slicex.Map(nodes, p.binder.Emit), ",")
 	stmt, err := s.conn.PrepareContext(s.planning.context(), text)
 	if err != nil {
 		return nil, engineError(err, text)

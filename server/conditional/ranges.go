@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"graven/internal/util/slicex"
 )
 
 // MaxRanges is the most ranges that one request may ask for.
@@ -81,9 +83,6 @@ func position(text string) (n int64, ok bool) {
 
 // Header formats ranges as the value of a Range header.
 func Header(ranges []Range) string {
-	specs := make([]string, len(ranges))
-	for i, r := range ranges {
-		specs[i] = fmt.Sprintf("%d-%d", r.First, r.Last)
-	}
+	specs := slicex.Map(ranges, func(r Range) string { return fmt.Sprintf("%d-%d", r.First, r.Last) })
 	return "bytes=" + strings.Join(specs, ",")
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/util/slicex"
 	"graven/sql/proven"
 )
 
@@ -111,10 +112,7 @@ func (c *Change) RowKey() string {
 	if c.RowID != "" {
 		return "row " + c.RowID
 	}
-	parts := make([]string, len(c.PrimaryKey))
-	for i, f := range c.PrimaryKey {
-		parts[i] = proven.Quote(f.Column) + "=" + f.Literal()
-	}
+	parts := slicex.Map(c.PrimaryKey, func(f Field) string { return proven.Quote(f.Column) + "=" + f.Literal() })
 	return strings.Join(parts, ", ")
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/util/slicex"
 	"graven/sql/internal/tables"
 	"graven/sql/proven"
 	"graven/sql/types"
@@ -251,10 +252,7 @@ func (d *definition) lines() []string {
 
 // names returns the names of columns in parentheses.
 func (d *definition) names(numbers []int) string {
-	names := make([]string, len(numbers))
-	for i, n := range numbers {
-		names[i] = proven.Quote(d.column(n).Name)
-	}
+	names := slicex.Map(numbers, func(n int) string { return proven.Quote(d.column(n).Name) })
 	return "(" + strings.Join(names, ", ") + ")"
 }
 

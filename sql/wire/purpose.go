@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -120,10 +121,7 @@ func (s *script) start(i int) error {
 // textOf returns a function that joins statements, so that only a vault that records reads pays for it.
 func textOf(list []syntax.Parsed) func() string {
 	return func() string {
-		texts := make([]string, len(list))
-		for i, st := range list {
-			texts[i] = st.Text
-		}
+		texts := slicex.Map(list, func(st syntax.Parsed) string { return st.Text })
 		return strings.Join(texts, ";\n")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
 	"graven/internal/format/retain"
+	"graven/internal/util/slicex"
 	"graven/merkle"
 	"graven/record"
 	"graven/record/encryption"
@@ -264,9 +265,6 @@ func (t opTree) root() (root merkle.Hash) {
 
 // ReadHashes implements [merkle.HashReader].
 func (t opTree) ReadHashes(ids []merkle.NodeID) ([]merkle.Hash, error) {
-	hashes := make([]merkle.Hash, len(ids))
-	for i, id := range ids {
-		hashes[i] = t[id.Level][id.Index]
-	}
+	hashes := slicex.Map(ids, func(id merkle.NodeID) merkle.Hash { return t[id.Level][id.Index] })
 	return hashes, nil
 }

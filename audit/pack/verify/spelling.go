@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+
+	"graven/internal/util/slicex"
 )
 
 // ErrRenamed means that a file's name has other letters beyond ASCII than it should, as after a transfer that used the
@@ -92,10 +94,7 @@ func (s *spellings) list(dir fs.FS, folder string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := make([]string, len(entries))
-	for i, entry := range entries {
-		names[i] = entry.Name()
-	}
+	names := slicex.Map(entries, fs.DirEntry.Name)
 	if s.folders == nil || len(s.folders) == cachedFolders {
 		s.folders = map[string][]string{}
 	}

@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/util/slicex"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -95,11 +96,7 @@ func (a *Authority) IsKnownBy(vkey string) error {
 
 // IDsOf are the short names of verifier keys, one of which alone may have two thousand bytes.
 func IDsOf(vkeys []string) string {
-	ids := make([]string, len(vkeys))
-	for i, k := range vkeys {
-		ids[i] = record.KeyIDOf(k)
-	}
-	return strings.Join(ids, ", ")
+	return strings.Join(slicex.Map(vkeys, record.KeyIDOf), ", ")
 }
 
 // Fit says whether the keys are those of an authority.

@@ -12,6 +12,7 @@ import (
 	"graven/internal/format/formatgate"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
+	"graven/internal/util/slicex"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -155,11 +156,7 @@ func (p *Policy) names() string {
 }
 
 func KeyNames(keys []string) string {
-	var names []string
-	for _, k := range keys {
-		names = append(names, record.KeyIDOf(k))
-	}
-	return strings.Join(names, " or ")
+	return strings.Join(slicex.Map(keys, record.KeyIDOf), " or ")
 }
 
 // FeatureAppendOnly is the policy feature under which a vault can have append-only SQL tables. The vault then

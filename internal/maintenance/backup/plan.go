@@ -22,6 +22,7 @@ import (
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/util/iox"
+	"graven/internal/util/slicex"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -175,10 +176,7 @@ func (p *backupPlan) add(f planned) {
 // manifest is what the backup will say of itself.
 func (p *backupPlan) manifest() *Manifest {
 	m := &Manifest{vault: p.v.Ledger().Genesis.Vault, name: p.v.Ledger().Genesis.Name, time: p.time, Note: p.note, head: p.head}
-	files := make([]backedUp, 0, len(p.files))
-	for _, f := range p.files {
-		files = append(files, f.backedUp)
-	}
+	files := slicex.Map(p.files, func(f planned) backedUp { return f.backedUp })
 	m.list(files)
 	return m
 }

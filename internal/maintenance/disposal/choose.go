@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/format/notice"
 	"graven/internal/format/retain"
+	"graven/internal/util/slicex"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -57,10 +58,7 @@ func (s *survey) complete(b *surveyed) error {
 
 // allowed returns the blocks that the rule lets go, and passes the others to keep.
 func (s *survey) allowed(blocks []*surveyed, keep func(*surveyed, retention.KeptBecause, string)) (free []*surveyed, err error) {
-	targets := make([]retain.Target, len(blocks))
-	for i, b := range blocks {
-		targets[i] = b.Target
-	}
+	targets := slicex.Map(blocks, func(b *surveyed) retain.Target { return b.Target })
 	refusals, err := s.appraiser.Refusals(targets, s.view.Ledger().Genesis.Class)
 	for i, refusal := range refusals {
 		if b := blocks[i]; refusal == nil {

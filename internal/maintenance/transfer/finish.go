@@ -17,6 +17,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
+	"graven/internal/util/slicex"
 	"graven/proof"
 	"graven/record"
 	"graven/rescue"
@@ -125,10 +126,7 @@ func (c *copier) verifyIndexed(l *ledger.Ledger) error {
 		if err != nil {
 			return base.WrapDamage(err)
 		}
-		frames := make([]frame, len(table.Entries))
-		for i, e := range table.Entries {
-			frames[i] = frame{e.ID, e.Offset}
-		}
+		frames := slicex.Map(table.Entries, func(e block.Entry) frame { return frame{e.ID, e.Offset} })
 		if err := indexHas(l.Index, entered, block.EvictedFile(b.ID), block.Header{Class: b.Class, Number: *b.Number}, frames); err != nil {
 			return err
 		}

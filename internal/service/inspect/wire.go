@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"graven"
+	"graven/internal/util/slicex"
 	"graven/merkle"
 	"graven/record"
 	"graven/server/maintenance"
@@ -14,11 +15,7 @@ type finding interface {
 }
 
 func convert[To, From finding](list []From) []To {
-	out := make([]To, len(list))
-	for i, f := range list {
-		out[i] = To(f)
-	}
-	return out
+	return slicex.Map(list, func(f From) To { return To(f) })
 }
 
 // EncodeReport returns a report as a server sends it. It is nil for nil.

@@ -10,18 +10,13 @@ import (
 
 	"graven/internal/format/duration"
 	"graven/internal/format/notice"
+	"graven/internal/util/slicex"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
 
 // Each converts a list. The result is never nil, so that it is a list in JSON too.
-func Each[From, To any](list []From, convert func(From) To) []To {
-	out := make([]To, len(list))
-	for i, item := range list {
-		out[i] = convert(item)
-	}
-	return out
-}
+func Each[From, To any](list []From, convert func(From) To) []To { return slicex.Map(list, convert) }
 
 // optional is Each for a list that is nil when it is empty.
 func optional[From, To any](list []From, convert func(From) To) []To {

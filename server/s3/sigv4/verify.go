@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"graven/internal/util/slicex"
 )
 
 // maxKeys bounds the signing keys that a [Verifier] caches.
@@ -146,10 +148,7 @@ func canonicalQuery(query url.Values) string {
 		}
 	}
 	slices.SortFunc(pairs, func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
-	texts := make([]string, len(pairs))
-	for i, p := range pairs {
-		texts[i] = p[0] + "=" + p[1]
-	}
+	texts := slicex.Map(pairs, func(p [2]string) string { return p[0] + "=" + p[1] })
 	return strings.Join(texts, "&")
 }
 

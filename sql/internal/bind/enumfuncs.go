@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
@@ -94,11 +95,7 @@ func enumToEngine(t types.Type, v any) any {
 	case string:
 		return int64(t.Def.Position(v))
 	case []any:
-		positions := make([]any, len(v))
-		for i, label := range v {
-			positions[i] = enumToEngine(t, label)
-		}
-		return positions
+		return slicex.Map(v, func(label any) any { return enumToEngine(t, label) })
 	}
 	return v
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/fastpath"
 	"graven/sql/internal/needle"
@@ -106,10 +107,7 @@ func combined(combine func(...needle.Groups) needle.Groups, parts []needles) nee
 		return nil
 	}
 	return func(values []any) needle.Groups {
-		groups := make([]needle.Groups, len(parts))
-		for i, part := range parts {
-			groups[i] = part(values)
-		}
+		groups := slicex.Map(parts, func(part needles) needle.Groups { return part(values) })
 		return combine(groups...)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/fastpath"
 	"graven/sql/internal/layers"
@@ -231,10 +232,7 @@ func (b *Binder) inArray(n *Node, not bool, j *joins) (*Node, error) {
 		text = "(+" + text[1:]
 	}
 	if array.IsConst && len(elements(array.Value)) < b.host.Switches().Threshold(LongList) {
-		var list []string
-		for _, e := range elements(array.Value) {
-			list = append(list, literalOf(ToEngine(value.Typ, e)))
-		}
+		list := slicex.Map(elements(array.Value), func(e any) string { return literalOf(ToEngine(value.Typ, e)) })
 		return Native(n.Typ, text+"("+strings.Join(list, ",")+"))", value), nil
 	}
 	table, _, err := b.set([]*setCall{{

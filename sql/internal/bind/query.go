@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/layers"
 	"graven/sql/internal/pgfmt"
@@ -284,11 +285,7 @@ func (b *Binder) values(v *syntax.Values, s *Scope) (string, []*Attribute, error
 	}
 	var texts []string
 	for _, r := range rows {
-		var one []string
-		for _, n := range r {
-			one = append(one, b.Emit(n))
-		}
-		texts = append(texts, "("+strings.Join(one, ",")+")")
+		texts = append(texts, "("+strings.Join(slicex.Map(r, b.Emit), ",")+")")
 	}
 	names := strings.Join(numbered("c", len(columns)), ",")
 	return "SELECT " + names + " FROM (WITH v(" + names + ") AS (VALUES " + strings.Join(texts, ",") + ") SELECT * FROM v)", columns, nil
@@ -377,10 +374,7 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 		word += " ALL"
 	case op.All: // equal rows are counted, so that each is another one
 		nth := func(list []string) []string {
-			same := make([]string, len(list))
-			for i, text := range list {
-				same[i] = text[:strings.LastIndex(text, " AS ")]
-			}
+			same := slicex.Map(list, func(text string) string { return text[:strings.LastIndex(text, " AS ")] })
 			return append(list, "row_number() OVER (PARTITION BY "+strings.Join(same, ",")+")")
 		}
 		return "SELECT " + columnList(numbered("c", len(columns))) + " FROM (SELECT " + strings.Join(nth(ls), ",") + " FROM (" + left + ") " + word +

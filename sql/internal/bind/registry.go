@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/leftout"
 	"graven/sql/internal/pgfmt"
@@ -148,10 +149,7 @@ func (b *Binder) function(name string, args []*Node, at int) (*Node, error) {
 }
 
 func (b *Binder) noFunction(name string, args []*Node, at int) error {
-	var list []string
-	for _, a := range args {
-		list = append(list, a.Typ.Plain().String())
-	}
+	list := slicex.Map(args, func(a *Node) string { return a.Typ.Plain().String() })
 	err := b.Wrong(at, sqlstate.UndefinedFunction, "function %s(%s) does not exist", name, strings.Join(list, ", "))
 	err.Hint = "No function matches the given name and argument types. You might need to add explicit type casts."
 	if builtin.IsMissing(name) {

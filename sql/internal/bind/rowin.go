@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/engine"
 	"graven/sql/internal/fastpath"
 	"graven/sql/internal/hashjoin"
@@ -102,11 +103,7 @@ func (b *Binder) inRowSet(row []*Node, columns, from string) string {
 }
 
 func commaList(nodes []*Node, write func(*Node) string) string {
-	texts := make([]string, len(nodes))
-	for i, n := range nodes {
-		texts[i] = write(n)
-	}
-	return strings.Join(texts, ",")
+	return strings.Join(slicex.Map(nodes, write), ",")
 }
 
 // equalityFor returns the engine's equality for its values of a type.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
@@ -175,10 +176,7 @@ func (b *Binder) nullRow(n *Node, not string) (*Node, error) {
 	if n.fields == nil {
 		return nil, b.Wrong(n.At, sqlstate.FeatureNotSupported, "IS NULL of this row is not supported")
 	}
-	var texts []string
-	for _, f := range n.fields {
-		texts = append(texts, f.Text+" IS "+not+"NULL")
-	}
+	texts := slicex.Map(n.fields, func(f *Attribute) string { return f.Text + " IS " + not + "NULL" })
 	return Native(types.Of(types.Bool), "("+strings.Join(texts, " AND ")+")", n), nil
 }
 
@@ -338,10 +336,7 @@ func (b *Binder) rowQuery(op string, l *syntax.Row, r *syntax.Scalar, s *Scope, 
 			n, err = b.unary("not", n, at)
 		}
 	case "<", "<=", ">", ">=":
-		theirs := make([]*Node, len(columns))
-		for i, c := range columns {
-			theirs[i] = Native(c.Typ, name+"."+c.Text)
-		}
+		theirs := slicex.Map(columns, func(c *Attribute) *Node { return Native(c.Typ, name+"."+c.Text) })
 		n, err = b.vectors(op, list, theirs, at)
 	default:
 		return nil, b.Wrong(at, sqlstate.FeatureNotSupported, "%s of a row and a query is not supported", op)

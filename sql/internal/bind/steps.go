@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/layers"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
@@ -239,10 +240,7 @@ func (b *Binder) writeOrder(stack *layers.Stack, r *result, s *Scope, at int) (s
 	}
 	postponed := late != nil || r.order != nil && slices.ContainsFunc(r.nodes, func(n *Node) bool { return n.Volatile })
 	if r.on != nil {
-		var equal []string
-		for _, k := range r.order[:len(r.on)] {
-			equal = append(equal, b.term(k.node))
-		}
+		equal := slicex.Map(r.order[:len(r.on)], func(k sortKey) string { return b.term(k.node) })
 		nth := st.ref()
 		stack.Define(nth, "row_number() OVER (PARTITION BY "+strings.Join(equal, ",")+b.orderClause(r.order, false)+")")
 		stack.Push()

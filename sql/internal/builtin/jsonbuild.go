@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/engine"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -21,10 +22,7 @@ func ToJSON(e *Env, t types.Type, v any) string {
 		return "null"
 	}
 	if list, ok := v.([]any); ok {
-		var parts []string
-		for _, element := range list {
-			parts = append(parts, ToJSON(e, t.Elem(), element))
-		}
+		parts := slicex.Map(list, func(element any) string { return ToJSON(e, t.Elem(), element) })
 		return "[" + strings.Join(parts, ",") + "]"
 	}
 	text := e.Format(t, v)

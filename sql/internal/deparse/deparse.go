@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -205,10 +206,7 @@ func (p *printer) array(elements []term, element types.Type) term {
 
 // list converts terms to one type and joins them with commas.
 func (p *printer) list(terms []term, to types.Type) string {
-	var texts []string
-	for _, t := range terms {
-		texts = append(texts, p.convert(t, to).text)
-	}
+	texts := slicex.Map(terms, func(t term) string { return p.convert(t, to).text })
 	return strings.Join(texts, ", ")
 }
 

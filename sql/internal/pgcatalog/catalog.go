@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/util/slicex"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
@@ -107,11 +108,7 @@ func sorted[V any](m map[string]V) (list []V) {
 
 // array converts numbers to the value of an array.
 func array(list []int) []any {
-	out := make([]any, len(list))
-	for i, n := range list {
-		out[i] = int64(n)
-	}
-	return out
+	return slicex.Map(list, func(n int) any { return int64(n) })
 }
 
 // textArray converts strings to the value of an array, which is NULL if there are none.
@@ -119,11 +116,7 @@ func textArray(list []string) any {
 	if len(list) == 0 {
 		return nil
 	}
-	out := make([]any, len(list))
-	for i, s := range list {
-		out[i] = s
-	}
-	return out
+	return slicex.Map(list, func(s string) any { return s })
 }
 
 // orNull returns NULL for an empty string.
@@ -143,9 +136,5 @@ func when(condition bool, text string) string {
 }
 
 func quoteAll(names []string) string {
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		quoted[i] = builtin.QuoteName(name)
-	}
-	return strings.Join(quoted, ", ")
+	return strings.Join(slicex.Map(names, builtin.QuoteName), ", ")
 }

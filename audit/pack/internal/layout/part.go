@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"graven/internal/format/retain"
+	"graven/internal/util/slicex"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -79,11 +80,7 @@ type Set struct {
 
 // Seqs returns the numbers of the records.
 func (s *Set) Seqs() []uint64 {
-	seqs := make([]uint64, len(s.Records))
-	for i, r := range s.Records {
-		seqs[i] = r.Seq
-	}
-	return seqs
+	return slicex.Map(s.Records, func(r *Record) uint64 { return r.Seq })
 }
 
 // Part is the proof of a part of the trail.

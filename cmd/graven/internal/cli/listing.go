@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven/internal/format/csvcell"
+	"graven/internal/util/slicex"
 )
 
 // CSVAnnotation marks a command that prints a listing, so that it accepts -o csv.
@@ -56,10 +57,7 @@ func (l *Listing) Header() error {
 		return nil
 	}
 	l.begun = true
-	names := make([]any, len(l.Columns))
-	for i, name := range l.Columns {
-		names[i] = name
-	}
+	names := slicex.Map(l.Columns, func(name string) any { return name })
 	return l.Row(names...)
 }
 

@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 
 	"graven/internal/format/csvcell"
+	"graven/internal/util/slicex"
 )
 
 // PrintRowsCSV writes rows of a query as CSV, after the column names if they are the first. nil is NULL.
@@ -33,11 +34,7 @@ func (a *App) PrintRowsCSV(names []string, rows [][]*string, kinds []csvcell.Kin
 // so does that which has some already.
 func PrintRows(w io.Writer, names []string, rows [][]*string) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	heads := make([]string, len(names))
-	for i, name := range names {
-		heads[i] = OneLine(name)
-	}
-	fmt.Fprintln(t, strings.Join(heads, "\t"))
+	fmt.Fprintln(t, strings.Join(slicex.Map(names, OneLine), "\t"))
 	for _, row := range rows {
 		parts := make([]string, len(row))
 		for i, v := range row {

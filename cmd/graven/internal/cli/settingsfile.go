@@ -14,6 +14,8 @@ import (
 	"github.com/knadh/koanf/parsers/toml/v2"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"graven/internal/util/slicex"
 )
 
 // maxSettingsFile is in bytes. Whoever can write a store's folder must not make every command wait or swell.
@@ -180,11 +182,7 @@ func (s settingSource) check(known []string, services ...*cobra.Command) error {
 }
 
 func tableNames(root *cobra.Command) string {
-	var names []string
-	for _, service := range Services(root) {
-		names = append(names, service.Name())
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(slicex.Map(Services(root), (*cobra.Command).Name), ", ")
 }
 
 func (s settingSource) unknown(name string, known []string, root *cobra.Command) error {

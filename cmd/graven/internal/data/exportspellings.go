@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/keyprefix"
 	"graven/internal/service/ruleadvice"
+	"graven/internal/util/slicex"
 )
 
 // spellingsOf returns the spellings of a prefix that some key has, or else the prefix itself. typed is the flag's value.
@@ -74,10 +75,7 @@ func refuseEqualPaths(from treeSource, prefixes []string) error {
 }
 
 func severalSpellings(problem string, prefixes []string) error {
-	var flags []string
-	for _, prefix := range prefixes {
-		flags = append(flags, "--prefix "+target.ExactPrefix(prefix))
-	}
+	flags := slicex.Map(prefixes, func(prefix string) string { return "--prefix " + target.ExactPrefix(prefix) })
 	return cli.Usage("keys have several Unicode spellings of this prefix, and %s; export each to a folder of its own, with %s", problem, strings.Join(flags, " and with "))
 }
 

@@ -20,6 +20,7 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/retain"
+	"graven/internal/util/slicex"
 	"graven/record/retention"
 )
 
@@ -245,10 +246,7 @@ func explainOverride(o *retention.Overview, action retention.Action) (string, er
 }
 
 func describeRules(rules []retention.PruneRule) string {
-	var lines []string
-	for _, r := range rules {
-		lines = append(lines, cli.OneLine(r.String()))
-	}
+	lines := slicex.Map(rules, func(r retention.PruneRule) string { return cli.OneLine(r.String()) })
 	return cmp.Or(strings.Join(lines, "\n        "), "none")
 }
 

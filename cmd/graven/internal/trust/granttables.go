@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/slicex"
 	"graven/server"
 )
 
@@ -53,9 +54,6 @@ func foldSQLName(part string) string {
 
 // formatTableGrants writes the rights on tables for a listing.
 func formatTableGrants(list []server.TableGrant) string {
-	var parts []string
-	for _, t := range list {
-		parts = append(parts, t.Table+"="+strings.Join(t.Actions, ","))
-	}
+	parts := slicex.Map(list, func(t server.TableGrant) string { return t.Table + "=" + strings.Join(t.Actions, ",") })
 	return strings.Join(parts, " ")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/service/ingest"
+	"graven/internal/util/slicex"
 )
 
 func (c *catalog) qualified(name string) string {
@@ -17,10 +18,7 @@ func (t *table) columnIDs() []uint32 { return slices.Sorted(maps.Keys(t.Columns)
 
 // list returns the quoted names of some columns, with commas.
 func (t *table) list(ids []uint32) string {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = ingest.Quote(t.Columns[id].Name)
-	}
+	names := slicex.Map(ids, func(id uint32) string { return ingest.Quote(t.Columns[id].Name) })
 	return strings.Join(names, ", ")
 }
 

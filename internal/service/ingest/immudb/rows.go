@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/internal/service/ingest"
+	"graven/internal/util/slicex"
 )
 
 // maxRowKey is a little below what the primary key of a row may take in the vault.
@@ -70,10 +71,7 @@ func (w *tableWriter) translateRow(ctx context.Context, c *catalog, t *transacti
 }
 
 func joined(args []*string) string {
-	texts := make([]string, len(args))
-	for i, arg := range args {
-		texts[i] = *arg
-	}
+	texts := slicex.Map(args, func(arg *string) string { return *arg })
 	return strings.Join(texts, ", ")
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven/internal/service/ingest"
+	"graven/internal/util/slicex"
 )
 
 // This file reads single values, where a page of transactions does not have them.
@@ -72,10 +73,7 @@ func (s *Source) loadRow(ctx context.Context, t *transaction, e *entry, now *tab
 	if now == nil {
 		return whyMissing(t, e), nil
 	}
-	values := make([]any, len(key))
-	for i, c := range key {
-		values[i] = c.parameter()
-	}
+	values := slicex.Map(key, cell.parameter)
 	var answer struct{ SQLEntry struct{ Value []byte } }
 	row := map[string]any{"table": now.Name, "pkValues": values, "atTx": t.Header.ID}
 	request := map[string]any{"sqlGetRequest": row, "proveSinceTx": t.Header.ID}

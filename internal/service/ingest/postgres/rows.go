@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/internal/service/ingest"
+	"graven/internal/util/slicex"
 )
 
 // arguments collects the parameters of a statement.
@@ -19,10 +20,7 @@ func (a *arguments) add(value *string) string {
 // insertRow inserts a row. With replace, it deletes one that has the same key.
 func (p *plan) insertRow(t *table, row []*string, replace bool) {
 	var args arguments
-	params := make([]string, len(row))
-	for i, value := range row {
-		params[i] = args.add(value)
-	}
+	params := slicex.Map(row, args.add)
 	if replace && len(t.Key) > 0 {
 		p.deleteRow(t, t.where, row, false)
 	}
@@ -117,10 +115,7 @@ func (p *plan) updateRow(t *table, find finder, old, row []*string, unchanged []
 
 func (p *plan) setColumns(t *table, find finder, old, row []*string, columns []int, must bool) {
 	var args arguments
-	var terms []string
-	for _, i := range columns {
-		terms = append(terms, ingest.Quote(t.Columns[i].Name)+" = "+args.add(row[i]))
-	}
+	terms := slicex.Map(columns, func(i int) string { return ingest.Quote(t.Columns[i].Name) + " = " + args.add(row[i]) })
 	where := find(old, &args)
 	text := "UPDATE " + t.sqlName() + " SET " + strings.Join(terms, ", ") + where
 	p.statements = append(p.statements, ingest.Statement{SQL: text, Args: args, One: must, From: t.sqlName() + where})

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/internal/service/ingest"
+	"graven/internal/util/slicex"
 	"graven/internal/util/syncx"
 )
 
@@ -178,10 +179,7 @@ func query(ctx context.Context, conn *pgconn.PgConn, text string, args ...string
 	}
 	result := conn.ExecParams(ctx, text, params, nil, nil, nil).Read()
 	for _, values := range result.Rows {
-		row := make([]string, len(values))
-		for i, v := range values {
-			row[i] = string(v)
-		}
+		row := slicex.Map(values, func(v []byte) string { return string(v) })
 		rows = append(rows, row)
 	}
 	return rows, sourceError(result.Err)

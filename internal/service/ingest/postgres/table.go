@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/internal/service/ingest"
+	"graven/internal/util/slicex"
 	"graven/sql/types"
 )
 
@@ -129,21 +130,13 @@ func (t *table) column(name string) int {
 }
 
 func (t *table) columnNames() []string {
-	names := make([]string, len(t.Columns))
-	for i, c := range t.Columns {
-		names[i] = c.Name
-	}
-	return names
+	return slicex.Map(t.Columns, func(c column) string { return c.Name })
 }
 
 func (t *table) columnList() string { return quoteAll(t.columnNames()) }
 
 func quoteAll(names []string) string {
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		quoted[i] = ingest.Quote(name)
-	}
-	return strings.Join(quoted, ", ")
+	return strings.Join(slicex.Map(names, ingest.Quote), ", ")
 }
 
 // keyOf returns the values that identify a row. Without a key, these are all of them.
@@ -155,11 +148,7 @@ func (t *table) keyOf(row []*string) []*string {
 }
 
 func (t *table) valuesOf(columns []string, row []*string) []*string {
-	values := make([]*string, len(columns))
-	for i, name := range columns {
-		values[i] = row[t.column(name)]
-	}
-	return values
+	return slicex.Map(columns, func(name string) *string { return row[t.column(name)] })
 }
 
 // withKey returns a description by which rows are looked up with other columns.

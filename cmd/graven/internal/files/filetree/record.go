@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/util/slicex"
 	"graven/record"
 )
 
@@ -200,11 +201,7 @@ func (im *importer) removeFolder(u *folderUpdate) error {
 }
 
 func deletions(parts []graven.Entry) []Change {
-	changes := make([]Change, len(parts))
-	for i, part := range parts {
-		changes[i] = deletion(string(part.Key), part.Seq)
-	}
-	return changes
+	return slicex.Map(parts, func(part graven.Entry) Change { return deletion(string(part.Key), part.Seq) })
 }
 
 // writeParts adds the folder's changes to the batch as new parts.

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/sqlcmd/tabular"
+	"graven/internal/util/slicex"
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -298,10 +299,7 @@ func (l *Load) eachBatch(ctx context.Context, what string, inserted func(hash *r
 
 // insert runs one COPY.
 func (l *Load) insert(ctx context.Context, batch []sql.CopyRow) error {
-	var names []string
-	for _, c := range l.columns {
-		names = append(names, quote(c.name))
-	}
+	names := slicex.Map(l.columns, func(c *column) string { return quote(c.name) })
 	line, column, err := l.opts.Writer.Copy(ctx, "COPY "+l.Table()+" ("+strings.Join(names, ", ")+") FROM STDIN", batch)
 	bad, ok := errors.AsType[*sqlstate.Error](err)
 	if !ok || line == 0 {

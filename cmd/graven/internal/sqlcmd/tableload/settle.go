@@ -8,6 +8,7 @@ import (
 	"graven/cmd/graven/internal/sqlcmd/spelling"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/internal/format/shellword"
+	"graven/internal/util/slicex"
 	"graven/sql/types"
 )
 
@@ -122,10 +123,7 @@ func (l *Load) answer(q *question) error {
 	}
 	for _, c := range open {
 		value := q.evidence(c).Ambiguity()
-		var choices []string
-		for _, i := range q.fitting(c) {
-			choices = append(choices, q.flag+" "+q.names[i])
-		}
+		choices := slicex.Map(q.fitting(c), func(i int) string { return q.flag + " " + q.names[i] })
 		switch {
 		case len(proven) == 1 && slices.Contains(q.fitting(c), proven[0]):
 			c.convention = proven[0]
