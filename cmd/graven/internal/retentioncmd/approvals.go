@@ -263,7 +263,12 @@ func askApprover(a *cli.App, err error) error {
 	if a.Conf.Server == "" {
 		place, identity = "--store "+cli.Quote(a.Conf.Store), "--actor and --sign"
 	}
-	err = fmt.Errorf("%w %s --vault %s", err, place, cli.Quote(a.Conf.Vault))
+	place = " " + place + " --vault " + cli.Quote(a.Conf.Vault)
+	if refusal := notice.Of(err); refusal.Commands != nil {
+		err = notice.Reword(err, refusal.Extend(func(notice.Command) string { return place }))
+	} else { // from a server of 0.5.0, whose message ends with the command
+		err = fmt.Errorf("%w%s", err, place)
+	}
 	if a.Conf.Server == "" && a.Conf.Actor == "" {
 		return cli.WithHint(err, "Nothing was written. Once that is approved, repeat your command with --actor NAME.")
 	}
