@@ -45,15 +45,6 @@ func LoadIdentity(certFile, keyFile, caFile string) (Identity, error) {
 	})
 }
 
-// ReadIdentity is like [LoadIdentity], for a process that gets the three PEM texts in another way than
-// from files. The mesh calls read for each connection, one call at a time.
-func ReadIdentity(read func() (cert, key, authorities []byte, err error)) (Identity, error) {
-	return newIdentity(func() (material, error) {
-		cert, key, authorities, err := read()
-		return material{string(cert), string(key), string(authorities)}, err
-	})
-}
-
 // Name is the node's name, as its certificate says.
 func (i Identity) Name() string {
 	c, _ := i.source.current()

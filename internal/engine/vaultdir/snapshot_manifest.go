@@ -57,9 +57,8 @@ type SnapshotManifest struct {
 }
 
 const (
-	manifestVersion     = 1
-	snapshotTimeForm    = "2006-01-02T15:04:05.000000000Z"
-	maxSnapshotManifest = 1 << 20
+	manifestVersion  = 1
+	snapshotTimeForm = "2006-01-02T15:04:05.000000000Z"
 )
 
 // size is that of the tree right behind the position.

@@ -84,17 +84,6 @@ func Receive(v *graven.Vault, number int, body Source) (p *Part, err error) {
 	return p, nil
 }
 
-// Join returns the bytes of parts in turn. It has one file open at a time. Trust what it returned only after [io.EOF].
-func Join(parts []*Part) io.ReadCloser {
-	return &joined{next: func() (p *Part, err error) {
-		if len(parts) == 0 {
-			return nil, io.EOF
-		}
-		p, parts = parts[0], parts[1:]
-		return p, nil
-	}}
-}
-
 type joined struct {
 	next func() (*Part, error) // its error is [io.EOF] after the last part
 	part *Part                 // that is being read; nil between two

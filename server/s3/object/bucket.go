@@ -1,7 +1,6 @@
 package object
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"iter"
@@ -199,24 +198,6 @@ func (b *Bucket) encrypts(seq uint64, key []byte) (bool, error) {
 	}
 	b.encrypted[seq] = keys
 	return keys.has(key), nil
-}
-
-// Encrypts reports whether new objects without a binding are encrypted, which depends on the vault's default class.
-func (b *Bucket) Encrypts(ctx context.Context) (bool, error) {
-	line, err := b.view.Record(0)
-	if err != nil {
-		return false, err
-	}
-	first, err := record.Parse(line)
-	if err != nil {
-		return false, err
-	}
-	overview, err := b.vault.Retention().Overview(ctx)
-	if err != nil {
-		return false, err
-	}
-	genesis, ok := first.Body.(*record.Genesis)
-	return ok && slices.ContainsFunc(overview.Classes, func(c retention.Class) bool { return c.Name == genesis.Class && c.Encrypt }), nil
 }
 
 // Prunes reports whether the vault has ever had a rule of pruning.

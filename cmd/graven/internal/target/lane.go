@@ -77,12 +77,6 @@ type laneLedger struct {
 	view *lanes.View // includes this command's commits; nobody else can write meanwhile
 }
 
-// InLane reports whether v is a lane.
-func InLane(v Ledger) bool {
-	_, is := v.(*laneLedger)
-	return is
-}
-
 func (l *laneLedger) View() View { return laneView{StoredView{l.Vault.View()}, l.view} }
 
 func (l *laneLedger) Retention() retention.Manager { return l.lane.Mirror.Retention() }

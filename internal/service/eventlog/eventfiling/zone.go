@@ -69,9 +69,3 @@ func (c *localClock) offsetOf(wall, arrived time.Time) (offset time.Duration, re
 	c.last = wall.Add(-offset).Unix()
 	return offset, repeated
 }
-
-// StartOfDay returns when a day, given as its start in UTC, begins in a zone, also if the clocks skip midnight.
-func StartOfDay(day time.Time, zone *time.Location) time.Time {
-	offset, _ := (&localClock{zone: zone}).offsetOf(day, time.Time{})
-	return day.Add(-offset)
-}
