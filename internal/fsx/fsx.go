@@ -219,3 +219,15 @@ type SyncFailer interface {
 	// SyncDir of the disk's folder with that name.
 	FailSync(name string)
 }
+
+// ReadFull fills p from offset off. If the file ends before that, the error is [io.ErrUnexpectedEOF].
+func ReadFull(f io.ReaderAt, p []byte, off int64) error {
+	n, err := f.ReadAt(p, off)
+	switch {
+	case n == len(p):
+		return nil
+	case err == nil || errors.Is(err, io.EOF):
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}

@@ -339,7 +339,7 @@ func naive(checksums, generations bool) reading {
 		defer closeAll(sources)
 		for _, s := range sources {
 			data := make([]byte, s.size)
-			if err := readFull(s.f, data, 0); err != nil {
+			if err := fsx.ReadFull(s.f, data, 0); err != nil {
 				return nil, report, err
 			}
 			var run []*Group

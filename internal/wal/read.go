@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"graven/internal/fsx"
 )
 
 // Report says what a log holds and how it ends.
@@ -295,7 +297,7 @@ func (r *reader) keepTorn() error {
 		n = min(n, t.frame.length)
 	}
 	data := make([]byte, min(n, MaxTorn))
-	if err := readFull(t.s.f, data, t.off); err != nil {
+	if err := fsx.ReadFull(t.s.f, data, t.off); err != nil {
 		return err
 	}
 	if t.height == 0 {

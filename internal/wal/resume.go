@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"graven/internal/fsx"
 )
 
 // ErrDamaged says that a log cannot be resumed, because groups in it are lost.
@@ -89,7 +91,7 @@ func (w *WAL) rewriteLast(f *file) error {
 	off := f.end - w.found.frames[len(w.found.frames)-1].bytes
 	for part := make([]byte, min(fillBytes, f.end-off)); off < f.end; off += int64(len(part)) {
 		part = part[:min(int64(len(part)), f.end-off)]
-		if err := readFull(f.f, part, off); err != nil {
+		if err := fsx.ReadFull(f.f, part, off); err != nil {
 			return err
 		}
 		if _, err := f.f.WriteAt(part, off); err != nil {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"strings"
@@ -153,7 +152,7 @@ func twins(sources []*source) error {
 func (w *WAL) frameAt(s *source, off int64) (frame, error) {
 	var line [maxHeader]byte
 	head := line[:min(int64(maxHeader), s.size-off)]
-	if err := readFull(s.f, head, off); err != nil {
+	if err := fsx.ReadFull(s.f, head, off); err != nil {
 		return frame{}, err
 	}
 	if len(bytes.Trim(head[:min(endBytes, len(head))], "\x00")) == 0 {
@@ -190,7 +189,7 @@ func (w *WAL) frameWith(head []byte, s *source, off int64) (frame, error) {
 	}
 	body := w.frame.Take()
 	*body = slices.Grow(*body, int(h.body))[:h.body]
-	if err := readFull(s.f, *body, off+int64(n)); err != nil {
+	if err := fsx.ReadFull(s.f, *body, off+int64(n)); err != nil {
 		return frame{}, err
 	}
 	if sum := checksum(head[:n-sumLength-1], *body); sum != h.sum {
@@ -223,7 +222,7 @@ func (w *WAL) search(s *source, off int64, like *header, above uint64) (int64, u
 			return -1, 0, nil
 		}
 		part := window[:min(int64(len(window)), s.size-off)]
-		if err := readFull(s.f, part, off); err != nil {
+		if err := fsx.ReadFull(s.f, part, off); err != nil {
 			return -1, 0, err
 		}
 		for i := 0; ; i++ {
@@ -243,18 +242,6 @@ func (w *WAL) search(s *source, off int64, like *header, above uint64) (int64, u
 		// The windows overlap, so that a key over their border is seen.
 		off += int64(len(part) - len(key) + 1)
 	}
-}
-
-// readFull reads all of p, which lies within the file.
-func readFull(f io.ReaderAt, p []byte, off int64) error {
-	n, err := f.ReadAt(p, off)
-	if n == len(p) {
-		return nil
-	}
-	if err == nil || errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF // it became shorter
-	}
-	return err
 }
 
 // byGeneration orders sources by the generation of their first frames.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+
+	"graven/internal/fsx"
 )
 
 // Wipe overwrites with zeros all that the files hold, including what earlier uses left in them. Every group must be
@@ -46,7 +48,7 @@ func (w *WAL) zero(f *file) error {
 	buf, zeros := make([]byte, min(fillBytes, f.size)), make([]byte, min(fillBytes, f.size))
 	for off := int64(0); off < f.size; off += fillBytes {
 		part := buf[:min(fillBytes, f.size-off)]
-		if err := readFull(f.f, part, off); err != nil {
+		if err := fsx.ReadFull(f.f, part, off); err != nil {
 			return err
 		}
 		for from := 0; from < len(part); {

@@ -130,7 +130,7 @@ func (a away) Error() string { return fmt.Sprintf("block %v is evicted", a.id) }
 
 // readKept fills b with an artifact that the stub keeps intact, or returns [away].
 func (r *remnant) readKept(ref Ref, id record.ID, b []byte) error {
-	if r.keeps(ref.off, len(b)) && readFull(r, b, ref.off) == nil && record.IDOf(b) == id {
+	if r.keeps(ref.off, len(b)) && fsx.ReadFull(r, b, ref.off) == nil && record.IDOf(b) == id {
 		return nil
 	}
 	return away{r}

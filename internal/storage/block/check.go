@@ -166,7 +166,7 @@ func (s *blockDir) describe(id record.ID) (record.Block, error) {
 		return record.Block{}, errors.Join(err, ErrSyntax)
 	}
 	var trailer [TrailerSize]byte
-	if err := readFull(f, trailer[:], size-TrailerSize); err != nil {
+	if err := fsx.ReadFull(f, trailer[:], size-TrailerSize); err != nil {
 		return record.Block{}, err
 	}
 	_, count, err := ParseTrailer(trailer[:])

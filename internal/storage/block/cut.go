@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 	"graven/record"
 )
@@ -141,7 +142,7 @@ func (s *Store) spare(b *openBlock, r io.ReaderAt, size int64) (bool, error) {
 	buf := make([]byte, 64<<10)
 	for off := b.size + int64(len(ending)); off < size; {
 		part := buf[:min(int64(len(buf)), size-off)]
-		if err := readFull(r, part, off); err != nil {
+		if err := fsx.ReadFull(r, part, off); err != nil {
 			return false, err
 		}
 		if len(bytes.Trim(part, "\x00")) > 0 {

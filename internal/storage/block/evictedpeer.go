@@ -54,7 +54,7 @@ func (f *archivedFile) ReadAt(p []byte, off int64) (int, error) {
 func (r *remnant) probe(archive Archive) error {
 	var want, got [TrailerSize]byte
 	at := max(0, r.size-TrailerSize)
-	if err := readFull(r, want[:], at); err != nil {
+	if err := fsx.ReadFull(r, want[:], at); err != nil {
 		return err
 	}
 	if _, err := (remote{archive, r}).ReadAt(got[:], at); err != nil {

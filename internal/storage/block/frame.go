@@ -139,8 +139,7 @@ func parseSection(section []byte, offset int64) (h *Header, entries []Entry, err
 
 // shiftSyntax moves the offset of a codec's error.
 func shiftSyntax(err error, by int64) error {
-	var s *syntaxError
-	if errors.As(err, &s) {
+	if s, ok := errors.AsType[*syntaxError](err); ok {
 		moved := *s
 		moved.offset += by
 		return &moved

@@ -2,11 +2,11 @@ package block
 
 import (
 	"crypto/sha256"
-	"errors"
 	"hash"
 	"io"
 	"strconv"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/hashpair"
 	"graven/record"
 )
@@ -81,22 +81,10 @@ func hashFile(r io.ReaderAt, size int64) (record.ID, error) {
 	return record.ID(h.Sum(nil)), err
 }
 
-// readFull fills b from an offset. A file that ends before is io.ErrUnexpectedEOF.
-func readFull(r io.ReaderAt, b []byte, off int64) error {
-	n, err := r.ReadAt(b, off)
-	switch {
-	case n == len(b):
-		return nil
-	case err == nil || errors.Is(err, io.EOF):
-		return io.ErrUnexpectedEOF
-	}
-	return err
-}
-
 // readHeader reads the first line of a block. n is its length.
 func readHeader(r io.ReaderAt, size int64) (h Header, n int, err error) {
 	b := make([]byte, min(int64(maxHeader), size))
-	if err := readFull(r, b, 0); err != nil {
+	if err := fsx.ReadFull(r, b, 0); err != nil {
 		return Header{}, 0, err
 	}
 	return ParseHeader(b)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"graven/internal/fsx"
 	"graven/record"
 )
 
@@ -152,7 +153,7 @@ func ReadEntry(f io.ReaderAt, e Entry) []byte {
 		return nil
 	}
 	b := make([]byte, e.Size)
-	if readFull(f, b, e.Offset) != nil || record.IDOf(b) != e.ID {
+	if fsx.ReadFull(f, b, e.Offset) != nil || record.IDOf(b) != e.ID {
 		return nil
 	}
 	return b

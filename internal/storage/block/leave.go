@@ -72,7 +72,7 @@ func readRanges(file string, from io.ReaderAt, entries []Entry, into map[Entry][
 			n++
 		}
 		b := make([]byte, entries[n-1].end()-start)
-		if err := readFull(from, b, start); err != nil {
+		if err := fsx.ReadFull(from, b, start); err != nil {
 			return err
 		}
 		for _, e := range entries[:n] {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 )
 
@@ -169,7 +170,7 @@ func (s *Store) findTwin(c *class, b *openBlock, r io.ReaderAt, size int64) erro
 		return nil
 	}
 	var trailer [TrailerSize]byte
-	if err := readFull(r, trailer[:], size-TrailerSize); err != nil {
+	if err := fsx.ReadFull(r, trailer[:], size-TrailerSize); err != nil {
 		return err
 	}
 	_, count, err := ParseTrailer(trailer[:])

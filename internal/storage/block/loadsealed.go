@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"graven/internal/fsx"
 	"graven/record"
 )
 
@@ -228,7 +229,7 @@ func readTrailer(file string, f io.ReaderAt, size, headerLen int64, count uint64
 		return 0, &Damage{File: file, Offset: size, What: "length", Wanted: "at least " + strconv.FormatInt(headerLen+TrailerSize, 10) + " bytes", Got: strconv.FormatInt(size, 10)}
 	}
 	var b [TrailerSize]byte
-	if err := readFull(f, b[:], at); errors.Is(err, io.ErrUnexpectedEOF) {
+	if err := fsx.ReadFull(f, b[:], at); errors.Is(err, io.ErrUnexpectedEOF) {
 		return 0, &Damage{File: file, Offset: at, What: "trailer", Wanted: "32 bytes", Got: "the end"}
 	} else if err != nil {
 		return 0, err

@@ -171,7 +171,7 @@ func (s *Store) Touched(class string, number uint64, offset int64) (bool, error)
 	buf := make([]byte, 4<<10) // what was written begins with a frame's first line
 	for ; offset < size; offset += int64(len(buf)) {
 		part := buf[:min(int64(len(buf)), size-offset)]
-		if err := readFull(f, part, offset); err != nil {
+		if err := fsx.ReadFull(f, part, offset); err != nil {
 			return false, err
 		}
 		if len(bytes.Trim(part, "\x00")) > 0 {

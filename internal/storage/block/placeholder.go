@@ -84,7 +84,7 @@ func (s *Store) Confirm(recorded func(block record.ID) error) (err error) {
 // readStubFrom reads the stub that a source has sent in place of a block. It returns nil if the file is no stub.
 func (s *blockDir) readStubFrom(rec record.Block, from fsx.File, size int64) (*Stub, error) {
 	text := make([]byte, min(size, int64(len(magicStub))))
-	if err := readFull(from, text, 0); err != nil {
+	if err := fsx.ReadFull(from, text, 0); err != nil {
 		return nil, err
 	}
 	if string(text) != magicStub || size > MaxStub {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 	"graven/record"
 )
@@ -143,7 +144,7 @@ func (s *Store) ReadPart(ref Ref, off int64, n int) ([]byte, error) {
 	}
 	defer s.files.release(h)
 	b := make([]byte, n)
-	if err := readFull(h, b, ref.off+off); err != nil {
+	if err := fsx.ReadFull(h, b, ref.off+off); err != nil {
 		return nil, fmt.Errorf("read part of an artifact: %w", err)
 	}
 	return b, nil
@@ -160,7 +161,7 @@ func (s *Store) readInto(h *handle, src *source, ref Ref, id record.ID, b []byte
 	if r, evicted := h.File.(*remnant); evicted {
 		return r.readKept(ref, id, b)
 	}
-	err := readFull(h, b, ref.off)
+	err := fsx.ReadFull(h, b, ref.off)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return damage("the end of the file")
 	}

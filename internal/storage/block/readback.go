@@ -7,6 +7,7 @@ import (
 	"hash"
 	"io"
 
+	"graven/internal/fsx"
 	"graven/record"
 )
 
@@ -48,7 +49,7 @@ func (u *Upload) verifyFrame(file string, written Entry) error {
 	same := func(text []byte, at int64) bool {
 		stored := make([]byte, len(text))
 		r.whole.Write(text)
-		return readFull(u.f, stored, at) == nil && bytes.Equal(stored, text)
+		return fsx.ReadFull(u.f, stored, at) == nil && bytes.Equal(stored, text)
 	}
 	intact := same(AppendFrameHeader(nil, written.ID, written.Size), written.start())
 	equal, err := eachUnit(u.f, written.Offset, written.Size, func(i int, unit []byte) bool {
@@ -99,7 +100,7 @@ func (u *Upload) verifyRest() (record.ID, error) {
 	tail := AppendTrailer(AppendTOC(nil, u.toc), r.end, uint64(len(u.toc)))
 	r.whole.Write(tail)
 	stored := make([]byte, len(tail))
-	if err := readFull(u.f, stored, r.end); err != nil {
+	if err := fsx.ReadFull(u.f, stored, r.end); err != nil {
 		return record.ID{}, err
 	}
 	if size, err := u.f.Size(); err != nil || size != u.end || !bytes.Equal(stored, tail) {

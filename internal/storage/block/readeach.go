@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/hashpair"
 	"graven/record"
 )
@@ -104,5 +105,5 @@ func (s *Store) readStretch(start Ref, b []byte) bool {
 		return false
 	}
 	defer s.files.release(h)
-	return disposed(h.File, 0) == nil && readFull(h, b, start.off) == nil
+	return disposed(h.File, 0) == nil && fsx.ReadFull(h, b, start.off) == nil
 }

@@ -20,7 +20,7 @@ func TestReceive(t *testing.T) {
 	size, err := file.Size()
 	must(t, err)
 	whole := make([]byte, size)
-	must(t, readFull(file, whole, 0))
+	must(t, fsx.ReadFull(file, whole, 0))
 
 	disk := fsx.NewMem()
 	to := openOn(t, disk)

@@ -173,7 +173,7 @@ func (r *remnant) Size() (int64, error) { return r.size, nil }
 func (r *remnant) ReadAt(p []byte, off int64) (int, error) {
 	n := int(max(0, min(int64(len(p)), r.size-off)))
 	clear(p[:n])
-	err := r.spans.overlaps(off, n, func(at, from, to int64) error { return readFull(r.File, p[from:to], r.start+at) })
+	err := r.spans.overlaps(off, n, func(at, from, to int64) error { return fsx.ReadFull(r.File, p[from:to], r.start+at) })
 	switch {
 	case err != nil:
 		return 0, err

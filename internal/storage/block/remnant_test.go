@@ -73,7 +73,7 @@ func FuzzRemnant(f *testing.F) {
 		if !bytes.Equal(r.head(), head) {
 			t.Fatalf("%q is written as %q", head, r.head())
 		}
-		if err := readFull(r, make([]byte, min(r.size, 4096)), 0); err != nil {
+		if err := fsx.ReadFull(r, make([]byte, min(r.size, 4096)), 0); err != nil {
 			t.Fatal(err)
 		}
 	})

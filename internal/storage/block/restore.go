@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 	"graven/record"
 )
@@ -104,7 +105,7 @@ func (s *Store) compare(b *openBlock, sec section) (same bool, err error) {
 	}
 	if size >= sec.offset+int64(len(sec.bytes)) {
 		old := make([]byte, len(sec.bytes))
-		if err := readFull(h, old, sec.offset); err != nil {
+		if err := fsx.ReadFull(h, old, sec.offset); err != nil {
 			return false, err
 		}
 		if bytes.Equal(old, sec.bytes) {

@@ -239,7 +239,7 @@ func copyRange(to fsx.File, from io.ReaderAt, n int64) error {
 	buf := make([]byte, 1<<20)
 	for off := int64(0); off < n; {
 		part := buf[:min(int64(len(buf)), n-off)]
-		if err := readFull(from, part, off); err != nil {
+		if err := fsx.ReadFull(from, part, off); err != nil {
 			return err
 		}
 		if _, err := to.WriteAt(part, off); err != nil {

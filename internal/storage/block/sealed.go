@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 	"graven/record"
 )
@@ -190,7 +191,7 @@ func (s *Store) moveRest(c *class, number uint64, from int64, movedFrom uint32, 
 			return &Damage{File: file, Offset: e.Offset, What: "artifact", ID: e.ID, Wanted: e.ID.String(), Got: got.String()}
 		}
 		frame := make([]byte, e.end()-e.start())
-		if err := readFull(h, frame, e.start()); err != nil {
+		if err := fsx.ReadFull(h, frame, e.start()); err != nil {
 			return err
 		}
 		rest = append(rest, frame...)

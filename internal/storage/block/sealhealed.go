@@ -126,7 +126,7 @@ func (s *Store) overlay(r io.ReaderAt, entries []Entry) (*healed, error) {
 	for _, e := range entries {
 		w.end = e.end()
 		got := make([]byte, e.Size)
-		err := readFull(r, got, e.Offset)
+		err := fsx.ReadFull(r, got, e.Offset)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil, nil // there is no place for it
 		}

@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"slices"
 
+	"graven/internal/fsx"
 	"graven/record"
 )
 
@@ -115,7 +116,7 @@ func (w *sealWalk) passTagged(t taggedFrames) error {
 		return nil
 	}
 	w.buf = slices.Grow(w.buf[:0], t.size)[:t.size]
-	if err := readFull(w.window.r, w.buf, w.end); err != nil || w.units.tagOf(w.buf) != t.tag {
+	if err := fsx.ReadFull(w.window.r, w.buf, w.end); err != nil || w.units.tagOf(w.buf) != t.tag {
 		return err
 	}
 	_, entries, err := parseSection(w.buf, w.end)

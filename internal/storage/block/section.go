@@ -1,6 +1,7 @@
 package block
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -108,7 +109,7 @@ func (s *Store) compareSealed(sec section, sealed *sealedBlock, entries []Entry)
 		return err
 	}
 	for _, e := range entries {
-		i, ok := slices.BinarySearchFunc(table, e.Offset, func(x Entry, off int64) int { return compareInt(x.Offset, off) })
+		i, ok := slices.BinarySearchFunc(table, e.Offset, func(x Entry, off int64) int { return cmp.Compare(x.Offset, off) })
 		if !ok || table[i] != e {
 			return conflict(e)
 		}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"graven/internal/cache"
+	"graven/internal/fsx"
 	"graven/record"
 )
 
@@ -100,7 +101,7 @@ func eachUnit(f io.ReaderAt, off, size int64, visit func(i int, unit []byte) boo
 	defer unitBuffers.Put(buf)
 	for at := int64(0); at < size; at += unitSize {
 		unit := buf[:min(unitSize, size-at)]
-		if err := readFull(f, unit, off+at); err != nil || !visit(int(at/unitSize), unit) {
+		if err := fsx.ReadFull(f, unit, off+at); err != nil || !visit(int(at/unitSize), unit) {
 			return false, err
 		}
 	}

@@ -3,7 +3,10 @@ package block
 // The fast way to read a range of a chunked value: from a file on this disk, verified by the tags of [Units]. After any
 // failure the caller reads the whole chunk instead, which finds other copies and reports damage.
 
-import "graven/record"
+import (
+	"graven/internal/fsx"
+	"graven/record"
+)
 
 // withUnits calls use with the file and the tags of chunk i, and reports whether there are both and use has succeeded.
 func (v *Value) withUnits(i uint64, use func(h *handle, ref Ref, tags []tag) bool) bool {
@@ -54,7 +57,7 @@ func (v *Value) readUnits(i uint64, p []byte, off int64) bool {
 	whole := p
 	ok := v.withUnits(i, func(h *handle, ref Ref, tags []tag) bool {
 		read := func(unit []byte, start int64) bool {
-			return readFull(h, unit, ref.off+start) == nil && v.s.units.tagOf(unit) == tags[start/unitSize]
+			return fsx.ReadFull(h, unit, ref.off+start) == nil && v.s.units.tagOf(unit) == tags[start/unitSize]
 		}
 		for len(p) > 0 {
 			start := off - off%unitSize

@@ -2,6 +2,7 @@ package block
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -132,18 +133,8 @@ func (a *audit) readTOC(headerLen int64, rec record.Block) (wrong []*Damage) {
 			at++
 		}
 	}
-	slices.SortStableFunc(a.known, func(x, y Entry) int { return compareInt(x.Offset, y.Offset) })
+	slices.SortStableFunc(a.known, func(x, y Entry) int { return cmp.Compare(x.Offset, y.Offset) })
 	return wrong
-}
-
-func compareInt(x, y int64) int {
-	switch {
-	case x < y:
-		return -1
-	case x > y:
-		return 1
-	}
-	return 0
 }
 
 // frames verifies at most count frames from an offset. It returns those that it
@@ -181,7 +172,7 @@ func (a *audit) frame(pos int64) (e Entry, next int64, ok bool) {
 			return e, pos, true
 		}
 	}
-	i, known := slices.BinarySearchFunc(a.known, pos, func(k Entry, pos int64) int { return compareInt(k.start(), pos) })
+	i, known := slices.BinarySearchFunc(a.known, pos, func(k Entry, pos int64) int { return cmp.Compare(k.start(), pos) })
 	if known {
 		k := a.known[i]
 		if kGot, kErr := a.hash(k); kErr == nil && kGot == k.ID {

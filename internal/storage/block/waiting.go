@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 	"graven/record"
 )
@@ -149,7 +150,7 @@ func (s *Store) healFrom(u *Upload, rec record.Block) error {
 		}
 		own := func() ([]byte, error) {
 			b := make([]byte, e.Size)
-			return b, readFull(u.f, b, e.Offset)
+			return b, fsx.ReadFull(u.f, b, e.Offset)
 		}
 		if ok {
 			if err := s.Recheck(ref, e.ID, own); err == nil || IsDisposed(err) {

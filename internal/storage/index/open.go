@@ -137,14 +137,9 @@ func (x *Index) notes(problems map[address][]string) (notes []string) {
 }
 
 func sorted[V any](m map[address]V) []address {
-	list := make([]address, 0, len(m))
-	for a := range m {
-		list = append(list, a)
-	}
-	slices.SortFunc(list, func(a, b address) int {
+	return slices.SortedFunc(maps.Keys(m), func(a, b address) int {
 		return cmp.Or(cmp.Compare(a.start(), b.start()), cmp.Compare(a.level, b.level))
 	})
-	return list
 }
 
 // superseded reports whether a whole segment takes the place of another.

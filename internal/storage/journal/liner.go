@@ -2,8 +2,9 @@ package journal
 
 import (
 	"bytes"
-	"errors"
 	"io"
+
+	"graven/internal/fsx"
 )
 
 // liner reads the lines of a part of a file, one after the other.
@@ -31,21 +32,9 @@ func (r *liner) next() (line []byte, ok bool, err error) {
 		}
 		n := copy(r.buf, r.have)
 		m := int(min(int64(len(r.buf)-n), r.end-read))
-		if err := readFull(r.f, r.buf[n:n+m], read); err != nil {
+		if err := fsx.ReadFull(r.f, r.buf[n:n+m], read); err != nil {
 			return nil, false, err
 		}
 		r.have = r.buf[:n+m]
 	}
-}
-
-// readFull reads all of p, which lies within the file.
-func readFull(f io.ReaderAt, p []byte, off int64) error {
-	n, err := f.ReadAt(p, off)
-	if n == len(p) {
-		return nil
-	}
-	if err == nil || errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF // it became shorter
-	}
-	return err
 }

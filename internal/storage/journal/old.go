@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/cache"
+	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 )
 
@@ -114,7 +115,7 @@ func (l *Log) firstLine(s stretch) (p part, found bool, err error) {
 	}
 	defer l.readers.put(h)
 	data := make([]byte, min(usualLineBytes, s.limit-off))
-	if err := readFull(h.f, data, off); err != nil {
+	if err := fsx.ReadFull(h.f, data, off); err != nil {
 		return part{}, false, l.readError(s.file, off, err)
 	}
 	n := bytes.IndexByte(data, '\n') + 1

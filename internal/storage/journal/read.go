@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"graven/internal/fsx"
 )
 
 // Line returns a record's line without its newline. It is the caller's. The
@@ -74,7 +76,7 @@ func (l *Log) readPart(p part, lines [][]byte) ([][]byte, error) {
 		}
 		defer l.readers.put(h)
 		data = make([]byte, p.end-start)
-		if err := readFull(h.f, data, start); err != nil {
+		if err := fsx.ReadFull(h.f, data, start); err != nil {
 			return nil, l.readError(p.first, start, err)
 		}
 	}

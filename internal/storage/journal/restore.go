@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 	"graven/record"
 )
@@ -178,7 +179,7 @@ func (w *writer) readLines(off, n int64) ([]byte, error) {
 	for step := n; int64(len(there)) < most; step *= 2 {
 		have := int64(len(there))
 		there = append(there, make([]byte, min(step, most-have))...)
-		if err := readFull(w.f, there[have:], off+have); err != nil {
+		if err := fsx.ReadFull(w.f, there[have:], off+have); err != nil {
 			return nil, err
 		}
 		if int64(len(there)) < n || bytes.ContainsAny(there[n-1:], "\n\x00") { // no record has a zero byte

@@ -205,7 +205,7 @@ func (s *scanner) rest(f fsx.File, first uint64, off, size int64, last bool) err
 	// may leave more zeros than a line has room for.
 	for at := off; at < size; at += int64(len(s.buf)) {
 		part := s.buf[:min(int64(len(s.buf)), size-at)]
-		if err := readFull(f, part, at); err != nil {
+		if err := fsx.ReadFull(f, part, at); err != nil {
 			return fmt.Errorf("%s: offset %d: %w", name, at, err)
 		}
 		if i := bytes.IndexByte(part, '\n'); i >= 0 {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"graven/internal/fsx"
 )
 
 // Start is where a scan begins: a record, and where its line begins or, which is
@@ -91,7 +93,7 @@ func (l *Log) lineEnds(at Pos) (bool, error) {
 	}
 	defer l.readers.put(h)
 	var b [1]byte
-	if err := readFull(h.f, b[:], at.Offset-1); err != nil {
+	if err := fsx.ReadFull(h.f, b[:], at.Offset-1); err != nil {
 		return false, l.readError(at.File, at.Offset-1, err)
 	}
 	return b[0] == '\n', nil

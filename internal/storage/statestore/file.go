@@ -152,16 +152,7 @@ func (s *Store) closeHandle(i int) {
 }
 
 // readFull fills b from off on; less is io.ErrUnexpectedEOF.
-func readFull(f fsx.File, b []byte, off uint64) error {
-	n, err := f.ReadAt(b, int64(off))
-	switch {
-	case n == len(b):
-		return nil
-	case errors.Is(err, io.EOF):
-		return io.ErrUnexpectedEOF
-	}
-	return err
-}
+func readFull(f fsx.File, b []byte, off uint64) error { return fsx.ReadFull(f, b, int64(off)) }
 
 // path returns a file's name for people.
 func (s *Store) path(number uint32) string { return path.Join(s.dir.Path(), fileName(number)) }
