@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/cluster/internal/cosigner"
+	"graven/internal/engine/vaultdir"
 	"graven/proof"
 	"graven/record"
 )
@@ -181,13 +182,7 @@ func (c *cosigning) awaitSizes(ctx context.Context, list []cosignText) {
 }
 
 // headOf reads a checkpoint without verifying it.
-func headOf(note []byte) (proof.Checkpoint, error) {
-	n, err := proof.ParseNote(note)
-	if err != nil {
-		return proof.Checkpoint{}, err
-	}
-	return proof.ParseCheckpointText(n.Text)
-}
+func headOf(note []byte) (proof.Checkpoint, error) { return vaultdir.ClaimedHead(note) }
 
 // tellKey makes the cosigning key of this node known, and reports whether that is done. The first
 // one that the directory is told counts for the node's life.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -164,12 +165,7 @@ func (n *Node) regionNow() string {
 func (n *Node) shardIDs() []groups.GroupID {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	ids := make([]groups.GroupID, 0, len(n.shards)+1)
-	for id := range n.shards {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
+	return slices.Sorted(maps.Keys(n.shards))
 }
 
 // beginShard lets this node take part in a shard: as one of its first members, or as one that

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"math"
 	"net/http"
 	"slices"
@@ -135,4 +136,11 @@ func (s decodingStream) Receive(m any) error {
 		return err
 	}
 	return s.b.decodePostponed(s.b.request.Context(), m.(proto.Message))
+}
+
+// decodeKnown decodes the JSON body of a request into v, and refuses unknown fields. See prepareBody for its limits.
+func decodeKnown(r *http.Request, v any) error {
+	in := json.NewDecoder(r.Body)
+	in.DisallowUnknownFields()
+	return in.Decode(v)
 }

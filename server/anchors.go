@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -93,9 +92,7 @@ func (s *Server) setAnchoring(r *http.Request) (uint64, error) {
 		Off    bool   `json:"off"`
 		Reason string `json:"reason"`
 	}
-	body := json.NewDecoder(r.Body) // see prepareBody
-	body.DisallowUnknownFields()
-	if err := body.Decode(&sent); err != nil {
+	if err := decodeKnown(r, &sent); err != nil {
 		return 0, invalid("expected {url, vault, key, everySeconds, reason} or {off, reason}: %v", err)
 	}
 	settings := &sent.Settings

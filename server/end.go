@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -65,9 +64,7 @@ func (l *retentionService) putRemoval(r *http.Request) (any, error) {
 		return nil, fmt.Errorf("%w: this server cannot remove vaults", graven.ErrReadOnly)
 	}
 	var q retention.RemoveRequest
-	in := json.NewDecoder(r.Body)
-	in.DisallowUnknownFields() // a misspelled dryRun would remove
-	malformed := in.Decode(&q)
+	malformed := decodeKnown(r, &q) // a misspelled dryRun would remove
 	v, by, err := l.author(ctx, plainRequest{name, &q.Change})
 	switch {
 	case err != nil && !errors.Is(err, graven.ErrRemoved):

@@ -65,9 +65,7 @@ func (r plainRequest) GetOverride() bool { return r.by.Override }
 
 // plainChange decodes a request into body, of which asked is a part, and lets apply make the change.
 func (l *retentionService) plainChange(r *http.Request, body any, asked *retention.Change, apply func(*graven.Vault, retention.Change) (uint64, error)) (any, error) {
-	in := json.NewDecoder(r.Body)
-	in.DisallowUnknownFields() // a misspelled value of a scope would select the whole vault
-	if err := in.Decode(body); err != nil {
+	if err := decodeKnown(r, body); err != nil { // a misspelled value of a scope would select the whole vault
 		return nil, invalid("request body: %v", err)
 	}
 	seq, err := l.changeVault(newest(r.Context()), plainRequest{r.PathValue("vault"), asked}, apply)

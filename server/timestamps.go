@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -97,9 +96,7 @@ func (s *Server) proposedSettings(r *http.Request) (v *graven.Vault, settings st
 		stamping.Settings
 		Reason string `json:"reason"`
 	}
-	body := json.NewDecoder(r.Body) // see prepareBody
-	body.DisallowUnknownFields()
-	if err := body.Decode(&sent); err != nil {
+	if err := decodeKnown(r, &sent); err != nil {
 		return nil, settings, by, invalid("expected {authorities, everySeconds, maxSkewSeconds, reason}: %v", err)
 	}
 	if sent.Authorities == nil { // so that a forgotten field does not end stamping

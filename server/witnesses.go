@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"time"
@@ -69,9 +68,7 @@ func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
 		return fmt.Errorf("%w: only the server's own token can change a vault's witnesses", graven.ErrDenied)
 	}
 	var change cosign.Change
-	body := json.NewDecoder(r.Body) // see prepareBody
-	body.DisallowUnknownFields()
-	if err := body.Decode(&change); err != nil {
+	if err := decodeKnown(r, &change); err != nil {
 		return invalid("expected {policy, mirrors, wait_ms}: %v", err)
 	}
 	v, err := s.newest(r.Context(), v.Name()) // the proposal names the document that it replaces

@@ -22,9 +22,8 @@ func (l *retentionService) putWriteOff(r *http.Request) (any, error) {
 		_, err := os.Stat(path)
 		return err == nil
 	}}
-	ctx, in := newest(r.Context()), json.NewDecoder(r.Body)
-	in.DisallowUnknownFields() // a misspelled dryRun would write
-	if err := in.Decode(&q); err != nil {
+	ctx := newest(r.Context())
+	if err := decodeKnown(r, &q); err != nil { // a misspelled dryRun would write
 		return nil, invalid("request body: %v", err)
 	}
 	v, by, err := l.author(ctx, plainRequest{r.PathValue("vault"), &q.Change})

@@ -18,6 +18,7 @@ import (
 	"graven/internal/envelope/link"
 	"graven/internal/envelope/logsigner"
 	"graven/internal/envelope/wire"
+	"graven/internal/util/durable"
 )
 
 const (
@@ -40,7 +41,7 @@ func (f Folder) InitAppliance(storeBytes int64) error {
 	if err := image.FormatFile(f.path(keyImageName), logsigner.KeyDiskBytes, false); err != nil {
 		return errors.Join(err, os.Remove(f.path(imageName)))
 	}
-	return syncFolder(f.path(".."))
+	return durable.SyncPath(f.path(".."))
 }
 
 // IsAppliance reports whether the folder holds the disks of an appliance.

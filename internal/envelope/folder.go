@@ -18,6 +18,7 @@ import (
 	"graven/internal/envelope/logsigner"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
+	"graven/internal/util/durable"
 )
 
 // Folder is the path of one tenant's folder:
@@ -204,13 +205,5 @@ func (f Folder) makeSigner(founded fsx.Disk) error {
 	if err := top.Rename(newKeysName, keysName); err != nil {
 		return err
 	}
-	return errors.Join(top.SyncDir("."), syncFolder(f.path("..")))
-}
-
-func syncFolder(name string) error {
-	folder, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(top.SyncDir("."), durable.SyncPath(f.path("..")))
 }

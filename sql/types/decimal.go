@@ -276,13 +276,6 @@ func (d Decimal) Exponent() int {
 	return d.weight() - 1
 }
 
-func floorDiv(a, b int) int {
-	if a < 0 {
-		return -((-a + b - 1) / b)
-	}
-	return a / b
-}
-
 // Mod is the rest of d / o, with the sign of d.
 func (d Decimal) Mod(o Decimal) (Decimal, error) {
 	if o.Sign() == 0 && !o.IsNaN() && !d.IsNaN() {

@@ -40,11 +40,11 @@ func wideDays(t time.Time) int64 {
 
 // Time converts a finite Timestamp, or a TimestampTZ, to a time in UTC.
 func Time(micros int64) time.Time {
-	seconds := floorDiv64(micros, second)
+	seconds := floorDiv(micros, second)
 	return time.Unix(epoch.Unix()+seconds, (micros-seconds*second)*1000).UTC()
 }
 
-func floorDiv64(a, b int64) int64 {
+func floorDiv[N int | int64](a, b N) N {
 	q := a / b
 	if a%b < 0 {
 		q--
@@ -53,7 +53,7 @@ func floorDiv64(a, b int64) int64 {
 }
 
 // DateOf is the day of a finite moment.
-func DateOf(micros int64) int64 { return floorDiv64(micros, day) }
+func DateOf(micros int64) int64 { return floorDiv(micros, day) }
 
 // MidnightOf is the moment at which a day begins. Use [TimestampOf] unless the day is that of a finite timestamp.
 func MidnightOf(days int64) int64 { return days * day }
@@ -74,7 +74,7 @@ func TimestampOf(days, micros int64) (int64, error) {
 func DayStart(days int64) time.Time { return time.Unix(epoch.Unix()+days*86400, 0).UTC() }
 
 // DayNumber converts a time to the Date that it has in UTC. It does not check the range.
-func DayNumber(t time.Time) int64 { return floorDiv64(t.Unix()-epoch.Unix(), 86400) }
+func DayNumber(t time.Time) int64 { return floorDiv(t.Unix()-epoch.Unix(), 86400) }
 
 // parseTime reads dates and times as ISO 8601 and PostgreSQL write them. A zone is taken off where the type
 // has one, and passed over where it has not.

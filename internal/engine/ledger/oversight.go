@@ -26,7 +26,7 @@ func (f factLog) FilledTables() (tables []retain.FilledTable, err error) {
 		if err != nil {
 			return nil, err
 		}
-		text, err := w.bytesOf(e)
+		text, err := w.valueBytes(e)
 		if err != nil {
 			return nil, err
 		}
@@ -43,14 +43,6 @@ func (f factLog) FilledTables() (tables []retain.FilledTable, err error) {
 		}
 	}
 	return tables, nil
-}
-
-func (w *View) bytesOf(e Entry) ([]byte, error) {
-	value, err := w.Value(e)
-	if err != nil {
-		return nil, err
-	}
-	return value.Bytes()
 }
 
 // Revoked implements [retain.Writer].
@@ -128,7 +120,7 @@ func (w *View) grantSince(key []byte, seq uint64) (versions []grant, err error) 
 	for e, err := range w.History(key) {
 		var text []byte
 		if err == nil && e.Live {
-			text, err = w.bytesOf(e)
+			text, err = w.valueBytes(e)
 		}
 		if err != nil {
 			return nil, err

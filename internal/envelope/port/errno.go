@@ -84,8 +84,7 @@ func (e Errno) Unwrap() error {
 
 // ErrnoOf returns the number for an error, which must not be nil.
 func ErrnoOf(err error) Errno {
-	var e Errno
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[Errno](err); ok {
 		return e
 	}
 	for _, m := range meanings {

@@ -223,8 +223,7 @@ func (s *stateChecker) replay() (whole bool, err error) {
 		s.find("log", -1, "%v", s.ledger.Damaged(err))
 		return false, nil
 	}
-	var out *outside
-	if errors.As(stop, &out) {
+	if out, ok := errors.AsType[*outside](stop); ok {
 		return false, out.error
 	}
 	if stop = s.r.Blame(stop); errors.Is(stop, base.ErrUnsupported) {

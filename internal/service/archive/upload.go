@@ -11,9 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"graven"
+	"graven/internal/util/syncx"
 )
 
 const (
@@ -27,15 +26,7 @@ const (
 
 // inParallel calls do for the items of a list, until one call fails.
 func inParallel[T any](list []T, do func(T) error) error {
-	calls, failed := errgroup.WithContext(context.Background())
-	calls.SetLimit(parallel)
-	for _, item := range list {
-		if failed.Err() != nil {
-			break
-		}
-		calls.Go(func() error { return do(item) })
-	}
-	return calls.Wait()
+	return syncx.Each(context.Background(), parallel, list, func(_ context.Context, item T) error { return do(item) })
 }
 
 // upload is the content of a new object.

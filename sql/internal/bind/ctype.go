@@ -19,13 +19,7 @@ func DependsOnCtype(text string) bool {
 }
 
 // HasCtypeOperation is [DependsOnCtype] for a statement or an expression.
-func HasCtypeOperation(tree any) (depends bool) {
-	syntax.Walk(tree, func(x any) bool {
-		depends = depends || usesCtype(x)
-		return !depends
-	})
-	return depends
-}
+func HasCtypeOperation(tree any) bool { return contains(tree, usesCtype) }
 
 // usesCtype is [DependsOnCtype] for one operator or call, without its operands. Stored definitions name their rule
 // only where it returns true, so it must keep doing so for every operation whose result can differ.

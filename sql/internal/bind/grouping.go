@@ -205,7 +205,7 @@ func (b *Binder) addGroup(x syntax.Expr, items []Output, s, in *Scope) (int, err
 }
 
 // contains reports whether is holds for a part of an expression.
-func contains(x syntax.Expr, is func(x any) bool) (found bool) {
+func contains(x any, is func(x any) bool) (found bool) {
 	syntax.Walk(x, func(x any) bool {
 		found = found || is(x)
 		return !found

@@ -146,7 +146,7 @@ func (n *Node) settle(e *builtin.Env, m *Made, params []any) (any, error) {
 		}
 		args[i] = v
 	}
-	if !n.Lenient && hasNull(args) {
+	if !n.Lenient && slices.Contains(args, nil) {
 		return nil, nil
 	}
 	v, err := n.Do(e, args)
@@ -157,15 +157,6 @@ func (n *Node) settle(e *builtin.Env, m *Made, params []any) (any, error) {
 // of the other arguments then. If a NULL is found only while the statement runs, it evaluates all of them.
 func (n *Node) foldsToNull() bool {
 	return n.IsConst && n.Value == nil || n.Do != nil && !n.Lenient && slices.ContainsFunc(n.args, func(a *Node) bool { return a.IsConst && a.Value == nil })
-}
-
-func hasNull(values []any) bool {
-	for _, v := range values {
-		if v == nil {
-			return true
-		}
-	}
-	return false
 }
 
 // isNull reports whether a node is the constant NULL.
@@ -283,7 +274,7 @@ func (b *Binder) closureIn(n *Node, leaves *[]*Node, inList bool) func(in []any)
 			}
 			values[i] = v
 		}
-		if !lenient && hasNull(values) {
+		if !lenient && slices.Contains(values, nil) {
 			return nil, nil
 		}
 		if last == nil {

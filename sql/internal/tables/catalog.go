@@ -9,6 +9,7 @@ import (
 	"graven/internal/format/formatgate"
 	"graven/record"
 	"graven/sql/internal/ctype"
+	"graven/sql/proven"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -277,11 +278,7 @@ func (t *Table) RowPrefix(index int) []byte {
 }
 
 // After is the least key that is behind all which begin with a prefix.
-func After(prefix []byte) []byte {
-	next := slices.Clone(prefix)
-	next[len(next)-1]++ // a key's parts end with a space
-	return next
-}
+func After(prefix []byte) []byte { return proven.After(prefix) }
 
 // Always says why a column takes no value.
 func (c *Column) Always() string {

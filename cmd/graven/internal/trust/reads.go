@@ -1,7 +1,6 @@
 package trust
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
@@ -133,13 +132,7 @@ type readView struct{ target.View }
 
 // Document implements [reads.Log].
 func (w readView) Document(seq uint64, op *record.Op) ([]byte, error) {
-	v, err := w.ValueOf(seq, 0, op)
-	if err != nil {
-		return nil, err
-	}
-	var b bytes.Buffer
-	_, err = v.WriteTo(&b)
-	return b.Bytes(), err
+	return w.DocumentOf(seq, 0, op)
 }
 
 // readLedgerName is the name of the chosen vault's read ledger.
