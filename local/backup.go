@@ -47,15 +47,7 @@ func Repair(ctx context.Context, s *graven.Store, vault, dir string, o graven.Re
 // OpenForRestore opens the store in dir to restore a vault into. A directory that
 // is missing or empty becomes a store.
 func OpenForRestore(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
-	if err := private.Folder(dir); err != nil {
-		return nil, fmt.Errorf("%s: %w", dir, err)
-	}
-	h, err := host(dir)
-	if err != nil {
-		return nil, err
-	}
-	s, err := graven.OpenForRestore(ctx, onMachine(ctx, dir, h), o)
-	return opened(dir, h, s, err)
+	return openInFolder(ctx, dir, func(h graven.Host) (*graven.Store, error) { return graven.OpenForRestore(ctx, h, o) })
 }
 
 // readFrom runs fn with a directory that is only read: a disk that is full is another.

@@ -36,15 +36,7 @@ import (
 // empty, and opens it. Close it after use. Only its owner can read the store, unless
 // dir was prepared for a group.
 func Create(ctx context.Context, dir string, c graven.CreateOptions, o graven.Options) (*graven.Store, error) {
-	if err := private.Folder(dir); err != nil {
-		return nil, fmt.Errorf("%s: %w", dir, err)
-	}
-	h, err := host(dir)
-	if err != nil {
-		return nil, err
-	}
-	s, err := graven.Create(ctx, onMachine(ctx, dir, h), c, o)
-	return opened(dir, h, s, err)
+	return openInFolder(ctx, dir, func(h graven.Host) (*graven.Store, error) { return graven.Create(ctx, h, c, o) })
 }
 
 // Open opens the store in dir. Close it after use. The error is
@@ -84,15 +76,7 @@ func open(ctx context.Context, dir string, names Names, archive func(string, []b
 // OpenForSync opens the store in dir to sync mirrors into it, or makes one without
 // vaults; dir is created if it is missing, and must hold a store or nothing.
 func OpenForSync(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
-	if err := private.Folder(dir); err != nil {
-		return nil, fmt.Errorf("%s: %w", dir, err)
-	}
-	h, err := host(dir)
-	if err != nil {
-		return nil, err
-	}
-	s, err := graven.OpenForSync(ctx, onMachine(ctx, dir, h), o)
-	return opened(dir, h, s, err)
+	return openInFolder(ctx, dir, func(h graven.Host) (*graven.Store, error) { return graven.OpenForSync(ctx, h, o) })
 }
 
 // Host lends package graven/cluster what it needs of this machine, for a store in dir, which is
@@ -121,6 +105,19 @@ func hostThrough(dir string, names Names) (graven.Host, error) {
 		Disk: disk, Now: time.Now, After: time.After, Rand: rand.Reader, Uptime: uptime,
 		Owner: fmt.Sprintf("process %d on %s", os.Getpid(), name), Close: disk.Close,
 	}, nil
+}
+
+// openInFolder makes dir a private folder, and calls open with a host for it.
+func openInFolder(ctx context.Context, dir string, open func(graven.Host) (*graven.Store, error)) (*graven.Store, error) {
+	if err := private.Folder(dir); err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	h, err := host(dir)
+	if err != nil {
+		return nil, err
+	}
+	s, err := open(onMachine(ctx, dir, h))
+	return opened(dir, h, s, err)
 }
 
 // opened returns a store that has opened in dir. If it has not, it gives the directory back.

@@ -57,9 +57,14 @@ func Anchors(ctx context.Context, a *cli.App, readOnly bool, timeout time.Durati
 	if err != nil {
 		return nil, err
 	}
+	return anchors.Unlocked(reopener(ctx, a, options), o), nil
+}
+
+// reopener returns a function that opens the command's vault for each call, so that the store is unlocked in between.
+func reopener(ctx context.Context, a *cli.App, options graven.Options) func(readOnly bool, fn func(*graven.Vault) error) error {
 	opened := false
-	return anchors.Unlocked(func(readOnly bool, fn func(*graven.Vault) error) error {
-		if options.ReadOnly = readOnly; !opened {
+	return func(readOnly bool, fn func(*graven.Vault) error) error {
+		if options.ReadOnly = readOnly; !opened { // notes and warnings are printed once
 			opened = true
 			return withOptions(ctx, a, options, inVault(ctx, a, readOnly, fn))
 		}
@@ -70,7 +75,7 @@ func Anchors(ctx context.Context, a *cli.App, readOnly bool, timeout time.Durati
 			}
 			return fn(v)
 		})
-	}, o), nil
+	}
 }
 
 type remoteAnchors struct{ r *Remote }

@@ -86,18 +86,6 @@ func Stamp(ctx context.Context, a *cli.App, timeout time.Duration) (*stamping.Re
 	if err != nil {
 		return nil, err
 	}
-	opened := false
-	return timestamps.StampUnlocked(ctx, func(fn func(*graven.Vault) error) error {
-		if !opened { // notes and warnings are printed once
-			opened = true
-			return withOptions(ctx, a, options, inVault(ctx, a, false, fn))
-		}
-		return withOptions(ctx, a, options, func(s *graven.Store) error {
-			v, err := s.Vault(ctx, a.Conf.Vault)
-			if err != nil {
-				return err
-			}
-			return fn(v)
-		})
-	}, o)
+	open := reopener(ctx, a, options)
+	return timestamps.StampUnlocked(ctx, func(fn func(*graven.Vault) error) error { return open(false, fn) }, o)
 }
