@@ -12,7 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/proof"
 )
 
@@ -52,7 +52,7 @@ func (a *attempts) again(ctx context.Context, err error) bool {
 	if refused || errors.Is(err, ErrLie) || errors.As(err, new(*finalError)) || ctx.Err() != nil || time.Since(a.since)+wait > a.patience {
 		return false
 	}
-	return syncx.Sleep(ctx, wait) == nil
+	return timex.Sleep(ctx, wait) == nil
 }
 
 // forget says that something got further.

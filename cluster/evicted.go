@@ -15,7 +15,7 @@ import (
 	"graven/internal/maintenance/evict"
 	"graven/internal/maintenance/transfer"
 	"graven/internal/storage/block"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // Each node evicts blocks by itself, and the cluster's log does not record that (docs/decisions/0065). This file keeps a
@@ -55,7 +55,7 @@ func (p patient) ReadAt(b []byte, off int64) (int, error) {
 		if !errors.Is(err, block.ErrUnavailable) {
 			return n, err
 		}
-		if syncx.Sleep(p.ctx, askArchiveEvery) != nil {
+		if timex.Sleep(p.ctx, askArchiveEvery) != nil {
 			return n, err
 		}
 	}

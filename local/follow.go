@@ -14,7 +14,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx/osfs"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/proof"
 )
 
@@ -104,7 +104,7 @@ func extends(w *graven.View, old proof.Checkpoint) error {
 // awaitCheckpoint waits for pause, and then until the vault's checkpoint file differs from seen.
 func awaitCheckpoint(ctx context.Context, dir, vault string, seen []byte, pause time.Duration) error {
 	for ; ; pause = followPause {
-		if err := syncx.Sleep(ctx, pause); err != nil {
+		if err := timex.Sleep(ctx, pause); err != nil {
 			return err
 		}
 		if now, err := readCheckpoint(dir, vault); err != nil || seen == nil || !bytes.Equal(now, seen) {

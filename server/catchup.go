@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/server/internal/routes"
 )
 
@@ -44,7 +44,7 @@ func (c *catchUps) reach(ctx context.Context, r Region, age time.Duration) (map[
 // learned of it.
 func awaitReplicas(ctx context.Context, r Region) error {
 	for r.Incomplete() {
-		if syncx.Sleep(ctx, 10*time.Millisecond) != nil {
+		if timex.Sleep(ctx, 10*time.Millisecond) != nil {
 			return fmt.Errorf("%w: this node is still copying a vault, and cannot list all; try again, or ask another node", graven.ErrBusy)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/reads"
 	"graven/server/ledgerpb"
 )
@@ -22,7 +22,7 @@ func (s *Server) WatchDamage() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for syncx.Sleep(ctx, damageEvery) == nil {
+		for timex.Sleep(ctx, damageEvery) == nil {
 			s.surveyDamage(ctx)
 		}
 	})

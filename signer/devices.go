@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/proof"
 	"graven/signer/device"
 )
@@ -81,7 +81,7 @@ func (s *Signer) watchDevices(ctx context.Context, log *slog.Logger) {
 				probes.Go(func() { w.probe(ctx, log.With("key", k.vkey.KeyName())) })
 			}
 		}
-		if syncx.Sleep(ctx, retryEvery) != nil {
+		if timex.Sleep(ctx, retryEvery) != nil {
 			return
 		}
 	}

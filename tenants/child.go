@@ -21,7 +21,7 @@ import (
 	"syscall"
 	"time"
 
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // child is a process that is started again when it ends, until somebody wants it to end.
@@ -85,7 +85,7 @@ func (c *child) launch() {
 				continue
 			}
 			c.logger.Error("a process exited and will be restarted", "process", c.name, "after", pause, "err", err)
-			if syncx.Sleep(ctx, pause) != nil {
+			if timex.Sleep(ctx, pause) != nil {
 				return
 			}
 		}

@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // Supervisor starts the processes of a server, and starts again those that end. It opens no
@@ -166,7 +166,7 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 		reports.Go(func() { s.reportStart(ctx, gateway, workers) })
 	}
 	for {
-		if syncx.Sleep(ctx, look) != nil {
+		if timex.Sleep(ctx, look) != nil {
 			return nil
 		}
 		if err := s.find(); err != nil {

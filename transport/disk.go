@@ -17,7 +17,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // Disk is the vault's log and blocks as a copy for [graven.Store.Repair], which reads of it only
@@ -52,7 +52,7 @@ func (d *disk) get(name, part string, most int64) ([]byte, http.Header, error) {
 		if !errors.Is(err, graven.ErrInterrupted) || try == getTries {
 			return body.Bytes(), h, err
 		}
-		_ = syncx.Sleep(d.ctx, shortestPause*time.Duration(try)) // the next attempt sees that the context has ended
+		_ = timex.Sleep(d.ctx, shortestPause*time.Duration(try)) // the next attempt sees that the context has ended
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 	"graven"
 	"graven/internal/util/oserr"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/textfile"
 )
 
@@ -148,7 +148,7 @@ func deliver(ctx context.Context, file *os.File, to graven.Target, o Options) (r
 		if r.Breaks++; o.Broke != nil {
 			o.Broke(err)
 		}
-		if err := syncx.Sleep(ctx, min(pause, o.Patience-time.Since(since))); err != nil {
+		if err := timex.Sleep(ctx, min(pause, o.Patience-time.Since(since))); err != nil {
 			return r, err
 		}
 		pause = min(2*pause, longestPause)

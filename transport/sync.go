@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/util/iox"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // Options say how long a sync is tried. The zero value is useful.
@@ -61,7 +61,7 @@ func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) 
 		if o.Broke != nil {
 			o.Broke(err)
 		}
-		if err := syncx.Sleep(ctx, min(pause, o.Patience-time.Since(since))); err != nil {
+		if err := timex.Sleep(ctx, min(pause, o.Patience-time.Since(since))); err != nil {
 			return r, err
 		}
 		pause = min(max(2*pause, shortestPause), longestPause)

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"graven/client"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -108,7 +108,7 @@ func (c *conn) begin(ctx context.Context) (*tx, error) {
 		if err := errors.Join(err, t.Rollback()); err != nil {
 			return nil, err
 		}
-		if err := syncx.Sleep(ctx, wait); err != nil {
+		if err := timex.Sleep(ctx, wait); err != nil {
 			return nil, err
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // HTTP/2 interleaves the streams of a connection, but TCP sends bytes in the order in which they were written. On a slow
@@ -20,7 +20,7 @@ func (l *link) keepBulk(ctx context.Context) {
 			l.bulk.Store(nil)
 			bulk.close()
 		}
-		if syncx.Sleep(ctx, pause) != nil {
+		if timex.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

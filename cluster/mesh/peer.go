@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // firstPause is how long the first pause between two attempts may be. Each is twice as long as
@@ -79,7 +79,7 @@ func (p *peer) run() {
 		p.box.empty()
 		p.mesh.complaints.tell("a peer cannot be reached", p.name, err.Error())
 		// Jitter keeps nodes that lost the same peer from coming back all at once.
-		_ = syncx.Sleep(p.ctx, pause/2+rand.N(pause/2+1)) // the loop checks the context
+		_ = timex.Sleep(p.ctx, pause/2+rand.N(pause/2+1)) // the loop checks the context
 	}
 }
 

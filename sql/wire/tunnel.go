@@ -12,7 +12,7 @@ import (
 
 	"graven/internal/format/notice"
 	"graven/internal/service/errkind"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )
@@ -56,7 +56,7 @@ func (s *Server) ServeTunnel(ctx context.Context, raw net.Conn, database string,
 // keepAlive keeps proxies from ending a silent session. It cannot split another message, because each is in one write.
 func keepAlive(ctx context.Context, raw net.Conn) {
 	beat, err := (&pgproto3.ParameterStatus{Name: "server_encoding", Value: "UTF8"}).Encode(nil)
-	for err == nil && syncx.Sleep(ctx, 2*loginWithin) == nil {
+	for err == nil && timex.Sleep(ctx, 2*loginWithin) == nil {
 		_, err = raw.Write(beat)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/internal/service/archive"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // LaterBackups says what follows from choosing an earlier backup.
@@ -44,7 +44,7 @@ func (r *Run) WhyOlder(ctx context.Context, files *archive.Reader, v *graven.Res
 		if r.Drill == nil || wait > 5*time.Second {
 			return []string{fmt.Sprintf("the archive has a checkpoint of size %d, but its index is lost or was never written; --salvage may reach it", v.Newest)}, nil
 		}
-		_ = syncx.Sleep(ctx, wait) // the next attempt sees that the context has ended
+		_ = timex.Sleep(ctx, wait) // the next attempt sees that the context has ended
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"graven/internal/format/storepath"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/proof"
 	"graven/record"
 )
@@ -34,7 +34,7 @@ func AwaitPublished(ctx context.Context, store string, hasWriter func() bool) er
 	}
 	for i, vault := range vaults {
 		for lags(dir, vault, written[i]) && hasWriter() {
-			if syncx.Sleep(ctx, 20*time.Millisecond) != nil {
+			if timex.Sleep(ctx, 20*time.Millisecond) != nil {
 				return fmt.Errorf("vault %q has %d records, and its checkpoint covers fewer", path.Base(vault), written[i])
 			}
 		}

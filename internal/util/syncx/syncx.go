@@ -1,21 +1,10 @@
-// Package syncx has the few ways of waiting and waking that packages sync and time lack.
+// Package syncx has the few ways of waiting and waking that package sync lacks. It reads no clock.
 package syncx
 
 import (
 	"context"
 	"sync"
-	"time"
 )
-
-// Sleep waits for d by the machine's clock. If ctx ends first, it returns the context's error.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
 
 // Signal wakes the receiver of c without waiting for it. Give c room for one signal, so that a busy receiver misses none.
 func Signal(c chan<- struct{}) {

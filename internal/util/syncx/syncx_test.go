@@ -10,20 +10,6 @@ import (
 	"time"
 )
 
-func TestSleepEndsWithTheTimeOrTheContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-		defer cancel()
-		start := time.Now()
-		if err := Sleep(ctx, 2*time.Second); err != nil || time.Since(start) != 2*time.Second {
-			t.Errorf("after %v: %v", time.Since(start), err)
-		}
-		if err := Sleep(ctx, 2*time.Second); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 3*time.Second {
-			t.Errorf("after %v: %v", time.Since(start), err)
-		}
-	})
-}
-
 func TestSignalAndClosedDoNotWait(t *testing.T) {
 	wake := make(chan struct{}, 1)
 	Signal(wake)
@@ -42,7 +28,10 @@ func TestSignalAndClosedDoNotWait(t *testing.T) {
 func TestEachKeepsItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		err := Each(t.Context(), 2, []time.Duration{time.Second, time.Second, time.Second}, Sleep)
+		err := Each(t.Context(), 2, make([]int, 3), func(context.Context, int) error {
+			time.Sleep(time.Second)
+			return nil
+		})
 		if err != nil || time.Since(start) != 2*time.Second {
 			t.Errorf("after %v: %v", time.Since(start), err)
 		}

@@ -12,7 +12,7 @@ import (
 	"graven/internal/util/filename"
 	"graven/internal/util/iox"
 	"graven/internal/util/replace"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // WriteFile writes to a file: beside it first, so that the name never stands
@@ -72,7 +72,7 @@ func writePipe(ctx context.Context, name string, from io.WriterTo, flag int) err
 	for {
 		f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK|flag, 0)
 		if errors.Is(err, syscall.ENXIO) { // nobody reads yet
-			if err := syncx.Sleep(ctx, again); err != nil {
+			if err := timex.Sleep(ctx, again); err != nil {
 				return err
 			}
 			continue

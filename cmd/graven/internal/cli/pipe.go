@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"graven/internal/util/platform"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // UntilReaderLeaves returns a context that ends with EPIPE when out is a pipe whose reader has gone.
@@ -27,7 +27,7 @@ func UntilReaderLeaves(parent context.Context, out io.Writer) (ctx context.Conte
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for syncx.Sleep(ctx, 200*time.Millisecond) == nil {
+		for timex.Sleep(ctx, 200*time.Millisecond) == nil {
 			_ = conn.Control(func(fd uintptr) { // if this fails, the next write still finds the closed pipe
 				if platform.ReaderGone(fd) {
 					cancel(syscall.EPIPE)

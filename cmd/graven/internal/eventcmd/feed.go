@@ -14,7 +14,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventsearch"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/local"
 	"graven/record/events"
 )
@@ -277,7 +277,7 @@ func (f *feed) eachRemoteView(ctx context.Context, step func(target.View) error)
 	}
 	for err == nil {
 		if err = step(v.View()); err == nil {
-			err = syncx.Sleep(ctx, pollEvery)
+			err = timex.Sleep(ctx, pollEvery)
 		}
 		if err == nil {
 			err = f.patience.do(ctx, func() error { return v.Refresh(ctx) })

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 const pollEvery = 200 * time.Millisecond
@@ -58,7 +58,7 @@ func followFile(ctx context.Context, s *sink, names logNames, cursorName string)
 	}
 	for err == nil {
 		if err = f.round(ctx); err == nil || errors.Is(err, errMoved) {
-			err = syncx.Sleep(ctx, pollEvery)
+			err = timex.Sleep(ctx, pollEvery)
 		}
 	}
 	if ctx.Err() != nil {

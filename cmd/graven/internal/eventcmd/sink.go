@@ -14,7 +14,7 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/service/eventlog/eventfiling"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -93,7 +93,7 @@ func (s *sink) await(ctx context.Context, failure error, pause *time.Duration) e
 		return failure
 	}
 	s.app.Talk("warning: %s; trying again in %v", cli.OneLine(failure.Error()), *pause)
-	if syncx.Sleep(ctx, *pause) != nil {
+	if timex.Sleep(ctx, *pause) != nil {
 		return errors.Join(failure, context.Cause(ctx))
 	}
 	*pause = min(2**pause, 16*time.Second)

@@ -19,7 +19,7 @@ import (
 	"graven/internal/service/eventlog"
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/util/platform"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/record/events"
 )
 
@@ -130,7 +130,7 @@ func (f *follower) read(ctx context.Context, l *logFile) error {
 		if before == len(text)+whole { // nothing came
 			err = f.settle(ctx)
 		}
-		if err := errors.Join(err, syncx.Sleep(ctx, pollEvery)); err != nil {
+		if err := errors.Join(err, timex.Sleep(ctx, pollEvery)); err != nil {
 			return err
 		}
 	}

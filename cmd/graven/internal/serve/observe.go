@@ -11,7 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/service/safeguards"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // observe adds the eviction, the list of edges, a node's peers and a tenant's gateway to the checks.
@@ -57,7 +57,7 @@ func (n *node) watchPeers(found *atomic.Pointer[safeguards.Peers]) (stop func())
 				peers.Answered = time.Now()
 			}
 			found.Store(&peers)
-			_ = syncx.Sleep(ctx, peersEvery) // the loop checks the context
+			_ = timex.Sleep(ctx, peersEvery) // the loop checks the context
 		}
 	})
 	return func() {

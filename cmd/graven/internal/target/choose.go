@@ -14,7 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/fsx/osfs"
 	"graven/internal/service/storesocket"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 const (
@@ -109,7 +109,7 @@ func awaitSocket(ctx context.Context, a *cli.App) (_ *storesocket.Client, left t
 		if left <= 0 {
 			break
 		}
-		if syncx.Sleep(ctx, lookEvery) != nil {
+		if timex.Sleep(ctx, lookEvery) != nil {
 			return nil, left
 		}
 	}

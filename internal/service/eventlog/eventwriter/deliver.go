@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven/internal/service/eventlog/eventcalls"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 	"graven/record/events"
 )
 
@@ -83,7 +83,7 @@ func (d *delivery) retry(ctx context.Context, part []eventcalls.Event) *eventcal
 			return f
 		}
 		d.reports.retrying(f.Err)
-		_ = syncx.Sleep(ctx, pause) // the loop checks the context
+		_ = timex.Sleep(ctx, pause) // the loop checks the context
 	}
 	if last == nil {
 		return &eventcalls.Failure{Err: context.Cause(ctx)}

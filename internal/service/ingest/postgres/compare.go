@@ -12,7 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/service/ingest"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // Kinds of [Difference].
@@ -62,7 +62,7 @@ func Compare(ctx context.Context, open Opener, o Options, found func(Difference)
 		if !errors.Is(err, errRepairing) || result.Behind != "" || tries == compareTries {
 			return result, err
 		}
-		if err := syncx.Sleep(ctx, positionEvery); err != nil {
+		if err := timex.Sleep(ctx, positionEvery); err != nil {
 			return result, err
 		}
 	}
@@ -150,7 +150,7 @@ func (s *source) awaitIngest(ctx context.Context, open Opener, name string, lsn 
 		} else if found.confirmed != last {
 			last, moved = found.confirmed, time.Now()
 		}
-		if err := syncx.Sleep(ctx, statusEvery); err != nil {
+		if err := timex.Sleep(ctx, statusEvery); err != nil {
 			return err
 		}
 	}

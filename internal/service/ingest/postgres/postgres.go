@@ -27,7 +27,7 @@ import (
 
 	"graven"
 	"graven/internal/service/ingest"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // Options say what to ingest.
@@ -120,7 +120,7 @@ func Run(ctx context.Context, db *ingest.DB, o Options) (Report, error) {
 			o.Note(text + "; trying again")
 		}
 		o.Metrics.retries.Inc()
-		if err := syncx.Sleep(ctx, wait); err != nil {
+		if err := timex.Sleep(ctx, wait); err != nil {
 			return in.report, err
 		}
 		wait = min(2*wait, lastBackoff)

@@ -12,7 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/service/ingest"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 const slotsHint = "Raise max_replication_slots, or drop a slot that is not needed. Ingest needs one slot, and a second while it copies or compares."
@@ -74,7 +74,7 @@ func (s *source) awaitRelease(name string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	for {
-		if found, err := s.slot(ctx, name); err != nil || found == nil || !found.active || syncx.Sleep(ctx, pollEvery) != nil {
+		if found, err := s.slot(ctx, name); err != nil || found == nil || !found.active || timex.Sleep(ctx, pollEvery) != nil {
 			return
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"graven"
 	"graven/internal/service/ingest"
 	"graven/internal/util/slicex"
-	"graven/internal/util/syncx"
+	"graven/internal/util/timex"
 )
 
 // Address is how to reach a database. It keeps the password out of all messages.
@@ -257,7 +257,7 @@ func (s *source) awaitFlush(ctx context.Context) error {
 		if done, err := s.row(ctx, "SELECT 1 WHERE pg_current_wal_flush_lsn() >= $1::pg_lsn", row[0]); err != nil || done != nil {
 			return err
 		}
-		if err := syncx.Sleep(ctx, pollEvery); err != nil {
+		if err := timex.Sleep(ctx, pollEvery); err != nil {
 			return err
 		}
 	}
