@@ -52,6 +52,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/formatgate"
 	"graven/internal/format/notice"
 	"graven/internal/format/verdict"
 	"graven/internal/service/retentionwire"
@@ -392,7 +393,8 @@ func (c *Client) Checkpoint() (proof.Checkpoint, []byte) {
 	return known.Checkpoint, known.note
 }
 
-// Update asks for the newest checkpoint, and accepts it.
+// Update asks for the newest checkpoint, and accepts it. It refuses a server that is older than 0.5.0, with an error that
+// matches [errors.ErrUnsupported].
 func (c *Client) Update(ctx context.Context) error {
 	known, err := c.memory.refresh()
 	if err != nil {
@@ -404,9 +406,15 @@ func (c *Client) Update(ctx context.Context) error {
 		if removal := c.asRemoval(ctx, err); removal != nil {
 			return removal
 		}
+		if mixUp := c.asOtherVault(ctx, err); mixUp != nil {
+			return mixUp
+		}
 		return lie(c.orNewOrigin(ctx, fmt.Errorf("the log has signed a checkpoint of %d records, but the server no longer has them all: %w", known, err)))
 	} else if err != nil {
 		return err
+	}
+	if a.Header().Get(formatgate.Header) == "" && !c.verified.Load() && c.serverIsTooOld(ctx) {
+		return verdict.OldServer(c.line.url)
 	}
 	if n := len(a.Msg.Proofs); n != 1 {
 		return lie(fmt.Errorf("got %d consistency proofs, expected 1", n))
@@ -430,5 +438,6 @@ func (c *Client) proven(ctx context.Context, size uint64, file, consistency stri
 	if err := c.accept(ctx, known{r.Checkpoint(), r.Note()}, consistency); err != nil {
 		return nil, err
 	}
+	c.memory.named.Do(func() { c.memory.noteName(c.vault) })
 	return r, nil
 }

@@ -34,6 +34,8 @@ type memory struct {
 	mu   sync.Mutex // held while the file is read and written
 	file string     // empty: none
 
+	named sync.Once // see [memory.noteName]
+
 	unsynced   bool        // a new checkpoint does not wait for the disk
 	unwritable atomic.Bool // the last attempt to write next to file failed
 

@@ -17,6 +17,7 @@ import (
 	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
+	"graven/internal/util/slicex"
 	"graven/proof"
 	"graven/record"
 	"graven/record/retention"
@@ -112,7 +113,7 @@ func (r *Retention) ShowPage(ctx context.Context, key []byte, before, limit uint
 		if err != nil {
 			return nil, err
 		}
-		page := retentionwire.Each(a.Msg.Versions, retentionwire.FromVersion)
+		page := slicex.Map(a.Msg.Versions, retentionwire.FromVersion)
 		if before > 0 && len(page) > 0 && page[0].Seq >= before {
 			return nil, verdict.OldServer(r.c.line.url)
 		}

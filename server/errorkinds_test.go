@@ -108,7 +108,7 @@ func TestErrorKindsOfOtherServers(t *testing.T) {
 		name, message string
 		want          error
 	}{
-		{connect.CodeNotFound, "", `vault "a": no such vault`, graven.ErrNoVault},
+		{connect.CodeNotFound, "", `vault "a": no such vault`, graven.ErrNotFound}, // the message decides nothing
 		{connect.CodeNotFound, "", `key "damaged": not found`, graven.ErrNotFound},
 		{connect.CodeDataLoss, "", `key "not found": damaged`, graven.ErrDamaged},
 		{connect.CodeNotFound, "a future kind", "no such vault", graven.ErrNotFound},

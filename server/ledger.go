@@ -41,7 +41,7 @@ const (
 type ledger struct{ s *Server }
 
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", graven.ErrInvalid, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %w", graven.ErrInvalid, fmt.Errorf(format, args...))
 }
 
 // keyOf is the key of a request: one of two fields.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven"
+	"graven/internal/format/formatgate"
 	"graven/internal/service/errkind"
 	"graven/internal/service/eventlog/eventsearch"
 	"graven/internal/service/paging"
@@ -480,7 +481,9 @@ func (l *ledger) ProveConsistency(ctx context.Context, r *connect.Request[ledger
 		}
 		out.Proofs = append(out.Proofs, string(file))
 	}
-	return connect.NewResponse(out), nil
+	response := connect.NewResponse(out)
+	response.Header().Set(formatgate.Header, string(formatgate.Current))
+	return response, nil
 }
 
 // timeOf is a time, nil if there is none.

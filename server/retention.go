@@ -15,6 +15,7 @@ import (
 	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
+	"graven/internal/util/slicex"
 	"graven/record/retention"
 	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
@@ -73,7 +74,7 @@ func (l *retentionService) ShowRetention(ctx context.Context, r *connect.Request
 	}
 	defer done()
 	versions, err := manager.ShowPage(ctx, key, before, most)
-	return connect.NewResponse(&ledgerpb.ShowRetentionResponse{Versions: retentionwire.Each(versions, retentionwire.Version)}), err
+	return connect.NewResponse(&ledgerpb.ShowRetentionResponse{Versions: slicex.Map(versions, retentionwire.Version)}), err
 }
 
 func (l *retentionService) ListHolds(ctx context.Context, r *connect.Request[ledgerpb.ListHoldsRequest]) (*connect.Response[ledgerpb.ListHoldsResponse], error) {
@@ -83,7 +84,7 @@ func (l *retentionService) ListHolds(ctx context.Context, r *connect.Request[led
 	}
 	defer done()
 	holds, err := manager.Holds(ctx, r.Msg.At)
-	return connect.NewResponse(&ledgerpb.ListHoldsResponse{Holds: retentionwire.Each(holds, retentionwire.Hold)}), err
+	return connect.NewResponse(&ledgerpb.ListHoldsResponse{Holds: slicex.Map(holds, retentionwire.Hold)}), err
 }
 
 // changeRequest is what all requests for a change have.

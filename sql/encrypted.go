@@ -95,10 +95,11 @@ func (d *definer) setClass(t *tables.Table, name string) error {
 	}
 	if errors.Is(err, graven.ErrNotFound) {
 		e := sqlstate.New(sqlstate.UndefinedObject, "retention class %q does not exist", name)
-		e.Advise(notice.Of("Create it with: ", notice.Run("graven retention set %s --encrypt", name)))
+		create := notice.Run("graven retention set %s --encrypt", name)
 		if vault := d.session.db.opts.Name; vault != "main" { // a class cannot be removed from the wrong vault
-			e.Hint += " --vault " + vault
+			create = notice.Run("%s --vault %s", create, vault)
 		}
+		e.Advise(notice.Of("Create it with: ", create))
 		return e
 	}
 	var text []byte

@@ -32,6 +32,9 @@ const (
 	Later Release = "newer than " + Current
 )
 
+// Header has the release of a server in its answer to ProveConsistency. One of 0.5.0 or earlier sends none.
+const Header = "Graven-Release"
+
 // numbers returns nil unless the release is three numbers.
 func (r Release) numbers() []uint32 {
 	var major, minor, patch uint32

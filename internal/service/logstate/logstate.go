@@ -1,8 +1,9 @@
 // Package logstate says where clients save the newest checkpoint of a log by default. The command and the clients in Go,
 // Python and TypeScript share these files:
 //
-//	HOME/logs/ORIGIN-HASH/checkpoint    whatever address the log is reached at
-//	HOME/URL/VAULT/checkpoint           written by clients up to 0.5.0, and only read
+//	HOME/logs/ORIGIN-HASH/checkpoint           whatever address the log is reached at
+//	HOME/logs/ORIGIN-HASH/checkpoint.vaults    the vaults that have served the log, one in a line; only in Go
+//	HOME/URL/VAULT/checkpoint                  written by clients up to 0.5.0, and only read
 //
 // HASH is that of the configured key, so two logs that were given one origin do not share a file.
 package logstate

@@ -2,6 +2,7 @@ package retentionwire
 
 import (
 	"graven/internal/format/notice"
+	"graven/internal/util/slicex"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
@@ -10,7 +11,7 @@ import (
 func DisposeRequest(vault string, r retention.DisposeRequest) *ledgerpb.DisposeRequest {
 	return &ledgerpb.DisposeRequest{
 		Vault: vault, Class: r.Class, DryRun: r.DryRun, Reason: r.Reason, Override: r.Override && len(r.Versions) > 0,
-		Versions: Each(r.Versions, func(v retention.KeyVersion) *ledgerpb.KeyVersion { return &ledgerpb.KeyVersion{Key64: v.Key, N: v.N} }),
+		Versions: slicex.Map(r.Versions, func(v retention.KeyVersion) *ledgerpb.KeyVersion { return &ledgerpb.KeyVersion{Key64: v.Key, N: v.N} }),
 	}
 }
 
@@ -18,7 +19,7 @@ func DisposeRequest(vault string, r retention.DisposeRequest) *ledgerpb.DisposeR
 func FromDisposeRequest(m *ledgerpb.DisposeRequest, by retention.Change) retention.DisposeRequest {
 	return retention.DisposeRequest{
 		Class: m.Class, DryRun: m.DryRun, Change: by,
-		Versions: Each(m.Versions, func(v *ledgerpb.KeyVersion) retention.KeyVersion {
+		Versions: slicex.Map(m.Versions, func(v *ledgerpb.KeyVersion) retention.KeyVersion {
 			return retention.KeyVersion{Key: v.GetKey64(), N: v.GetN()}
 		}),
 	}
@@ -28,9 +29,9 @@ func FromDisposeRequest(m *ledgerpb.DisposeRequest, by retention.Change) retenti
 func DisposeReport(r *retention.DisposeReport) *ledgerpb.DisposeReport {
 	return &ledgerpb.DisposeReport{
 		DryRun: r.DryRun, Clock: r.Clock, Now: timestamp(r.Now), Shred: Report(r.Shred),
-		Disposed: Each(r.Disposed, blockReport), Kept: Each(r.Kept, blockReport), Freed: r.Freed, Expired: r.Expired, Current: r.Current,
-		Places: Each(r.Places, placeCount), Deleted: r.Deleted, DeletedIn: Each(r.DeletedIn, placeCount), Notices: Notices(r.Kept),
-		Pending: Each(r.Pending, func(p retention.PendingFile) *ledgerpb.PendingFile {
+		Disposed: slicex.Map(r.Disposed, blockReport), Kept: slicex.Map(r.Kept, blockReport), Freed: r.Freed, Expired: r.Expired, Current: r.Current,
+		Places: slicex.Map(r.Places, placeCount), Deleted: r.Deleted, DeletedIn: slicex.Map(r.DeletedIn, placeCount), Notices: Notices(r.Kept),
+		Pending: slicex.Map(r.Pending, func(p retention.PendingFile) *ledgerpb.PendingFile {
 			return &ledgerpb.PendingFile{File: p.File, Protected: p.Protected, Text: p.Text}
 		}),
 	}
@@ -40,10 +41,10 @@ func DisposeReport(r *retention.DisposeReport) *ledgerpb.DisposeReport {
 func FromDisposeReport(m *ledgerpb.DisposeReport) *retention.DisposeReport {
 	r := &retention.DisposeReport{
 		DryRun: m.GetDryRun(), Clock: m.GetClock(), Now: fromTimestamp(m.GetNow()), Shred: FromReport(m.GetShred()),
-		Disposed: Each(m.GetDisposed(), fromBlockReport), Kept: Each(m.GetKept(), fromBlockReport), Freed: m.GetFreed(),
+		Disposed: slicex.Map(m.GetDisposed(), fromBlockReport), Kept: slicex.Map(m.GetKept(), fromBlockReport), Freed: m.GetFreed(),
 		Expired: m.GetExpired(), Current: m.GetCurrent(), Places: optional(m.GetPlaces(), fromPlaceCount), Deleted: m.GetDeleted(),
 		DeletedIn: optional(m.GetDeletedIn(), fromPlaceCount),
-		Pending: Each(m.GetPending(), func(p *ledgerpb.PendingFile) retention.PendingFile {
+		Pending: slicex.Map(m.GetPending(), func(p *ledgerpb.PendingFile) retention.PendingFile {
 			return retention.PendingFile{File: p.GetFile(), Protected: p.GetProtected(), Text: p.GetText()}
 		}),
 	}
@@ -56,7 +57,7 @@ func FromDisposeReport(m *ledgerpb.DisposeReport) *retention.DisposeReport {
 func blockReport(b retention.BlockReport) *ledgerpb.BlockReport {
 	return &ledgerpb.BlockReport{
 		Block: b.Block, Class: b.Class, Number: b.Number, Values: b.Values, Due: b.Due, Bytes: b.Bytes, Seq: b.Seq,
-		Because: string(b.Because), Text: b.Text.Text, Rules: Each(b.Rules, rule), Moved: b.Moved,
+		Because: string(b.Because), Text: b.Text.Text, Rules: slicex.Map(b.Rules, rule), Moved: b.Moved,
 	}
 }
 

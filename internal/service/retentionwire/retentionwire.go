@@ -15,15 +15,12 @@ import (
 	"graven/server/ledgerpb"
 )
 
-// Each converts a list. The result is never nil, so that it is a list in JSON too.
-func Each[From, To any](list []From, convert func(From) To) []To { return slicex.Map(list, convert) }
-
 // optional is Each for a list that is nil when it is empty.
 func optional[From, To any](list []From, convert func(From) To) []To {
 	if len(list) == 0 {
 		return nil
 	}
-	return Each(list, convert)
+	return slicex.Map(list, convert)
 }
 
 func timestamp(t time.Time) *timestamppb.Timestamp {
@@ -77,11 +74,11 @@ func FromScope(m *ledgerpb.Scope) retention.Scope {
 func Overview(o *retention.Overview) *ledgerpb.GetRetentionResponse {
 	k := o.Keyring
 	return &ledgerpb.GetRetentionResponse{
-		Classes: Each(o.Classes, Class), Holds: uint64(o.Holds), Clock: o.Clock, Now: timestamp(o.Now), Warnings: notice.Texts(o.Warnings),
+		Classes: slicex.Map(o.Classes, Class), Holds: uint64(o.Holds), Clock: o.Clock, Now: timestamp(o.Now), Warnings: notice.Texts(o.Warnings),
 		EndedApprovals: o.EndedApprovals, Notices: Notices(o),
 		Keyring: &ledgerpb.Keyring{
 			Files: uint64(k.Files), Unbacked: uint64(k.Unbacked), Master: k.Master, Shredded: k.Shredded, Rotated: k.Rotated,
-			Backups: Each(k.Backups, func(b retention.KeyringBackup) *ledgerpb.KeyringBackup {
+			Backups: slicex.Map(k.Backups, func(b retention.KeyringBackup) *ledgerpb.KeyringBackup {
 				return &ledgerpb.KeyringBackup{Name: b.Name, Time: timestamp(b.Time), Files: uint64(b.Files), Shredded: b.Shredded}
 			}),
 		},
@@ -142,7 +139,7 @@ func fromRule(m *ledgerpb.RetentionRule) retention.Rule {
 func Version(v retention.Version) *ledgerpb.RetainedVersion {
 	return &ledgerpb.RetainedVersion{
 		Seq: v.Seq, N: v.N, Written: timestamp(v.Written), Class: v.Class, DataKey: v.DataKey, Pseudonym: v.Pseudonym,
-		Kept: v.Kept, Until: timestamp(v.Until), Rules: Each(v.Rules, rule), Erased: Erased(v.Erased), Lost: Erased(v.Lost),
+		Kept: v.Kept, Until: timestamp(v.Until), Rules: slicex.Map(v.Rules, rule), Erased: Erased(v.Erased), Lost: Erased(v.Lost),
 		State: string(v.State), Cause: v.Cause,
 	}
 }
@@ -151,13 +148,13 @@ func Version(v retention.Version) *ledgerpb.RetainedVersion {
 func FromVersion(m *ledgerpb.RetainedVersion) retention.Version {
 	return retention.Version{
 		Seq: m.GetSeq(), N: m.GetN(), Written: fromTimestamp(m.GetWritten()), Class: m.GetClass(), DataKey: m.GetDataKey(), Pseudonym: m.GetPseudonym(),
-		Kept: m.GetKept(), Until: fromTimestamp(m.GetUntil()), Rules: Each(m.GetRules(), fromRule), Erased: FromErased(m.GetErased()), Lost: FromErased(m.GetLost()),
+		Kept: m.GetKept(), Until: fromTimestamp(m.GetUntil()), Rules: slicex.Map(m.GetRules(), fromRule), Erased: FromErased(m.GetErased()), Lost: FromErased(m.GetLost()),
 		State: retention.State(m.GetState()), Cause: m.GetCause(),
 	}
 }
 
 func keyReport(k retention.KeyReport) *ledgerpb.DataKeyReport {
-	return &ledgerpb.DataKeyReport{DataKey: k.DataKey, Class: k.Class, Values: k.Values, Bytes: k.Bytes, Keys: k.Keys, Rules: Each(k.Rules, rule), Seq: k.Seq, Current: k.Current}
+	return &ledgerpb.DataKeyReport{DataKey: k.DataKey, Class: k.Class, Values: k.Values, Bytes: k.Bytes, Keys: k.Keys, Rules: slicex.Map(k.Rules, rule), Seq: k.Seq, Current: k.Current}
 }
 
 func fromKeyReport(m *ledgerpb.DataKeyReport) retention.KeyReport {
@@ -175,8 +172,8 @@ func Report(r *retention.Report) *ledgerpb.ShredReport {
 	return &ledgerpb.ShredReport{
 		DryRun: r.DryRun, Pseudonym: r.Pseudonym, Clock: r.Clock, Now: timestamp(r.Now),
 		Pending: notice.Texts(r.Pending), Warnings: notice.Texts(r.Warnings), Notices: Notices(r.Pending, r.Warnings),
-		Shredded: Each(r.Shredded, keyReport), Blocked: Each(r.Blocked, keyReport), Waiting: Each(r.Waiting, keyReport), Earlier: Each(r.Earlier, keyReport),
-		Places: Each(r.Places, placeCount), Readable: uint64(r.Readable), Elsewhere: r.Elsewhere,
+		Shredded: slicex.Map(r.Shredded, keyReport), Blocked: slicex.Map(r.Blocked, keyReport), Waiting: slicex.Map(r.Waiting, keyReport), Earlier: slicex.Map(r.Earlier, keyReport),
+		Places: slicex.Map(r.Places, placeCount), Readable: uint64(r.Readable), Elsewhere: r.Elsewhere,
 	}
 }
 
@@ -188,7 +185,7 @@ func FromReport(m *ledgerpb.ShredReport) *retention.Report {
 	return WithNotices(&retention.Report{
 		DryRun: m.DryRun, Pseudonym: m.Pseudonym, Clock: m.Clock, Now: fromTimestamp(m.Now),
 		Pending: append([]notice.Notice{}, notice.Plain(m.Pending)...), Warnings: notice.Plain(m.Warnings),
-		Shredded: Each(m.Shredded, fromKeyReport), Blocked: Each(m.Blocked, fromKeyReport),
+		Shredded: slicex.Map(m.Shredded, fromKeyReport), Blocked: slicex.Map(m.Blocked, fromKeyReport),
 		Waiting: optional(m.Waiting, fromKeyReport), Earlier: optional(m.Earlier, fromKeyReport), Places: optional(m.Places, fromPlaceCount),
 		Readable: int(m.Readable), Elsewhere: m.Elsewhere,
 	}, m.Notices)

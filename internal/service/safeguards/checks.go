@@ -92,15 +92,3 @@ func HideCauses(report *ledgerpb.Safeguards) {
 		c.Cause = ""
 	}
 }
-
-// ChecksOf returns the checks in a server's status. It adds the kinds that the server lacks as unknown, so that the status of
-// an unsupported release never looks healthy.
-func ChecksOf(status *ledgerpb.GetStatusResponse) []*ledgerpb.Safeguard {
-	checks := slices.Clone(status.GetSafeguards().GetChecks())
-	for _, k := range table {
-		if !slices.ContainsFunc(checks, func(c *ledgerpb.Safeguard) bool { return c.Kind == k.Name }) {
-			checks = append(checks, check{state: unknown, detail: "the server is too old; upgrade it to 0.5.0 or later"}.message(k.Name))
-		}
-	}
-	return checks
-}

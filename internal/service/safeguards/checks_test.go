@@ -3,7 +3,6 @@ package safeguards
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -141,17 +140,5 @@ func TestAnchorsWritesAndCertificates(t *testing.T) {
 	} {
 		c.s.Now = now
 		expect(t, fmt.Sprint(i, " ", c.kind), checkIn(Assess(f.Vault, c.s), c.kind).State, c.want)
-	}
-}
-
-// An older server's status must not pass for that of a healthy one.
-func TestEveryKindIsUnknownOfAnOlderServer(t *testing.T) {
-	all := Assess(retentiontest.New(t, graven.Options{}).Vault, Situation{}).Checks
-	for _, sent := range []int{0, 6} {
-		got := ChecksOf(&ledgerpb.GetStatusResponse{Safeguards: &ledgerpb.Safeguards{Checks: all[:sent]}})
-		sameKinds := slices.EqualFunc(got, all, func(x, y *ledgerpb.Safeguard) bool { return x.Kind == y.Kind })
-		if !sameKinds || slices.IndexFunc(got, IsUnknown) != sent {
-			t.Errorf("of %d checks: %v", sent, got)
-		}
 	}
 }

@@ -68,5 +68,26 @@ func TestCommandsAndServersBelowTheFloorAreNamed(t *testing.T) {
 	s := servedBy(t, current)
 	s.as("0.4.0").run("put k one --vkey @vkey exit=7 " + advice)
 	s.run("get k --vkey @vkey exit=3")
-	servedBy(t, "0.4.0").as(current).run("put k one --vkey @vkey\nstatus " + advice)
+	old := servedBy(t, "0.4.0")
+	old.as(current).run("put k one --vkey @vkey exit=7 " + advice)
+	old.run("get k --vkey @vkey exit=3")
+}
+
+// A server of the floor names the other vaults that have a person only in the text of a warning.
+func TestErasureThroughAServerOfTheFloorNeedsAVault(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	s, n := newShell(t, "main").as(formatgate.Floor), newNode(t, "store")
+	s.run(`init >vkey
+		vault create other
+		retention set people --encrypt
+		put k one --class people --data-subject ann
+		retention set people --encrypt --vault other
+		put k one --class people --data-subject ann --vault other`)
+	n.start(s)
+	n.process.Await(t, n.ready)
+	s.at(n).as(current).run(`shred --data-subject ann --vkey @vkey exit=4 prints=--all-vaults
+		get k
+		shred --data-subject ann --vault main
+		get k exit=3`)
 }

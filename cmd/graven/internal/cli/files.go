@@ -102,15 +102,6 @@ func WantDirectory(what, name string) error {
 	return nil
 }
 
-// CtxWriter is a writer until ctx ends, so that an interrupt also ends the
-// writing of one long value.
-type CtxWriter struct {
-	Ctx context.Context
-	W   io.Writer
-}
-
-func (c *CtxWriter) Write(p []byte) (int, error) { return iox.ContextWriter(c.Ctx, c.W).Write(p) }
-
 // BytesTo is a value in memory as WriteFile wants it.
 type BytesTo []byte
 

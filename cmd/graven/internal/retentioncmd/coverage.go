@@ -123,7 +123,7 @@ func sayRecords(a *cli.App, w target.View, d retention.Dates) {
 	if ends[0] < ends[1] {
 		a.Talk("The dates narrow the hold to what records %d to %d wrote, so far.", ends[0], ends[1]-1)
 	}
-	a.Talk("It also keeps a file that was imported with --metadata if its recorded modification time is within the dates, and events that may have happened then.%s", unlessOldServer(a))
+	a.Talk("It also keeps a file that was imported with --metadata if its recorded modification time is within the dates, and events that may have happened then.")
 }
 
 func prefixCoverage(w target.View, prefix string) coverage {

@@ -28,7 +28,7 @@ func (applies respelled) say(ctx context.Context, a *cli.App, v target.Ledger, s
 		case c.empty && c.deleted == "":
 		case bool(applies):
 			found = true
-			a.Talk("It also covers another Unicode spelling that looks the same, %+q, which has %s.%s", other, c.text, unlessOldServer(a))
+			a.Talk("It also covers another Unicode spelling that looks the same, %+q, which has %s.", other, c.text)
 		default:
 			a.Talk("warning: this does not apply to another Unicode spelling that looks the same, which has %s; select that with --%s %s", c.text, s.Kind, target.ExactPrefix(other))
 		}

@@ -335,9 +335,6 @@ func (r *Remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
 	}
 	r.App.Warn(a.Header().Values("Graven-Warning")...)
 	seq := a.Msg.Grant.GetSeq()
-	if err := tablesGranted(m, a.Msg.Grant); err != nil {
-		return seq, err
-	}
 	key, value := g.Stored()
 	return seq, r.checkGrant(ctx, seq, key, value)
 }
@@ -368,13 +365,4 @@ func tableGrantsOf(m *ledgerpb.Grant) (list []server.TableGrant) {
 		list = append(list, server.TableGrant{Table: t.Table, Actions: t.Actions})
 	}
 	return list
-}
-
-// tablesGranted refuses the answer of an older server, which has ignored the tables of a grant.
-func tablesGranted(asked, granted *ledgerpb.Grant) error {
-	if len(asked.Tables) == 0 || len(granted.GetTables()) > 0 {
-		return nil
-	}
-	return fmt.Errorf("%w: the server does not support grants on tables, and record %d grants only the roles to %s; revoke that grant, and upgrade the server to 0.5.0 or later",
-		graven.ErrUnsupported, granted.GetSeq(), granted.GetCredential())
 }

@@ -15,6 +15,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/logwindow"
+	"graven/internal/util/iox"
 	encrypted "graven/internal/util/spool"
 	"graven/proof"
 	"graven/reads"
@@ -327,7 +328,7 @@ func spool(ctx context.Context, r io.Reader) (all io.ReaderAt, size int64, err e
 		return nil, 0, errors.Join(err, f.Close())
 	}
 	s := encrypted.New(f)
-	if size, err = io.Copy(&cli.CtxWriter{Ctx: ctx, W: s}, io.MultiReader(bytes.NewReader(head), r)); err != nil {
+	if size, err = io.Copy(iox.ContextWriter(ctx, s), io.MultiReader(bytes.NewReader(head), r)); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
 	return s, size, nil // its file is closed when nobody has it any more

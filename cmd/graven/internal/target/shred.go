@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
@@ -32,6 +33,10 @@ func PlanErasure(ctx context.Context, a *cli.App, subject string) (r *retention.
 		}
 		return err
 	})
+	// A server of 0.5.0 names other vaults only in the text of a warning, and sends no kinds.
+	if r != nil && slices.ContainsFunc(r.Warnings, notice.Kind("").Is) && HasOtherVaults(ctx, a) {
+		r.Elsewhere = true
+	}
 	return r, err
 }
 

@@ -118,7 +118,7 @@ func (r *Remote) report(ctx context.Context) (*Report, error) {
 	report := &Report{
 		Node: m.Node, Warnings: notice.Plain(m.Warnings), Point: recovery.FromMessage(m.RecoveryPoint), Stamp: safeguards.StampOf(m.NewestStamp),
 		Evicted:    graven.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
-		Safeguards: safeguards.ChecksOf(m), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
+		Safeguards: m.GetSafeguards().GetChecks(), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
 	}
 	report.Status, err = statusOf(m)
 	return retentionwire.WithNotices(report, m.Notices), err

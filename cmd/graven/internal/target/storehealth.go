@@ -115,7 +115,7 @@ func (r *Remote) otherProblems(ctx context.Context) []Problem {
 			if err != nil {
 				found[i] = withoutReport(name, Answered(err))
 			} else {
-				found[i] = problemsOf(name, safeguards.ChecksOf(answer.Msg), warningsOf(answer.Msg), len(answer.Msg.Damage) > 0)
+				found[i] = problemsOf(name, answer.Msg.GetSafeguards().GetChecks(), warningsOf(answer.Msg), len(answer.Msg.Damage) > 0)
 			}
 			return nil
 		})
