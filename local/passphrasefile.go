@@ -31,6 +31,7 @@ type PassphraseFile struct {
 	mu       sync.Mutex
 	readings []Passphrase // SealKey uses the first
 	unfit    error        // why the file must not encrypt; nil once it has opened a key
+	binary   bool         // the file is not UTF-8, which is right for random bytes, and wrong for words in a code page
 }
 
 // ReadPassphrase reads a passphrase file. It returns [ErrEmptyPassphrase] if the file holds nothing
@@ -53,7 +54,9 @@ func ReadPassphrase(r io.Reader) (*PassphraseFile, error) {
 	switch clean := Passphrase(strings.TrimRight(string(text), "\r\n")); {
 	case errors.Is(err, textfile.ErrEncoding):
 		p.unfit = err
-	case err != nil || !utf8.Valid(text) || clean == exact:
+	case err == nil && !utf8.Valid(text):
+		p.binary = true
+	case err != nil || clean == exact:
 	case clean == "":
 		p.unfit = ErrEmptyPassphrase
 	default:
@@ -98,6 +101,8 @@ func (p *PassphraseFile) OpenKey(name string, file []byte) (text []byte, err err
 	}
 	if errors.Is(unfit, textfile.ErrEncoding) {
 		err = fmt.Errorf("%w (the passphrase file: %v)", err, unfit)
+	} else if p.binary {
+		err = fmt.Errorf("%w (the passphrase file is not UTF-8; if it has text, save it as UTF-8)", err)
 	}
 	return nil, err
 }

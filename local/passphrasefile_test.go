@@ -72,6 +72,23 @@ func TestPassphraseFileKeepsToTheOldReading(t *testing.T) {
 	}
 }
 
+func TestWrongPassphraseNamesACodePage(t *testing.T) {
+	tally.FromCI(t)
+	sealed, err := Passphrase("grüße").SealKey([]byte("key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for file, named := range map[string]bool{"gr\xfc\xdfe": true, "grüsse": false} {
+		p, err := ReadPassphrase(strings.NewReader(file))
+		if err == nil {
+			_, err = p.OpenKey("log.skey", sealed)
+		}
+		if err == nil || strings.Contains(err.Error(), "not UTF-8") != named {
+			t.Errorf("%q: %v", file, err)
+		}
+	}
+}
+
 func TestUnreadablePassphraseFileOpensOnlyItsOwnKeys(t *testing.T) {
 	tally.FromCI(t)
 	const file = "a\x00b\x00"

@@ -18,6 +18,7 @@ var earlier = []string{
 	"15b5bb3fb76e181f6d9c0b43cf4b855602c6e8aed7fb9931101d2b960552d56e",
 	"8a33c4feb9ddc17586526d2f7eee84c1ebe15bce62dfc2d6931d8d5094dbca67",
 	"7f50c468cca966e7ff7b2da6e807886d23f2128a7f87e3982149cc8234b6339e",
+	"d5408c1ebe29cb08304800a30b8162a4b32d837e337036a9bb33884b4aaab9f1",
 }
 
 // IsEarlier reports whether a text is the README.txt or the rescue.sh of an earlier release.

@@ -24,7 +24,7 @@ type Detail Notice
 func Details(reports ...any) (details []Detail) {
 	walk(reflect.ValueOf(reports), func(v reflect.Value) {
 		n := v.Interface().(Notice)
-		if (n.Kind != "" || n.Commands != nil) && !slices.ContainsFunc(details, func(d Detail) bool { return d.Text == n.Text }) {
+		if (n.Kind != "" || n.Commands != nil) && !slices.ContainsFunc(details, func(d Detail) bool { return d.Text == n.Text && d.Vault == n.Vault }) {
 			details = append(details, Detail(n))
 		}
 	})
@@ -45,8 +45,11 @@ func Restore(report any, details []Detail) {
 }
 
 // WithDetails returns a value whose JSON is the object of a report with the field "notices".
-func WithDetails(report any) any {
-	if details := Details(report); details != nil {
+func WithDetails(report any) any { return Beside(report, Details(report)) }
+
+// Beside is [WithDetails] for a caller that has changed the result of [Details].
+func Beside(report any, details []Detail) any {
+	if details != nil {
 		return detailed{report, details}
 	}
 	return report

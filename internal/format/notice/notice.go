@@ -17,6 +17,7 @@
 package notice
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +27,7 @@ import (
 type Notice struct {
 	Kind     Kind      `json:"kind,omitempty"`
 	Text     string    `json:"text"`
-	Vault    string    `json:"vault,omitempty"`    // the other vault that an [OtherVault] is about
+	Vault    string    `json:"vault,omitempty"`    // empty if it is about the vault of the report
 	Commands []Command `json:"commands,omitempty"` // in the order in which Text has them
 	Data     any       `json:"-"`                  // more facts, for a caller in the same process
 }
@@ -111,9 +112,9 @@ func (n Notice) Extend(more func(Command) string) Notice {
 	return n
 }
 
-// InVault makes the commands that have no vault apply to this one.
+// InVault says which vault a notice and its commands are about, unless they say so already.
 func (n Notice) InVault(name string) Notice {
-	n.Commands = slices.Clone(n.Commands)
+	n.Vault, n.Commands = cmp.Or(n.Vault, name), slices.Clone(n.Commands)
 	for i, c := range n.Commands {
 		if c.Vault == "" {
 			n.Commands[i].Vault = name

@@ -1,11 +1,13 @@
 package releases_test
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
+	"graven/rescue"
 )
 
 // additionsOf050 is the folder of an archive with the data that 0.4.0 could not store.
@@ -38,6 +40,11 @@ func TestAdditionsOfRelease050(t *testing.T) {
 func testAnswersAndNewPackage(t *testing.T, f fixture) {
 	f.checkAnswers(t, "store", "")
 	f.checkVaults(t, "store")
+	for _, name := range []string{"README.txt", "rescue.sh"} { // otherwise every check after an upgrade would warn of them
+		if text, err := os.ReadFile(filepath.Join(f.dir, "store", "vaults", "ascii", name)); err != nil || !rescue.IsEarlier(text) {
+			t.Errorf("the %s of that release is not recognised (%v)", name, err)
+		}
+	}
 	f.run(t, 0, "export", "again", "--audit-package")
 	f.run(t, 0, "verify", "again", "--vkey", "@keys/main.vkey")
 }

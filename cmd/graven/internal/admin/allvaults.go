@@ -58,11 +58,14 @@ func (c *coverage) compareWithKey(ctx context.Context, a *cli.App) error {
 }
 
 // withWarning returns a vault's warnings for the JSON output, with that about the list of vaults.
-func (c *coverage) withWarning(warnings []notice.Notice) []notice.Notice {
-	if c.warning == "" {
-		return warnings
+func (c *coverage) withWarning(vault string, warnings []notice.Notice) (all []notice.Notice) {
+	for _, warning := range warnings {
+		all = append(all, warning.InVault(vault))
 	}
-	return append(slices.Clone(warnings), notice.PartialList.Of(c.warning))
+	if c.warning == "" {
+		return all
+	}
+	return append(all, notice.PartialList.Of(c.warning))
 }
 
 // cover looks at the store's vaults without opening any.

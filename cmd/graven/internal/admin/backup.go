@@ -280,7 +280,7 @@ func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*g
 		"vault": r.Vault, "id": r.ID, "origin": r.Origin, "size": r.Size, "root": r.Root.String(), "time": cli.FormatTime(r.Time),
 		"before": r.Before, "files": r.Files, "bytes": r.Bytes, "written": r.Written, "keys": r.Keys,
 	}
-	if warnings := b.withWarning(r.Warnings); len(warnings) > 0 {
+	if warnings := b.withWarning(name, r.Warnings); len(warnings) > 0 {
 		item["warnings"] = warnings
 	}
 	var keysErr error

@@ -298,7 +298,7 @@ func (c *checkRun) printNotes(r *graven.Report) (warnings []notice.Notice) {
 // report prints the notes and findings of a vault, and keeps its verdict for the end. newer says that the check left out
 // data of a newer release.
 func (c *checkRun) report(r *graven.Report, newer bool) error {
-	warnings := c.withWarning(c.printNotes(r))
+	warnings := c.withWarning(r.Vault, c.printNotes(r))
 	if err := c.printFindings(r.Vault, r.Findings[min(c.printed[r.Vault], len(r.Findings)):]); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 			return target.WithReport(cmd.Context(), a, writable, func(r *target.Report) error {
 				for i, p := range r.Problems {
 					if p.Vault != "" && p.Vault != r.Name {
-						r.Problems[i].Text = a.NameVault(p.Text, p.Vault)
+						r.Problems[i].Text = a.NameVault(p.Text, p.Vault).InVault(p.Vault)
 					}
 				}
 				s := &vaultStatus{r, a.ForPerson()}

@@ -83,9 +83,19 @@ type reportWriter struct {
 	app *App
 }
 
-// PrintReport is [App.Print] for a report that has notices. Its JSON lists them with their kinds.
+// PrintReport is [App.Print] for a report that has notices. Its JSON lists them with their kinds and their complete
+// commands.
 func (a *App) PrintReport(v any, text func(w io.Writer)) error {
-	return a.Print(notice.WithDetails(v), func(w io.Writer) { text(reportWriter{w, a}) })
+	details := notice.Details(v)
+	for i, d := range details {
+		details[i].Commands = slices.Clone(d.Commands)
+		for j, c := range d.Commands {
+			if _, complete := a.suggest(notice.Run("%s", c.Line).InVault(c.Vault)); complete != nil {
+				details[i].Commands[j].Line = complete[0]
+			}
+		}
+	}
+	return a.Print(notice.Beside(v, details), func(w io.Writer) { text(reportWriter{w, a}) })
 }
 
 // Fprintf writes a line of [App.PrintReport], and completes its commands. In a pipe, only those of warnings are repeated,

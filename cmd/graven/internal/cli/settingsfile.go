@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/knadh/koanf/parsers/toml/v2"
 	"github.com/spf13/cobra"
@@ -147,6 +148,9 @@ func parseSettings(ctx context.Context, name string) (map[string]any, error) {
 	text, err := ReadText(ctx, name, maxSettingsFile)
 	if err != nil {
 		return nil, fmt.Errorf("settings file: %w", err)
+	}
+	if !utf8.Valid(text) {
+		return nil, Usage("settings file %s is not UTF-8; save it as UTF-8", name)
 	}
 	values, err := toml.Parser().Unmarshal(text)
 	var located interface{ Position() (line, column int) }

@@ -16,10 +16,11 @@ import (
 	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/util/platform"
 	"graven/record/events"
+	"graven/textfile"
 )
 
-// surveyFiles returns a survey for each input, or nil for one that cannot be read twice. It refuses a file with a guessed date, or
-// with an event that the vault would refuse.
+// surveyFiles returns a survey for each input, or nil for one that cannot be read twice. It refuses a file with a guessed date, with
+// a second encoding, or with an event that the vault would refuse.
 func surveyFiles(ctx context.Context, a *cli.App, stream *events.Stream, names []string) ([]*eventfiling.Survey, error) {
 	if err := eventfiling.CheckZone(stream.Zone); err != nil {
 		return nil, err
@@ -52,6 +53,9 @@ func survey(ctx context.Context, stream *events.Stream, plain io.Reader) (*event
 			if err := eventlog.CheckSubject(line, stream.SubjectField); err != nil {
 				refused = fmt.Errorf("event %d: %w", number, err)
 			}
+		}
+		if order, err := textfile.UTF16Order(line); order != nil || err != nil { // PowerShell's >> appends UTF-16 to any file
+			refused = fmt.Errorf("%w: event %d is in UTF-16 or UTF-32, unlike the start of the file; convert that part to UTF-8", graven.ErrInvalid, number)
 		}
 		s.Add(line)
 		return refused
