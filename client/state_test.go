@@ -222,7 +222,7 @@ func TestUnkept(t *testing.T) {
 	if f, err := c.Get(t.Context(), []byte("a"), record.Moment{}); err != nil || string(f.Content) != "2" {
 		t.Errorf("%+v, %v", f, err)
 	}
-	if names, err := os.ReadDir(folder); err != nil || len(names) != 2 { // with the lock
+	if names, err := os.ReadDir(folder); err != nil || len(names) != 3 { // with the lock and the name of the vault
 		t.Errorf("%v, %v", names, err)
 	}
 }

@@ -95,7 +95,7 @@ func (f fixture) answers(t *testing.T, store, prefix string) error {
 	t.Helper()
 	var results []error
 	for _, row := range f.table(t, "questions", 2) {
-		if strings.HasPrefix(row[0], prefix) {
+		if strings.HasPrefix(row[0], prefix) && row[0] != "oldest-release" { // that answer is about programs, and not about the data
 			results = append(results, f.ask(t, store, row[0], words(t, row[1])))
 		}
 	}
