@@ -111,7 +111,8 @@ func (s *site) compareExport() {
 
 // isExported leaves out a key while it has a newer value that only S3 has deleted.
 func (s *site) isExported(v *model.Version) bool {
-	shadowed := slices.ContainsFunc(s.model.Newer(v), func(o *model.Version) bool { return o.State == model.Readable })
+	// A stand-in takes the place of the version that it repeats, also once it is erased.
+	shadowed := slices.ContainsFunc(s.model.Newer(v), func(o *model.Version) bool { return o.State == model.Readable || o.Repeats == v.ID })
 	return v.Kind != model.Row && v.Kind != model.Metadata && v.State == model.Readable && s.isCurrent(v) && !shadowed
 }
 
