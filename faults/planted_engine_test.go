@@ -14,7 +14,7 @@ var engineBugs = subsystem{name: "engine", fromCI: []row{
 	{
 		"nothing is read once writing has failed", "internal/engine/vault TestFailureIsFinal", "internal/engine/ledger/view.go",
 		`line, err := w.ledger.Journal.Line(seq)`,
-		`if err := w.ledger.owner.Writable(); BUG && err != nil && w.ledger.ReadOnly == "" { return nil, err }; line, err := w.ledger.Journal.Line(seq)`,
+		`if err := w.ledger.owner.Writable(); BUG && err != nil && w.ledger.ReadOnly.Text == "" { return nil, err }; line, err := w.ledger.Journal.Line(seq)`,
 	},
 	{
 		"a reader finds a block neither open nor sealed", "internal/engine/vault TestReaderBeforeTheRecordOfASeal", "internal/engine/vault/settle.go",
