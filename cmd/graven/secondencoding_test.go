@@ -23,6 +23,12 @@ func TestLogWithASecondEncodingIsRefused(t *testing.T) {
 		if stored := mustRun(t, store, "list") != before; named != refused || stored == refused {
 			t.Errorf("%.12q: exit code %d, stored: %v\n%s", appended, code, stored, out)
 		}
+		var said strings.Builder
+		pipe := strings.NewReader(strings.Repeat(event, 1000) + appended)
+		code = run(t.Context(), []string{"events", "add", "app", "-", "--store", store}, pipe, &said, &said)
+		if named := code == cli.ExitUsage && strings.Contains(said.String(), "event 1001 is in UTF-16"); named != refused {
+			t.Errorf("%.12q in a pipe: exit code %d\n%s", appended, code, &said)
+		}
 	}
 }
 

@@ -147,7 +147,12 @@ func addFile(ctx context.Context, s *sink, name string, pipe bool) error {
 		defer close(lines)
 		var plain io.Reader
 		if plain, readErr = eventlog.Decode(in); readErr == nil {
+			number := 0
 			readErr = splitter.Split(plain, func(line []byte) error {
+				number++
+				if err := checkEncoding(line, number); err != nil {
+					return err
+				}
 				lines <- bytes.Clone(line)
 				return nil
 			})

@@ -3,6 +3,7 @@ package eventcmd
 // This file reads the regular files of graven events add before anything is written.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -54,9 +55,7 @@ func survey(ctx context.Context, stream *events.Stream, plain io.Reader) (*event
 				refused = fmt.Errorf("event %d: %w", number, err)
 			}
 		}
-		if order, err := textfile.UTF16Order(line); order != nil || err != nil { // PowerShell's >> appends UTF-16 to any file
-			refused = fmt.Errorf("%w: event %d is in UTF-16 or UTF-32, unlike the start of the file; convert that part to UTF-8", graven.ErrInvalid, number)
-		}
+		refused = cmp.Or(checkEncoding(line, number), refused)
 		s.Add(line)
 		return refused
 	})
@@ -107,4 +106,12 @@ func readDecoded(from io.Reader, read func(plain io.Reader) error) error {
 		return err
 	}
 	return read(plain)
+}
+
+// checkEncoding refuses an event in a second encoding, which no search would find. PowerShell's >> appends UTF-16 to any file.
+func checkEncoding(line []byte, number int) error {
+	if order, err := textfile.UTF16Order(line); order == nil && err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: event %d is in UTF-16 or UTF-32, unlike the start of the input; convert that part to UTF-8", graven.ErrInvalid, number)
 }
