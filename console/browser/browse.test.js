@@ -245,7 +245,7 @@ story('browse: tables filter and sort without SQL, and download as CSV', async (
   const [head, ...rows] = ordersCSV.split('\r\n');
   // A result that is too large for the server is fetched in smaller pages.
   await page.route('**/sql/main', (route) => (/LIMIT (\d+)/.exec(route.request().postData())[1] >= 200
-    ? route.fulfill({ status: 429, json: { message: 'the result exceeds 16777216 bytes' } }) : route.continue()));
+    ? route.fulfill({ status: 429, headers: { 'Graven-Refusal': 'result-too-large' }, json: { message: 'the result exceeds 16777216 bytes' } }) : route.continue()));
   assert.equal((await download(kit, 'Download CSV')).text, `\ufeff${[head, ...rows.filter((row) => row.includes('Bau')).reverse()].join('\r\n')}\r\n`);
   await page.unrouteAll();
   await filter(kit, oddColumn, 'is', 'a;"b"');
