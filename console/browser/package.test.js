@@ -244,7 +244,7 @@ async function tryGaps(kit, name, gaps) {
 }
 
 story('converted line endings do not turn a package red, and hide no tampering', async (kit) => {
-  const texts = [...read('trades/SHA256SUMS').match(/(?<= {2})(?!files|evidence).*/g), 'SHA256SUMS'];
+  const texts = [...read('trades/SHA256SUMS').match(/(?<= {2})(?!files|evidence).*/g), 'SHA256SUMS'].filter((name) => read(`trades/${name}`).includes('\n'));
   const convert = (names) => (dir) => names.forEach((name) => edit(`${dir}/${name}`, (text) => text.replaceAll('\n', '\r\n')));
   await tryGaps(kit, 'converted', [
     ...texts.map((name) => [convert([name]), `Line endings were converted, first in ${name}`]),
