@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect"
+
 	"graven/proof"
 )
 
@@ -44,8 +46,10 @@ func (c *Client) asOtherVault(ctx context.Context, refusal error) error {
 		return nil
 	}
 	note, err := c.LogFile(ctx, "checkpoint")
-	if err != nil {
+	if connect.CodeOf(err) == connect.CodeNotFound {
 		return refusal
+	} else if err != nil { // another failure shows nothing, so it must not excuse a loss
+		return nil
 	}
 	if _, err := c.memory.verifier.Load().OpenKept(note); errors.Is(err, proof.ErrOrigin) {
 		return lie(c.orNewOrigin(ctx, err))
