@@ -23,7 +23,7 @@ ALL_TESTS = GRAVEN_ALL_TESTS=1
 PART = 1/1
 # Many tests wait for disks and child processes, so more packages run at once than two cores suggest.
 # The slowest come first.
-PACKAGES = -p 4 ./faults/matrix ./faults ./cmd/graven ./internal/engine/vault ./internal/maintenance/scrub ./sql ./cluster ./...
+PACKAGES = -p 4 ./internal/tests/faults/matrix ./internal/tests/faults ./cmd/graven ./internal/engine/vault ./internal/maintenance/scrub ./internal/sql ./internal/cluster ./...
 # test-clients runs these in full, so test-sweeps leaves them out.
 CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
 # At the size of test-release, these need the machine to themselves.
@@ -39,7 +39,7 @@ DEPLOYMENTS = cluster tenant
 # The files in $(INTEROP) whose tests take their deployment from GRAVEN_DEPLOYMENT.
 DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
 ARM_PACKAGES = ./internal/engine/...
-CONCURRENT = ./sql ./server ./sql/wire ./server/s3
+CONCURRENT = ./internal/sql ./internal/server ./internal/sql/wire ./internal/server/s3
 # SQLite is translated C with its own heap, which the race detector cannot see. Instrumenting it only takes minutes.
 # A package that instantiates generics of sync must be instrumented: the linker may use its copy in the whole program.
 RACE = -race -gcflags='modernc.org/sqlite/lib=-race=false -dwarf=false'
@@ -51,8 +51,8 @@ TABLE = $(GO) run ./internal/testkit/tally/table
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-include packaging/packaging.mk
-include sel4/sel4.mk
+include deploy/packaging/packaging.mk
+include deploy/sel4/sel4.mk
 
 .PHONY: demo
 demo: ## run the demonstration
@@ -80,7 +80,7 @@ test-sweeps: ## the fault sweeps, and the tests that make test leaves to .ci/run
 
 .PHONY: test-planted
 test-planted: ## the planted bugs of CI; with GRAVEN_RELEASE=1, all of them
-	$(TEST) $(TESTFLAGS) -run '$(PLANTED_TESTS)' -timeout 60m ./faults
+	$(TEST) $(TESTFLAGS) -run '$(PLANTED_TESTS)' -timeout 60m ./internal/tests/faults
 
 .PHONY: test-faults
 test-faults: ## test-sweeps, test-planted, browser and fuzz-sample, with the minimum counts of faults
@@ -90,7 +90,7 @@ test-faults: ## test-sweeps, test-planted, browser and fuzz-sample, with the min
 test-cgo: ## process confinement in a build with cgo, and with GRAVEN_RELEASE=1 the tenants; needs a C compiler
 	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -short ./internal/util/confine
 ifdef GRAVEN_RELEASE
-	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -short ./tenants
+	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -short ./internal/server/tenants
 	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -short -run Tenant ./cmd/graven
 endif
 
@@ -105,7 +105,7 @@ BUDGETS ?= 33554432 2000000000
 test-budgets: ## the sweeps for crashes, damage and planted bugs, with each of BUDGETS as the memory of every store
 	@set -e; GOFLAGS="$$GOFLAGS -tags=testbudget"; for bytes in $(BUDGETS); do echo "== $$bytes bytes"; \
 	  GRAVEN_TEST_MEMORY=$$bytes $(ALL_TESTS) $(TEST) -select sweeps -part $(PART) $(TESTFLAGS) -timeout 120m \
-	  ./faults ./internal/engine/... ./internal/maintenance/...; done
+	  ./internal/tests/faults ./internal/engine/... ./internal/maintenance/...; done
 
 .PHONY: test-release
 test-release: ## before a release: upgrades, packages, other platforms and the sweeps in full; it resumes, and RELEASE_TESTS selects parts
@@ -117,19 +117,19 @@ test-upgrade: ## upgrade a cluster of the previous release, and roll it back; ne
 
 .PHONY: test-large
 test-large: ## the cluster tests that need the machine to themselves; part of make test-release
-	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 60m -parallel 1 -run '$(LARGE_TESTS)' ./faults/matrix
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 60m -parallel 1 -run '$(LARGE_TESTS)' ./internal/tests/faults/matrix
 
 SOAK ?= 30m
 .PHONY: test-soak
 test-soak: ## a cluster with every feature on, under load and faults for SOAK; needs pgbench and a quiet machine
-	GRAVEN_SOAK=$(SOAK) $(GO) test $(TESTFLAGS) -v -timeout 0 -run '^TestSoak$$' ./faults/matrix
+	GRAVEN_SOAK=$(SOAK) $(GO) test $(TESTFLAGS) -v -timeout 0 -run '^TestSoak$$' ./internal/tests/faults/matrix
 
 .PHONY: test-deployments
 test-deployments: ## the suites for SQL, isolation, S3, Python and TypeScript against each of DEPLOYMENTS; needs what .ci/run installs
 	@set -e; for GRAVEN_DEPLOYMENT in $(DEPLOYMENTS); do export GRAVEN_DEPLOYMENT; echo "== $$GRAVEN_DEPLOYMENT"; \
 	  $(TEST) -C $(INTEROP) $(TESTFLAGS) -timeout 30m -run "^($$(cd $(INTEROP) && sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' $(DEPLOYED_SUITES) | paste -sd '|' -))\$$" . -transactions 0; \
-	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestIsolation$$/^deployed$$' ./sql; \
-	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestClients$$' ./clients/conformance; \
+	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestIsolation$$/^deployed$$' ./internal/sql; \
+	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestClients$$' ./internal/tests/conformance; \
 	done
 
 # The runner itself is built for this machine, so it gets GOARCH only when it starts.
@@ -146,7 +146,7 @@ test-windows: ## graven.exe under Wine, against a Linux server; needs .ci/instal
 
 .PHONY: test-zfs
 test-zfs: ## a server on zfs-fuse: a full pool, kills and rollbacks; needs root and .ci/install-zfs
-	$(TEST) $(TESTFLAGS) -tags zfs -timeout 30m -run '^TestZFS$$' ./faults
+	$(TEST) $(TESTFLAGS) -tags zfs -timeout 30m -run '^TestZFS$$' ./internal/tests/faults
 
 .PHONY: test-race
 test-race: ## all tests, at the sizes of make test, under the race detector; needs a C compiler
@@ -163,12 +163,12 @@ interop: ## third-party clients against the server; fetches their modules, needs
 	$(TEST) -C $(INTEROP) $(TESTFLAGS) -timeout 30m ./...
 
 .PHONY: test-clients
-test-clients: ## the Python and TypeScript clients: their suites, the lying server and their packages; see clients/conformance
-	$(TEST) $(TESTFLAGS) -run '$(CLIENT_TESTS)' -timeout 15m ./clients/conformance ./client
+test-clients: ## the Python and TypeScript clients: their suites, the lying server and their packages; see internal/tests/conformance
+	$(TEST) $(TESTFLAGS) -run '$(CLIENT_TESTS)' -timeout 15m ./internal/tests/conformance ./internal/client
 
 .PHONY: browser screenshots
 browser: ## the console in Chromium; needs node, npm and chromium
-	$(TEST) $(TESTFLAGS) -tags browser -timeout 30m ./console/browser
+	$(TEST) $(TESTFLAGS) -tags browser -timeout 30m ./internal/console/browser
 
 screenshots: ## the same, and write its pictures to bin/screenshots
 	GRAVEN_SCREENSHOTS=$(CURDIR)/bin/screenshots $(MAKE) browser
@@ -191,7 +191,7 @@ fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be
 
 .PHONY: fuzz-sample
 fuzz-sample: ## a short fuzzing run of the verifier packages
-	$(MAKE) fuzz FUZZED="./record ./state ./proof ./proof/tsa ./proof/evidence" FUZZTIME=5000x
+	$(MAKE) fuzz FUZZED="./internal/format/record ./internal/format/state ./internal/format/proof ./internal/format/proof/tsa ./internal/format/proof/evidence" FUZZTIME=5000x
 
 .PHONY: test-immudb
 test-immudb: ## graven ingest against a real immudb, whose modules it fetches
@@ -218,10 +218,10 @@ bench-growth: ## fail if a job costs more in an older store; GROWTH has flags, s
 proto: ## regenerate the code of the typed API from its .proto (needs protoc)
 	@bin=$$(mktemp -d) && trap 'rm -rf "$$bin"' EXIT && \
 	  $(GO) build -modfile=tools/go.mod -o "$$bin" google.golang.org/protobuf/cmd/protoc-gen-go connectrpc.com/connect/cmd/protoc-gen-connect-go && \
-	  PATH="$$bin:$$PATH" protoc --go_out=. --go_opt=module=graven --connect-go_out=. --connect-go_opt=module=graven server/ledgerpb/ledger.proto && \
+	  PATH="$$bin:$$PATH" protoc --go_out=. --go_opt=module=graven --connect-go_out=. --connect-go_opt=module=graven internal/wire/ledgerpb/ledger.proto && \
 	  (cd $(INTEROP) && $(GO) build -o "$$bin" google.golang.org/grpc/cmd/protoc-gen-go-grpc) && \
-	  PATH="$$bin:$$PATH" protoc --go-grpc_out="$$bin" --go-grpc_opt=module=graven/server/ledgerpb server/ledgerpb/ledger.proto && \
-	  sed -e 's/^package ledgerpb$$/package ledgergrpc/' -e 's|^.status "google.golang.org/grpc/status"$$|&\n\t. "graven/server/ledgerpb"|' "$$bin/ledger_grpc.pb.go" > $(INTEROP)/ledgergrpc/ledger_grpc.pb.go
+	  PATH="$$bin:$$PATH" protoc --go-grpc_out="$$bin" --go-grpc_opt=module=graven/internal/wire/ledgerpb internal/wire/ledgerpb/ledger.proto && \
+	  sed -e 's/^package ledgerpb$$/package ledgergrpc/' -e 's|^.status "google.golang.org/grpc/status"$$|&\n\t. "graven/internal/wire/ledgerpb"|' "$$bin/ledger_grpc.pb.go" > $(INTEROP)/ledgergrpc/ledger_grpc.pb.go
 
 .PHONY: golden
 golden: ## regenerate the golden vectors in testdata/format
@@ -229,4 +229,4 @@ golden: ## regenerate the golden vectors in testdata/format
 
 .PHONY: noble
 noble: ## rebuild the third-party module of the JavaScript verifier (needs npm)
-	sh console/verifier/third_party/make.sh
+	sh internal/console/verifier/third_party/make.sh

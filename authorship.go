@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"graven/internal/format/authorship"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Authorship returns who wrote the transaction in a record, when and why. Pass the Seq of an [Entry]. An encrypted reason is

@@ -3,8 +3,8 @@ package graven
 import (
 	"context"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // FeatureProtection extends [FeatureLocks] with bindings, and with holds on tables and ranges of dates. The vault adds it in

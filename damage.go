@@ -9,7 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Damage is a finding that a vault remembers until [Store.Repair] replaces the file, or a full check finds it intact.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 )
 
 // VerifyDisposals verifies the published disposals of a vault on a store's disk, for a process that removes blocks on

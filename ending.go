@@ -6,9 +6,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/removal"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // FeatureClosed is the policy feature of a vault that accepts no new data; see [Vault.ClosePermanently].

@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"graven/internal/engine/base"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Errors of opening a store or a vault.

@@ -26,16 +26,16 @@ var layers = []struct {
 	name    string
 	folders []string
 }{
-	{"utility", []string{"internal/util", "internal/cache", "internal/fence", "internal/fsx/owner", "internal/fsx/private", "textfile"}},
+	{"utility", []string{"internal/util", "internal/util/cache", "internal/util/fence", "internal/util/owner", "internal/util/private", "textfile"}},
 	{"verifier", []string{"merkle", "record", "state", "proof", "rescue", "internal/format"}},
-	{"storage", []string{"internal/fsx", "internal/wal", "internal/keeper", "internal/storage"}},
+	{"storage", []string{"internal/storage/fsx", "internal/storage/wal", "internal/storage/keeper", "internal/storage"}},
 	{"engine", []string{"internal/engine"}},
 	{"maintenance", []string{"internal/maintenance"}},
 	{"API", []string{"graven", "local"}},
-	{"service", []string{"internal/service", "audit", "client", "console", "cosign", "eventlog", "mirror", "reads", "signer", "sql", "tlog", "transport", "witness", "server/accesskey", "server/ledgerpb", "server/maintenance"}},
+	{"service", []string{"internal/service", "audit", "client", "console", "cosign", "eventlog", "mirror", "reads", "signer", "sql", "tlog", "transport", "witness", "internal/wire/accesskey", "internal/wire/ledgerpb", "internal/wire/maintenance"}},
 	{"deployment", []string{"server", "cluster", "tenants", "internal/envelope", "sel4"}},
-	{"command", []string{"cmd", "docs", "packaging", "sel4/internal/modules"}},
-	{"test", []string{"internal/testkit", "internal/tests", "faults", "clients", "sel4/tests"}},
+	{"command", []string{"cmd", "docs", "packaging", "deploy/sel4/internal/modules"}},
+	{"test", []string{"internal/testkit", "internal/tests", "faults", "clients", "deploy/sel4/tests"}},
 }
 
 // under reports whether a package of this module is in one of the folders, or below one.
@@ -64,41 +64,41 @@ func layerOf(path string) int {
 // light are the rooms that an auditor compiles, and what they may need from
 // outside the standard library.
 var light = map[string][]string{
-	"graven/internal/cache": {}, "graven/merkle": {}, "graven/record": {}, "graven/state": {},
+	"graven/internal/util/cache": {}, "graven/internal/format/merkle": {}, "graven/record": {}, "graven/internal/format/state": {},
 	"graven/proof": {"golang.org/x/mod/sumdb/note", "filippo.io/mldsa"},
 }
 
 // hosts may reach the operating system. All other rooms get files, clock and
 // randomness through small interfaces. What only tests use may as well, and so may commands and utilities.
 var hosts = []string{
-	"graven/audit", "graven/audit/pack/export", "graven/audit/pack/verify",
+	"graven/internal/client/audit", "graven/internal/oversight/pack/export", "graven/internal/oversight/pack/verify",
 	"graven/client", "graven/client/sqldriver",
-	"graven/cluster", "graven/cluster/mesh",
-	"graven/console",
-	"graven/cosign", "graven/cosign/anchors", "graven/cosign/timestamps",
+	"graven/internal/cluster", "graven/internal/cluster/mesh",
+	"graven/internal/console",
+	"graven/internal/oversight/cosign", "graven/internal/oversight/anchors", "graven/internal/oversight/timestamps",
 	"graven/internal/envelope", "graven/internal/envelope/guestbuild", "graven/internal/envelope/image",
 	"graven/internal/envelope/sandbox", "graven/internal/envelope/web",
-	"graven/internal/fsx/osfs", "graven/internal/fsx/owner", "graven/internal/fsx/private", "graven/internal/fsx/syncbatch",
-	"graven/internal/keeper",
-	"graven/internal/service/archive", "graven/internal/service/archive/s3bucket", "graven/internal/service/ingest", "graven/internal/service/ingest/immudb",
-	"graven/internal/service/ingest/postgres", "graven/internal/service/retentionwire", "graven/internal/service/errkind", "graven/internal/service/signedwire",
-	"graven/internal/service/logstate",
-	"graven/internal/service/storesocket",
-	"graven/internal/service/keybackup", "graven/internal/service/eventlog", "graven/internal/service/eventlog/eventfiling", "graven/internal/service/restoring",
-	"graven/internal/service/eventlog/eventcalls", "graven/internal/service/eventlog/eventwriter",
+	"graven/internal/storage/fsx/osfs", "graven/internal/util/owner", "graven/internal/util/private", "graven/internal/storage/fsx/syncbatch",
+	"graven/internal/storage/keeper",
+	"graven/internal/copy/archive", "graven/internal/copy/archive/s3bucket", "graven/internal/ingest", "graven/internal/ingest/immudb",
+	"graven/internal/ingest/postgres", "graven/internal/wire/retentionwire", "graven/internal/wire/errkind", "graven/internal/wire/signedwire",
+	"graven/internal/client/logstate",
+	"graven/internal/server/storesocket",
+	"graven/internal/copy/keybackup", "graven/internal/events/eventlog", "graven/internal/events/eventfiling", "graven/internal/copy/restoring",
+	"graven/internal/events/eventcalls", "graven/internal/events/eventwriter",
 	"graven/local",
-	"graven/mirror",
-	"graven/proof/tsa",
-	"graven/record/anchoring",
-	"graven/server", "graven/server/accesskey", "graven/server/budget", "graven/server/conditional",
-	"graven/server/digest", "graven/server/idtoken", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect",
-	"graven/server/relp", "graven/server/s3", "graven/server/s3/multipart", "graven/server/s3/sigv4",
-	"graven/signer", "graven/signer/device",
-	"graven/sql/wire",
-	"graven/tenants",
-	"graven/tlog",
-	"graven/transport",
-	"graven/witness",
+	"graven/internal/oversight/mirror",
+	"graven/internal/format/proof/tsa",
+	"graven/internal/format/record/anchoring",
+	"graven/internal/server", "graven/internal/wire/accesskey", "graven/internal/server/budget", "graven/internal/wire/conditional",
+	"graven/internal/wire/digest", "graven/internal/server/idtoken", "graven/internal/wire/ledgerpb", "graven/internal/wire/ledgerpb/ledgerpbconnect",
+	"graven/internal/server/relp", "graven/internal/server/s3", "graven/internal/server/s3/multipart", "graven/internal/server/s3/sigv4",
+	"graven/internal/server/signer", "graven/internal/server/signer/device",
+	"graven/internal/sql/wire",
+	"graven/internal/server/tenants",
+	"graven/internal/wire/tlog",
+	"graven/internal/copy/transport",
+	"graven/internal/oversight/witness",
 }
 
 // ambient is what only hosts may import.
@@ -161,11 +161,11 @@ func TestLayers(t *testing.T) {
 // TestVerifiersHaveNoEngine checks the packages above the verifier layer that must give an independent opinion.
 func TestVerifiersHaveNoEngine(t *testing.T) {
 	for _, r := range rooms(t) {
-		if !slices.Contains([]string{"graven/client", "graven/audit", "graven/audit/pack/verify", "graven/tlog", "graven/sql/proven"}, r.ImportPath) {
+		if !slices.Contains([]string{"graven/client", "graven/internal/client/audit", "graven/internal/oversight/pack/verify", "graven/internal/wire/tlog", "graven/internal/sql/proven"}, r.ImportPath) {
 			continue
 		}
 		for _, i := range r.Deps {
-			if under(i, "internal/engine", "sql/engine") {
+			if under(i, "internal/engine", "internal/sql/engine") {
 				t.Errorf("%s depends on %s", r.ImportPath, i)
 			}
 		}
@@ -193,11 +193,11 @@ func hostUtility(path string) bool {
 
 func TestNoAmbientAuthority(t *testing.T) {
 	for _, r := range rooms(t) {
-		if slices.Contains(hosts, r.ImportPath) || hostUtility(r.ImportPath) || under(r.ImportPath, "cmd", "packaging", "server/internal", "sel4/internal/modules") || layerOf(r.ImportPath) == len(layers)-1 {
+		if slices.Contains(hosts, r.ImportPath) || hostUtility(r.ImportPath) || under(r.ImportPath, "cmd", "packaging", "internal/server", "deploy/sel4/internal/modules") || layerOf(r.ImportPath) == len(layers)-1 {
 			continue
 		}
 		for _, i := range r.Imports {
-			mayReach := hostUtility(i) || under(i, "internal/fsx/osfs")
+			mayReach := hostUtility(i) || under(i, "internal/storage/fsx/osfs")
 			if mayReach && layerOf(r.ImportPath) <= layerOf("graven") {
 				t.Errorf("%s imports %s, which may reach the operating system", r.ImportPath, i)
 			}
@@ -205,7 +205,7 @@ func TestNoAmbientAuthority(t *testing.T) {
 				if i == "net/netip" || i == "net/url" {
 					continue // it only parses and formats addresses
 				}
-				if i == "unsafe" && r.ImportPath == "graven/sql/engine" {
+				if i == "unsafe" && r.ImportPath == "graven/internal/sql/engine" {
 					continue // SQLite has no other way to hear how much memory and disk it may take
 				}
 				if i == a || strings.HasSuffix(a, "/") && strings.HasPrefix(i, a) {
@@ -244,7 +244,7 @@ func checkClock(t *testing.T, file string) {
 // TestBuildsElsewhere builds the core for a place without an operating system,
 // and the command for the machines that it is shipped to.
 func TestBuildsElsewhere(t *testing.T) {
-	core := []string{".", "./merkle", "./record", "./state", "./proof"}
+	core := []string{".", "./internal/format/merkle", "./internal/format/record", "./internal/format/state", "./internal/format/proof"}
 	for _, b := range []struct {
 		os, arch string
 		what     []string
@@ -301,7 +301,7 @@ func TestFilesStaySmall(t *testing.T) {
 // TestDiskIsPlain: only what travels is compressed, the archives of the command and what nodes
 // of a cluster read from each other. So nothing else needs a library for that.
 func TestDiskIsPlain(t *testing.T) {
-	travels := []string{"graven/cluster", "graven/cmd/graven/internal/admin", "graven/internal/service/eventlog", "graven/internal/service/eventlog/eventfiling", "graven/internal/service/eventlog/eventsearch"} // event streams may ask for gzip
+	travels := []string{"graven/internal/cluster", "graven/cmd/graven/internal/admin", "graven/internal/events/eventlog", "graven/internal/events/eventfiling", "graven/internal/events/eventsearch"} // event streams may ask for gzip
 	for _, r := range rooms(t) {
 		for _, i := range r.Imports {
 			if strings.HasPrefix(i, "github.com/klauspost/") && !slices.Contains(travels, r.ImportPath) {
@@ -326,7 +326,7 @@ func TestEngineLayers(t *testing.T) {
 		if inside && order(r.ImportPath) < 0 {
 			t.Errorf("%s is missing from the order of the engine", r.ImportPath)
 		}
-		direct := inside || under(r.ImportPath, "graven", "internal/maintenance", "cluster", "internal/service/keybackup", "internal/testkit", "sel4/internal/services")
+		direct := inside || under(r.ImportPath, "graven", "internal/maintenance", "cluster", "internal/copy/keybackup", "internal/testkit", "deploy/sel4/internal/services")
 		for _, i := range r.Imports {
 			private := under(i, "internal/engine", "internal/maintenance") && i != "graven/internal/engine/pace"
 			if private && !direct || inside && order(i) > order(r.ImportPath) {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"graven/internal/engine/vault"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 var _ retention.Recoverer = (*Retention)(nil)

@@ -7,18 +7,18 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/copy/backup"
+	"graven/internal/copy/delta"
+	"graven/internal/copy/repair"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/proof"
 	"graven/internal/maintenance/check"
-	"graven/internal/maintenance/delta"
-	"graven/internal/maintenance/repair"
 	"graven/internal/maintenance/scrub"
-	"graven/merkle"
-	"graven/proof"
 )
 
 // Finding is one piece of damage.
@@ -427,7 +427,7 @@ func (v *Vault) LedgerFolder(name string) (names []string, err error) {
 }
 
 // Source is where a mirror's data comes from: a [*Vault], or a stand-in for one on another machine. Package
-// [graven/transport] has stand-ins for HTTP and for files that are carried.
+// [graven/internal/copy/transport] has stand-ins for HTTP and for files that are carried.
 type Source interface {
 	// WriteDelta writes what a mirror at a position lacks. It ends when w fails or ctx ends.
 	WriteDelta(ctx context.Context, w io.Writer, at Position) error

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"graven/internal/engine/vault"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // NewOriginOptions describe the loss after which a vault continues under a new origin.

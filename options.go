@@ -7,10 +7,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/budget"
-	"graven/internal/fsx"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // LeastMemory is the smallest [Options.Memory].
@@ -121,7 +121,7 @@ func (c CreateOptions) engine() base.CreateOptions {
 	return base.CreateOptions{Vault: c.Vault, Origin: c.Origin, Region: c.Region}
 }
 
-// Signer signs with keys that are not in the vaults' folders; package [graven/signer] has one. Its methods are called
+// Signer signs with keys that are not in the vaults' folders; package [graven/internal/server/signer] has one. Its methods are called
 // concurrently. An error that wraps [ErrNoSigner] is retried, and one that wraps [ErrRefused] is final.
 type Signer interface {
 	// Ready returns nil if the signer would answer now.
@@ -150,7 +150,7 @@ type Host struct {
 	After func(d time.Duration) <-chan time.Time
 	// Rand supplies ids, salts and signing keys, so it must be cryptographically secure.
 	Rand io.Reader
-	// Share is set by package [graven/cluster]. It gives a vault that is opened for writing the cluster's log in place
+	// Share is set by package [graven/internal/cluster]. It gives a vault that is opened for writing the cluster's log in place
 	// of its own write-ahead log. No other module can implement it.
 	Share func(vault *record.Genesis, synced uint64) (base.Shared, error)
 	// Owner names this process in the lock file, for whoever finds the store locked.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 var (

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // Relations finds what a legal hold keeps in other records than those that its scope selects. It remembers what it has

@@ -3,12 +3,12 @@ package graven
 import (
 	"context"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/store"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/scrub"
-	"graven/merkle"
-	"graven/record"
 )
 
 // RestoreOptions say how to restore a vault.

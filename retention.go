@@ -7,12 +7,12 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // FeatureRetention is the policy feature for retention classes, legal holds and encryption. Programs that do not know
@@ -146,7 +146,7 @@ func (r *Retention) ConfirmClock(ctx context.Context, by retention.Change) (uint
 }
 
 // CompareClock calls [Retention.ConfirmClock] if the host's clock is in doubt, and agrees with a time stamp that an
-// authority has just given. Package [graven/cosign/timestamps] does that for every stamp.
+// authority has just given. Package [graven/internal/oversight/timestamps] does that for every stamp.
 func (r *Retention) CompareClock(ctx context.Context, stamped time.Time, authority string) error {
 	return public(r.engine().CompareClock(ctx, stamped, authority))
 }

@@ -3,12 +3,12 @@ package graven
 import (
 	"context"
 
+	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/maintenance/delta"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/scrub"
-	"graven/record"
 )
 
 // Store is a directory of vaults, owned by one process at a time. It is safe for concurrent use.
@@ -82,7 +82,7 @@ func (s *Store) RewriteKeys(ctx context.Context, name string) (files []string, e
 // 0-9, '.', '_' and '-', starting with a letter or digit.
 func CheckName(name string) error { return base.CheckName(name) }
 
-// ReadsSuffix is ".reads". It ends the name of a vault that records the reads of another; see package [graven/reads].
+// ReadsSuffix is ".reads". It ends the name of a vault that records the reads of another; see package [graven/internal/server/reads].
 const ReadsSuffix = delta.ReadsSuffix
 
 // VaultInfo is what the files of a vault say about it. Nothing in it is verified.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/merkle"
-	"graven/record"
-	"graven/record/encryption"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/storage/fsx"
 )
 
 // Tx is a transaction under construction: puts, deletes and appends that happen together or not at all. A key may

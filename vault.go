@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/format/stampkeys"
-	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/evict"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // Vault is one ledger. Any number of goroutines may commit to it and read it. [Store.Close] closes it.
@@ -158,7 +158,7 @@ func (v *Vault) Reads() (how string, purpose bool) { return v.engine().Reads() }
 // [record.Policy.Features] with [Vault.ProposePolicy] first.
 const FeatureAppendOnly = rules.FeatureAppendOnly
 
-// FeatureTimestamps is the policy feature for time stamps and anchors; see package [graven/cosign/timestamps]. The vault
+// FeatureTimestamps is the policy feature for time stamps and anchors; see package [graven/internal/oversight/timestamps]. The vault
 // adds it as it does [FeatureAppendOnly].
 const FeatureTimestamps = stampkeys.Feature
 
@@ -200,7 +200,7 @@ func (v *Vault) ProposeAuthority(c AuthorityChange) (*proof.Proposal, error) {
 }
 
 // Witnesses says who is asked to cosign checkpoints, and how many are enough. The vault does not ask them itself;
-// package [graven/cosign] does. Views with the same witnesses share one value, so do not change it. Its fields are:
+// package [graven/internal/oversight/cosign] does. Views with the same witnesses share one value, so do not change it. Its fields are:
 //
 //	Document record.Witnesses
 //	Quorum   *proof.Policy // the meaning of the document; nil if its version is unknown

@@ -8,11 +8,11 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/storage/index"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 // View is a vault at one position. It never changes, is safe for concurrent use, and needs no closing. All that one

@@ -1,9 +1,9 @@
 package graven
 
 import (
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // Locate says where a version is now, whatever the position of the view. It neither hashes the value nor opens the

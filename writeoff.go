@@ -3,8 +3,8 @@ package graven
 import (
 	"context"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // FeatureWriteOff extends [FeatureProtection] with the record of lost data keys. The vault adds it in the same way.

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/copy/archive"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/scrub"
-	"graven/internal/service/archive"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/archivetest"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // archiveUploads compares the bytes that the archive uploads for one change in vaults of N/50 and N/500 large objects.

@@ -11,17 +11,17 @@ import (
 	"time"
 
 	"graven"
-	"graven/audit/pack"
-	"graven/audit/pack/export"
-	"graven/audit/pack/verify"
-	"graven/cosign/timestamps"
-	"graven/local"
-	"graven/proof"
-	"graven/proof/tsa"
-	"graven/proof/tsa/tsatest"
-	"graven/record"
-	"graven/record/retention"
-	"graven/record/stamping"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/tsa"
+	"graven/internal/format/proof/tsa/tsatest"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
+	"graven/internal/local"
+	"graven/internal/oversight/pack"
+	"graven/internal/oversight/pack/export"
+	"graven/internal/oversight/pack/verify"
+	"graven/internal/oversight/timestamps"
 )
 
 // packageParts measures audit packages of a quarter, a half and all of the entries. Each step is a process, so that its

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // bindingCost compares commits that get their class from a binding with commits that name it, in a vault without bindings.

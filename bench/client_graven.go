@@ -7,8 +7,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/server/ledgerpb"
-	"graven/server/ledgerpb/ledgerpbconnect"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 )
 
 // gravenClient is a client of Graven's typed API.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // disposalPauses compares the longest commit of a writer during a disposal in two vaults, of which one is ten times as

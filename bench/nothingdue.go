@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // nothingDueSizes returns the transactions of the two vaults. A tenth of them come from [expiredVault], which also names them.

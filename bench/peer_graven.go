@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 
 	"graven"
-	"graven/local"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/local"
 )
 
 // gravenPeer is a store with the vault "main", opened as an embedding program does.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"graven/client"
-	"graven/record"
+	"graven/internal/client"
+	"graven/internal/format/record"
 )
 
 // gravenVerifying is Graven's server and one verifying client that all callers share, both in this process.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // encryptedPeer is the embedded store with an encrypted class.

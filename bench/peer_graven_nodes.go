@@ -15,9 +15,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/cluster"
-	"graven/server"
-	"graven/server/ledgerpb"
+	"graven/internal/cluster"
+	"graven/internal/server"
+	"graven/internal/wire/ledgerpb"
 )
 
 // gravenNodes are processes of graven serve, one alone or a cluster, and clients of that node

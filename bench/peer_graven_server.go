@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/http"
 
-	"graven/server"
+	"graven/internal/server"
 )
 
 // gravenServer is Graven's server, and a client of its typed API over the loopback interface,

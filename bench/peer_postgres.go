@@ -19,8 +19,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"graven"
-	"graven/sql"
-	"graven/sql/wire"
+	"graven/internal/sql"
+	"graven/internal/sql/wire"
 )
 
 // pgPeer is a connection of pgx over the loopback interface.

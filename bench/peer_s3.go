@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven/server/s3/sigv4"
+	"graven/internal/server/s3/sigv4"
 )
 
 // The credentials of every S3 peer. For Graven they are the server's own key.

@@ -11,7 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"graven/server"
+	"graven/internal/server"
 )
 
 // sqlServer is a connection to a server in processes of its own.

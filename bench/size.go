@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // The parts of the size workload. Each runs in a process of its own.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/cosign/timestamps"
-	"graven/proof/tsa/tsatest"
-	"graven/record/retention"
-	"graven/record/stamping"
+	"graven/internal/format/proof/tsa/tsatest"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
+	"graven/internal/oversight/timestamps"
 )
 
 // stampCost measures what a stamp every second costs commits. The difference is smaller than the drift of a machine, so

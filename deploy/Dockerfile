@@ -15,7 +15,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 # This includes .git, from which the build records the commit for `graven version`.
 COPY . .
-RUN sh packaging/build /out/graven && mkdir /out/store
+RUN sh deploy/packaging/build /out/graven && mkdir /out/store
 
 FROM scratch
 # CA certificates for outgoing TLS connections, such as those to --oidc-issuer.

@@ -1,5 +1,5 @@
-// Package eventlog appends audit events to an embedded vault, and searches them. Package [graven/client] has the same calls
-// for a server, and package [graven/record/events] has their arguments and results.
+// Package eventlog appends audit events to an embedded vault, and searches them. Package [graven/internal/client] has the same calls
+// for a server, and package [graven/internal/format/record/events] has their arguments and results.
 //
 //	log := &eventlog.Log{Vault: vault, Actor: "shop"}
 //	done, err := log.AppendEvents(ctx, "app", []any{map[string]any{"user": "u-17"}}, events.AppendOptions{})
@@ -14,10 +14,10 @@ import (
 	"fmt"
 
 	"graven"
-	streams "graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventcalls"
-	"graven/record"
-	"graven/record/events"
+	"graven/internal/events/eventcalls"
+	streams "graven/internal/events/eventlog"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
 )
 
 // Log is the event streams of a vault. It is safe for concurrent use.

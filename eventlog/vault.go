@@ -7,13 +7,13 @@ import (
 	"fmt"
 
 	"graven"
+	"graven/internal/events/eventcalls"
+	"graven/internal/events/eventfiling"
+	streams "graven/internal/events/eventlog"
 	"graven/internal/format/errreason"
-	streams "graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventcalls"
-	"graven/internal/service/eventlog/eventfiling"
-	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 // eventVault implements [eventcalls.Vault].

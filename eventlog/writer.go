@@ -4,8 +4,8 @@ import (
 	"context"
 	"log/slog"
 
-	"graven/internal/service/eventlog/eventwriter"
-	"graven/record/events"
+	"graven/internal/events/eventwriter"
+	"graven/internal/format/record/events"
 )
 
 // NewEventWriter starts a writer for a stream. Close it before the store.

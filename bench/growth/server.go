@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"graven/internal/server/s3/sigv4"
 	"graven/internal/testkit/proctest"
-	"graven/server/s3/sigv4"
 )
 
 // safeguards are the flags of a server in production.

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"graven/proof/tsa/tsatest"
-	"graven/record/events"
+	"graven/internal/format/proof/tsa/tsatest"
+	"graven/internal/format/record/events"
 )
 
 const token = "the-token-of-the-growth-check-0123"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"graven/client"
+	"graven/internal/client"
 )
 
 func TestNoWriteToAShorterLog(t *testing.T) {

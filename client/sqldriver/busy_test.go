@@ -10,7 +10,7 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
 
-	"graven/server/ledgerpb"
+	"graven/internal/wire/ledgerpb"
 )
 
 func TestProofFromBusyServer(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/server"
+	"graven/internal/sql"
+	"graven/internal/sql/wire"
 	"graven/internal/testkit/retentiontest"
-	"graven/server"
-	"graven/sql"
-	"graven/sql/wire"
 )
 
 func TestQueriesAboutTheServer(t *testing.T) {

@@ -17,10 +17,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"graven/client"
-	"graven/client/sqlview"
-	"graven/sql"
-	"graven/sql/sqlstate"
+	"graven/internal/client"
+	"graven/internal/client/sqlview"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
 )
 
 // Options of a database.

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"graven"
-	"graven/client"
-	"graven/proof"
-	"graven/record/retention"
-	"graven/server/ledgerpb"
-	"graven/sql"
-	"graven/sql/proven"
+	"graven/internal/client"
+	"graven/internal/format/proof"
+	"graven/internal/format/record/retention"
+	"graven/internal/sql"
+	"graven/internal/sql/proven"
+	"graven/internal/wire/ledgerpb"
 )
 
 func TestEncryptedTable(t *testing.T) {

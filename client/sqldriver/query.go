@@ -13,9 +13,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/syntax"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/syntax"
 )
 
 var errBusy = errors.New("sqldriver: the rows of the previous query are still open; close them first")

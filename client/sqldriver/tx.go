@@ -13,12 +13,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven/client"
+	"graven/internal/client"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/syntax"
+	"graven/internal/sql/types"
 	"graven/internal/util/timex"
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/syntax"
-	"graven/sql/types"
 )
 
 // tx is a transaction that may write. It is one of the server, and the session here reads at its position.

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
-	"graven/sql"
-	"graven/sql/wire"
+	"graven/internal/client"
+	"graven/internal/sql"
+	"graven/internal/sql/wire"
 )
 
 // serve speaks PostgreSQL's protocol for a ledger.

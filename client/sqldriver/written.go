@@ -7,11 +7,11 @@ import (
 	"maps"
 	"strconv"
 
-	"graven/client"
-	"graven/record"
-	"graven/sql"
-	"graven/sql/proven"
-	"graven/sql/syntax"
+	"graven/internal/client"
+	"graven/internal/format/record"
+	"graven/internal/sql"
+	"graven/internal/sql/proven"
+	"graven/internal/sql/syntax"
 )
 
 // changes are what the server says that statements have changed, as far as their record has to show it. Rows come and

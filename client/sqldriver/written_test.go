@@ -3,7 +3,7 @@ package sqldriver
 import (
 	"testing"
 
-	"graven/sql"
+	"graven/internal/sql"
 )
 
 // TestWhatMustBeThere: some record there is behind a change, unless what came went again.

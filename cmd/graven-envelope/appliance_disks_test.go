@@ -11,7 +11,7 @@ import (
 
 	"graven/internal/envelope/image"
 	"graven/internal/envelope/logsigner"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 func expectCommand(t *testing.T, line string, code int, says string) {

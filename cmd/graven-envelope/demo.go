@@ -19,9 +19,9 @@ import (
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
 	"graven/internal/envelope/wire"
-	"graven/internal/fsx"
-	"graven/merkle"
-	"graven/proof"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/storage/fsx"
 )
 
 func demoCommand() *cobra.Command {

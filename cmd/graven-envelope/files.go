@@ -9,8 +9,8 @@ import (
 	"strings"
 	"syscall"
 
-	"graven/internal/fsx/private"
-	"graven/textfile"
+	"graven/internal/util/private"
+	"graven/internal/util/textfile"
 )
 
 // The limits of files, in bytes, and of a token, are those of graven serve.

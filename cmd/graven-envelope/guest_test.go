@@ -23,8 +23,8 @@ import (
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/sandbox"
 	"graven/internal/envelope/wire"
-	"graven/local"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/local"
 )
 
 func compiledGuest(t *testing.T) *sandbox.Module {

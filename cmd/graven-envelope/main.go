@@ -23,7 +23,7 @@ import (
 	"graven"
 	"graven/internal/envelope"
 	"graven/internal/envelope/image"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 func main() {

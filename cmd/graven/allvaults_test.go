@@ -15,9 +15,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"graven"
+	"graven/internal/local"
+	"graven/internal/server/reads"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/reads"
 )
 
 // storeSession runs commands in this process, in a temporary working directory.

@@ -13,13 +13,13 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign/anchors"
-	"graven/cosign/timestamps"
+	"graven/internal/local"
+	"graven/internal/oversight/anchors"
+	"graven/internal/oversight/timestamps"
+	"graven/internal/server"
 	"graven/internal/testkit/anchortest"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/server"
 )
 
 // serveAnchoring serves a store that stamps and anchors, until the test ends.

@@ -23,15 +23,15 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/local"
+	"graven/internal/server"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
-	"graven/server"
-	"graven/server/ledgerpb"
-	"graven/tlog"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/tlog"
 )
 
 func TestDocsAudit(t *testing.T) {

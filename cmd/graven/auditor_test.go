@@ -14,10 +14,10 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
-	"graven/record"
-	"graven/server"
-	"graven/sql"
+	"graven/internal/format/record"
+	"graven/internal/local"
+	"graven/internal/server"
+	"graven/internal/sql"
 )
 
 // auditedStore is a store with a server, for questions that must get the same answer from both. Its

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/storesocket"
+	"graven/internal/server/storesocket"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 )

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"graven"
-	"graven/cosign/timestamps"
+	"graven/internal/format/proof/tsa/tsatest"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
+	"graven/internal/local"
+	"graven/internal/oversight/timestamps"
 	"graven/internal/testkit/forgetest"
-	"graven/local"
-	"graven/proof/tsa/tsatest"
-	"graven/record"
-	"graven/record/retention"
-	"graven/record/stamping"
 )
 
 func TestCheckVerifiesTimeStamps(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/local"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 const financeKeys = "s/vaults/finance/meta/keys/priv"

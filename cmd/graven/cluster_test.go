@@ -18,12 +18,12 @@ import (
 	"testing"
 	"time"
 
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client"
+	"graven/internal/format/record"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/speed"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 const clusterToken = "0123456789abcdef"

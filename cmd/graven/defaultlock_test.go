@@ -8,9 +8,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
-	"graven/record/retention"
-	"graven/server/s3/object"
+	"graven/internal/format/record/retention"
+	"graven/internal/local"
+	"graven/internal/server/s3/object"
 )
 
 func TestSignedWritesThatGetNoDefaultLockAreRefused(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/server"
+	"graven/internal/server"
 )
 
 // receiveEvent gives the vault main a stream with one event, so that it has the metrics of streams.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"graven"
-	host "graven/internal/fsx/machine"
+	"graven/internal/local"
+	"graven/internal/server"
+	host "graven/internal/storage/fsx/machine"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/server"
 )
 
 // TestAuditLogRecipeExpires follows docs/recipes/audit-log.md on a simulated clock, with both of its ways in.

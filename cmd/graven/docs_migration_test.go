@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	host "graven/internal/fsx/machine"
+	host "graven/internal/storage/fsx/machine"
 	"graven/internal/testkit/retentiontest"
 )
 

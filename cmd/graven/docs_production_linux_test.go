@@ -84,10 +84,10 @@ func (m *packagedMachine) write(name, text string) {
 }
 
 func (m *packagedMachine) install() {
-	m.run(docsPage(m.t, "packaging/nfpm/preinstall"))
+	m.run(docsPage(m.t, "deploy/packaging/nfpm/preinstall"))
 	m.write("/etc/graven/graven.toml", m.moved.Replace(deployed(m.t, "graven.toml")))
 	m.write("/usr/lib/systemd/system/graven.service", m.moved.Replace(deployed(m.t, "graven.service")))
-	m.run(docsPage(m.t, "packaging/nfpm/postinstall"))
+	m.run(docsPage(m.t, "deploy/packaging/nfpm/postinstall"))
 }
 
 // set replaces the line of a setting, which may be a comment.
@@ -168,7 +168,7 @@ func TestPackageRefusesIgnoredSettings(t *testing.T) {
 	const earlierUnit = "[Service]\nLoadCredential=token:/etc/graven/token\n"
 	expectRefusal := func(why string) {
 		t.Helper()
-		printed, err := m.shell(m.moved.Replace(docsPage(t, "packaging/nfpm/preinstall"))).CombinedOutput()
+		printed, err := m.shell(m.moved.Replace(docsPage(t, "deploy/packaging/nfpm/preinstall"))).CombinedOutput()
 		if err == nil || !strings.Contains(string(printed), why) {
 			t.Fatalf("expected a refusal with %q, got %v: %s", why, err, printed)
 		}

@@ -17,9 +17,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/local"
+	"graven/internal/server"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/server"
 )
 
 // eventServer serves an [eventStore] within the test's process.

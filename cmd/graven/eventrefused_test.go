@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record/events"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/record/events"
 )
 
 const severalPersons = `{"user":["alice","bob"]}` + "\n"

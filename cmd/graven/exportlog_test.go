@@ -20,8 +20,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/local"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 // TestExportedLog: a log behind a plain web server, read by clients that others wrote, who

@@ -15,9 +15,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/proof/custody"
 	"graven/internal/testkit/savedtest"
 	"graven/internal/testkit/tally"
-	"graven/proof/custody"
 )
 
 func TestDocsFederation(t *testing.T) {

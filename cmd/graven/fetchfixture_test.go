@@ -14,8 +14,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
-	"graven/server"
+	"graven/internal/local"
+	"graven/internal/server"
 )
 
 // fetchParty is a store with its own origin, key and token. It can be served on one address again and again.

@@ -23,13 +23,13 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign/anchors"
-	"graven/cosign/timestamps"
+	"graven/internal/local"
+	"graven/internal/oversight/anchors"
+	"graven/internal/oversight/timestamps"
+	"graven/internal/server"
+	"graven/internal/sql"
+	"graven/internal/sql/wire"
 	"graven/internal/testkit/anchortest"
-	"graven/local"
-	"graven/server"
-	"graven/sql"
-	"graven/sql/wire"
 )
 
 const fixtureToken = "0123456789abcdef0123456789abcdef"

@@ -14,8 +14,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/local"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 // imageTool runs a program and returns its output.

@@ -15,8 +15,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
-	"graven/server"
+	"graven/internal/local"
+	"graven/internal/server"
 )
 
 // treeLab runs commands in this process, in a temporary working directory with a new store.

@@ -16,8 +16,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/data"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
+	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // scratchStore runs commands on a store of its own.

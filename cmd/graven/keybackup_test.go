@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 
 	"graven"
-	"graven/internal/service/keybackup"
+	"graven/internal/copy/keybackup"
 	"graven/internal/testkit/tally"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/signer/device/devicetest"
+	"graven/internal/server/signer/device/devicetest"
 )
 
 func TestKeyReferences(t *testing.T) {

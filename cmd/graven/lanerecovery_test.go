@@ -8,8 +8,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/local"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 func (s laneScene) want(line, output string) {

@@ -18,12 +18,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/server/tenants"
 	"graven/internal/testkit/deploy"
 	"graven/internal/testkit/lifetest"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/server/accesskey"
-	"graven/tenants"
+	"graven/internal/wire/accesskey"
 )
 
 // TestLife compares whole lives of a vault with a model. GRAVEN_SEED is the first seed, and GRAVEN_SEEDS their number.

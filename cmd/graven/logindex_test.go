@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/server/reads"
 	"graven/internal/testkit/tally"
-	"graven/reads"
 )
 
 // newOldStore has so many records that a client spares its server the replay of the log.

@@ -12,7 +12,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 const (

@@ -50,7 +50,7 @@ import (
 	"graven/cmd/graven/internal/sqlcmd"
 	"graven/cmd/graven/internal/timestampcmd"
 	"graven/cmd/graven/internal/trust"
-	"graven/internal/fsx/owner"
+	"graven/internal/util/owner"
 	"graven/internal/util/platform"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/server/s3/sigv4"
+	"graven/internal/server/s3/sigv4"
 )
 
 // markerProbe is a request to a route. The zero value has the route's own path, and an empty JSON object as its body.
@@ -259,7 +259,7 @@ func (m *markedServer) tryS3() {
 	tableOrRoute := regexp.MustCompile(`(\w+)Routes = \[\]route\{|\{\s*"(\w+)",\s+"([A-Z]+)",\s+"([\w-]*)"`)
 	take, done := m.rowsOf(markerS3, plainMarkerS3)
 	var path string
-	for _, match := range tableOrRoute.FindAllStringSubmatch(string(readFile(m.t, "../../server/s3/handler.go")), -1) {
+	for _, match := range tableOrRoute.FindAllStringSubmatch(string(readFile(m.t, "../../internal/server/s3/handler.go")), -1) {
 		table, name, method, selector := match[1], match[2], match[3], match[4]
 		if table != "" {
 			path = map[string]string{"service": "/", "bucket": "/main", "object": "/main/p/a"}[table]

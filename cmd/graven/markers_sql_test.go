@@ -13,7 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"graven/sql/wire"
+	"graven/internal/sql/wire"
 )
 
 // In these statements, # is the id of a marked row, which is read under the purpose "row#".

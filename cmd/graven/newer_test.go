@@ -16,9 +16,9 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // future is a folder with a store, an earlier backup and a mirror, which a test changes as a newer release might.

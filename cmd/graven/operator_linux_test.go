@@ -21,9 +21,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record"
+	"graven/internal/local"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/record"
 )
 
 // storedText is one value as its writer thinks of it. Its text occurs nowhere else.

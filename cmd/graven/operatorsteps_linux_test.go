@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/server/s3/sigv4"
+	"graven/internal/server/s3/sigv4"
 )
 
 const operatorToken = "a-token-for-this-test-only"

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/local"
+	"graven/internal/server"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/server"
 )
 
 func TestDocsAppendOnly(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // witnessSKey is the signing key of a test's witness, which its name gives: of

@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/merkle"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/merkle"
 )
 
 // sourceTree writes n files, a few of them large enough to be chunked.

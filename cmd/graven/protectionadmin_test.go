@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/tally"
-	"graven/record/retention"
 )
 
 // adminVault has the encrypted class people, and the admins alice and carol.

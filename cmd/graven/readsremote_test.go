@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/local"
-	"graven/reads"
-	"graven/server"
+	"graven/internal/local"
+	"graven/internal/server"
+	"graven/internal/server/reads"
 )
 
 // servedReads is a read ledger with generated events, behind a server.

@@ -20,12 +20,12 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/local"
+	"graven/internal/server"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/server"
-	"graven/server/ledgerpb"
-	"graven/server/ledgerpb/ledgerpbconnect"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 )
 
 // nginxSite is a server behind a real nginx that runs both configurations of docs/operate/proxy.md.

@@ -14,9 +14,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"graven"
-	"graven/local"
-	"graven/server"
-	"graven/sql"
+	"graven/internal/local"
+	"graven/internal/server"
+	"graven/internal/sql"
 )
 
 // theServer finds the server of a script.

@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
+	"graven/internal/local"
 )
 
 // says runs a command, and checks its exit code and that its output or its messages have a text.

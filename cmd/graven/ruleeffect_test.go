@@ -9,11 +9,11 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx/osfs"
+	"graven/internal/server"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/tally"
-	"graven/record/retention"
-	"graven/server"
 )
 
 // approveCommandIn returns the command with which a refusal ends.

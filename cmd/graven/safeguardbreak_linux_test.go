@@ -17,7 +17,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/safeguards"
+	"graven/internal/server/safeguards"
 	"graven/internal/testkit/tally"
 )
 

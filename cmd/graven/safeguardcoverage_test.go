@@ -15,14 +15,14 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/safeguards"
+	"graven/internal/server/safeguards"
 )
 
 // coveredAsAWhole has the folders and files whose functions need no comment of their own, in the words of such a comment.
 var coveredAsAWhole = map[string]string{
 	"cluster/":                            "peers,writes",
 	"internal/engine/":                    "writes,scrub",
-	"server/access_age.go":                "peers",
+	"internal/server/access_age.go":       "peers",
 	"tenants/":                            "none a tenant whose worker is down has no metrics and no status, which monitors notice",
 	"client/":                             "none only commands use it",
 	"audit/":                              "none only commands use it",

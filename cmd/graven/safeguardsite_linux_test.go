@@ -19,10 +19,10 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/local"
+	"graven/internal/server"
 	"graven/internal/testkit/anchortest"
 	"graven/internal/testkit/proctest"
-	"graven/local"
-	"graven/server"
 )
 
 const (

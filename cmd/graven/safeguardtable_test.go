@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/safeguards"
+	"graven/internal/server/safeguards"
 )
 
 // TestSafeguardsAreDescribed compares the table of checks with the places that cannot import it.
@@ -25,7 +25,7 @@ func TestSafeguardsAreDescribed(t *testing.T) {
 		file, list, item string
 		want             []string
 	}{
-		{"console/assets/lib/answers.js", `(?s)const safeguardNames = (.*?);`, `\['(\w+)', '(.*?)'\]`, titled},
+		{"internal/console/assets/lib/answers.js", `(?s)const safeguardNames = (.*?);`, `\['(\w+)', '(.*?)'\]`, titled},
 		{"docs/operate/monitoring.md", "(?s)\\| `kind` \\| failing \\| stale \\|(.*?)\n\n", "\n\\| `(\\w+)` \\|", names},
 	} {
 		text, err := os.ReadFile(filepath.Join("..", "..", c.file))

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client"
+	"graven/internal/format/proof"
 	"graven/internal/testkit/savedtest"
 	"graven/internal/testkit/tally"
-	"graven/proof"
 )
 
 // savedDesk runs commands in this process, on a store and on files in one directory.

@@ -14,10 +14,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven/client"
+	"graven/internal/client"
+	"graven/internal/format/record"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // TestServeKilled: a server is killed again and again while clients write through it. What

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/server/s3/sigv4"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/server/s3/sigv4"
 )
 
 // s3Key is an access key that graven grant --s3 has printed.

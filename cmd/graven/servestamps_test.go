@@ -15,11 +15,11 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign/timestamps"
+	"graven/internal/format/proof/tsa/tsatest"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
+	"graven/internal/oversight/timestamps"
 	"graven/internal/testkit/tally"
-	"graven/proof/tsa/tsatest"
-	"graven/record/retention"
-	"graven/record/stamping"
 )
 
 // loopbackAuthority starts an authority, and returns its URL and the file with its root.

@@ -14,8 +14,8 @@ import (
 	"testing/iotest"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // signingVault is a vault into which only the actor "officer" can write. Commands are lines with $VARIABLES.

@@ -16,8 +16,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"graven/internal/sql/sqlstate"
 	"graven/internal/testkit/tally"
-	"graven/sql/sqlstate"
 )
 
 // serveSQL begins a server, and returns its address for clients of PostgreSQL.

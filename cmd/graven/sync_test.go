@@ -15,9 +15,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/local"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 // TestKillSync: kill -9 at several moments of syncs. The next sync goes on, nothing

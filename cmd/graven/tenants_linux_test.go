@@ -21,12 +21,12 @@ import (
 	"connectrpc.com/connect"
 	"github.com/jackc/pgx/v5"
 
-	"graven/client"
+	"graven/internal/client"
+	"graven/internal/format/record"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/record"
-	"graven/server/ledgerpb"
-	"graven/server/ledgerpb/ledgerpbconnect"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 )
 
 // manyTenants is a server with tenants.

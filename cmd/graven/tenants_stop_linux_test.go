@@ -8,8 +8,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/server/ledgerpb"
-	"graven/server/ledgerpb/ledgerpbconnect"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 )
 
 // A stream that would last for ever gets the same last answer as from a single server, and is not cut off.

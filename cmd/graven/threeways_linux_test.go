@@ -20,11 +20,11 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/storesocket"
+	"graven/internal/format/proof"
+	"graven/internal/server/storesocket"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/internal/util/platform"
-	"graven/proof"
 )
 
 const rootUser, ownerUser, otherUser = 0, 61001, 61002

@@ -22,14 +22,14 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign/timestamps"
+	"graven/internal/format/proof/evidence"
+	"graven/internal/format/proof/tsa"
+	"graven/internal/format/proof/tsa/tsatest"
+	"graven/internal/format/record/stamping"
+	"graven/internal/local"
+	"graven/internal/oversight/timestamps"
+	"graven/internal/server"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/proof/evidence"
-	"graven/proof/tsa"
-	"graven/proof/tsa/tsatest"
-	"graven/record/stamping"
-	"graven/server"
 )
 
 // stampAuthority is a time-stamp authority on a loopback address, with the file of its root.

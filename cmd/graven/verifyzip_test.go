@@ -77,7 +77,7 @@ func compareWithConsole(t *testing.T, key string, samples []zipSample, names []s
 		tally.SkipCheck(t, "the console's verifier needs node, so only the command has judged the archives")
 		return
 	}
-	inputs.Tree(t, "../../console/verifier")
+	inputs.Tree(t, "../../internal/console/verifier")
 	out, err := exec.Command("node", append([]string{"testdata/verifyzip.mjs", key}, names...)...).CombinedOutput()
 	verdicts := slices.Collect(strings.Lines(string(out)))
 	if err != nil || len(verdicts) != len(samples) {

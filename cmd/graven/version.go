@@ -23,7 +23,7 @@ const release = "0.6.0"
 // A stamp describes the source of a build as a list separated by commas: the
 // commit, its Unix time, any tags, and the word "modified" if the tree had changes.
 var (
-	// linkerStamp is set by packaging/build with -ldflags -X.
+	// linkerStamp is set by deploy/packaging/build with -ldflags -X.
 	linkerStamp string
 
 	// archiveStamp is filled in by `git archive`; see .gitattributes. In a

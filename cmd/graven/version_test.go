@@ -95,7 +95,7 @@ func TestVersionCommand(t *testing.T) {
 }
 
 // TestStampScript checks that the program understands the stamps that
-// packaging/stamp and `git archive` produce.
+// deploy/packaging/stamp and `git archive` produce.
 func TestStampScript(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("git"); err != nil {
@@ -105,7 +105,7 @@ func TestStampScript(t *testing.T) {
 		t.Skip("this source is from an archive, so the stamp file has no placeholder")
 	}
 	repo := t.TempDir()
-	for _, name := range []string{".gitattributes", "packaging/stamp", "cmd/graven/version_stamp.txt"} {
+	for _, name := range []string{".gitattributes", "deploy/packaging/stamp", "cmd/graven/version_stamp.txt"} {
 		content, err := os.ReadFile(filepath.Join("..", "..", name))
 		if err != nil {
 			t.Fatal(err)
@@ -135,14 +135,14 @@ func TestStampScript(t *testing.T) {
 		}
 	}
 
-	expect("sh packaging/stamp", buildSource{})
+	expect("sh deploy/packaging/stamp", buildSource{})
 	sh("git init -q; git config user.name Test; git config user.email test@example.com; git add .; git commit -qm first")
 	commit := sh("git rev-parse HEAD")
-	expect("sh packaging/stamp", buildSource{commit: commit})
+	expect("sh deploy/packaging/stamp", buildSource{commit: commit})
 	sh("git tag v" + release)
-	expect("sh packaging/stamp", buildSource{commit: commit, tagged: true})
+	expect("sh deploy/packaging/stamp", buildSource{commit: commit, tagged: true})
 	sh("git archive --prefix=unpacked/ HEAD | tar -xf -")
-	expect("sh packaging/stamp", buildSource{commit: commit, tagged: true, modified: true})
+	expect("sh deploy/packaging/stamp", buildSource{commit: commit, tagged: true, modified: true})
 
 	// An unpacked archive keeps its own commit, even inside another repository.
 	sh("git commit -q --allow-empty -m second")

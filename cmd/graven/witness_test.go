@@ -19,11 +19,11 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/merkle"
-	"graven/proof"
-	"graven/tlog"
+	"graven/internal/wire/tlog"
 )
 
 // twoFaced is a log that signs whatever it is asked to, of two histories.

@@ -18,8 +18,8 @@ import (
 	"graven/internal/envelope/logsigner"
 	"graven/internal/envelope/port"
 	"graven/internal/envelope/wire"
-	"graven/internal/fsx"
-	"graven/local"
+	"graven/internal/local"
+	"graven/internal/storage/fsx"
 )
 
 // Export copies an image to an ordinary store folder, which must be missing or empty. source is the

@@ -16,8 +16,8 @@ import (
 	"graven"
 	"graven/internal/envelope/image"
 	"graven/internal/envelope/logsigner"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/durable"
 )
 

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"graven/internal/envelope/logsigner"
-	"graven/internal/fsx"
-	"graven/local"
+	"graven/internal/local"
+	"graven/internal/storage/fsx"
 )
 
 // Tenant is an open [Folder]: the host's side of one guest. Only one process can have it open.

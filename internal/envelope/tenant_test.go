@@ -12,8 +12,8 @@ import (
 
 	"graven"
 	"graven/internal/envelope/wire"
-	"graven/merkle"
-	"graven/proof"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
 )
 
 func TestHostSignsOneHistory(t *testing.T) {

@@ -1,4 +1,4 @@
-"""Compares the verifier with Go's verdicts, which console/verifier/python_test.go sends as JSON lines on stdin."""
+"""Compares the verifier with Go's verdicts, which internal/console/verifier/python_test.go sends as JSON lines on stdin."""
 
 import base64
 import json

@@ -1,5 +1,5 @@
 // Finds the times that a program's event may have (docs/format.md §54.8). A span is never narrower than that of the Go library, whose
-// rules are in internal/service/eventlog/eventfiling/timing.go. Where that bounds a guess by its reason, this one allows all times.
+// rules are in internal/events/eventfiling/timing.go. Where that bounds a guess by its reason, this one allows all times.
 import { OTHER_TIMES, has } from "./eventinput.js";
 import type { LocalClock } from "./eventzone.js";
 import { ALL_TIMES, type EventLine, type EventTime, HOUR, RANKED_FIELDS, SECOND, type Span, type TimeRules, covers, datesAt, othersOf, readTime, widened } from "./verifier.js";

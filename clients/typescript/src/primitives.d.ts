@@ -1,5 +1,5 @@
 // A "raw" string has one character for each byte, so it compares as bytes do.
-import type { Bytes, Result, Version } from "../../../console/verifier/index.js";
+import type { Bytes, Result, Version } from "../../../internal/console/verifier/index.js";
 
 export function rawOf(data: Bytes): string;
 export function bytesOf(raw: string): Uint8Array;

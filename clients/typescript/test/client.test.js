@@ -1,4 +1,4 @@
-// The client against an honest server. client/foreign_test.go has a lying one.
+// The client against an honest server. internal/client/foreign_test.go has a lying one.
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { createReadStream, writeFileSync } from "node:fs";

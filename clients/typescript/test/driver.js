@@ -1,4 +1,4 @@
-// Lets the Go tests in client/foreign_test.go call this client. clients/conformance describes the protocol.
+// Lets the Go tests in internal/client/foreign_test.go call this client. internal/tests/conformance describes the protocol.
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import graven from "./package.js";

@@ -1,7 +1,7 @@
 // Verifies packages as their page does. The arguments are a key and folders. It prints what each proves as a line of JSON.
 import { readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { verifyPackage } from "../../../console/verifier/check/package.js";
+import { verifyPackage } from "../../../internal/console/verifier/check/package.js";
 
 const folderOf = (root) => ({
   file: (name) => readFile(join(root, name)).then((bytes) => new Blob([bytes]), () => null),

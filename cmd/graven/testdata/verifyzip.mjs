@@ -1,9 +1,9 @@
 // Prints the console's verdict on each ZIP archive, as the exit code that graven verify has for it.
 // Usage: node verifyzip.mjs KEY FILE...
 import { readFileSync } from "node:fs";
-import { showsTampering } from "../../../console/verifier/check/errors.js";
-import { verifyPackage } from "../../../console/verifier/check/package.js";
-import { zipFolder } from "../../../console/verifier/ui/zip.js";
+import { showsTampering } from "../../../internal/console/verifier/check/errors.js";
+import { verifyPackage } from "../../../internal/console/verifier/check/package.js";
+import { zipFolder } from "../../../internal/console/verifier/ui/zip.js";
 
 const [key, ...names] = process.argv.slice(2);
 for (const name of names) {

@@ -7,15 +7,15 @@ import (
 	"strings"
 
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/statestore"
 	"graven/internal/storage/tilestore"
-	"graven/internal/wal"
-	"graven/record"
-	"graven/state"
+	"graven/internal/storage/wal"
 )
 
 // MarkFull marks a full disk as such.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // What can go wrong, grouped by when it occurs. Test with [errors.Is]; the

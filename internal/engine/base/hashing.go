@@ -5,7 +5,7 @@ import (
 	"hash"
 	"io"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Hashing passes bytes on and hashes the first of them.

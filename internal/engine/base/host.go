@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
-	"graven/internal/fsx"
-	"graven/internal/wal"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/wal"
 )
 
 // The keys of a vault may be in another process, which signs only what is of one history with what it

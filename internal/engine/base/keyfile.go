@@ -7,8 +7,8 @@ import (
 
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/textfile"
+	"graven/internal/storage/fsx"
+	"graven/internal/util/textfile"
 )
 
 // ErrPassphrase: the file of a signing key is encrypted, and no passphrase was given for it, or

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"graven/internal/engine/budget"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Host is what the hall may touch: nothing else reaches it from outside. The
-// package graven/local makes one for a directory of this machine.
+// package graven/internal/local makes one for a directory of this machine.
 type Host struct {
 	// Disk is the store's directory.
 	Disk fsx.Disk
@@ -88,7 +88,7 @@ type Options struct {
 	// ScrubRate bounds what that reads, in bytes a second. Default: 8 MiB.
 	ScrubRate int64
 	// OpenKey decrypts the file of a signing key that is encrypted, SealKey encrypts those that are
-	// written from now on: see [graven/local.Passphrase]. Nil: none can be opened; they are plain.
+	// written from now on: see [graven/internal/local.Passphrase]. Nil: none can be opened; they are plain.
 	OpenKey func(name string, file []byte) (text []byte, err error)
 	SealKey func(text []byte) (file []byte, err error)
 	// Signer signs for the vaults whose signing keys are not in their folders. Nil: they are read-only.

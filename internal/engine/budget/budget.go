@@ -14,7 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/cache"
+	"graven/internal/util/cache"
 )
 
 // Least is the smallest budget. A smaller one is raised to it.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // Source says how damage was found.

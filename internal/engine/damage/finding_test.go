@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
-	"graven/record"
 )
 
 const (

@@ -24,8 +24,8 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
-	"graven/record"
 )
 
 const vectors = "../../../testdata/format/damage/"

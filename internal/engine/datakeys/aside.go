@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Close ends all changes of the files. Call it before the vault's folder is moved: a caller that still has the ring

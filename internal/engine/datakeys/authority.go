@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"graven/internal/format/notice"
-	"graven/record/encryption"
+	"graven/internal/format/record/encryption"
 )
 
 // Ledger tells a keyring what its copy of the vault knows. Its methods do not use the keyring.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // Notes of this machine about its keyring. They hold no secrets, and losing one only repeats work or a warning.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/record"
-	"graven/record/encryption"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 )
 
 // BatchID names a file of the keyring. It is a key's id without the last byte.

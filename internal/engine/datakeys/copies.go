@@ -11,9 +11,9 @@ import (
 
 	"graven/internal/format/backupwire"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // KeyBackupState is the file that marks a vault's folder as a key backup, which is encrypted to a recovery key.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // rootsFiles is a disk on which the notes belong to another user.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"graven/internal/format/backupwire"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Writer identifies a copy of a vault.

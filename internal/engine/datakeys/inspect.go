@@ -5,8 +5,8 @@ import (
 	"io/fs"
 
 	"graven/internal/engine/base"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // maxInspected bounds the keys that an [Inspector] remembers, to at most about 20 MB.

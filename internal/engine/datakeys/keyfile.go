@@ -6,8 +6,8 @@ import (
 	"hash/crc32"
 	"io/fs"
 
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // keyFile reads single keys from a file of the keyring. It is valid only while the files lock is held: the next key comes

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // merge removes from b every key that the ledger has shredded, and those whose marks in another file of the batch it may

@@ -9,9 +9,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
-	"graven/internal/fsx"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 const (

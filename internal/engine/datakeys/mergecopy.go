@@ -6,7 +6,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/record/encryption"
+	"graven/internal/format/record/encryption"
 )
 
 // Differences say how a backup's file differs from this keyring after a merge. They are bits.

@@ -8,7 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // OwnerFile names the [Owner] in a vault's folder of either kind of backup.

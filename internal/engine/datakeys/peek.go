@@ -1,7 +1,7 @@
 package datakeys
 
 import (
-	"graven/record/encryption"
+	"graven/internal/format/record/encryption"
 )
 
 // Peek reports whether the files have a key and a master key, or else the record in the key's shred mark, if it has one.

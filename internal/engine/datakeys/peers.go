@@ -11,7 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Peers are the keyrings of a vault on the other nodes of a cluster. What they exchange is from [Ring.Export]. It

@@ -12,10 +12,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
-	"graven/internal/fsx"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // Folder is where a vault has its keyring.

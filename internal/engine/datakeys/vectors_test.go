@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 func TestVectors(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Path returns the batch's file in a vault's folder.

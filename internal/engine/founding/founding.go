@@ -14,11 +14,11 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/rescue"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/proof"
-	"graven/record"
-	"graven/rescue"
 )
 
 // Founding is all that a new vault is made of. Whoever has it can make the same vault again;

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"graven/internal/engine/datakeys"
+	"graven/internal/format/record/encryption"
 	"graven/internal/format/retain"
-	"graven/record/encryption"
 )
 
 // suspectBatches are files about which the ledger and the keyring may disagree. A key is durable before its first use, and

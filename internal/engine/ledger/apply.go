@@ -8,10 +8,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/rules"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/index"
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
 )
 
 // Tip is what the next record builds on: the newest state in memory, durable

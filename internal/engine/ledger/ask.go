@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 )
 
 // Change is a key that differs between two lists.

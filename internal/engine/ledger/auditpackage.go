@@ -8,8 +8,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // WithState returns the view with the state of its last commit attached, so that a series of list proofs about the

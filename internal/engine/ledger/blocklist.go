@@ -3,8 +3,8 @@ package ledger
 import (
 	"iter"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/catalogue"
-	"graven/record"
 )
 
 // BlockList answers from the catalogue which record seals a block, up to a view's position. It reads the records that the

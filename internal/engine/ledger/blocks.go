@@ -1,9 +1,9 @@
 package ledger
 
 import (
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 // OpenBlocks opens the vault's blocks, with the host's access to those that are evicted.

@@ -7,10 +7,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/index"
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
 )
 
 // A bulk load writes many new keys in ascending order. The code in this file gives such a

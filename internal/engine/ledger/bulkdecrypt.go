@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"graven/internal/engine/datakeys"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/events"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/events"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/storage/block"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 // ReadValues calls fn with the value of each entry in turn, and stops at the first error. It

@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/storage/catalogue"
 	"graven/internal/storage/index"
-	"graven/record"
 )
 
 // listedBlocks is a ledger's use of the catalogue of blocks (docs/format.md §12.10).

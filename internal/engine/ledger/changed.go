@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/storage/index"
-	"graven/record"
 )
 
 // ListChanged is [View.List] for only the keys that were written between this view's position and another's, which may

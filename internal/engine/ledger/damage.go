@@ -6,10 +6,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
-	"graven/merkle"
-	"graven/record"
 )
 
 // ClassName is the class that a tx record without a class means.

@@ -14,12 +14,12 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/subjects"
-	"graven/merkle"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // DataKeys joins a vault's keyring with what its ledger says about the keys. It is safe for concurrent use.

@@ -7,9 +7,9 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 // Value opens the value of an entry, and decrypts it if it is encrypted.

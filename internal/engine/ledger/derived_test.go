@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/engine/ledger"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

@@ -9,13 +9,13 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // Table implements [retain.Tables].

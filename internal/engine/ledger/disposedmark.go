@@ -7,10 +7,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // DisposedFile says up to which record the disposals were carried out (docs/format.md §16). Without it, the next startup

@@ -10,9 +10,9 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/formatgate"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // firstAuthority is the authority that genesis names.

@@ -1,9 +1,9 @@
 package ledger
 
 import (
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 // A replica applies a disposal's record at once, but writes the stubs only after it has published a checkpoint. Another

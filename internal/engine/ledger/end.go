@@ -5,8 +5,8 @@ import (
 
 	"graven/internal/engine/rules"
 	"graven/internal/format/ending"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 // End returns the markers of the vault's closing and removal, up to the view's position.

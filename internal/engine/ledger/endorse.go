@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // Others may cosign what a vault says of itself: the machines that hold its replicas, each with a

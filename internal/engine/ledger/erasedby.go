@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // Equal bytes may be in several classes, and may be written again after their disposal. So the blocks on the disk do not

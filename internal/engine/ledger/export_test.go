@@ -1,8 +1,8 @@
 package ledger
 
 import (
+	"graven/internal/format/merkle"
 	"graven/internal/storage/index"
-	"graven/merkle"
 )
 
 // ColdOpLine is OpLine with an empty cache. It reports whether the line was hashed alone, and found by an estimate.

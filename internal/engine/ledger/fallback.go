@@ -6,9 +6,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
-	"graven/record"
 )
 
 // A process that only reads cannot make again what it finds damaged. It answers

@@ -2,7 +2,7 @@ package ledger
 
 import (
 	"graven/internal/engine/rules"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // FinishOps gives the full op lines for the lines of a request and the links that the committer

@@ -7,7 +7,7 @@ import (
 	"iter"
 
 	"graven/internal/engine/base"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Group is the records that became durable together.

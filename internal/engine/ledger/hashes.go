@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/merkle"
 	"graven/internal/storage/tilestore"
-	"graven/merkle"
 )
 
 // TreeHashes reads the hashes of a view's tree. Tiles are derived data: one that is

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"graven/internal/engine/ledger"
-	"graven/state"
+	"graven/internal/format/state"
 )
 
 // TestPastIsBounded builds states of the past again: what is kept of them for the next

@@ -3,8 +3,8 @@ package ledger
 import (
 	"bytes"
 
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // InForce reports whether a proposed document is the one in force in the view, and returns its record.

@@ -7,11 +7,11 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
-	"graven/merkle"
-	"graven/record"
-	"graven/record/encryption"
+	"graven/internal/storage/fsx"
 )
 
 // MarkFacts implements [datakeys.Ledger].

@@ -12,10 +12,10 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // KeyLosses judges data keys that are gone although a log has no record of that. Reads, inventories and checks share it.

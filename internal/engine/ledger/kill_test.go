@@ -19,9 +19,9 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/util/iox"
 	"graven/internal/util/pipeline"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // A small value is hashed when it enters a mirror. Of a large one only chunk blocks come, and nothing

@@ -6,19 +6,19 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/cache"
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/statestore"
 	"graven/internal/storage/tilestore"
 	"graven/internal/storage/valueindex"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 // Ledger is the open files of a vault and what replaying its log has put in memory.

@@ -8,13 +8,13 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
-	"graven/merkle"
-	"graven/record"
 )
 
 // WasNoLonger refuses a log whose tiles know of records behind its end.

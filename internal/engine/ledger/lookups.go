@@ -7,9 +7,9 @@ import (
 	"errors"
 	"iter"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/storage/index"
-	"graven/record/retention"
 )
 
 var errNoView = errors.New("values cannot be read while the log is replayed")

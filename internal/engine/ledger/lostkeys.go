@@ -10,9 +10,9 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // WritesOff reports whether the vault can have write-offs.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"graven/internal/format/merkle"
 	"graven/internal/format/retain"
-	"graven/merkle"
 )
 
 // MemoFolder has one file for each job, relative to the vault's folder.

@@ -4,10 +4,10 @@ import (
 	"errors"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // Moves implements [retain.Moving]. A check has no view, and its tip is at the record that it judges.

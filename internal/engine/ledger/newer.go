@@ -8,8 +8,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/record"
-	"graven/record/encryption"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 )
 
 // Lack notes features or versions of documents, as kind/version, that this program does not know. It makes the vault

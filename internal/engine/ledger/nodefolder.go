@@ -11,7 +11,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/backupwire"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // nodeFolders returns the vault's present folder and the noted one. Each is zero if it is unknown. The error

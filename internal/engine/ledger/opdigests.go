@@ -1,9 +1,9 @@
 package ledger
 
 import (
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/hashpair"
-	"graven/merkle"
-	"graven/record"
 )
 
 // A large transaction spends much of its time on the short hashes of its op lines, so it computes them in pairs.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"graven/merkle"
+	"graven/internal/format/merkle"
 )
 
 func TestDigestsAndTheirRootEqualThoseOfPackageMerkle(t *testing.T) {

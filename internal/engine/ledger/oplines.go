@@ -6,8 +6,8 @@ import (
 	"hash/maphash"
 
 	"graven/internal/engine/base"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 )
 
 // OpLine reads the op line that wrote a version of a key, and checks it

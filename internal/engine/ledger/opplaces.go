@@ -9,10 +9,10 @@ import (
 	"hash/maphash"
 	"sync/atomic"
 
-	"graven/internal/cache"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 // opPlaces says where the op lines of a wide transaction are. Only its counter changes.

@@ -10,8 +10,8 @@ import (
 
 	"graven/internal/format/appendonly"
 	"graven/internal/format/people"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 var _ retain.Writer = factLog{}

@@ -8,11 +8,11 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/savedrun"
-	"graven/merkle"
 )
 
 // The index may hold the first records of the unfinished run only as a partial segment: from the saved run, or from a

@@ -8,9 +8,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 )
 
 // PastStates keeps the newest few states that were built again for proofs about

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/index"
-	"graven/record"
-	"graven/state"
 )
 
 // The shape of the state tree follows from the order in which keys were first written. A new version of a key only

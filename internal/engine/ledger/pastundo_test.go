@@ -8,7 +8,7 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
 )
 

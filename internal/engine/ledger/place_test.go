@@ -11,9 +11,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 func storedKeyOf(t *testing.T, line []byte) []byte {

@@ -3,9 +3,9 @@ package ledger
 import (
 	"crypto/sha256"
 
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 // Plaintext describes a value before it is encrypted.

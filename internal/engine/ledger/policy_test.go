@@ -7,10 +7,10 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 // TestCheckFindsRepeats lets a committer forget what was used: a check names what it

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // PolicyText returns the document that a genesis or policy record puts into force.

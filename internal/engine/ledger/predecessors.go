@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/index"
-	"graven/record"
 )
 
 // Predecessors finds the values that one record has replaced. A lookup reads one op of a wide transaction, and does not

@@ -1,8 +1,8 @@
 package ledger
 
 import (
-	"graven/record"
-	"graven/state"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 )
 
 // A put into a large state needs a page that is not in memory. The functions in this file read

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/journal"
 	"graven/internal/util/pipeline"
-	"graven/merkle"
-	"graven/record"
 )
 
 // Prepared is a line of the log, with all that a replay can compute without the records before it. Preparing reports

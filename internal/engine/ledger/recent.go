@@ -6,7 +6,7 @@ import (
 	"sort"
 	"sync"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // idempotencyWindow is how many transactions back an id is remembered. It is

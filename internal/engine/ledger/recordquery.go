@@ -5,10 +5,10 @@ import (
 	"iter"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/format/seqset"
 	"graven/internal/storage/valueindex"
-	"graven/record"
 )
 
 // RecordQuery is documented in package graven.

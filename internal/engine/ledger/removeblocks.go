@@ -9,10 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/merkle"
-	"graven/record"
 )
 
 // disposals is how far a ledger has carried out its disposal records.

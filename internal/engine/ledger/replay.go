@@ -11,12 +11,12 @@ import (
 	"graven/internal/engine/pace"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
 )
 
 // Replayer applies the records of the log from the start of an open on. It is what

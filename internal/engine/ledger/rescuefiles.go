@@ -2,7 +2,7 @@ package ledger
 
 import (
 	"graven/internal/engine/vaultdir"
-	"graven/rescue"
+	"graven/internal/format/rescue"
 )
 
 // UpdateRescueFiles replaces the README.txt and rescue.sh of an earlier release once the vault has retention or a new

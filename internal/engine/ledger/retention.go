@@ -10,9 +10,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/index"
-	"graven/record"
 )
 
 // Retention is what every write needs to know of a vault's retention facts. The value never changes. As with

@@ -1,11 +1,11 @@
 package ledger
 
 import (
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/record"
 )
 
 // run is the stretch of records that will be one index segment of level 0. Where

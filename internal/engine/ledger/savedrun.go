@@ -7,12 +7,12 @@ import (
 	"fmt"
 
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/savedrun"
-	"graven/merkle"
-	"graven/record"
 )
 
 // A clean close saves the index of the unfinished run, and the next startup begins at its end as if a run had ended

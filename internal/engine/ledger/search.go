@@ -7,11 +7,11 @@ import (
 	"iter"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/format/seqset"
 	"graven/internal/storage/index"
 	"graven/internal/storage/valueindex"
-	"graven/record"
 )
 
 // Search is the [retain.VaultLog] of a view for one job, and is also [retain.Indexed]. It is for one goroutine, and must be

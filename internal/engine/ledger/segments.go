@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/index"
-	"graven/record"
 )
 
 // SealRuns makes the segments of all ended runs within a size, which is synced.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
-	"graven/record/encryption"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 // Sealed returns the value with the length that its record implies. The lines of a shared batch are then still encrypted. Any

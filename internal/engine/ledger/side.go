@@ -8,10 +8,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
-	"graven/merkle"
 )
 
 // What is derived follows from the log, so it can be made again on the side, by the

@@ -3,8 +3,8 @@ package ledger
 import (
 	"errors"
 
+	"graven/internal/format/merkle"
 	"graven/internal/storage/block"
-	"graven/merkle"
 )
 
 // Runs and blocks end where the log says, so a vault cannot end them to free memory. It spills instead: what it knows of

@@ -6,20 +6,20 @@ import (
 	"iter"
 	"slices"
 
-	"graven/internal/cache"
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/rules"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/statestore"
 	"graven/internal/storage/tilestore"
 	"graven/internal/storage/valueindex"
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
+	"graven/internal/util/cache"
 )
 
 // start is where an open begins to read the log: not later than where index

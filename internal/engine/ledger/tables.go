@@ -8,8 +8,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/format/appendonly"
-	"graven/record"
-	"graven/state"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 )
 
 // ProtectedTables are the append-only tables at the tip. The value never changes.

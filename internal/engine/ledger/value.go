@@ -7,13 +7,13 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/index"
 	"graven/internal/util/iox"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // Value is a stored value, ready to be read. Every byte that it hands out has

@@ -7,8 +7,8 @@ import (
 	"iter"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/storage/valueindex"
-	"graven/record"
 )
 
 // valueLog is a view as the value index reads it.

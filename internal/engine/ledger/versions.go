@@ -4,8 +4,8 @@ import (
 	"iter"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 // Versions implements [retain.Versions].

@@ -11,12 +11,12 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/index"
 	"graven/internal/storage/tilestore"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
-	"graven/state"
 )
 
 // View is a vault at one position. It never changes, may be used by any

@@ -8,11 +8,11 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // This file answers where a version is now. The ledger's newest records decide, whatever the position of the view.

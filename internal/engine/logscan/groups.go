@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/journal"
-	"graven/internal/wal"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/storage/wal"
 )
 
 // Group is one group of a source: its lines were held against each other and are

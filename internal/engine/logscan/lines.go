@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // ErrLongLine reports that a line has more than [record.MaxLine] bytes.

@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"graven/internal/engine/vaultdir"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // The artifacts of a class enter its blocks in the order in which the log first mentions them (docs/format.md §5.1).

@@ -6,10 +6,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/record"
 )
 
 // NewerCommits returns an error that matches [base.ErrUnsupported] if the published checkpoint ends with a commit line

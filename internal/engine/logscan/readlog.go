@@ -11,11 +11,11 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/record"
 )
 
 // LogPart is what was read of a log file: a backup copies as much, and a repair

@@ -6,9 +6,9 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/record"
 )
 
 // Resumption is the end of a log that was read before.

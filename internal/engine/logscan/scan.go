@@ -8,10 +8,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/record"
 )
 
 // Scanner reads the lines of a log in order and holds them against each other:

@@ -12,11 +12,11 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // TestProveBySubject: the proof that is made for a subject is about that subject, whatever it

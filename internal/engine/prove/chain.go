@@ -6,9 +6,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
 	"graven/internal/storage/index"
-	"graven/merkle"
-	"graven/proof"
 )
 
 // History makes the proof of all versions of a key, deletions too, up to the

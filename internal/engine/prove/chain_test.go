@@ -13,10 +13,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 // TestProveChains proves every key of a history at every position, and its whole

@@ -2,7 +2,7 @@ package prove
 
 import (
 	"graven/internal/engine/ledger"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // End says whether the vault of a view is closed or removed, and proves it. The proofs have the cosignatures that the

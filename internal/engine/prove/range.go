@@ -5,11 +5,11 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/index"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
-	"graven/state"
 )
 
 // List makes the proof that the keys of a query which have a value are

@@ -9,7 +9,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Subject makes the proof whose [proof.Result.Subject] is the one that is given, from the newest

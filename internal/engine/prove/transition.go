@@ -5,10 +5,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
-	"graven/state"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 )
 
 // Transition makes the proof that the group behind the first size records leads from

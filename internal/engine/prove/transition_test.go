@@ -8,8 +8,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
+	"graven/internal/format/proof"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
 )
 
 // TestProveTransitions follows a vault from its first record to its last, by proofs alone: its

@@ -7,8 +7,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // AuthorityChange says how an authority is to differ from the one in force. The zero value

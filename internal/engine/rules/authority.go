@@ -8,11 +8,11 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/util/slicex"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // Authority is an authority document from where it is in force, with what this machine

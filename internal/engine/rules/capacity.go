@@ -2,10 +2,10 @@ package rules
 
 import (
 	"graven/internal/format/notice"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
 	"graven/internal/format/streamlimit"
-	"graven/proof"
-	"graven/record"
-	"graven/record/events"
 )
 
 // CapacityWarnings names each limit of the policy that it has reached by half.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/format/notice"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 func TestCapacityWarningsBeginAtHalf(t *testing.T) {

@@ -2,7 +2,7 @@ package rules
 
 import (
 	"graven/internal/format/ending"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // IsClosingMarker reports whether a transaction is the marker that follows this policy if it closes the vault.

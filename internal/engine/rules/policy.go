@@ -10,12 +10,12 @@ import (
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
 	"graven/internal/format/formatgate"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
 	"graven/internal/util/slicex"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // Policy is a policy document from where it is in force. It never changes.

@@ -3,9 +3,9 @@ package rules
 import (
 	"time"
 
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // Witnesses is the document of a witness record, from where it is in force: who is asked to cosign

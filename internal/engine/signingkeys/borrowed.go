@@ -6,9 +6,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // ErrSignerAhead accompanies [base.ErrRefused] when the signer has signed more records than the vault has.

@@ -8,7 +8,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // Reader returns the private key in a key file, decrypted. The error is [fs.ErrNotExist] if there is no such file.

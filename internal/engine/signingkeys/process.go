@@ -9,10 +9,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Process has the optional methods of a [base.Signer]. signer.Client implements and documents them.

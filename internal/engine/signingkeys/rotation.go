@@ -10,8 +10,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/proof"
+	"graven/internal/format/proof"
+	"graven/internal/storage/fsx"
 )
 
 // Peers are the other replicas of a vault. New signing keys travel between them outside the replicated log.

@@ -9,7 +9,7 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // The index drops a segment's file of idempotency ids about a million transactions after the segment's end. The root

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"graven/internal/engine/snapshot"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // A hash outlives its file, and goes when its segment is merged.

@@ -11,9 +11,9 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
-	"graven/record"
 )
 
 // Files writes the lists of a vault's snapshots. One goroutine at a time may use it.

@@ -5,8 +5,8 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 // Border is a vault between two groups. Nothing in it changes.

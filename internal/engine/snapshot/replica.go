@@ -11,7 +11,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // In a cluster a snapshot is one group: the records of the blocks that end at its position, and then its own record.

@@ -14,11 +14,11 @@ import (
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
-	"graven/state"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 )
 
 // Found writes the files of a new store to an empty disk that nobody else uses. Unlike [Create] it does not open the

@@ -7,7 +7,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // firstKeys returns the keys of a new vault: those that the signer holds for a chosen origin, or else new ones.

@@ -9,7 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Founded returns what a vault of this store was made of, with its keys, and how many records

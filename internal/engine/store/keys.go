@@ -13,8 +13,8 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // RewriteKeys writes the files of a vault's signing keys again: encrypted by Options.SealKey, or

@@ -11,9 +11,9 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/record"
-	"graven/rescue"
+	"graven/internal/format/record"
+	"graven/internal/format/rescue"
+	"graven/internal/storage/fsx"
 )
 
 // Following returns a mirror for whoever adds to it, who has its claim. It is opened once, and like

@@ -11,7 +11,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // open opens one vault in the mode that the store's lock allows.

@@ -18,8 +18,8 @@ import (
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // stagePrefix begins the folder in which a vault is copied from another replica. A tenant's keeper takes it for a name

@@ -18,8 +18,8 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/util/drive"
 )
 

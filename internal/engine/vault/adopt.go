@@ -11,12 +11,12 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // AdoptOptions say on what ground a vault is made writable.

@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 // lostWAL is a vault that was killed with groups that only the write-ahead log holds

@@ -7,7 +7,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // OpenCheckpoint opens a checkpoint that the log's key has signed, the one of now or one that

@@ -13,17 +13,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 // tallied is a writer's key, whose value is how often it was written. Beside it stands a

@@ -12,11 +12,11 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // lender is a Signer without a memory. When it is gone it still says that it is ready: that is how it

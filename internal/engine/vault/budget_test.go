@@ -10,9 +10,9 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/state"
 )
 
 // stateAfterKill returns the state of a recovered vault.

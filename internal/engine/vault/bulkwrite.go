@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/ledger"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Grow makes room for n more ops, so that adding them allocates less. It is optional.

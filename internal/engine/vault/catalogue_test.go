@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/record"
 	"graven/internal/storage/catalogue"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 const catalogueFolder = vaulttest.MainVault + "/" + catalogue.Folder

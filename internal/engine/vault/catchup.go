@@ -8,10 +8,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/internal/wal"
-	"graven/record"
+	"graven/internal/storage/wal"
 )
 
 // A replica that is too far behind for the cluster's log, or was made anew, reads what it

@@ -8,9 +8,9 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/clockwatch"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // clock is what the committer knows about the host's clock.

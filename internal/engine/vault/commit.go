@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven/internal/cache"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/pace"
-	"graven/internal/fence"
+	"graven/internal/util/cache"
+	"graven/internal/util/fence"
 )
 
 // committer gives transactions their order and makes them durable. Its loop is the only goroutine that moves the

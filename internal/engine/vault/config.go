@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Config says which vault to open, and how.

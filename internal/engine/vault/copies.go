@@ -11,9 +11,9 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 // errNeedsCopy makes the caller of a transaction add the copies that it lacks, and queue it again.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
 )
 
 // TestCrashStates cuts the power after every disk operation of the story, in

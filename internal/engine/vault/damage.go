@@ -10,9 +10,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/merkle"
-	"graven/record"
 )
 
 // Damage returns the vault's register of damage.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

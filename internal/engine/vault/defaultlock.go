@@ -12,9 +12,9 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 func putsUserKey(op *record.Op) bool { return op.Kind == record.OpPut && op.Space == record.SpaceUser }

@@ -11,17 +11,17 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // TestOpenFromABorder opens a vault with segments and pages, and shows that it reads

@@ -7,7 +7,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // SealBlocks ends the open blocks of some classes, and returns when their records are published. A replica asks

@@ -9,8 +9,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // A replica sends a document to the leader as one of these lines, followed by the proposal file. The second one

@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/record/encryption"
+	"graven/internal/format/record/encryption"
+	"graven/internal/storage/fsx"
 )
 
 // draftFolder has a folder for each [Draft] (docs/format.md §53). It is the only part of tmp that a startup keeps.

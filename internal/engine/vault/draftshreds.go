@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 // discardShreddedDrafts follows a group that another replica has decided.

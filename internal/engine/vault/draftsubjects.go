@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // The file that describes an S3 upload (docs/format.md §53).

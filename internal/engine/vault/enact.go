@@ -13,9 +13,9 @@ import (
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/proof"
-	"graven/record"
 )
 
 // Authority returns the document in force in the vault's newest state, which says whose

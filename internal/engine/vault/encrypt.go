@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 // secret is how a [Content] is to be encrypted, or was encrypted while it was staged.

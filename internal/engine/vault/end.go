@@ -8,9 +8,9 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // checkSuccessor refuses a closing that names one of the vault's own keys.

@@ -5,7 +5,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // Endorse shows signatures of others under a checkpoint of this vault from now on, until there are

@@ -14,10 +14,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/subjects"
-	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 // checkEvents refuses a transaction that would change a stream, or file an event wrongly.

@@ -10,10 +10,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/block"
-	"graven/internal/wal"
-	"graven/record"
-	"graven/state"
+	"graven/internal/storage/wal"
 )
 
 func (c *committer) Wal() base.Persist { return c.wal }

@@ -11,10 +11,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 // write makes any line a record of the log, in a group of its own.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
-	"graven/internal/fence"
+	"graven/internal/util/fence"
 )
 
 // pinner is a cluster's log that knows the locks which its leader has granted.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/vaulttest"
 )

@@ -11,11 +11,11 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
+	"graven/internal/format/proof/custody"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/subjects"
-	"graven/proof/custody"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // filing is how a value is stored. It is the zero value for one that the vault leaves as it is.

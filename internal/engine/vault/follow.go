@@ -10,12 +10,12 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/record"
 )
 
 // follower applies groups that were written elsewhere, to a mirror or to a replica, each

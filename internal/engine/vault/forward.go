@@ -9,9 +9,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/signingkeys"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 // A transaction that came to a replica which does not lead goes on to the leader as a line of

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"graven/internal/format/formatgate"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/proof"
-	"graven/record"
 )
 
 // admitRequest refuses a transaction that would store a feature which another replica cannot apply.

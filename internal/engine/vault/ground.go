@@ -2,7 +2,7 @@ package vault
 
 import (
 	"graven/internal/engine/ledger"
-	"graven/state"
+	"graven/internal/format/state"
 )
 
 // The committer's state is a tree in memory whose lower parts lie in pages. What it

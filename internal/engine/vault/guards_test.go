@@ -12,12 +12,12 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/statestore"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/state"
 )
 
 // Each test here is about one guard of the store, without which all the other tests

@@ -8,9 +8,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // claimOf returns the claim of a transaction, or with no ops that of a document or an errand.

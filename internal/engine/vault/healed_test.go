@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // rotten is a vault of which one artifact in an open block rotted: k1. A snapshot may

@@ -19,12 +19,12 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 func truth(t testing.TB, d fsx.Disk) map[string]string {

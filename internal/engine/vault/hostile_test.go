@@ -10,17 +10,17 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // The tests of this file came from a hostile reading: each once failed.

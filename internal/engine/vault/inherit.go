@@ -11,8 +11,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 // isKeyValue reports whether an op stores a version of a user's key, or the S3 metadata of one.

@@ -3,7 +3,7 @@ package vault
 import (
 	"fmt"
 
-	"graven/state"
+	"graven/internal/format/state"
 )
 
 // A load with a memory budget keeps its changes in memory for up to a million puts, because it would have to read and

@@ -12,8 +12,8 @@ import (
 	"graven/internal/engine/budget"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/snapshot"
+	"graven/internal/format/state"
 	"graven/internal/storage/index"
-	"graven/state"
 )
 
 // compactor writes what is derived from the log to disk: state pages, index segments and their merges.

@@ -11,7 +11,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // keyring has the signing keys that were here when the vault was opened. Those in force are in the authority's hands.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/engine/vaultdir"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // A vault has a log's key and an ML-DSA-44 one. A witness's key, which package

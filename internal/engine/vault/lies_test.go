@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // past puts a transaction into the log that no committer would write, in a group of its

@@ -10,9 +10,9 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
-	"graven/record"
 )
 
 // HoldsUnconfirmed reports whether the vault was adopted or is known to be rolled back, and nobody has confirmed its holds since.

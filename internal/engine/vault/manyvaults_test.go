@@ -16,12 +16,12 @@ import (
 	"graven/internal/engine/budget"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 func liveBytes() int64 {

@@ -14,7 +14,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

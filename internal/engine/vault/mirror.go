@@ -11,7 +11,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // ShownView is the view of a mirror that is followed, under its published checkpoint. It is nil unless

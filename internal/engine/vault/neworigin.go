@@ -12,10 +12,10 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // NewOriginOptions are documented at [graven.NewOriginOptions].

@@ -10,10 +10,10 @@ import (
 
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 func TestGoldenNewOrigin(t *testing.T) {

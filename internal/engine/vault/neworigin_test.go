@@ -9,17 +9,17 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/backup"
+	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
-	"graven/internal/maintenance/delta"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 func newOriginIn(d fsx.Disk, seed byte, o vault.NewOriginOptions) (*vault.NewOriginReport, error) {

@@ -8,8 +8,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 // FirstKey implements [keyprefix.Keys] for the users' keys.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // TestOneEffect commits one request under one id from 64 goroutines at once,

@@ -9,11 +9,11 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/internal/wal"
-	"graven/record"
+	"graven/internal/storage/wal"
 )
 
 // RestoreBlocks implements [ledger.Recovery].

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/merkle"
-	"graven/record"
 )
 
 // opLines are the op lines of a transaction with their links, and their hashes.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

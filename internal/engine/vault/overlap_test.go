@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
 )
 
 func TestNoReceiptDuringTheSync(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/index"
-	"graven/record"
 )
 
 // The parts of a filing that do not depend on the key's previous version.

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/backup"
+	"graven/internal/copy/repair"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
-	"graven/internal/maintenance/repair"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
 )
 

@@ -7,11 +7,11 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/internal/wal"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/wal"
 )
 
 // persist makes a sealed group durable and visible, and answers its callers.

@@ -9,10 +9,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // Policy returns the document that is in force in the vault's newest state, and its

@@ -10,9 +10,9 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/errreason"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/index"
-	"graven/record"
-	"graven/state"
 )
 
 // AppendOnlyTables returns the names of the SQL tables that the vault's policy protects, in byte order.

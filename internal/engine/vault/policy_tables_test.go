@@ -11,10 +11,10 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 func tableTx(key, value string) *vault.Tx {

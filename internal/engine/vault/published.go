@@ -8,7 +8,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
-	"graven/merkle"
+	"graven/internal/format/merkle"
 )
 
 // ownKeys are the verifier keys of the signing keys that were here when the vault was

@@ -7,8 +7,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 )
 
 // Receipt is what a write returns.

@@ -12,11 +12,11 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
-	"graven/internal/wal"
-	"graven/record"
+	"graven/internal/storage/wal"
 )
 
 // recovery opens a vault, and completes from the write-ahead log what a crash has left. Its fields are fixed once

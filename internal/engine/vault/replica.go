@@ -15,11 +15,11 @@ import (
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/formatgate"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/internal/wal"
-	"graven/record"
+	"graven/internal/storage/wal"
 )
 
 // A vault that several machines hold has a replica on each. One of them leads: its

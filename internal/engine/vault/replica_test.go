@@ -10,10 +10,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // cutPower replaces the disk by one that a power cut could leave, and says what it is.

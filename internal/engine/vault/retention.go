@@ -11,8 +11,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/ending"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 // errNotFirst makes the committer hold a request back until it can be the first record of a group. The rule may read

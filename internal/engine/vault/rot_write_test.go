@@ -13,10 +13,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // Here a bit flips in memory, between the hash of some bytes and their way to the disk:

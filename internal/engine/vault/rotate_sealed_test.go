@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

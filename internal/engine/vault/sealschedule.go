@@ -11,9 +11,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // longPeriod is the period from which a class has daily blocks in any case. A day adds less than 0.3 % to it, whereas

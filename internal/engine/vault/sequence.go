@@ -10,13 +10,13 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
+	"graven/internal/format/state"
 	"graven/internal/storage/block"
-	"graven/internal/wal"
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
+	"graven/internal/storage/wal"
 )
 
 // group is what becomes durable together. The committer fills it while the

@@ -14,9 +14,9 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // publisher syncs what was acknowledged, seals full blocks, and publishes the checkpoint over them.

@@ -10,10 +10,10 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/events"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/events"
 )
 
 // maxShared bounds the plaintext in bytes, because a client gets it in one answer with a proof.

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/internal/wal"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/wal"
 )
 
 // sharedLog is the log of a cluster, and while a replica catches up a log of its own in

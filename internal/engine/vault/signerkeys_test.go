@@ -9,10 +9,10 @@ import (
 
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
 )
 
 // TestSwitchToSignerCrashStates cuts the power at every step of a rotation from key files to a signer's keys.

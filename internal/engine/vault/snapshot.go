@@ -11,7 +11,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/snapshot"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A snapshot is a position of the log with everything pinned that is needed there:

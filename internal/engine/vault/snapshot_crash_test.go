@@ -9,12 +9,12 @@ import (
 
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/proof"
 )
 
 // snapped is known at a crash when Snapshot returned.

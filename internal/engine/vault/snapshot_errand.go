@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"graven/internal/engine/snapshot"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Errand is what the maker of a snapshot asks of the committer, by the same queue as

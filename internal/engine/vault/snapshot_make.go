@@ -9,8 +9,8 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Making is a snapshot on its way. Its steps come in this order, and each may be the

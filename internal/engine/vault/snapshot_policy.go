@@ -8,7 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // snapMark is what the policy of snapshots counts from: the newest snapshot, or the

@@ -9,9 +9,9 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/snapshot"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/internal/wal"
-	"graven/record"
+	"graven/internal/storage/wal"
 )
 
 // A replica ends a block early only when a decided group says so. Otherwise a leader that loses its place would

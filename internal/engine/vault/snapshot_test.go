@@ -18,13 +18,13 @@ import (
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
-	"graven/state"
 )
 
 // verified verifies a snapshot, which must be good.

@@ -10,9 +10,9 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/storage/block"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 type stagedHeader struct {

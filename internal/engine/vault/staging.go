@@ -12,9 +12,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/storage/block"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 // StageKey is [Vault.StageFor] for the value of a known key, or for an appended one if key is empty. That saves a second

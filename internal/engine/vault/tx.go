@@ -13,9 +13,9 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 // MaxInline is how many bytes the values inside one transaction may have in

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // TestValueOfAnInventedSize: whoever signs a log can say in two lines that a value has a terabyte. A server

@@ -17,11 +17,11 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Vault is an open vault: a [ledger.Ledger], and the parts that write to it. It is safe for concurrent use.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/internal/wal"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/wal"
 )
 
 // wipeDisposed removes from the vault's own write-ahead log the copies of values that were disposed of. Writes wait

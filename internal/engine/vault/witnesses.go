@@ -8,8 +8,8 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // SetWitnesses puts a document into force in the place of the one with number after, 0 if there

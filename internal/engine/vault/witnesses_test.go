@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/delta"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 // setWitness puts a new witness into force, in a group of its own.

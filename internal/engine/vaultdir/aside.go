@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"path"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // The open that comes before a check makes derived files again, as every open does. It

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/proof"
 	"graven/internal/format/storepath"
-	"graven/internal/fsx"
-	"graven/proof"
+	"graven/internal/storage/fsx"
 )
 
 const MaxCheckpoint = 1 << 20

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // VaultInfo is what the files of a vault say about it. Nothing in it is verified.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/util/drive"
 )
 

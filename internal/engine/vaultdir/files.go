@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // ReplaceIfOther replaces a file, unless it is as it should be; nil: it goes.

@@ -7,11 +7,11 @@ import (
 	"io/fs"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/record"
 )
 
 // FileFirstGroup puts the first group where every later one goes, synced.

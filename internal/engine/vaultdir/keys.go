@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // ReadVKey reads the file of a verifier key. Its text is returned also if it is none.

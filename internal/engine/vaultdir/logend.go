@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/proof"
+	"graven/internal/format/proof"
+	"graven/internal/storage/fsx"
 )
 
 // ReadClean reads meta/host/clean: the size at which the vault was closed, and

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/format/storepath"
-	"graven/internal/fsx"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // A mirror is a vault's folder without private keys that a sync fills from the vault

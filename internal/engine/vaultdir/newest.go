@@ -7,8 +7,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/proof"
+	"graven/internal/format/proof"
+	"graven/internal/storage/fsx"
 )
 
 // NewestFile holds a signed checkpoint that a restore found beyond the restored log. It is evidence of lost records,

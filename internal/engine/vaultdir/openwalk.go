@@ -7,10 +7,10 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // MaxFrameHead is more than the bytes of a frame's first line.

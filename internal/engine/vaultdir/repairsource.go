@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // ledgerPaths are the files that a repair takes from a copy, and the folders above them. No

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
-	"graven/merkle"
-	"graven/record"
 )
 
 // manifest says what a snapshot is. Everything in it follows from the log up to its

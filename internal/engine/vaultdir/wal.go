@@ -7,10 +7,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/internal/wal"
-	"graven/record"
+	"graven/internal/storage/wal"
 )
 
 // WALWithin refuses a mark of a clean end behind which the WAL holds groups: it

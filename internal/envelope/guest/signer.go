@@ -7,9 +7,9 @@ import (
 
 	"graven"
 	"graven/internal/envelope/wire"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // hostSigner is the [graven.Signer] that asks the host.

@@ -16,12 +16,12 @@ import (
 
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 const (

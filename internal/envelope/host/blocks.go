@@ -10,10 +10,10 @@ import (
 	"io/fs"
 	"strings"
 
-	"graven/internal/fsx"
-	"graven/internal/keeper"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/keeper"
 )
 
 const (

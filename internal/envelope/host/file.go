@@ -9,10 +9,10 @@ import (
 	"math"
 	"path"
 
-	"graven/internal/fsx"
-	"graven/internal/keeper"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
-	"graven/record"
+	"graven/internal/storage/keeper"
 )
 
 // file is a file that the guest has open for writing. It refuses to change a sealed byte.

@@ -13,11 +13,11 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 const mainVault = "vaults/main/"

@@ -11,9 +11,9 @@ import (
 	"unicode"
 
 	"graven/internal/envelope/port"
-	"graven/internal/fsx"
-	"graven/internal/keeper"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
+	"graven/internal/storage/keeper"
 )
 
 const lockName = "lock"

@@ -10,11 +10,11 @@ import (
 
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // owning returns the disk of a guest that holds the lock.

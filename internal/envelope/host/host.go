@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"graven/internal/envelope/port"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Options are a host's settings. The zero value is useful.

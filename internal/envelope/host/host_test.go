@@ -13,7 +13,7 @@ import (
 
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/fsxtest"
 )
 

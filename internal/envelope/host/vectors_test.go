@@ -11,7 +11,7 @@ import (
 
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/vaulttest"
 )

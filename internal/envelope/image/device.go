@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Device is storage of a fixed size. Its methods are called concurrently.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 const (

@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/local"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/simdevice"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 var options = graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1, CacheBytes: 1 << 20}

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 )
 
 // staging is the folder inside the target that holds an export until it is complete. It is

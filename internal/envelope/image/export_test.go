@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/fsxtest"
 	"graven/internal/testkit/simdevice"
 	"graven/internal/testkit/tally"

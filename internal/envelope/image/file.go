@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"math"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 const (

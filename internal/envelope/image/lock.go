@@ -5,7 +5,7 @@ import (
 	"io"
 	"io/fs"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // maxOwnerBytes is how much of a lock file an error quotes.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/simdevice"
 	"graven/internal/testkit/tally"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // named adds the call and the name to an error. A nil error stays nil.

@@ -12,7 +12,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // osDevice is an image file or a block device that this process has locked.

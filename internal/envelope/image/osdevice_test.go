@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // useDevice runs a store in a formatted file or device, and checks the lock.

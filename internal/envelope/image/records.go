@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // A record states the present value of a node or a name, not the operation that led to it.

@@ -1,4 +1,4 @@
-// Package link is the server's end of the serial channel to the seL4 appliance. sel4/domains/supervisor.c is the other.
+// Package link is the server's end of the serial channel to the seL4 appliance. deploy/sel4/domains/supervisor.c is the other.
 //
 // A serial line has no connections, so it may still hold half a frame from a server that was killed. The channel
 // therefore has notices, which can interrupt the frames anywhere. [Start] asks for a new run of the engine with one,

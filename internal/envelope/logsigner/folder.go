@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"graven"
-	"graven/internal/fsx"
-	"graven/proof"
-	"graven/signer"
+	"graven/internal/format/proof"
+	"graven/internal/server/signer"
+	"graven/internal/storage/fsx"
 )
 
 // KeyDiskFolder is the only folder at the top of an appliance's key disk. No store has it.

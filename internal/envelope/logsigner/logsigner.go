@@ -11,8 +11,8 @@ import (
 
 	"graven"
 	"graven/internal/envelope/wire"
-	"graven/proof"
-	"graven/signer"
+	"graven/internal/format/proof"
+	"graven/internal/server/signer"
 )
 
 // Vault is the name of the one vault in an envelope's store.

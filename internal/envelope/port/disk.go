@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // listPage is the output buffer for listings, in bytes. Most folders fit into one.

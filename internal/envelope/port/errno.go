@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"strconv"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Errno is a negative result. As an error it matches the error of package fs or fsx that it stands for.

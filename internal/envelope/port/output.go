@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // StatBytes is the length of the output of OpStat: the flags, and the size in 8 bytes.

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 type stream struct {

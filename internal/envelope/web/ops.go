@@ -13,7 +13,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"graven/internal/envelope/wire"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // opsReader reads the body of POST /commits token by token. Decoding it into a struct would take null for

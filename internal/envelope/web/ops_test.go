@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // FuzzOps checks that an accepted body is JSON in which package json finds the same keys.

@@ -13,7 +13,7 @@ import (
 
 	"graven"
 	"graven/internal/envelope/wire"
-	"graven/tlog"
+	"graven/internal/wire/tlog"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/record"
-	"graven/server/conditional"
-	"graven/server/digest"
+	"graven/internal/format/record"
+	"graven/internal/wire/conditional"
+	"graven/internal/wire/digest"
 )
 
 // send answers a read with content that is in memory.

@@ -12,7 +12,7 @@ import (
 
 	"graven/internal/envelope"
 	"graven/internal/envelope/web"
-	"graven/server/digest"
+	"graven/internal/wire/digest"
 )
 
 func TestAmbiguousWritesAreRefused(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"graven/internal/envelope/port"
 	"graven/internal/envelope/web"
 	"graven/internal/envelope/wire"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // nativeGuest is the guest's request loop, compiled natively, behind the real port and signer. It takes one request at a time.

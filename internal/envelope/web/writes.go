@@ -12,9 +12,9 @@ import (
 
 	"graven"
 	"graven/internal/envelope/wire"
-	"graven/record"
-	"graven/server/conditional"
-	"graven/server/digest"
+	"graven/internal/format/record"
+	"graven/internal/wire/conditional"
+	"graven/internal/wire/digest"
 )
 
 func (s *server) putValue(w http.ResponseWriter, r request) error {

@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"graven"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // Newest stands for the newest position where a request names a record.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"graven"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 var update = flag.Bool("update", false, "write the golden vectors again")

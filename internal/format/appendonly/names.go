@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 const enumPrefix = "/enum "

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"graven/internal/format/errreason"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // TablePrefix begins the keys of table definitions in the SQL key space.

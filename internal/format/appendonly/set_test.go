@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"graven/internal/format/appendonly"
+	"graven/internal/format/record"
 	"graven/internal/testkit/forgetest"
-	"graven/record"
 )
 
 // source is a transaction over keys in memory.

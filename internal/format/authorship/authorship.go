@@ -5,10 +5,10 @@ import (
 	"errors"
 	"strings"
 
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // Unreadable is the [record.Authorship.ReasonMissing] of a reason that exists, but not for this reader.

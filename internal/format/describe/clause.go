@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A clause is a phrase with the ops that it counts.

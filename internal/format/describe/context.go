@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // maxValues bounds the values that are read for one record.

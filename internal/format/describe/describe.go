@@ -9,7 +9,7 @@
 //   - Text that a writer chose is one word of ASCII, or else quoted and escaped.
 //   - It never depends on a user's value. Without a [Source] it is plainer, but still true.
 //
-// The sentences are for people, and may change. The console has the same logic in console/assets/lib/describe.js, and a
+// The sentences are for people, and may change. The console has the same logic in internal/console/assets/lib/describe.js, and a
 // generated copy of the tables in phrases.js. Both implementations must pass testdata/vectors.json.
 package describe
 
@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"strings"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A Source supplies verified context. Each function returns nothing if the reader cannot have the answer.

@@ -16,15 +16,15 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 var update = flag.Bool("update", false, "write the console's copy of the phrases")
 
 const (
 	repository = "../../../"
-	modules    = repository + "console/assets/lib/"
+	modules    = repository + "internal/console/assets/lib/"
 )
 
 // A vector is record 9, by default a transaction, with its context and its description.

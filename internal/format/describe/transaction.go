@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // maxAlike is how many clauses may have the same phrase. Further changes of that kind are only counted.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 const (

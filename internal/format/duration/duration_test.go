@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Every text that one of the released parsers accepted keeps its meaning.

@@ -21,7 +21,7 @@ import (
 	"strings"
 
 	"graven/internal/format/errreason"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // The prefixes of the markers' keys in the system space.

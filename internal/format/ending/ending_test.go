@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/format/ending"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 func TestVectors(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 func TestReleasesAreOrderedByNumber(t *testing.T) {

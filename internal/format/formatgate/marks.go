@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Mark describes the live keys that show a feature.

@@ -1,6 +1,6 @@
 package formatgate
 
-import "graven/record"
+import "graven/internal/format/record"
 
 // floorPolicies are the features that a policy may list, and that every member applies. A name never leaves this list,
 // because stored policies have it.

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // These begin the credentials of an ID token. The issuer, a space and a name follow.

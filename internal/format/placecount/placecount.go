@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // List has at most one count for each place, sorted by kind and name. The zero value is empty.

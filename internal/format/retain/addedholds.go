@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // maxAddedHolds bounds the changes that a [holdCache] remembers. After more, the holds are read again.

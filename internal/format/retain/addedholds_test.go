@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // listedHolds is a log that has only facts, and counts how often they are listed.

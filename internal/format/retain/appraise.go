@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // Standing is what decides whether one value may be disposed of.

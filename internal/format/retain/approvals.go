@@ -15,9 +15,9 @@ import (
 
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // The facts of approvals.

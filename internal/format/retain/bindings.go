@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/spelling"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // BindPrefix begins the keys of bindings, which end with their scope.

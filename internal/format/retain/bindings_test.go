@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 func TestBindingVectors(t *testing.T) { checkVectors(t, "retention/bindings.json") }

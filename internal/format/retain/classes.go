@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Classes are the classes with rules at one position of a log, and what they are bound to. The zero value has none.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // DefaultKey holds a vault's [Default] in the system space. It is a setting of the writer and not a fact: no rule

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"graven/internal/format/errreason"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // DestroyPrefix begins the facts of destroyed versions. The version's record, a slash and its scope follow.

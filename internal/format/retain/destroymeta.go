@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // DestroyMetadataPrefix begins the facts that free the metadata of destroyed versions. The version's scope follows.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // The facts of disposal (docs/format.md §28).

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"graven/internal/format/notice"
-	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 // Owners are the data subjects of a value that was written without one.

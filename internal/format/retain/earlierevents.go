@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 // A stream may get its subject field after some batches, and an event may name its subject in a way that no writer reads. This

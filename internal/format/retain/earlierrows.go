@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"graven/internal/format/appendonly"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // earlyTable describes a number that a table had before it had a subject column.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 // batchOf describes a value that is a batch of events. It finds none for a verifier.

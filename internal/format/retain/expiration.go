@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // ExpiringKey is empty. It is put with every note for which [Note.Expiring] holds, so that the transaction needs the

@@ -11,9 +11,9 @@ import (
 	"unicode/utf8"
 
 	"graven/internal/format/ending"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // The keys of facts, and their prefixes.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // The features of a policy that put the rule into force. Each extends those before it. A program that does not know one

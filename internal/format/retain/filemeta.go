@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // The form of a part.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Outcome is what a [Proposal] does to one value. [retention.Effect] explains the terms.

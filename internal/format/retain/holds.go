@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // holdSet is the holds in force at one position of a log, except those under [VersionHolds]. Once it is read it does

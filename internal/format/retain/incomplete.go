@@ -2,7 +2,7 @@ package retain
 
 import (
 	"graven/internal/format/errreason"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Incomplete returns the refusal of a request for all of a subject's data, if its report says that some would stay readable.

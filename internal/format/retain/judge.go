@@ -8,9 +8,9 @@ import (
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // Breach is the error for a transaction that the rule forbids.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // approvers judges the form of the setting.

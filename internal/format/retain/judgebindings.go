@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"graven/internal/format/errreason"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Weaker says how a class protects its values less than another one, or returns "". A class without rules protects nothing.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"graven/internal/format/errreason"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // factJudge decides about the facts of one transaction. Every rule looks at the log before the transaction.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"graven/internal/format/errreason"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // LockPrefix begins the keys of locks, which end with the scope of one version.

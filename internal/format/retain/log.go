@@ -6,8 +6,8 @@ import (
 	"iter"
 	"time"
 
-	"graven/record"
-	"graven/record/encryption"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 )
 
 // Fact is a version of a fact. The zero Seq means that the key was never written.

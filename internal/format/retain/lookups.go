@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Lookups is a [Log] with an index of all keys and with the values, as that of a vault is.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // mentions has the parts of a folder by the names of their files. Those that cannot be read are under the empty name.

@@ -9,7 +9,7 @@ import (
 	"sort"
 	"strings"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Moved selects artifacts by the first eight hex digits of their ids, which are sorted and separated by spaces. Whole

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/spelling"
-	"graven/record/retention"
 )
 
 // prefixIndex has bindings by some form of their prefixes. A search costs one lookup for each length of those.

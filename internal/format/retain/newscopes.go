@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/spelling"
-	"graven/record/retention"
 )
 
 func namesKeys(s retention.Scope) bool {

@@ -7,8 +7,8 @@ package retain
 import (
 	"slices"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // ownDates are the modification times that an import has recorded for a version, or the times that its events may have.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Proposal is a change of one rule that is not recorded yet.

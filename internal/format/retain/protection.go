@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"graven/proof/custody"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/proof/custody"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // Kind says what a stored value is.

@@ -2,7 +2,7 @@ package retain
 
 // With [MoveFeature], the tags that a version got after it was written are pruned with it (docs/format.md §52.4).
 
-import "graven/record"
+import "graven/internal/format/record"
 
 func (a *Appraiser) prunesAsTags(op *record.Op) bool {
 	return op.Kind == record.OpPut && op.Space == record.SpaceTags && moves(a.log)

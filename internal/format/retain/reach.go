@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 // Reach selects the values that a rule with one of some scopes can cover, unless they are shredded.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/format/stampkeys"
-	"graven/record/retention"
 )
 
 // Reader explains what keeps the values of a log. It is for one goroutine.

@@ -7,7 +7,7 @@ import (
 	"context"
 	"slices"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 type rehearsalKey struct{}

@@ -3,7 +3,7 @@ package retain
 import (
 	"time"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // RemovalAction is what must be approved for the removal of a vault, if shreds must be.

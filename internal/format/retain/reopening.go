@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"graven/internal/format/errreason"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // ReopenPrefix begins the facts of reopenings. A scope follows.

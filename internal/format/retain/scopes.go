@@ -1,8 +1,8 @@
 package retain
 
 import (
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // userKey returns the key by which prefixes and keys select a value. It is empty outside the users' key space.

@@ -7,9 +7,9 @@ import (
 	"iter"
 	"time"
 
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/format/seqset"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 // By says what a [Criterion] looks at.

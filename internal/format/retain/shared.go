@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 // SharedPrefix is followed by the record of a shared batch and the id of its value. The fact has a line for each event, with

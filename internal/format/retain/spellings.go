@@ -4,9 +4,9 @@ package retain
 // covers the keys that look the same, and so does a binding. Events and rules of pruning do not, because they destroy.
 
 import (
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/spelling"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // isNamed reports whether a scope selects keys by a name that may have other spellings.

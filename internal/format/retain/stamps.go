@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/format/record"
 	"graven/internal/format/stampkeys"
-	"graven/record"
 )
 
 // Time stamps can only delay a destruction. A period starts no earlier than the first stamp of its record, and the present

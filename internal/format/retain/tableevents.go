@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"graven/internal/format/appendonly"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // refuseInheritedEvent refuses to give a table with rows a name that had its event earlier, because the earliest event

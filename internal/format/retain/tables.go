@@ -16,8 +16,8 @@ import (
 
 	"graven/internal/format/appendonly"
 	"graven/internal/format/errreason"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // TablePrefix begins the keys of table markers, which end with name/number.

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Tagged returns the version that a value in [record.SpaceTags] describes. Its Op is nil for any other value, if that

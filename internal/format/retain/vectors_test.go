@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"graven/proof/custody"
-	"graven/record"
+	"graven/internal/format/proof/custody"
+	"graven/internal/format/record"
 )
 
 type vectorTx struct {

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"graven/internal/format/ending"
+	"graven/internal/format/record"
 	"graven/internal/format/stampkeys"
-	"graven/record"
 )
 
 // ErrOutdated means that the rules or the clock have changed in a way that could alter a [Verdict].

@@ -5,8 +5,8 @@ import (
 	"iter"
 	"slices"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Version is a put or a delete of a user's key.

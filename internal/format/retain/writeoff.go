@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"strings"
 
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // The facts of a write-off.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"graven/internal/format/appendonly"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Writer is the [Log] of a vault that judges a new transaction.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Feature is the policy feature of a vault with time stamps or anchors.

@@ -5,7 +5,7 @@ package streamlimit
 import (
 	"strings"
 
-	"graven/record/events"
+	"graven/internal/format/record/events"
 )
 
 // Max is the count of entries at which a new stream is refused.

@@ -14,7 +14,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // CannotTell reports whether a verifier has refused data that may be genuine.

@@ -12,10 +12,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/util/pipeline"
-	"graven/record"
 )
 
 func (c *checker) addDamage(d *block.Damage) {

@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 const mainFolder = "vaults/main/"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // borrowedDisk is [Options.Scratch]. It remembers its first failure, because findings may follow from that and not

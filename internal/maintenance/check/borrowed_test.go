@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

@@ -15,14 +15,14 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // Options say how to check a vault.

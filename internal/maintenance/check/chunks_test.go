@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // Every artifact is intact, and the record agrees with its list of chunks. Only the hash of the entire value differs.

@@ -12,10 +12,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
+	"graven/internal/format/rescue"
 	"graven/internal/storage/valueindex"
-	"graven/merkle"
-	"graven/rescue"
 )
 
 // lookBefore remembers which derived files there are.

@@ -3,8 +3,8 @@ package check
 import (
 	"fmt"
 
-	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
 )
 
 // A file that could not be opened for lack of descriptors may be intact, and later findings may only follow from that.

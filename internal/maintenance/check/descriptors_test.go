@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

@@ -10,10 +10,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // clockSlack is how far the clock of the node that has recorded a disposal may be ahead.

@@ -8,8 +8,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 // maxArchiveFailures is how many reads in a row may fail before a check stops asking the archive.

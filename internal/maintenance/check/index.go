@@ -12,13 +12,13 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/catalogue"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/statestore"
 	"graven/internal/storage/valueindex"
 	"graven/internal/util/pipeline"
-	"graven/record"
 )
 
 // derivedFiles reads the vault's index and state pages during the replay.

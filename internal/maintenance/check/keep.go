@@ -8,10 +8,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/statestore"
 	"graven/internal/storage/valueindex"
-	"graven/record"
 )
 
 // CopyAndIndex is [Copy] for a folder that has no index, tiles or state pages yet. Its replay writes them there, within

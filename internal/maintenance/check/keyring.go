@@ -8,8 +8,8 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 // checkKeyring verifies that the keyring has every data key that the log has not shredded. A copy that never had a

@@ -15,12 +15,12 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
 )
 
 // onceAt lets something happen when a file is opened for the first time.

@@ -10,10 +10,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
-	"graven/merkle"
-	"graven/record"
 )
 
 // logChecker reads the log files line by line and goes on behind damage. Who

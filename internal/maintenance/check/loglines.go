@@ -6,10 +6,10 @@ import (
 	"io"
 
 	"graven/internal/engine/logscan"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/journal"
 	"graven/internal/util/pipeline"
-	"graven/merkle"
-	"graven/record"
 )
 
 // parsedLine is a line of the log that a worker has parsed and hashed.

@@ -3,9 +3,9 @@ package check
 import (
 	"math"
 
-	"graven/internal/cache"
 	"graven/internal/engine/ledger"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/util/cache"
 )
 
 // forSteps returns the memory for the steps under way before and after the replay.

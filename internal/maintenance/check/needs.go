@@ -8,7 +8,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Store is what a check needs of a store. [store.Store] implements it, and documents the methods.

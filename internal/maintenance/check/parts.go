@@ -6,7 +6,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Copy checks a vault's folder that no process has open, such as one that a restore has just filled. It

@@ -7,8 +7,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // The work of a check is estimated in bytes that could be hashed in the same time, so that progress is about even.

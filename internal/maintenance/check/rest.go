@@ -13,14 +13,14 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
 )
 
 // checkTiles compares every tile with the leaves of the log. Tiles are derived:

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // What a check reads longest are the sealed blocks, which never change. Those that it

@@ -6,8 +6,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/merkle"
 	"graven/internal/storage/savedrun"
-	"graven/merkle"
 )
 
 // compareSavedRun compares the saved run with the replay, if it ends with the commit line that was just replayed. A file

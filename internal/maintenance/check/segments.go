@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/util/pipeline"
 )

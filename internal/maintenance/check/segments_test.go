@@ -7,13 +7,13 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/cache"
 	"graven/internal/engine/ledger"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/savedrun"
 	"graven/internal/storage/segment"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 // forgeSegment renames the last key in the first segment of a level. The file keeps its length and gets valid checksums,

@@ -17,13 +17,13 @@ import (
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/statestore"
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
 )
 
 // SnapshotOptions say how to verify a snapshot.

@@ -11,13 +11,13 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/savedrun"
 	"graven/internal/storage/statestore"
-	"graven/merkle"
-	"graven/record"
 )
 
 // checkFolder is where a check replays the log, if it may write: an index and pages of

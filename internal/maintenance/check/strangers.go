@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // maxStrangers bounds the names in the note.

@@ -9,10 +9,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
 	"graven/internal/util/pipeline"
-	"graven/merkle"
 )
 
 // A check does not keep the leaves of the tree: for the tiles it reads the log once

@@ -6,10 +6,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/valueindex"
 	"graven/internal/util/pipeline"
-	"graven/merkle"
-	"graven/record"
 )
 
 // valueIndexCheck compares the value and term indexes with the log during the replay. It leaves the hashing of op lines to the

@@ -10,12 +10,12 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/internal/util/pipeline"
-	"graven/record"
 )
 
 func checkWith(t *testing.T, mem *fsx.Mem, workers int, o base.Options) *check.Report {

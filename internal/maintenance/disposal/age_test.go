@@ -9,12 +9,12 @@ import (
 	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // aged is a vault that counts the reads of its log.

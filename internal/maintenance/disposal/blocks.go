@@ -9,11 +9,11 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
 	"graven/internal/storage/catalogue"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // blockOf returns the block that holds a value now, or nil, and the value's offset in a numbered block.

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/util/slicex"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // sort returns the blocks that can be disposed of, open ones included, and notes why others stay.

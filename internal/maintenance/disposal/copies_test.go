@@ -12,12 +12,12 @@ import (
 	"graven"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // mirror opens the fixture's disk for a sync, unless it is open.

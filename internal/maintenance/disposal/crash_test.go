@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/fsx"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
-	"graven/record/retention"
 )
 
 // due returns a closed vault in which a numbered block and a chunk block can be disposed of.

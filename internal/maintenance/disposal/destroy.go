@@ -15,10 +15,10 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/retentionadmin"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // Destroy destroys the versions that a request names, or none of them. It returns a report unless the ledger is unchanged

@@ -13,12 +13,12 @@ import (
 	"graven"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
-	"graven/record"
-	"graven/record/retention"
 )
 
 func destruction(keys ...string) retention.DisposeRequest {

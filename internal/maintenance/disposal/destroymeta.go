@@ -11,8 +11,8 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 // description is what a destruction does about the metadata of its versions.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // equalValues returns the values with the stored bytes of a version that are not erased, and that the plan does not name.

@@ -30,10 +30,10 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // Run disposes of a vault's blocks. shred is the report on the expired data keys, which the caller has shredded first.

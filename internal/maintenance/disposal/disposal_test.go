@@ -9,13 +9,13 @@ import (
 
 	"graven"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
-	"graven/record/retention"
 )
 
 func TestDispose(t *testing.T) {

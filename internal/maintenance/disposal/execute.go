@@ -8,9 +8,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // maxBlocks bounds the blocks of one transaction.

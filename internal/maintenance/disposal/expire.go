@@ -9,10 +9,10 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/retentionadmin"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // S3 shows a version until it is hidden. A version that pruning is about to free is hidden first, as a lifecycle rule of

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 func reportOf(v *vault.Vault, r retention.DisposeRequest, makePlan func(*run) (*plan, error)) (*retention.DisposeReport, error) {

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/seqset"
 	"graven/internal/storage/valueindex"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // finder finds the blocks that hold a due value, and adds them to its survey.

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/disposal"
+	"graven/internal/server/s3/object"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
-	"graven/record"
-	"graven/record/retention"
-	"graven/server/s3/object"
 )
 
 // history is a random life of a vault with a few of the rules that make values due. Any due value hides a mistake about

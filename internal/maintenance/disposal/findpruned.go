@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // keysPerRecord is about how many keys can be listed in the time that it takes to judge a record.

@@ -6,9 +6,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // keptBlock is what a memo has of a [surveyed] block. The fields have the same meanings.

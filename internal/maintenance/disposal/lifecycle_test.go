@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/server/s3/object"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
-	"graven/server/s3/object"
 )
 
 func TestExpirationVector(t *testing.T) {

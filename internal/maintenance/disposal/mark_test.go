@@ -10,7 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/engine/ledger"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/vaulttest"
 )

@@ -12,11 +12,11 @@ import (
 
 	"graven"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/disposal"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record/retention"
 )
 
 const memoFile = folder + ledger.MemoFolder + "/disposal"

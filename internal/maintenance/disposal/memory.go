@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/storage/valueindex"
-	"graven/record/retention"
 )
 
 // memoName names the [ledger.Memo] of disposals.

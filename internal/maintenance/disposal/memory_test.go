@@ -3,9 +3,9 @@ package disposal_test
 import (
 	"testing"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/disposal"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
 )
 
 func (f *fixture) shred(subject string) {

@@ -9,8 +9,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/vaulttest"
-	"graven/record/retention"
 )
 
 // Hashes, data keys and times differ in each vault, so only their places are compared with the vectors.

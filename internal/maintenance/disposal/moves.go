@@ -14,11 +14,11 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 const (

@@ -15,16 +15,16 @@ import (
 	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/server/s3/object"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
-	"graven/record/retention"
-	"graven/server/s3/object"
 )
 
 // roomy returns a vault whose blocks have the usual size, so that moves pay.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 // diskUse returns the bytes of the log, and those of the pages of the blocks and their folders.

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // plan is what a disposal does, as judged on one view. A dry run reports it. Otherwise [run.execute] takes out what it

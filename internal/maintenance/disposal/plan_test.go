@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/s3/object"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
-	"graven/server/s3/object"
 )
 
 // meanwhile is a context that calls write whenever the rule reads the log to judge a disposal's transaction.

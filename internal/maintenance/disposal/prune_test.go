@@ -13,14 +13,14 @@ import (
 
 	"graven"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
+	"graven/internal/server/s3/object"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
-	"graven/record/retention"
-	"graven/server/s3/object"
 )
 
 // pruning returns a vault whose default class prunes after a day.

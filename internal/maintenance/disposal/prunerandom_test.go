@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/fsx"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/s3/object"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/record/retention"
-	"graven/server/s3/object"
 )
 
 // modelVersion is a version of an object, or a delete marker if its value is nil.

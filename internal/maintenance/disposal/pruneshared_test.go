@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // A segment of the index names only the first chunk block with an artifact. Whichever segments the blocks fall into, and

@@ -6,11 +6,11 @@ import (
 	"io"
 	"testing"
 
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 func TestPruneVectors(t *testing.T) {

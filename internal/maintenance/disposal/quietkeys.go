@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // keyProgress is how far the delays of the rules for keys had come at a search.

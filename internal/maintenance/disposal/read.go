@@ -9,10 +9,10 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/format/seqset"
 	"graven/internal/storage/valueindex"
-	"graven/record"
 )
 
 // maxRepeatable bounds the values of which the repeats are looked up at once.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"sort"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/valueindex"
-	"graven/record"
 )
 
 // never stands for the shred of a value that is not shredded.

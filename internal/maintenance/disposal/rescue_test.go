@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // save writes a disk to a new directory.

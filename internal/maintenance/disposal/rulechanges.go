@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // maxRuleChanges bounds the facts that are followed one by one.

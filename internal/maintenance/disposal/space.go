@@ -6,8 +6,8 @@ package disposal
 import (
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
-	"graven/record/retention"
 )
 
 // refuseStandIns requires that a version and its stand-ins (docs/format.md §37) are destroyed together. They have the

@@ -7,12 +7,12 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/internal/storage/block"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // survey is some blocks of a vault at one moment, with what keeps each of them.

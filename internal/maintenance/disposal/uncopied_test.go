@@ -10,11 +10,11 @@ import (
 	"graven"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
-	"graven/record/retention"
 )
 
 const noCopyAdmitted = "no copy of it is admitted"

@@ -6,9 +6,9 @@ import (
 	"os"
 	"testing"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 func vector(t testing.TB, name string) []byte {

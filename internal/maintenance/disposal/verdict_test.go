@@ -14,15 +14,15 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 func calledBy(function string) bool { return bytes.Contains(debug.Stack(), []byte(function)) }

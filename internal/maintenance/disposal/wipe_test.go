@@ -17,10 +17,10 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
 )
 
 func warns(r *retention.DisposeReport, of string) bool {

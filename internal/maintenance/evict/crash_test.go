@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
 

@@ -28,10 +28,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Copy is a block in an archive.

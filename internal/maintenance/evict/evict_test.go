@@ -15,12 +15,12 @@ import (
 	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
-	"graven/record/retention"
 )
 
 func TestEvictAndRecall(t *testing.T) {

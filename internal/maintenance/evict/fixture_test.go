@@ -18,12 +18,12 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
-	"graven/record"
-	"graven/record/retention"
 )
 
 var ctx = context.Background()

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
 )
 
 func TestDisposalOfAnEvictedBlockFreesNoValues(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
 )
 
 // withSurvivor returns a vault with a sealed block in which only the value of write is not due.

@@ -7,11 +7,11 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/placecount"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 // Counts is the result of a tally.

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
@@ -21,9 +22,8 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/maintenance/delta"
-	"graven/record/retention"
 )
 
 // Remove removes a vault of a store that belongs to no cluster. For a vault that was removed earlier, it deletes whatever

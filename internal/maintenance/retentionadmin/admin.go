@@ -17,10 +17,10 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/clockwatch"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // Admin administers the retention of one vault. It is safe for concurrent use.

@@ -12,8 +12,8 @@ import (
 	"graven/internal/engine/clockwatch"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // Approvers returns the setting that is in force.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
-	"graven/record/encryption"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 // Coverage implements [retention.Surveyor].

@@ -7,9 +7,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
-	"graven/record/retention"
 )
 
 // Effect counts the stored values that an override or a release would make due.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // eventScopes returns the stored scope of an event or a reopening, and then those of a subject's former pseudonyms.

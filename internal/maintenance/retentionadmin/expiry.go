@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
-	"graven/record/retention"
 )
 
 // Expiry counts the values whose retention has ended, or ends within a duration.

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // Explainer is [Admin.Explain] for many versions. It reads the rules once, and keeps the ops of the last transaction.

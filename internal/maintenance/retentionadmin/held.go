@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // The bounds of [Admin.HeldKeys]. Beyond them, a page of a walk through all keys costs less.

@@ -8,9 +8,9 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // PlaceHold implements [retention.Manager].

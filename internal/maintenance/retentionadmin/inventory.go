@@ -13,10 +13,10 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // keyCensus compares the data keys of one view with the keyring.

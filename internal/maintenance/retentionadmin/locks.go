@@ -5,9 +5,9 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // Explain returns what keeps one version in a view, and the time against which periods are compared.

@@ -9,10 +9,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // plan is what a request would shred at one moment.

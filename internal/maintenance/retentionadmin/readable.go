@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // maxReadable bounds the versions that a report names one by one. It counts the others.

@@ -13,10 +13,10 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 func (a *Admin) checkBoundPrefix(b retention.Binding) error {

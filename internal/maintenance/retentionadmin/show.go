@@ -8,9 +8,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // Show implements [retention.Manager].

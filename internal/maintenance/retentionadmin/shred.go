@@ -13,10 +13,10 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // maxShreds bounds the keys of one transaction. Each takes two ops.

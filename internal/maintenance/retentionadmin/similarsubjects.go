@@ -20,12 +20,12 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
 	"graven/internal/format/spelling"
 	"graven/internal/format/subjects"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // folded removes what people overlook in a name: letter case, the form of a character, invisible characters, and white

@@ -6,8 +6,8 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // state is the retention of a vault at one moment.

@@ -8,10 +8,10 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
 	"graven/internal/format/retain"
 	"graven/internal/format/shellword"
-	"graven/record"
-	"graven/record/events"
 )
 
 // earlierEvents names the streams that have events of the subject which were filed without one, or may have some

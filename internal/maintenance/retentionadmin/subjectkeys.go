@@ -14,8 +14,8 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // HasSubject reports whether a value of a data subject can still be read.

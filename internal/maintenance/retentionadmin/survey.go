@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/internal/util/progress"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // survey visits the values of one view.

@@ -7,7 +7,7 @@ import (
 	"graven/internal/engine/clockwatch"
 	"graven/internal/engine/datakeys"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Warnings returns what an operator must know about the clock and the keyring.

@@ -14,9 +14,9 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
-	"graven/record/retention"
 )
 
 // writeOff is what a request would record at one moment.

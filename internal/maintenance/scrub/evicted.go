@@ -6,9 +6,9 @@ import (
 	"errors"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
-	"graven/record"
 )
 
 // evicted verifies the stub of an evicted block, and one of its artifacts in the archive, which differs from pass to

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // The file meta/host/scrub, which only this program reads:

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )

@@ -14,11 +14,11 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 // scrubbed reports whether a scrubber looks at a file, and whether it is truth.

@@ -8,8 +8,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/record"
 	"graven/internal/storage/valueindex"
-	"graven/record"
 )
 
 // indexes reads the index segments and then the term index and the value index, whose names sort after theirs. They are

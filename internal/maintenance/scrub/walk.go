@@ -15,6 +15,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
@@ -22,8 +24,6 @@ import (
 	"graven/internal/storage/journal"
 	"graven/internal/storage/statestore"
 	"graven/internal/storage/tilestore"
-	"graven/merkle"
-	"graven/record"
 )
 
 // station is a part of a vault that a scrubber goes through.

@@ -10,8 +10,8 @@ import (
 
 	"graven/internal/format/backupwire"
 	advice "graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Archive fills p with the bytes at an offset of the block that is stored at a location. It is called concurrently,

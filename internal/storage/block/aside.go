@@ -1,6 +1,6 @@
 package block
 
-import "graven/record"
+import "graven/internal/format/record"
 
 // SetAside takes the table of a numbered block out of memory until the mentions reach it. So a replay of a whole log
 // needs only a few tables at a time. The block must have been loaded without an error. Call it before the first mention.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 func TestTablesThatAreSetAside(t *testing.T) {

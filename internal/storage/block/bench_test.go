@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"testing"
 
-	"graven/internal/fsx/osfs"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx/osfs"
 )
 
 func realStore(b *testing.B) *Store {

@@ -6,7 +6,7 @@ import (
 	"math/bits"
 	"sort"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // catalog finds the artifacts of one class that are in memory. Each block has a

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // checkCatalog recomputes the invariants of a catalog.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strconv"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // checker verifies the files of blocks. It changes nothing.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 var update = flag.Bool("update", false, "write the golden vectors anew")

@@ -11,8 +11,8 @@ import (
 	"io"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // notice is the first artifact of a copy that replaces a disposed chunk block, and names that block. So the copy

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // A ledger in miniature drives the store as the hall does: groups that are

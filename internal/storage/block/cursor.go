@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // cursor reads canonical text from the start of b. The first thing that does

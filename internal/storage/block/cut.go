@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Behind is what stands behind the artifacts of an open block.

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Disposed is the error of a read from a block that has a stub. Only the ledger can tell whether a record allows that.

@@ -3,8 +3,8 @@ package block
 import (
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // disposable returns a store with an artifact in a sealed block, and the stub that the block would get.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"maps"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Doomed is a set of blocks that a record has disposed of, but that may not have their stubs yet. It is immutable,

@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // Errors of content: what a file holds is not what it must hold.

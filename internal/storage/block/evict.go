@@ -7,8 +7,8 @@ import (
 	"path"
 	"slices"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // ErrStays says that a block is not evicted, because its stub would take more than half of its space.

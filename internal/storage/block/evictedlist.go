@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Eviction describes the blocks that only an archive has.

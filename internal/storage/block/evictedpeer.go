@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // This file has what the replicas of a vault need of each other's evicted blocks.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"iter"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // Finder knows where artifacts lie that are not in memory: an index on disk of

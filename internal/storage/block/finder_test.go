@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // shelf is a Finder in memory, as an index on disk is one.

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"math"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Extent is the shape of a block without its entries, so it takes the same memory for any number of artifacts.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // A block whose frames were forgotten is sealed with the same bytes. A whole, valid frame in the place of another one is

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // An artifact stands in a frame (docs/format.md §5):

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 func bytesReader(b []byte) io.ReaderAt { return bytes.NewReader(b) }

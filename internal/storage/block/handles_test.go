@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 func TestSharedHandles(t *testing.T) {

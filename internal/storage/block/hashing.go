@@ -6,9 +6,9 @@ import (
 	"io"
 	"strconv"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/hashpair"
-	"graven/record"
 )
 
 // hashFrames walks at most count frames from an offset, hashes each artifact

@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 	"strconv"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A block begins with one line (docs/format.md §5):

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Homes returns the sealed blocks of all classes that have an artifact, or had it until their disposal.

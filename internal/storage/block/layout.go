@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Layout says where the artifacts of a block are. That follows from the log, so it is known for a lost block too.

@@ -4,8 +4,8 @@ import (
 	"io"
 	"slices"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Leave gives a block the stub of an eviction although only an archive has it. It reads the header, the table of

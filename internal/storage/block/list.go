@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A value that is too large for one artifact is cut into chunks. Their list is

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/catalogue"
-	"graven/record"
 )
 
 // Catalogue has the records of sealed blocks. [catalogue.Catalogue] documents the methods.

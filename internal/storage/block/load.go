@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
-	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
 )
 
 // Loaded says what LoadOpen found.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 const openMain0 = "blocks/open/main-00000000.blk"

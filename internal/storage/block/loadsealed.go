@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // LoadSealed registers the artifacts of a sealed block, numbered or of chunks,

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Mentioned reports whether a numbered block of the class, open or sealed,

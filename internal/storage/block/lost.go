@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // A salvage marks what it could not save (docs/format.md, "Lost values"). A sealed block gets the stub of an eviction

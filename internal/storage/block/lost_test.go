@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 func TestLostVectors(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Mark says which artifacts the log has mentioned up to a border of two groups:

@@ -8,9 +8,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // event is what the ledger says: that an artifact entered its class, or that a

@@ -8,7 +8,7 @@ import (
 	"io"
 	"sync"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // CopiedArtifact returns the value in a block for which [IsSmallCopy] is true. The block may still wait for its admission.

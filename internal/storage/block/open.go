@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // openBlock is a block that artifacts are appended to, or were until it was full.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // Order follows the mentions of a log while it is replayed, and so finds how

@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 )
 
 // On a real disk: the whole life of blocks and uploads, and what stands in the

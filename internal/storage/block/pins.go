@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Pin is a sealed block.

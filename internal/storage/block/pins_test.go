@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // TestPins: what a mark covers is pinned once all of it is sealed, and what comes

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // A mirror or a replica may have to follow records whose values their source has disposed of since. It then appends

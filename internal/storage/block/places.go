@@ -11,7 +11,7 @@ import (
 	"errors"
 	"slices"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // copiesOf returns the places of an artifact in all classes and chunk blocks. It may lack some of a chunk that

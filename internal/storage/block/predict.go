@@ -3,7 +3,7 @@ package block
 import (
 	"errors"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Predict returns the record that [Store.Seal] will give for the block at the tail of a class, and changes nothing.

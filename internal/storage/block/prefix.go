@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Prefix is the first frames of an open block, up to a [Mark]. The [Finder] knows where their artifacts are, so

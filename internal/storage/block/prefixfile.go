@@ -3,7 +3,7 @@ package block
 import (
 	"fmt"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A list of prefixes is text (docs/format.md §16):

@@ -6,9 +6,9 @@ import (
 	"io"
 	"io/fs"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Read returns an artifact's bytes, which are the caller's. They have been

@@ -7,8 +7,8 @@ import (
 	"hash"
 	"io"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // readBack is how far the file of an upload has been read back. The goroutine of job owns the other fields while it runs.

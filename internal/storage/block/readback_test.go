@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // TestOverlappedUpload stores a value that is synced in the background, and fails each of its two syncs in turn.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/hashpair"
-	"graven/record"
 )
 
 // Wanted is an artifact for [Store.ReadEach]. The zero value names none.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // OpenFile opens the file of a sealed block, or of a chunk block that waits for its

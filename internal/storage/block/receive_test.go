@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // TestReceive copies a chunk block from one store to another: whole and true, or not at all.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // A remnant is the stub of an evicted block (docs/format.md, "Evicted blocks"). It says where the archive has the block, and keeps

@@ -6,8 +6,8 @@ import (
 	"os"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 func parseRemnantText(text []byte, id record.ID) (*remnant, error) {

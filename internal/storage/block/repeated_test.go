@@ -3,7 +3,7 @@ package block
 import (
 	"testing"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 func TestRepeated(t *testing.T) {

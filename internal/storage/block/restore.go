@@ -5,9 +5,9 @@ import (
 	"errors"
 	"strconv"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Restore writes a section that recovery read from the write-ahead log to its

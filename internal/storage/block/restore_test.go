@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 func TestRestoreRules(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"strconv"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Seal ends an open block with its first count artifacts: it reads each of them

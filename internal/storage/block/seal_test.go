@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 func TestSealedFileIsAsSpecified(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strconv"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Sealed is told that the record of a block that Seal published is durable. The

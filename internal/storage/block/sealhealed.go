@@ -6,8 +6,8 @@ import (
 	"path"
 	"slices"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // planHealed is planSeal of a block that was found damaged: second copies of its

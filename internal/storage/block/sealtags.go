@@ -6,8 +6,8 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // A seal compares every artifact in the file with its id, hashes the file for its name, and reads the finished file

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // section is a run of frames and where it belongs: behind what the block holds,

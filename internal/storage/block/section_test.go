@@ -3,8 +3,8 @@ package block
 import (
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // The frames of both blocks are not in memory, so recovery reads their tables and keeps the last one.

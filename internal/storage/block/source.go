@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
 )
 
 // source is a block file that artifacts are read from. It stays the same while

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Store is the blocks of one vault.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 var errNotExist = fs.ErrNotExist

@@ -6,8 +6,8 @@ import (
 	"io"
 	"strings"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // A stub takes the place of a sealed block that was disposed of (docs/format.md §28). It is one line, and then the

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // reserveStep is how much room an open block reserves at a time, in bytes.

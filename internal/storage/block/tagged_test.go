@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Tags replace hashes in several comparisons of a seal. Each case is damage that only one of them can see.

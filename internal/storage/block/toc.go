@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 	"strconv"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A sealed block ends with a table of contents and a trailer (docs/format.md §5):

@@ -8,9 +8,9 @@ import (
 	"io"
 	"sync"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/util/cache"
 )
 
 const (

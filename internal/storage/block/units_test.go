@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // A range has the right bytes or fails, whether the tags come from the upload or from a first read. With tags, damage in

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Uploaded is a value that lies in a chunk block of its own.

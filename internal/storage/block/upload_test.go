@@ -14,10 +14,10 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // upload stores a value in pieces of odd sizes.

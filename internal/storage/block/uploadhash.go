@@ -4,8 +4,8 @@ import (
 	"crypto/sha256"
 	"hash"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/hashpair"
-	"graven/record"
 )
 
 // hashBehindFrom is the number of bytes from which hashing is worth a goroutine.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // The ids of an upload do not depend on which pieces were hashed in the background.

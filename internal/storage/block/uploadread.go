@@ -6,8 +6,8 @@ import (
 	"hash"
 	"io"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // ReadUpload passes the value of a finished upload to use. Each chunk is verified before any of it is returned.

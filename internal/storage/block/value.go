@@ -7,8 +7,8 @@ import (
 	"io"
 	"sync"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // Value reads a chunked value. It keeps one chunk in memory. Ranges may be read

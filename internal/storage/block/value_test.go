@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 func TestValueRanges(t *testing.T) {

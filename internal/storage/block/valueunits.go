@@ -4,8 +4,8 @@ package block
 // failure the caller reads the whole chunk instead, which finds other copies and reports damage.
 
 import (
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // withUnits calls use with the file and the tags of chunk i, and reports whether there are both and use has succeeded.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strconv"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
 )
 
 // Verify reads a whole sealed block of size bytes and reports every difference

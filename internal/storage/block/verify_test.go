@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // sealedBytes is a sealed block of these artifacts, its record and header.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // uploads keeps track of files in the making and of chunk blocks that wait for

@@ -1,6 +1,6 @@
 package block
 
-import "graven/record"
+import "graven/internal/format/record"
 
 // Residence says which file stands for a sealed block.
 type Residence int

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // Catalogue has the block records before [Catalogue.End]. Later updates do not change it. It is safe for concurrent use.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 var update = flag.Bool("update", false, "write the vectors again")

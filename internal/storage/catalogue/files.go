@@ -9,11 +9,11 @@ import (
 	"math"
 	"slices"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 // Folder is where the files are stored, relative to the vault's folder.

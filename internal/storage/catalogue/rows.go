@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // Entry is a block record and its place in the log.

@@ -10,9 +10,9 @@ import (
 	"iter"
 	"slices"
 
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/merkle"
-	"graven/record"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"fmt"
 	"io/fs"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 type (

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/cache"
-	"graven/internal/fsx/osfs"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx/osfs"
+	"graven/internal/util/cache"
 )
 
 // benchIndex makes runs of 65,536 versions of random keys of 33 bytes, and as

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // The value of a row of `keys`, whose key is the stored key and whose seq is the

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
+	"graven/internal/util/cache"
 )
 
 // TestConcurrent lets readers ask while a writer adds and a settler seals, merges

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
 

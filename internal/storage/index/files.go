@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // The tables, besides the shards. They are folders.

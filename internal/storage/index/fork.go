@@ -9,9 +9,9 @@ import (
 	"io/fs"
 	"strings"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/util/cache"
 )
 
 // Mender makes the segment again to which a damaged file belongs, and reports whether

@@ -9,7 +9,7 @@ import (
 	"sort"
 	"sync"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // generation holds the versions that were added during one run. Keys and versions are stored

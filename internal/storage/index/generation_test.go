@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
+	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // tableModel has the versions of each key, oldest first.

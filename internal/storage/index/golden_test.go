@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
-	"graven/merkle"
-	"graven/record"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

@@ -6,8 +6,8 @@ import (
 	"iter"
 	"math"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // Add appends the next version of key, in memory. The index keeps its own copy

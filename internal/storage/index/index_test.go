@@ -13,10 +13,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 var testVault = record.VaultID{0xAB, 1}

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // Rows of `log` have seq 0 and a key that begins with what they are about:

@@ -6,8 +6,8 @@ import (
 	"iter"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // What follows is about records below the border only; the caller knows what is

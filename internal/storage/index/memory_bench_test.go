@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 func hashedKey(n uint64) []byte {

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 // Errors of the index.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
-	"graven/merkle"
 )
 
 // A partial segment is about the first records of the run that has not ended yet. It has the tables of a segment of

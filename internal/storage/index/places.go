@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sort"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // places is the artifacts of a run in the order of their rows. It gives both the rows of the

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 func textOfRows(t *testing.T, r rows) (list []string) {

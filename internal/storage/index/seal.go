@@ -11,10 +11,10 @@ import (
 	"iter"
 	"slices"
 
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
-	"graven/merkle"
-	"graven/record"
 )
 
 // Run is what a segment of level 0 is made of, besides the versions of keys.

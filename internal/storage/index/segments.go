@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"sync/atomic"
 
+	"graven/internal/format/merkle"
 	"graven/internal/storage/segment"
-	"graven/merkle"
 )
 
 // seg is a segment with all its files, open. It never changes.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A bulk load writes the first versions of many neighbouring keys. Memory keeps these in

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // writeMany makes one record with versions of ascending keys, most of them new.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/cache"
 	"graven/internal/storage/segment"
+	"graven/internal/util/cache"
 )
 
 // Sweep removes what a writer does not need: files of segments that are not in

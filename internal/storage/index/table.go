@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // Version is one version of a key: what its op line says, and where that line is.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 )
 
 var benchOptions = Options{FileRecords: 65536, FileBytes: 64 << 20}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // TestReadersAndWriter reads at random places while the log grows over many

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
 

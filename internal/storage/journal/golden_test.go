@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 func folder(d fsx.Disk) fsx.Dir { return fsx.NewDir(d, fsx.VaultRules()).Sub("log") }

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"sync"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // maxReaders bounds the files that are open for reading and not being read.

@@ -55,10 +55,10 @@ import (
 	"strings"
 	"sync"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/util/cache"
 )
 
 // Errors of the journal, wrapped with file and offset or with the seqs.

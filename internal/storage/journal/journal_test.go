@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 var limits = []Options{

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"io"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // liner reads the lines of a part of a file, one after the other.

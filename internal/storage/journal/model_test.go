@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
 

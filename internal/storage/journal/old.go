@@ -7,9 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
+	"graven/internal/util/cache"
 )
 
 // Grid names, for a record that is not in the table, one at or before it whose

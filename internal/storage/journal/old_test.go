@@ -11,9 +11,9 @@ import (
 	"testing"
 	"weak"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
+	"graven/internal/util/cache"
 )
 
 // long are limits for logs of many bundles: files that end within bundles, at

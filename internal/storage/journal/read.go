@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Line returns a record's line without its newline. It is the caller's. The

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sort"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Restore writes lines of a group again, in a recovery: at the tail, or over

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // recoverLog does what a vault does after a crash: it knows the groups from a

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"fmt"
 
-	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
 )
 
 // Tail is where a scan ended.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Start is where a scan begins: a record, and where its line begins or, which is

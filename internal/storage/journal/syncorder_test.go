@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // reportsOnce reports lost writes to one sync only, as Linux does.

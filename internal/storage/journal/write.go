@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // writer is a file that is written.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 )
 
 // Errors of [Parse].

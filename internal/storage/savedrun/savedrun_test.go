@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"testing"
 
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 )
 
 func sample() *File {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"graven/merkle"
-	"graven/record"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 )
 
 // Errors of a file that cannot be used. None of them is a failing disk.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"graven/internal/cache"
+	"graven/internal/util/cache"
 )
 
 // FuzzPage parses any bytes. What parses is a page that the builder makes again,

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"graven/internal/cache"
+	"graven/internal/util/cache"
 )
 
 // Probe returns an iterator for a key that is probably absent although the filter passed it.

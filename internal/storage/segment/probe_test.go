@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"graven/internal/cache"
+	"graven/internal/util/cache"
 )
 
 // TestProbeCachesOnlyWhatIsKept: a probe finds every row, and caches no page of rows unless it is told to.

@@ -8,7 +8,7 @@ import (
 	"io"
 	"sync/atomic"
 
-	"graven/internal/cache"
+	"graven/internal/util/cache"
 )
 
 // File is what a Reader reads. Reads are positional and may be concurrent.

@@ -15,9 +15,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"graven/internal/cache"
+	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 // memory is a file in memory.

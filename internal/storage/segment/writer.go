@@ -8,7 +8,7 @@ import (
 	"io"
 	"iter"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Filter says what the filter of a file is made of.

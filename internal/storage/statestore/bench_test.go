@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
-	"graven/state"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
+	"graven/internal/util/cache"
 )
 
 const million = 1_000_000

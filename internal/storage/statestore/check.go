@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"graven/internal/format/state"
 	"graven/internal/storage/flaw"
-	"graven/state"
 )
 
 // Check reads the newest set: header, text and trailer of its files, all of its

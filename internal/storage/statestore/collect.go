@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // keepSets is how many of the newest sets are kept.

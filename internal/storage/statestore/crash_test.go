@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/state"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 )
 
 // written is an event of the trace: the set of this position is durable.

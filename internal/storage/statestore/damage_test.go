@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/record"
-	"graven/state"
 )
 
 // small returns a disk with some sets of few keys, and the maps at their

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // ErrDamaged says that a file is missing or does not hold what it held when it

@@ -12,8 +12,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"graven/internal/fsx"
-	"graven/state"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"graven/state"
+	"graven/internal/format/state"
 )
 
 // At returns the newest set of a position, if it has one.

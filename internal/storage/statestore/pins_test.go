@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/state"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 )
 
 // TestPins finds sets by their positions, and the files that they stand on, which stay

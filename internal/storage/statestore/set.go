@@ -11,9 +11,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
 )
 
 // A file of pages, version 2. The text begins where the last page ends.

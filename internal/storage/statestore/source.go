@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"slices"
 
-	"graven/state"
+	"graven/internal/format/state"
 )
 
 // source reads the pages of one set. It never changes. As long as it lives, the

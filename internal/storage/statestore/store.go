@@ -10,11 +10,11 @@ import (
 	"slices"
 	"sync"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
-	"graven/merkle"
-	"graven/record"
-	"graven/state"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
+	"graven/internal/util/cache"
 )
 
 // Set is a version of the state that stands on files of pages.

@@ -14,9 +14,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"graven/internal/fsx"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/state"
 )
 
 // TestAgainstModel holds a map that is written, reopened, cut back to an older

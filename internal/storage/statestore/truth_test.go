@@ -8,10 +8,10 @@ import (
 	"reflect"
 	"testing"
 
-	"graven/internal/cache"
-	"graven/internal/fsx"
-	"graven/record"
-	"graven/state"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
+	"graven/internal/util/cache"
 )
 
 var vault = record.VaultID{1, 2, 3, 0xFE}

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"graven/state"
+	"graven/internal/format/state"
 )
 
 // Write writes a new set, the state after so many records, and returns the equal

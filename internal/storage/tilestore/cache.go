@@ -1,8 +1,8 @@
 package tilestore
 
 import (
-	"graven/internal/cache"
-	"graven/merkle"
+	"graven/internal/format/merkle"
+	"graven/internal/util/cache"
 )
 
 const (

@@ -3,7 +3,7 @@ package tilestore
 import (
 	"testing"
 
-	"graven/merkle"
+	"graven/internal/format/merkle"
 )
 
 func TestLimitCache(t *testing.T) {

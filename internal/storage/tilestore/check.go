@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path"
 
-	"graven/merkle"
+	"graven/internal/format/merkle"
 )
 
 // Kind says what a finding of Check is about.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/merkle"
 )
 
 // damages are ways in which a tile's file can be wrong.

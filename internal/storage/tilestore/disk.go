@@ -8,8 +8,8 @@ import (
 	"path"
 	"strings"
 
-	"graven/internal/fsx"
-	"graven/merkle"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
 )
 
 // ErrDamaged says that a tile's file is missing or does not hold what the tree

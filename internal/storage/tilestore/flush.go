@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"path"
 
-	"graven/internal/fsx"
-	"graven/merkle"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
 )
 
 // batchTiles is how many tiles are written between two syncs of their folders.

@@ -3,7 +3,7 @@ package tilestore
 import (
 	"fmt"
 
-	"graven/merkle"
+	"graven/internal/format/merkle"
 )
 
 // Reader reads the tree of one size. It is immutable and safe for concurrent

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven/merkle"
+	"graven/internal/format/merkle"
 )
 
 // Leaves gives the leaf hashes [from, to) of the log, exactly so many. The

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven/merkle"
+	"graven/internal/format/merkle"
 )
 
 // ErrResume says that a store cannot go on at a size: it holds leaves already,

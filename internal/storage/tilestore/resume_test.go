@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/tally"
-	"graven/merkle"
 )
 
 // resume opens a store and resumes it like a careful caller: an error also if

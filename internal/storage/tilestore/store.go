@@ -3,8 +3,8 @@ package tilestore
 import (
 	"sync"
 
-	"graven/internal/fsx"
-	"graven/merkle"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
 )
 
 // levels is how many levels of tiles a tree of less than 2^64 leaves has.

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/merkle"
 )
 
 func TestTilesOfManySizes(t *testing.T) {

@@ -1,6 +1,6 @@
 package tilestore
 
-import "graven/merkle"
+import "graven/internal/format/merkle"
 
 // tile is a tile in memory, with the seven levels of the tree between it and
 // the one above: they come for free while the tree grows, or while a file is

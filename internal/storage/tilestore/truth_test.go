@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/merkle"
+	"graven/internal/format/merkle"
+	"graven/internal/storage/fsx"
 )
 
 // truth is a log's leaf hashes and, computed by the definition of a tile, the

@@ -7,10 +7,10 @@ import (
 	"hash/maphash"
 	"io/fs"
 
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/segment"
-	"graven/merkle"
-	"graven/record"
 )
 
 // Fault is what is wrong with a file.

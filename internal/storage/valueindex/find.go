@@ -10,8 +10,8 @@ import (
 	"math"
 	"time"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // Query selects puts and appends.

@@ -10,8 +10,8 @@ import (
 	"math/bits"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // Log is a vault's log. All that it returns must be verified.

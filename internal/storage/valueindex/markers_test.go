@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"testing"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/record"
 )
 
 func TestRememberedMarkersGiveTheParsedFacts(t *testing.T) {

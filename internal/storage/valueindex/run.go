@@ -5,8 +5,8 @@ import (
 	"errors"
 	"iter"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // kind is what tells one index from another. All else about their files is the same.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sort"
 
+	"graven/internal/format/record"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // Search answers the lookups of one job. It keeps the files open, and remembers the rows of the records that it had to

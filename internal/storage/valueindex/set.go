@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // Folders returns those of all indexes, relative to the vault's folder.

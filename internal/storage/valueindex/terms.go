@@ -10,9 +10,9 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/segment"
-	"graven/record"
 )
 
 // TermFolder is where the files of the term index are stored, relative to the vault's folder.

@@ -9,9 +9,9 @@ import (
 	"iter"
 	"slices"
 
+	"graven/internal/format/merkle"
 	"graven/internal/storage/segment"
 	"graven/internal/util/iox"
-	"graven/merkle"
 )
 
 // Job says what an update is to do.

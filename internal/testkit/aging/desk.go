@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"graven/server"
-	"graven/server/s3/sigv4"
-	"graven/sql"
+	"graven/internal/server"
+	"graven/internal/server/s3/sigv4"
+	"graven/internal/sql"
 )
 
 const token = "the-token-of-the-ager-0123456789"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // A Dimension is something of which a store can have many.

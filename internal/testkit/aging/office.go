@@ -6,10 +6,10 @@ import (
 	"net/http/httptest"
 	"time"
 
-	"graven/cosign/timestamps"
-	"graven/proof/tsa/tsatest"
-	"graven/record/retention"
-	"graven/record/stamping"
+	"graven/internal/format/proof/tsa/tsatest"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
+	"graven/internal/oversight/timestamps"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/record/retention"
-	"graven/sql"
+	"graven/internal/format/record/retention"
+	"graven/internal/sql"
 )
 
 // By is the author of changes to retention.

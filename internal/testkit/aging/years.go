@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Day is the unit of [Store.Years]. A month has 30 of them, and a year 365.

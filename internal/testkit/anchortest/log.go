@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/mod/sumdb/note"
 
-	"graven/merkle"
-	"graven/proof"
-	"graven/record/anchoring"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record/anchoring"
 )
 
 // Origin names the log. Its key has another name, as C2SP allows.

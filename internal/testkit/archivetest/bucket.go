@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/service/archive"
-	"graven/record/retention"
+	"graven/internal/copy/archive"
+	"graven/internal/format/record/retention"
 )
 
 // Version is a stored version or a delete marker.

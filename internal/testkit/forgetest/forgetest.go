@@ -14,12 +14,12 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/state"
+	"graven/internal/local"
 	"graven/internal/storage/block"
-	"graven/local"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
-	"graven/state"
 )
 
 // Write is a put of a key, or a delete if Value is nil. The key is in the SQL key space unless a [Forgery] names another.

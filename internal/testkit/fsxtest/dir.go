@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Dir runs the tests of fsx.Dir over a disk. Each gets a new, empty disk.

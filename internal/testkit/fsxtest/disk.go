@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // Disk runs the conformance tests. Each gets a new, empty disk.

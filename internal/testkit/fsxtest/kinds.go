@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"sync"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // WithoutLinks wraps a disk so that it has no hard links and no private files, like exFAT.

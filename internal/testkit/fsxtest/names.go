@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 func testLink(t *testing.T, d fsx.Disk) {

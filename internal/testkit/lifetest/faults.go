@@ -6,9 +6,9 @@ import (
 	"path"
 	"time"
 
-	"graven/internal/fsx"
-	"graven/internal/fsx/machine"
-	"graven/internal/fsx/osfs"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/machine"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/lifetest/model"
 	"graven/internal/testkit/vaulttest"
 )

@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/local"
+	"graven/internal/sql"
 	"graven/internal/testkit/lifetest/model"
 	"graven/internal/testkit/vaulttest"
-	"graven/local"
-	"graven/record"
-	"graven/record/retention"
-	"graven/sql"
 )
 
 var people = []string{"ann", "bob", "cy"}

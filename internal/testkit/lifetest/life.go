@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/fsx/machine"
+	"graven/internal/storage/fsx/machine"
 	"graven/internal/testkit/lifetest/model"
 	"graven/internal/testkit/retentiontest"
 )

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/cosign/timestamps"
+	"graven/internal/oversight/timestamps"
+	"graven/internal/server"
 	"graven/internal/testkit/lifetest/model"
-	"graven/server"
 )
 
 // expireObjects sets a lifecycle rule by which S3 deletes the objects of a prefix after two days. A disposal must delete

@@ -20,10 +20,10 @@ import (
 	sigv4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"graven"
+	"graven/internal/local"
+	"graven/internal/server"
+	"graven/internal/sql"
 	"graven/internal/testkit/lifetest/model"
-	"graven/local"
-	"graven/server"
-	"graven/sql"
 )
 
 // session reaches a site by HTTP, S3 and SQL.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"graven/sql"
+	"graven/internal/sql"
 )
 
 // sql returns the first column of a statement's rows.

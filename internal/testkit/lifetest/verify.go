@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven/client"
+	"graven/internal/client"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/lifetest/model"
-	"graven/record/retention"
 )
 
 // verify makes the assertions that hold after every step.

@@ -18,7 +18,7 @@ import (
 	"graven/internal/testkit/proctest"
 )
 
-// browser is the process console/browser/reader.js, which has the protocol.
+// browser is the process internal/console/browser/reader.js, which has the protocol.
 type browser struct {
 	emptyServer string // the URL of a server that knows none of the samples
 	// The console is always at consoleURL, so that the browser keeps its scripts. Behind it is the host of a request.
@@ -41,7 +41,7 @@ type browserRequest struct {
 	Unsigned bool     `json:"unsigned"`
 }
 
-// startBrowser installs Playwright in a folder of its own, because other tests replace that of console/browser.
+// startBrowser installs Playwright in a folder of its own, because other tests replace that of internal/console/browser.
 func startBrowser(t *testing.T, b *Bench) *browser {
 	chromium, err := exec.LookPath(cmp.Or(os.Getenv("GRAVEN_CHROMIUM"), "chromium"))
 	if _, noNode := exec.LookPath("npm"); err != nil || noNode != nil {

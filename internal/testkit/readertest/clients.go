@@ -12,13 +12,13 @@ import (
 	"sync"
 	"testing"
 
-	"graven/client"
-	"graven/clients/conformance"
-	"graven/proof"
-	"graven/proof/saved"
-	"graven/record"
-	"graven/record/retention"
-	"graven/sql/proven"
+	"graven/internal/client"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/saved"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/sql/proven"
+	"graven/internal/tests/conformance"
 )
 
 // Every client proves the sample's record, reads its keys, and verifies its proofs and rows. It gives one answer for the

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/proof/saved"
+	"graven/internal/format/proof/saved"
 )
 
 // Edit replaces a text by another of the same length, as a careful forger would: also inside base64 and JSON strings,

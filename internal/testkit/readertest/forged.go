@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // WithoutInputs returns the start of a forged sample: what readers trust and ask for, but nothing to read.

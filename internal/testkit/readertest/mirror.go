@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
 	"graven/internal/testkit/proctest"
-	"graven/merkle"
-	"graven/proof"
-	"graven/tlog"
+	"graven/internal/wire/tlog"
 )
 
 // mirror starts graven mirror for a vault with its values, and submits the log as its server would. A cosignature is

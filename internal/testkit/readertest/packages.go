@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // Reseal does what the owner of the log's key can do after changing a package: it makes the checksums, the index of

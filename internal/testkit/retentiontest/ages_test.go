@@ -16,13 +16,13 @@ import (
 	"filippo.io/age"
 
 	"graven"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
-	"graven/internal/service/keybackup"
+	"graven/internal/copy/keybackup"
+	"graven/internal/format/record/retention"
+	"graven/internal/local"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/record/retention"
 )
 
 const ages = 4

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Each reading of this clock takes a millisecond, so some approval expires between any two readings of a commit.

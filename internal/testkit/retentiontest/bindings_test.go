@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 func underPrefix(prefix string) retention.Scope {

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/proof/custody"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/tally"
-	"graven/proof/custody"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // Every value here is large, so it has a data key and a block of its own.

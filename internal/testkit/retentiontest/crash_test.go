@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/fsx"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/record/retention"
 )
 
 // What the outside world knows at a moment of the story.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/retention"
 )
 
 const lockForADay = `{"v":1,"mode":"compliance","days":1}`

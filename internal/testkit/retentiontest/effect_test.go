@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/proof"
-	"graven/record"
-	"graven/record/retention"
 )
 
 func (f *Fixture) requireApprovals() {

@@ -11,12 +11,12 @@ import (
 
 	"graven"
 	"graven/internal/format/ending"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
-	"graven/proof"
-	"graven/record"
-	"graven/record/retention"
 )
 
 func (f *Fixture) closeVault(successor string) *retention.End {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/proof"
-	"graven/record/retention"
+	"graven/internal/format/proof"
+	"graven/internal/format/record/retention"
 )
 
 const year = 366 * 24 * time.Hour

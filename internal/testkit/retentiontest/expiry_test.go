@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 func TestExpiryCountsWhatEndsSoon(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 
 	"graven"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // mattersHolding returns the matters whose holds keep a key in a view, as a reader of the rules sees it.

@@ -9,8 +9,8 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // filedAs returns the class of a key's newest version, and whether that is encrypted and has a data subject.

@@ -12,10 +12,10 @@ import (
 	"graven"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // The spellings of one name.

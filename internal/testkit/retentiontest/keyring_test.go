@@ -10,9 +10,9 @@ import (
 
 	"graven"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 const keyringFolder = "vaults/main/meta/keys/data"

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"graven/internal/engine/datakeys"
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // Lose runs write, and then removes the files of the keyring that it has added. restore puts them back. The store is

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 func TestAnOlderKeyringKeepsTheShredsOfABackup(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/tally"
-	"graven/record/retention"
 )
 
 // The model knows the true time, which the vault does not, and shares no code with the rule.

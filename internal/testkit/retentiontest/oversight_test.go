@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // After a jump the vault trusts an earlier time than it gives its records. A check knows only the record's.

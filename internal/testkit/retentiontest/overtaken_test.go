@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"graven"
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // stallingDisk lets one sync wait.

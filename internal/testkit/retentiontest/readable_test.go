@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // The report of each erasure must name exactly those versions of the subject's keys that can still be read.

@@ -6,12 +6,12 @@ import (
 	"os"
 
 	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
-	"graven/internal/maintenance/backup"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 )
 
 // Backup returns a backup of the whole ledger, with unprotected signing keys as release 0.5.0 could write them. It reopens the store.

@@ -17,9 +17,9 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // Clock is a machine's wall clock and its uptime. It is safe for concurrent use.

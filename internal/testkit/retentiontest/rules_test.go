@@ -10,9 +10,9 @@ import (
 
 	"graven"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 func TestWhoCanShortenAClass(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/local"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/local"
 )
 
 // counsel makes changes without [retention.Change.Future].

@@ -10,9 +10,9 @@ import (
 
 	"graven"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // on returns a fixture with the same clock on an empty disk, whose store is yet to be opened.

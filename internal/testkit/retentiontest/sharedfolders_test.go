@@ -9,8 +9,8 @@ import (
 
 	"graven"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // A report shares the metadata of folders with earlier reports. A new reader does not.

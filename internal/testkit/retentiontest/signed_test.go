@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"graven"
-	"graven/proof"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 func TestSignedChangeCanBeRepeated(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 func TestAShredIsRefusedBesideASimilarSubject(t *testing.T) {

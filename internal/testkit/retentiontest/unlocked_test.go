@@ -9,8 +9,8 @@ import (
 
 	"graven"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // requireUnlockable commits a put that must be refused for a reason, and write nothing.

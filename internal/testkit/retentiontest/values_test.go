@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/proof"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 const valueLimit = 256 << 10

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 // markShredded gives a value's data key the mark that a shred in another copy of the vault would.

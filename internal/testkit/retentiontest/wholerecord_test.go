@@ -11,8 +11,8 @@ import (
 	"graven"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // putPart writes file metadata for some names, and lets the next value have another data key.

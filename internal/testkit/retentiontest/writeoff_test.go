@@ -8,8 +8,8 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
-	"graven/internal/fsx"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 )
 
 func (f *Fixture) lost(key string, by uint64) {

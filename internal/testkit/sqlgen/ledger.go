@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"graven/record/events"
+	"graven/internal/format/record/events"
 )
 
 // Put is a value that is written without SQL.

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
 

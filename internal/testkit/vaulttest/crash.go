@@ -11,11 +11,11 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
-	"graven/merkle"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // What the world knows at the moment of a crash. Each is marked in the trace

@@ -11,8 +11,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 )
 
 // Settled is a vault that was closed cleanly, and what its keys hold.

@@ -12,8 +12,8 @@ import (
 	"graven/internal/engine/prove"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 )
 
 // DerivedStory makes a vault with segments of two levels and sets of state pages.

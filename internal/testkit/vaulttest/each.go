@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
 

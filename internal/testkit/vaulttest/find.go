@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/ledger"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Place is an op in the log.

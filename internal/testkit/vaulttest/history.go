@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // History is a fixed list of transactions of every shape.

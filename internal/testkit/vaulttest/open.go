@@ -6,8 +6,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 )
 
 // Create makes a store with its first vault, and opens it.

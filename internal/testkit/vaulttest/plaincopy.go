@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"testing"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // WritePlain makes a file and the folders that it lies in.

@@ -11,8 +11,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // lifeKeys are the keys of a random life, the space in front: of users and of others, UTF-8 or not.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"graven/internal/fsx"
+	"graven/internal/storage/fsx"
 )
 
 // maxPasses is how often a recovery may read a file. The longest way is that of a full block whose seal was cut off:

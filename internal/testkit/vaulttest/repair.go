@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
-	"graven/internal/maintenance/repair"
+	"graven/internal/copy/backup"
+	"graven/internal/copy/repair"
+	"graven/internal/storage/fsx"
 )
 
 // FilesUnder lists the files of a folder of a disk.

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/internal/wal"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/wal"
 )
 
 // DecidedLog is the log of a cluster, as far as a vault sees it, without a cluster: what

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // ReportsAsScan requires that the indexes propose each value that a scan would count: for an expiry report up to a time,

@@ -16,8 +16,8 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 )
 
 // This file lets every file of a vault rot in every way that the memory disk knows, and

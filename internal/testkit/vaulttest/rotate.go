@@ -5,7 +5,7 @@ import (
 
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // enactGroup puts a proposal into force, in a group of its own.

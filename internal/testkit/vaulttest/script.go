@@ -13,9 +13,9 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 // The tests of this package drive vaults by a script: a clock that ticks once

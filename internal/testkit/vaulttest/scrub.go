@@ -9,8 +9,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 )
 
 // scriptClock is a clock that goes on only when somebody waits for it.

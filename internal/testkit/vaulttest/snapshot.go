@@ -13,8 +13,8 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
-	"graven/state"
+	"graven/internal/format/state"
+	"graven/internal/storage/fsx"
 )
 
 // Snap makes a snapshot.

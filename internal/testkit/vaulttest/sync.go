@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/delta"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 )
 
 func ReadingOptions() base.Options {

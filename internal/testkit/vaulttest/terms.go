@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/seqset"
 	"graven/internal/storage/catalogue"
 	"graven/internal/storage/valueindex"
-	"graven/record"
-	"graven/record/retention"
 )
 
 // TermsAsScan compares the term index and the catalogue with a full parse of the log, for every term and block.

@@ -7,12 +7,12 @@ import (
 
 	"graven"
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/tilestore"
 	"graven/internal/testkit/aging"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/record"
 )
 
 // The ages of the two stores, in rounds of the office.

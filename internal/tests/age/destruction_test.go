@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/fsx"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/aging"
 	"graven/internal/testkit/vaulttest"
-	"graven/record/retention"
 )
 
 // TestDueValuesDoNotWaitForTheDay writes to one class in each round, with the default schedule, and then disposes once. The

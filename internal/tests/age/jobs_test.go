@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"graven"
-	"graven/audit/pack"
-	"graven/audit/pack/export"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/oversight/pack"
+	"graven/internal/oversight/pack/export"
+	"graven/internal/sql"
 	"graven/internal/testkit/aging"
-	"graven/record"
-	"graven/record/retention"
-	"graven/sql"
 )
 
 // A job has the same answer at every age. [aging.Store.Office] describes the data.

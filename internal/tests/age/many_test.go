@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/fsx"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/aging"
-	"graven/record/retention"
 )
 
 func newMetered(t *testing.T) (*aging.Store, *aging.Meter) {

@@ -9,10 +9,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/aging"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
 )
 
 func TestOneOpOfAWideTransaction(t *testing.T) {

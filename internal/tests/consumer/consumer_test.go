@@ -14,13 +14,13 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/local"
+	"graven/internal/server"
 	"graven/internal/testkit/inputs"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/server"
 
 	// Only the programs use the client. The import downloads its modules.
-	_ "graven/client"
+	_ "graven/internal/client"
 )
 
 const repository = "../../.."

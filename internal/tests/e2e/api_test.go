@@ -14,9 +14,9 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
-	"graven/record"
+	"graven/internal/storage/fsx"
 )
 
 // Package graven declares its own types and converts them to those of the engine. These tests check the conversions.

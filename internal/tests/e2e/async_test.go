@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"graven"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 func putOnce(key string) *graven.Tx {

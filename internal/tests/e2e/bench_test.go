@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
-	"graven/local"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/local"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 )
 
 // The benchmarks of the main job, with the limits of the machine beside them:

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"graven"
-	"graven/local"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/local"
 )
 
 // A check that was given the passphrase unwraps the data keys, and so finds one that is damaged.

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/copy/backup"
+	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
-	"graven/internal/maintenance/delta"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
 )
 

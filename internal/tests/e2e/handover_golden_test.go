@@ -9,9 +9,9 @@ import (
 
 	"graven/internal/engine/prove"
 	"graven/internal/engine/rules"
-	"graven/internal/fsx"
+	"graven/internal/format/proof"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
 )
 
 // TestGoldenHandover holds the files of testdata/format/handover against what the program writes for a vault with

@@ -14,13 +14,13 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
 	"graven/internal/storage/block"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/merkle"
-	"graven/record"
 )
 
 // plainCopy copies files of a vault as cp does: it lists a folder, then reads each

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/proof"
 	"graven/internal/testkit/tally"
-	"graven/proof"
 )
 
 // The log and the blocks cannot show that the newest groups are missing, or who wrote them.

@@ -10,19 +10,19 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/copy/backup"
+	"graven/internal/copy/delta"
+	"graven/internal/copy/repair"
 	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
-	"graven/internal/maintenance/backup"
+	"graven/internal/format/proof"
 	"graven/internal/maintenance/check"
-	"graven/internal/maintenance/delta"
-	"graven/internal/maintenance/repair"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
 )
 
 // TestMirrorFollowsARotation syncs a mirror from before a rotation behind it, cuts that off at

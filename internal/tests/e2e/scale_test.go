@@ -22,9 +22,9 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/local"
 	"graven/internal/testkit/speed"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 // The store at scale: what it holds, how much memory and disk that takes, and how

@@ -13,15 +13,15 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
 	"graven/eventlog"
+	"graven/internal/client"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
-	"graven/proof"
-	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 type object = map[string]any

@@ -12,11 +12,11 @@ import (
 	"testing"
 
 	"graven"
-	"graven/client"
 	"graven/eventlog"
-	"graven/local"
-	"graven/record/events"
-	"graven/server"
+	"graven/internal/client"
+	"graven/internal/format/record/events"
+	"graven/internal/local"
+	"graven/internal/server"
 )
 
 func logAndFind(ctx context.Context, vault *graven.Vault) error {

@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
 	"graven/eventlog"
-	streams "graven/internal/service/eventlog"
+	"graven/internal/client"
+	streams "graven/internal/events/eventlog"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
+	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/events"
-	"graven/record/retention"
-	"graven/server"
 )
 
 const (

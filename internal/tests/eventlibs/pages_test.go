@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/record/events"
+	"graven/internal/format/record/events"
 )
 
 func TestPagesOfAGrowingStream(t *testing.T) {

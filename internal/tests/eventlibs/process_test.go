@@ -21,14 +21,14 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
 	"graven/eventlog"
-	streams "graven/internal/service/eventlog"
+	"graven/internal/client"
+	streams "graven/internal/events/eventlog"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
+	"graven/internal/local"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 const kills = 5

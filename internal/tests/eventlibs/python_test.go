@@ -18,13 +18,13 @@ import (
 	"testing"
 	"time"
 
-	"graven/clients/conformance"
-	"graven/internal/service/eventlog/eventcalls"
-	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/events/eventcalls"
+	"graven/internal/events/eventfiling"
+	"graven/internal/format/record/events"
 	"graven/internal/testkit/inputs"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/record/events"
+	"graven/internal/tests/conformance"
 )
 
 const pythonClient = repository + "/clients/python"

@@ -14,10 +14,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"graven/client"
-	"graven/record"
-	"graven/record/events"
-	"graven/server/ledgerpb"
+	"graven/internal/client"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/wire/ledgerpb"
 )
 
 // addHours appends the events 0 to 5, two for each hour, in two calls.

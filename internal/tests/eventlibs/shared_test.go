@@ -13,13 +13,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"graven/client"
-	"graven/internal/service/signedwire"
+	"graven/internal/client"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/encryption"
-	"graven/record/events"
-	"graven/record/retention"
-	"graven/server/ledgerpb"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/signedwire"
 )
 
 // share appends one event for each of eight users, which become one batch.

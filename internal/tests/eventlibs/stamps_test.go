@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/record/events"
+	"graven/internal/format/record/events"
 )
 
 func TestOnlyAnEventsOwnTimeCountsAsGiven(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"graven/eventlog"
-	"graven/record/events"
+	"graven/internal/format/record/events"
 )
 
 func write(t *testing.T, w writer, lines ...string) {

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"graven/record"
-	"graven/record/events"
-	"graven/server/ledgerpb"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/wire/ledgerpb"
 )
 
 // hider is a proxy that answers some lists and counts as of a record before a doubtful batch arrived. Such a proof is genuine, but

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 func TestHoldsCoverTheTrueTimes(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"time"
 	_ "time/tzdata"
 
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 // form is a way to write an event. In its text, NAME is the event's name, <LAYOUT> its local time, and <U LAYOUT> that time in

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"graven/client"
-	"graven/record/events"
+	"graven/internal/client"
+	"graven/internal/format/record/events"
 )
 
 // result is what a search has found, or that it has caught a lie. Any other failure ends the test.

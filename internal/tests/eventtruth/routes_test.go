@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 type object = map[string]any

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"testing"
 
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/tally"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 func TestSearchesAndPackagesCoverTheTrueTimes(t *testing.T) {

@@ -15,12 +15,12 @@ import (
 	"strings"
 	"testing"
 
-	"graven/client"
-	"graven/clients/conformance"
+	"graven/internal/client"
+	"graven/internal/format/record/events"
 	"graven/internal/testkit/inputs"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/record/events"
+	"graven/internal/tests/conformance"
 )
 
 const (

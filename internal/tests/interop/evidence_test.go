@@ -19,12 +19,12 @@ import (
 	"time"
 
 	"graven"
-	"graven/cosign/timestamps"
-	"graven/local"
-	"graven/proof/evidence"
-	"graven/record"
-	"graven/record/retention"
-	"graven/record/stamping"
+	"graven/internal/format/proof/evidence"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
+	"graven/internal/local"
+	"graven/internal/oversight/timestamps"
 )
 
 // specimen is an evidence record for the other programs.

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
+	"graven/internal/wire/ledgerpb"
 	"graven/interop/ledgergrpc"
-	"graven/server/ledgerpb"
 )
 
 func order(ctx context.Context, address, token string) ([]byte, error) {

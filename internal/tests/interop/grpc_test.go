@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"graven"
+	"graven/internal/wire/ledgerpb"
 	"graven/interop/ledgergrpc"
-	"graven/server/ledgerpb"
 )
 
 // connect makes a connection with the settings that grpc-go has by default, so that what it

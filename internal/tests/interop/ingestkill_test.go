@@ -57,7 +57,7 @@ func TestIngestKills(t *testing.T) {
 
 // plantInIngest builds graven with one change in package postgres.
 func plantInIngest(t *testing.T, file, right, wrong string) string {
-	return proctest.Variant(t, proctest.Edit{File: "internal/service/ingest/postgres/" + file, Old: right, New: wrong})
+	return proctest.Variant(t, proctest.Edit{File: "internal/ingest/postgres/" + file, Old: right, New: wrong})
 }
 
 // underKills returns what is wrong with the ledger at the end.

@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"graven/internal/format/proof"
+	"graven/internal/local"
 	"graven/internal/testkit/proctest"
-	"graven/local"
-	"graven/proof"
 )
 
 const keyDeviceBin = "/opt/graven-key-devices/bin"

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/local"
 	"graven/internal/testkit/deploy"
 	"graven/internal/testkit/proctest"
-	"graven/local"
 )
 
 // transactions is how many the log has at least: enough for a tile of level 2.

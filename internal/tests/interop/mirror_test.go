@@ -14,7 +14,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
-	ours "graven/tlog"
+	ours "graven/internal/wire/tlog"
 )
 
 // TestMirrorTorchwood uploads a log whose hashes, proofs and signatures are those of x/mod and torchwood.

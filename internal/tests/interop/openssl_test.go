@@ -18,7 +18,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven/proof/tsa"
+	"graven/internal/format/proof/tsa"
 )
 
 // opensslCA is a root certificate with its key, in a folder in which openssl runs.

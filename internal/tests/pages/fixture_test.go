@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
-	"graven/internal/service/paging"
-	"graven/local"
-	"graven/server"
+	"graven/internal/client"
+	"graven/internal/local"
+	"graven/internal/server"
+	"graven/internal/wire/paging"
 )
 
 const token = "a-token-of-the-tests"

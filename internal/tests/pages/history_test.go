@@ -16,13 +16,13 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/client"
-	"graven/internal/service/paging"
-	"graven/proof"
-	"graven/record"
-	"graven/record/retention"
-	"graven/server/ledgerpb"
-	"graven/server/ledgerpb/ledgerpbconnect"
+	"graven/internal/client"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/ledgerpb/ledgerpbconnect"
+	"graven/internal/wire/paging"
 )
 
 func versions(ctx context.Context, c *client.Client, key string, o client.VersionsOptions) (list []client.KeyVersion, _ error) {

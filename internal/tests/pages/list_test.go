@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"graven"
-	"graven/client"
+	"graven/internal/client"
 	"graven/internal/engine/ledger"
-	"graven/record"
-	"graven/server"
+	"graven/internal/format/record"
+	"graven/internal/server"
 )
 
 // writeFolders puts and deletes keys in a small folder and a large one.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
-	"graven/internal/service/logwindow"
-	"graven/reads"
-	"graven/record"
+	"graven/internal/client"
+	"graven/internal/client/logwindow"
+	"graven/internal/format/record"
+	"graven/internal/server/reads"
 )
 
 // readLedger returns the read ledger of the vault, with so many reads of the key a.

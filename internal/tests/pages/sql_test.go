@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"graven"
-	"graven/client/sqlview"
-	"graven/server"
-	"graven/sql"
+	"graven/internal/client/sqlview"
+	"graven/internal/server"
+	"graven/internal/sql"
 )
 
 // query runs a script, and returns the rows of all its statements as text.

@@ -8,9 +8,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/record"
-	"graven/server/ledgerpb"
-	"graven/server/ledgerpb/ledgerpbconnect"
+	"graven/internal/format/record"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 )
 
 // message returns the write as a request of gRPC. upload is the id of its value, if that was sent ahead.

@@ -3,7 +3,7 @@ package protection
 import (
 	"maps"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // compareCoverage checks the counts of each prefix and table.

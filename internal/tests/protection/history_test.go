@@ -14,14 +14,14 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/service/lanes"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
+	"graven/internal/lanes"
+	"graven/internal/sql"
+	"graven/internal/sql/syntax"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
-	"graven/sql"
-	"graven/sql/syntax"
 )
 
 var (

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 const day = 24 * time.Hour

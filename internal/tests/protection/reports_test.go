@@ -12,9 +12,9 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
+	"graven/internal/sql"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
-	"graven/sql"
 )
 
 func (h *history) compareValues() {

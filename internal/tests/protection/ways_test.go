@@ -17,14 +17,14 @@ import (
 	sigv4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"graven"
-	"graven/client"
-	"graven/internal/service/federation"
-	vaultrules "graven/internal/service/filing"
-	"graven/internal/service/lanes"
+	"graven/internal/client"
+	"graven/internal/format/record"
+	"graven/internal/ingest/federation"
+	"graven/internal/lanes"
+	vaultrules "graven/internal/maintenance/filing"
+	"graven/internal/server"
+	"graven/internal/sql"
 	"graven/internal/testkit/retentiontest"
-	"graven/record"
-	"graven/server"
-	"graven/sql"
 )
 
 const token = "the-token-of-this-test"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/format/describe"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // checkDescriptions requires words for every record of every log under dir.

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"graven/internal/format/rescue"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
-	"graven/rescue"
 )
 
 // additionsOf050 is the folder of an archive with the data that 0.4.0 could not store.

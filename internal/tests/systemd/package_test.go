@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"graven/internal/format/formatgate"
+	"graven/internal/format/proof/tsa"
+	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/testkit/proctest"
-	"graven/proof/tsa"
-	"graven/proof/tsa/tsatest"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/format/record"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/readertest"
-	"graven/record"
 )
 
 // forgery makes a sample that has only the inputs which it has changed.

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/record"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/readertest"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // TestVerdictsWithoutAFeature gives every reader what belongs to no row: data of a newer release, and forgeries of a

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
-	"graven/record"
 )
 
 // TestFeaturesInAMixedCluster stores each feature through an upgraded node, while another node still runs the

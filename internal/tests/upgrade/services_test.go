@@ -22,7 +22,7 @@ import (
 
 	"golang.org/x/crypto/ssh/agent"
 
-	"graven/proof/tsa/tsatest"
+	"graven/internal/format/proof/tsa/tsatest"
 )
 
 // startServices is [startOwnServices] for a test that runs the program of the floor. It is skipped without that.

@@ -12,17 +12,17 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/cache"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
 	"graven/internal/storage/valueindex"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 const mergedTerms = valueindex.TermFolder + "/1-00000000.seg"

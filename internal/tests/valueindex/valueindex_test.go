@@ -15,14 +15,14 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/cache"
 	"graven/internal/engine/vault"
-	"graven/internal/fsx"
+	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/segment"
 	"graven/internal/storage/valueindex"
 	"graven/internal/testkit/vaulttest"
-	"graven/record"
+	"graven/internal/util/cache"
 )
 
 const folder = "vaults/main/" + valueindex.Folder

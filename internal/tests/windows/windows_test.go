@@ -31,7 +31,7 @@ type site struct {
 func TestUnderWine(t *testing.T) {
 	// Build first, because an idle Wine stops by itself.
 	tests := map[string]string{}
-	for _, folder := range []string{"internal/util/filelock", "internal/util/oserr", "internal/fsx/private", "internal/fsx/osfs"} {
+	for _, folder := range []string{"internal/util/filelock", "internal/util/oserr", "internal/util/private", "internal/storage/fsx/osfs"} {
 		tests[filepath.Base(folder)] = buildForWine(t, "test -c -vet=off", folder, filepath.Base(folder))
 	}
 	exe, program := buildForWine(t, "build", "cmd/graven", "main"), proctest.Program(t)

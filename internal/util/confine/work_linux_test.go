@@ -24,13 +24,13 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-	_ "modernc.org/sqlite" // as package sql/engine uses it
+	_ "modernc.org/sqlite" // as package internal/sql/engine uses it
 
 	"graven"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
+	"graven/internal/local"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/tally"
-	"graven/local"
 )
 
 // What a worker inherits.

@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"graven/internal/fsx/private"
 	"graven/internal/util/oserr"
+	"graven/internal/util/private"
 )
 
 // WriteFiles creates or replaces files in dir, and syncs them and dir. It writes all of them under other names before it

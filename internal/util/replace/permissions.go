@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"os"
 
-	"graven/internal/fsx/private"
 	"graven/internal/util/platform"
+	"graven/internal/util/private"
 )
 
 // Narrow returns the permission bits for a file that should have want and replaces one that has old.

@@ -22,8 +22,8 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"graven/internal/fsx/private"
 	"graven/internal/util/oserr"
+	"graven/internal/util/private"
 )
 
 // Dir is a folder. Both [*os.Root] and [Path] implement it.

@@ -14,8 +14,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/proof/saved"
-	"graven/reads"
+	"graven/internal/format/proof/saved"
+	"graven/internal/server/reads"
 )
 
 func adoptCommand(a *cli.App) *cobra.Command {

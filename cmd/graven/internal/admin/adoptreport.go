@@ -11,9 +11,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/notice"
-	"graven/internal/service/keybackup/recovery"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // adviseAdoptCommands does not offer --nothing-newer for a vault of which the restore has seen a newer checkpoint.

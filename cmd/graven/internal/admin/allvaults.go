@@ -15,12 +15,12 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/notice"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
+	"graven/internal/server/reads"
 	"graven/internal/util/oserr"
-	"graven/reads"
 )
 
 // coverage says which vaults check, rebuild and backup work on: the chosen one, or else all.

@@ -13,14 +13,14 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backupset"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/fsx/owner"
-	s3archive "graven/internal/service/archive"
-	"graven/internal/service/backupset"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
-	"graven/reads"
+	"graven/internal/server/reads"
+	"graven/internal/util/owner"
 )
 
 func backupCommand(a *cli.App) *cobra.Command {

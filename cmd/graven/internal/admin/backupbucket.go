@@ -8,11 +8,11 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/archive/s3bucket"
+	"graven/internal/copy/backupset"
+	"graven/internal/copy/keybackup"
 	"graven/internal/format/notice"
-	s3archive "graven/internal/service/archive"
-	"graven/internal/service/archive/s3bucket"
-	"graven/internal/service/backupset"
-	"graven/internal/service/keybackup"
 )
 
 // openBucket reads an argument that begins with s3://, and the AWS variables. It makes no request.

@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"graven"
+	s3archive "graven/internal/copy/archive"
 	"graven/internal/format/errreason"
-	"graven/internal/fsx"
-	s3archive "graven/internal/service/archive"
+	"graven/internal/format/record/retention"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
 )
 
 // afterFirstWrite runs a function once its writer has got some bytes.

@@ -10,9 +10,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
 	"graven/internal/format/notice"
-	s3archive "graven/internal/service/archive"
-	"graven/internal/service/keybackup"
 )
 
 // This file refuses targets at which a backup would only seem to succeed, and finds vaults that have vanished.

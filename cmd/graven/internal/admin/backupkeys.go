@@ -14,11 +14,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
 	"graven/internal/format/notice"
-	"graven/internal/fsx/owner"
-	s3archive "graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
+	"graven/internal/util/owner"
 )
 
 // keyFlags are the flags of backup that concern the recovery key.

@@ -18,7 +18,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/backupset"
+	"graven/internal/copy/backupset"
 	"graven/internal/util/iox"
 	"graven/internal/util/oserr"
 )

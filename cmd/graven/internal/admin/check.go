@@ -16,12 +16,12 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
-	"graven/internal/service/inspect"
+	"graven/internal/server/inspect"
+	"graven/internal/server/reads"
 	"graven/internal/util/oserr"
 	"graven/internal/util/pipeline"
-	"graven/merkle"
-	"graven/reads"
 )
 
 func checkCommand(a *cli.App) *cobra.Command {

@@ -13,10 +13,10 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/inspect"
+	"graven/internal/local"
+	"graven/internal/server/inspect"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/util/pipeline"
-	"graven/local"
 )
 
 // storeOfVaults creates main and v0 to v4, with random sizes. It damages a value of v1, and the log of v3.

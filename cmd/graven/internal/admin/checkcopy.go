@@ -11,7 +11,7 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/reads"
+	"graven/internal/server/reads"
 )
 
 // notRebuilt returns an error if such a key has kept a rebuild from writing.

@@ -6,8 +6,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/restoring"
-	"graven/local"
+	"graven/internal/copy/restoring"
+	"graven/internal/local"
 )
 
 // lendScratch gives a check a temporary folder, until remove is called. Without one, the check still works.

@@ -13,9 +13,9 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
-	"graven/record"
+	"graven/internal/format/record"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 )
 
 // printDamage adds to the lines "found" of the status, which say what is wrong.

@@ -12,8 +12,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/copy/restoring"
 	"graven/internal/format/notice"
-	"graven/internal/service/restoring"
 )
 
 // runDrill runs the ordinary restore in a temporary store, and reports on it.

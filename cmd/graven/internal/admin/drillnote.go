@@ -13,9 +13,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	s3archive "graven/internal/service/archive"
-	"graven/internal/service/keybackup/recovery"
-	"graven/local"
+	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/local"
 )
 
 var errOtherStore = errors.New("the backup is of another store")

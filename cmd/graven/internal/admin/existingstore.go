@@ -20,7 +20,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
 	"graven/internal/format/storepath"
-	"graven/signer"
+	"graven/internal/server/signer"
 )
 
 // compareProtections fails if the chosen vault of a store that exists lacks what init was asked to give it.

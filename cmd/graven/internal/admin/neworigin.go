@@ -14,7 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 const newOriginHelp = "If newer records may have been given out, use --new-origin. The vault keeps its records, and\n" +

@@ -6,9 +6,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/backupset"
-	"graven/internal/service/keybackup"
-	"graven/record/retention"
+	"graven/internal/copy/backupset"
+	"graven/internal/copy/keybackup"
+	"graven/internal/format/record/retention"
 )
 
 // mayNoteRemovals is false if the target belongs to another copy of the store.

@@ -16,10 +16,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/backupset"
 	"graven/internal/format/notice"
-	"graven/internal/service/backupset"
-	"graven/local"
-	"graven/reads"
+	"graven/internal/local"
+	"graven/internal/server/reads"
 )
 
 func repairCommand(a *cli.App) *cobra.Command {

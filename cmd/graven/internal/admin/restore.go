@@ -13,11 +13,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/restoring"
 	"graven/internal/format/notice"
-	s3archive "graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/restoring"
-	"graven/local"
+	"graven/internal/local"
 )
 
 type restoreFlags struct {

@@ -10,8 +10,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	s3archive "graven/internal/copy/archive"
 	"graven/internal/format/notice"
-	s3archive "graven/internal/service/archive"
 )
 
 // archiveSource is an archive to restore from.

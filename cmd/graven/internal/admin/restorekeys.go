@@ -15,10 +15,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/restoring"
 	"graven/internal/format/notice"
-	s3archive "graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/restoring"
 )
 
 // openKeySource finds a wrong place or recovery key before the ledger is downloaded.

@@ -11,11 +11,11 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	s3archive "graven/internal/copy/archive"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	s3archive "graven/internal/service/archive"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // restorePartial has the flags and the report of restores that do not bring everything to the disk.

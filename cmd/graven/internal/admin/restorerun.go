@@ -10,10 +10,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/backupset"
+	"graven/internal/copy/restoring"
 	"graven/internal/format/notice"
-	"graven/internal/service/backupset"
-	"graven/internal/service/restoring"
-	"graven/reads"
+	"graven/internal/server/reads"
 )
 
 // restoreRun is a restore of one or more vaults.

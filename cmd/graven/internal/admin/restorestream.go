@@ -14,8 +14,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/copy/backupset"
 	"graven/internal/format/notice"
-	"graven/internal/service/backupset"
 )
 
 // Limits of a stream, in bytes. The manifests limit the files in it; these limit everything else.

@@ -8,12 +8,12 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	s3archive "graven/internal/service/archive"
-	"graven/internal/service/backupset"
-	"graven/internal/service/inspect"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
-	"graven/local"
+	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backupset"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/local"
+	"graven/internal/server/inspect"
 )
 
 // source has the vaults that check and backup work on: those of the store, or those of a server.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/safeguards"
-	"graven/server/ledgerpb"
+	"graven/internal/server/safeguards"
+	"graven/internal/wire/ledgerpb"
 )
 
 // safeguard is a [ledgerpb.Safeguard] in the status.

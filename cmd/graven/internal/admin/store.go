@@ -13,11 +13,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/notice"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
-	"graven/local"
-	"graven/reads"
+	"graven/internal/local"
+	"graven/internal/server/reads"
 )
 
 func initCommand(a *cli.App) *cobra.Command {

@@ -17,11 +17,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/transport"
 	"graven/internal/format/notice"
-	"graven/internal/fsx/owner"
-	"graven/local"
-	"graven/proof"
-	"graven/transport"
+	"graven/internal/format/proof"
+	"graven/internal/local"
+	"graven/internal/util/owner"
 )
 
 // syncOptions are the flags of sync.

@@ -12,8 +12,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/proof"
-	"graven/transport"
+	"graven/internal/copy/transport"
+	"graven/internal/format/proof"
 )
 
 // readKey reads the key from the flag or the settings.

@@ -9,7 +9,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/local"
+	"graven/internal/local"
 )
 
 // syncSource is a vault in a directory as the source of a sync. It holds no lock, so a writer can dispose of a block

@@ -6,9 +6,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record/retention"
+	"graven/internal/local"
 	"graven/internal/testkit/retentiontest"
-	"graven/local"
-	"graven/record/retention"
 )
 
 func TestSyncResumesAfterADisposal(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/term"
 
 	"graven/internal/format/notice"
-	"graven/internal/service/storesocket"
+	"graven/internal/format/proof"
+	"graven/internal/server/storesocket"
 	"graven/internal/util/platform"
-	"graven/proof"
 )
 
 // App is one run of the command: where it reads and writes, and its settings. Conf does not change after startup;

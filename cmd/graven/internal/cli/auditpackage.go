@@ -3,7 +3,7 @@ package cli
 import (
 	"fmt"
 
-	"graven/audit/pack"
+	"graven/internal/oversight/pack"
 )
 
 // PackageItem returns the report of an audit package as export and verify print it in JSON.

@@ -8,10 +8,10 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
-	"graven/internal/fsx/private"
-	"graven/proof"
-	"graven/record/retention"
-	"graven/signer/device"
+	"graven/internal/format/proof"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/signer/device"
+	"graven/internal/util/private"
 )
 
 // Author makes a transaction the actor's who writes, signed if there is a key, with

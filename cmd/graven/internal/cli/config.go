@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"graven/internal/fsx/private"
+	"graven/internal/util/private"
 )
 
 // Config are the settings that every command has. Each can be a flag, a

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // DatesFlags adds --since and --until to a command. [App.Dates] reads them.

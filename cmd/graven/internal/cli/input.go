@@ -8,7 +8,7 @@ import (
 
 	"graven/cmd/graven/internal/files/steady"
 	"graven/internal/format/notice"
-	"graven/textfile"
+	"graven/internal/util/textfile"
 )
 
 // Input opens FILE, or standard input for none or "-". Reading a regular file to its end fails if

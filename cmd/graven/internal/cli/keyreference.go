@@ -4,9 +4,9 @@ import (
 	"io/fs"
 
 	"graven/internal/format/errreason"
-	"graven/internal/fsx/private"
-	"graven/proof"
-	"graven/signer/device"
+	"graven/internal/format/proof"
+	"graven/internal/server/signer/device"
+	"graven/internal/util/private"
 )
 
 // useReference signs with the key that the file of --sign refers to. A reference sends the content of a file to an

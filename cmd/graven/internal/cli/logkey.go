@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven/proof"
-	"graven/proof/saved"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/saved"
 )
 
 // noteSourceOfKey records where the setting log-key comes from.

@@ -18,10 +18,10 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/service/errkind"
+	"graven/internal/format/proof"
+	"graven/internal/server/reads"
 	"graven/internal/util/oserr"
-	"graven/proof"
-	"graven/reads"
+	"graven/internal/wire/errkind"
 )
 
 // WithUsageHint turns err into a usage error that prints hint and then points to cmd's help.

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io"
 
-	"graven/proof"
-	"graven/proof/saved"
-	"graven/proof/timed"
-	"graven/record"
-	"graven/textfile"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/saved"
+	"graven/internal/format/proof/timed"
+	"graven/internal/format/record"
+	"graven/internal/util/textfile"
 )
 
 // LossItem is the JSON of the statement that ended an origin.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"graven/internal/fsx/machine"
+	"graven/internal/storage/fsx/machine"
 )
 
 // Now returns the time by the clock that the stores of a context have.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"graven/internal/fsx/private"
+	"graven/internal/util/private"
 )
 
 // isReachable reports whether every user can enter a folder and all that contain it. On Windows, modes mean nothing.

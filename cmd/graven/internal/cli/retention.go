@@ -6,7 +6,7 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // retentionHint returns the advice for an error of retention or encryption. It replaces that for the error's general

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/format/csvcell"
-	"graven/sql/proven"
+	"graven/internal/sql/proven"
 )
 
 func TestCSVCells(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/proof/saved"
-	"graven/textfile"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/saved"
+	"graven/internal/util/textfile"
 )
 
 // maxListFile bounds files that list things one per line, PEM files and a ticket's cluster.json.

@@ -1,6 +1,6 @@
 package cli
 
-import "graven/record/encryption"
+import "graven/internal/format/record/encryption"
 
 // SealedLines counts the lines of a shared batch that a key does not disclose.
 func SealedLines(key *encryption.ValueKey) (n int) {

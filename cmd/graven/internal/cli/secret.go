@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"graven/internal/format/errreason"
-	"graven/internal/fsx/private"
 	"graven/internal/util/platform"
+	"graven/internal/util/private"
 )
 
 // maxSecretFile has space for an ID token of 32 KiB in UTF-16, as PowerShell saves it.

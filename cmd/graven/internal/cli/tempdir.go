@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"graven/internal/fsx/private"
+	"graven/internal/util/private"
 )
 
 // MakeTempDir creates a directory in $TMPDIR, whose name starts with prefix.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"graven/proof/tsa"
+	"graven/internal/format/proof/tsa"
 )
 
 // ReadTSARoots reads the certificates of the files of --tsa-root, in PEM or DER.

@@ -10,8 +10,8 @@ import (
 
 	"graven/internal/format/duration"
 	"graven/internal/format/keyprefix"
+	"graven/internal/format/record"
 	"graven/internal/format/shellword"
-	"graven/record"
 )
 
 // KeyPrefix marks a key that is not UTF-8, here and in all output.

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // What shows nothing is not shown as nothing.

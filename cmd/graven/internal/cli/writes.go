@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/internal/format/notice"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // WriteReasonFlag adds --reason to a command that writes data.

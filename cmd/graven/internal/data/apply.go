@@ -17,8 +17,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/strictjson"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
-	"graven/textfile"
+	"graven/internal/format/record"
+	"graven/internal/util/textfile"
 )
 
 func applyCommand(a *cli.App) *cobra.Command {

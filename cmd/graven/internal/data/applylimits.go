@@ -4,10 +4,10 @@ import (
 	"runtime/debug"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
+	"graven/internal/client"
+	"graven/internal/format/record"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/service/lanes"
-	"graven/record"
+	"graven/internal/lanes"
 )
 
 // laneAuthor says who made a merged write and when, according to the record that the lane signed.

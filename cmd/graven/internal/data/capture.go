@@ -20,10 +20,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
+	"graven/internal/client"
+	"graven/internal/format/record"
 )
 
 func captureCommand(a *cli.App) *cobra.Command {

@@ -10,8 +10,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	sentence "graven/internal/format/describe"
-	"graven/record"
-	"graven/sql/changes"
+	"graven/internal/format/record"
+	"graven/internal/sql/changes"
 )
 
 // maxDescribedOps is how many bytes of op lines are read only to describe a record.

@@ -16,7 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/sql/changes"
+	"graven/internal/sql/changes"
 )
 
 // maxDiffText is the size in bytes of the largest value that diff --text compares.

@@ -11,10 +11,10 @@ import (
 	"fmt"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
+	"graven/internal/client"
+	"graven/internal/format/record"
 )
 
 // plainID returns the SHA-256 of a value's plaintext.

@@ -15,8 +15,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/events/eventlog"
 	"graven/internal/format/notice"
-	"graven/internal/service/eventlog"
 )
 
 func exportCommand(a *cli.App) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // datedSource is a tree without the values from before a record.

@@ -11,9 +11,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/merkle"
+	"graven/internal/format/proof"
 	"graven/internal/util/replace"
-	"graven/merkle"
-	"graven/proof"
 )
 
 // logExporter writes a log as the files that a C2SP tlog-tiles server has, so that any web

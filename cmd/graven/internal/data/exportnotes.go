@@ -11,10 +11,10 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/appendonly"
+	"graven/internal/format/proof/custody"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/service/lanes"
-	"graven/proof/custody"
-	"graven/record"
+	"graven/internal/lanes"
 )
 
 // maxCounted bounds the records and ops that an export reads only for its notes. No index lists appended values.

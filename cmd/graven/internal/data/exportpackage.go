@@ -15,16 +15,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
-	"graven/audit/pack"
-	"graven/audit/pack/export"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/cosign/timestamps"
 	"graven/internal/format/notice"
-	"graven/record/events"
-	"graven/record/retention"
-	"graven/record/stamping"
-	"graven/sql/changes"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
+	"graven/internal/oversight/pack"
+	"graven/internal/oversight/pack/export"
+	"graven/internal/oversight/timestamps"
+	"graven/internal/sql/changes"
 )
 
 // packageFlags are the flags of export that select for a package.

@@ -8,11 +8,11 @@ import (
 	"sync"
 
 	"graven"
-	"graven/audit/pack"
-	"graven/audit/pack/export"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/client"
+	"graven/internal/oversight/pack"
+	"graven/internal/oversight/pack/export"
 )
 
 // downloadPackage fills the folder from a server, and verifies it.

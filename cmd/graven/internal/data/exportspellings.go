@@ -15,7 +15,7 @@ import (
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/keyprefix"
-	"graven/internal/service/ruleadvice"
+	"graven/internal/server/ruleadvice"
 	"graven/internal/util/slicex"
 )
 

@@ -17,9 +17,9 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 	"graven/internal/util/iox"
-	"graven/record"
-	"graven/record/encryption"
 )
 
 func findCommand(a *cli.App) *cobra.Command {

@@ -10,8 +10,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/server/reads"
 	"graven/internal/util/oserr"
-	"graven/reads"
 )
 
 // findInAll searches every vault that the caller may read. A vault that fails does not stop the search of the others, and

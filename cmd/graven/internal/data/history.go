@@ -9,7 +9,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 func historyCommand(a *cli.App) *cobra.Command {

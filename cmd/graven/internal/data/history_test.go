@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
+	"graven/internal/local"
 )
 
 // endlessZeros never ends.

@@ -20,7 +20,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 func importCommand(a *cli.App) *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
-	"graven/local"
+	"graven/internal/local"
 )
 
 // TestImportRaces: what the walk saw is not there any more, or something else

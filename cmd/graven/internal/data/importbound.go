@@ -10,7 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // plan refuses flags that no file could be stored with, and fills in the options that depend on classes.

@@ -17,13 +17,13 @@ import (
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
-	"graven/internal/service/errkind"
-	"graven/internal/service/filing"
-	"graven/internal/service/lanes"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
+	"graven/internal/lanes"
+	"graven/internal/maintenance/filing"
 	"graven/internal/util/iox"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/wire/errkind"
 )
 
 // treeSource is a view as package filetree exports it.

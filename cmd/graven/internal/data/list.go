@@ -14,9 +14,9 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/lanes"
 )
 
 // listed is an entry as JSON.

@@ -12,8 +12,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
-	"graven/sql/changes"
+	"graven/internal/format/record"
+	"graven/internal/sql/changes"
 )
 
 func logCommand(a *cli.App) *cobra.Command {

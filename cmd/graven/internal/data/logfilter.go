@@ -13,8 +13,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
-	"graven/sql/changes"
+	"graven/internal/format/record"
+	"graven/internal/sql/changes"
 )
 
 // logOptions are the flags of graven log.

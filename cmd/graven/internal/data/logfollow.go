@@ -7,7 +7,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/local"
+	"graven/internal/local"
 )
 
 // logFollower prints records in ascending order as they arrive. Its output is not buffered.

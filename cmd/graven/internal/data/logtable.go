@@ -7,8 +7,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/sql/changes"
-	"graven/sql/proven"
+	"graven/internal/sql/changes"
+	"graven/internal/sql/proven"
 )
 
 // findTable returns the name that the value of --table means. It is an error if no table had that

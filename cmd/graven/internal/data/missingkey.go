@@ -12,7 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/reads"
+	"graven/internal/server/reads"
 )
 
 // maxVaultsTried bounds the vaults that are opened to find a key.

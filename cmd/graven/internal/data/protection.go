@@ -15,7 +15,7 @@ import (
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
-	"graven/internal/service/filing"
+	"graven/internal/maintenance/filing"
 )
 
 // outlook predicts what the vault does with the values of one command.

@@ -8,8 +8,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
-	"graven/record/encryption"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 )
 
 // shownReason says why a transaction was written. It is the zero value if the transaction has no reason.

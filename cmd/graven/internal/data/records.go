@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // summary is what a record says, in short.

@@ -13,10 +13,10 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/merkle"
+	"graven/internal/format/record"
+	"graven/internal/sql/changes"
 	"graven/internal/util/iox"
-	"graven/merkle"
-	"graven/record"
-	"graven/sql/changes"
 )
 
 func showCommand(a *cli.App) *cobra.Command {

@@ -10,9 +10,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record"
-	"graven/sql/changes"
-	"graven/sql/proven"
+	"graven/internal/format/record"
+	"graven/internal/sql/changes"
+	"graven/internal/sql/proven"
 )
 
 // tableReader decodes the SQL changes of one command.

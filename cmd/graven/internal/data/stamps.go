@@ -13,9 +13,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/record"
+	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
-	"graven/record"
-	"graven/record/stamping"
 )
 
 // stampText describes an op that writes a key of time stamps. It is empty for any other op, and for a key that it does

@@ -7,7 +7,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // whereabouts takes the results of Locate. A version that cannot be located is still listed, as unchecked.

@@ -17,11 +17,11 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/local"
+	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
-	"graven/local"
-	"graven/record"
-	"graven/record/retention"
-	"graven/server"
 )
 
 // shell runs commands on one store or server.

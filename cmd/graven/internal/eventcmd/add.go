@@ -17,9 +17,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventfiling"
-	"graven/record/events"
+	"graven/internal/events/eventfiling"
+	"graven/internal/events/eventlog"
+	"graven/internal/format/record/events"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven/audit/pack"
 	"graven/cmd/graven/internal/cli"
-	"graven/record/events"
+	"graven/internal/format/record/events"
+	"graven/internal/oversight/pack"
 )
 
 // Prover writes the audit package of a selection at a record into a new folder.

@@ -14,9 +14,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/fsx/private"
-	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/events/eventfiling"
 	"graven/internal/util/filelock"
+	"graven/internal/util/private"
 )
 
 // cursor is saved before each transaction of graven events add --follow. After a crash, that transaction is sent again with the

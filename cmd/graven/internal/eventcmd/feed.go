@@ -12,11 +12,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventsearch"
+	"graven/internal/events/eventlog"
+	"graven/internal/events/eventsearch"
+	"graven/internal/format/record/events"
+	"graven/internal/local"
 	"graven/internal/util/timex"
-	"graven/local"
-	"graven/record/events"
 )
 
 const (

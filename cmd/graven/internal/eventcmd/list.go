@@ -9,7 +9,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record/events"
+	"graven/internal/format/record/events"
 )
 
 func listCommand(a *cli.App) *cobra.Command {

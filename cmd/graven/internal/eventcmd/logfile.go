@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/service/eventlog"
+	"graven/internal/events/eventlog"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
 	"graven/internal/util/platform"
-	"graven/record"
-	"graven/record/events"
 )
 
 // edgeSize is how many bytes at each end a fingerprint covers.

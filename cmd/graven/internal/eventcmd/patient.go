@@ -10,9 +10,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/eventlog/eventsearch"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/events/eventsearch"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // longestReadPause bounds how long a feed takes to notice that its server is back.

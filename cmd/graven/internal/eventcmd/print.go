@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/events/eventsearch"
 	"graven/internal/format/csvcell"
-	"graven/internal/service/eventlog/eventsearch"
-	"graven/record"
-	"graven/record/events"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
 )
 
 // errEnough ends a search that has reached its limit.

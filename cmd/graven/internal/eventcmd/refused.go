@@ -8,8 +8,8 @@ import (
 	"fmt"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/events/eventfiling"
+	"graven/internal/events/eventlog"
 )
 
 // cutAtRefused ends a lot before its first refused event, and returns the refusal. before counts the input's earlier events.

@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
-	"graven/audit/pack"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/events/eventlog"
+	"graven/internal/events/eventsearch"
 	"graven/internal/format/notice"
-	"graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventsearch"
-	"graven/record/events"
+	"graven/internal/format/record/events"
+	"graven/internal/oversight/pack"
 )
 
 // searchFlags are the flags of graven events search.

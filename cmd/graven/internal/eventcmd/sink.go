@@ -11,12 +11,12 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/events/eventfiling"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/util/timex"
-	"graven/record/events"
-	"graven/record/retention"
 )
 
 // A transaction takes events until it has so many bytes, or so many of them.

@@ -13,10 +13,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/events/eventfiling"
 	"graven/internal/format/notice"
-	"graven/internal/service/eventlog/eventfiling"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 )
 
 func describe(s *events.Stream) string {

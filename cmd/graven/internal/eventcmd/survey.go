@@ -12,12 +12,12 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/events/eventfiling"
+	"graven/internal/events/eventlog"
 	"graven/internal/format/notice"
-	"graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/format/record/events"
 	"graven/internal/util/platform"
-	"graven/record/events"
-	"graven/textfile"
+	"graven/internal/util/textfile"
 )
 
 // surveyFiles returns a survey for each input, or nil for one that cannot be read twice. It refuses a file with a guessed date, with

@@ -16,11 +16,11 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/events/eventfiling"
+	"graven/internal/events/eventlog"
+	"graven/internal/format/record/events"
 	"graven/internal/util/platform"
 	"graven/internal/util/timex"
-	"graven/record/events"
 )
 
 // quietFor is how long a rotated file must be unchanged before a last line without a line feed counts as complete.

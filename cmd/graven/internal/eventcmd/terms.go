@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"graven/record/events"
+	"graven/internal/format/record/events"
 )
 
 // terms collects --where, --text and --or, whose order matters.

@@ -15,8 +15,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/archive"
-	"graven/internal/service/archive/s3bucket"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/archive/s3bucket"
 )
 
 // Commands returns the top-level commands of this package, which run with a's streams and settings.

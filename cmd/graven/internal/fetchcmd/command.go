@@ -1,5 +1,5 @@
 // Package fetchcmd has the command fetch, which copies values from another party's vault. Package
-// [graven/internal/service/federation] does the work.
+// [graven/internal/ingest/federation] does the work.
 //
 // The command talks to two parties: the source, and with --server the user's own server. Each has its own credentials
 // and its own verifier key, and neither is sent those of the other.
@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/federation"
+	"graven/internal/client"
+	"graven/internal/ingest/federation"
 )
 
 const help = `Copy the value of KEY, or of every key that begins with P, from another party's vault into your own. URL

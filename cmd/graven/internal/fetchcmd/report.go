@@ -10,13 +10,13 @@ import (
 	"strings"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/client"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/service/federation"
-	"graven/proof"
+	"graven/internal/format/proof"
+	"graven/internal/ingest/federation"
 )
 
 // summary counts the outcomes of a fetch. Its exported fields are the JSON output.

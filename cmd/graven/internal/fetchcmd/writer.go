@@ -8,8 +8,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/federation"
-	"graven/internal/service/filing"
+	"graven/internal/ingest/federation"
+	"graven/internal/maintenance/filing"
 )
 
 // writer is a ledger as a [federation.Writer].

@@ -1,5 +1,5 @@
 // Package ingestcmd implements graven ingest, which brings the data of another database into a vault. The scheme of the
-// URL chooses the source, and each source has a file here and a package under internal/service/ingest.
+// URL chooses the source, and each source has a file here and a package under internal/ingest.
 package ingestcmd
 
 import (
@@ -13,7 +13,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/ingest"
+	"graven/internal/ingest"
 )
 
 // source is one kind of database.

@@ -16,8 +16,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/ingest"
-	"graven/internal/service/ingest/immudb"
+	"graven/internal/ingest"
+	"graven/internal/ingest/immudb"
 )
 
 const immudbPasswordVariable = "IMMUDB_PASSWORD"

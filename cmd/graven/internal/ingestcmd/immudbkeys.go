@@ -7,7 +7,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/ingest/immudb"
+	"graven/internal/ingest/immudb"
 )
 
 // ledgerKeys is a ledger as [immudb.Keys].

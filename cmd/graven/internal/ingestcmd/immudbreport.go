@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/ingest"
-	"graven/internal/service/ingest/immudb"
+	"graven/internal/ingest"
+	"graven/internal/ingest/immudb"
 )
 
 // shownFindings is how many entries the text names for each outcome.

@@ -18,8 +18,8 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/ingest"
-	"graven/internal/service/ingest/postgres"
+	"graven/internal/ingest"
+	"graven/internal/ingest/postgres"
 )
 
 // postgresCommand is the command for a PostgreSQL source.

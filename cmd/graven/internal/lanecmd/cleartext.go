@@ -12,7 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
 )
 
 // dropClearText removes home's mirror of such a lane, which is in folder, and returns a warning that names what stays

@@ -1,5 +1,5 @@
 // Package lanecmd implements "graven lane": the commands of a device that writes offline, and those that merge its
-// writes at home. Package [graven/internal/service/lanes] has the rules; this package finds the two ends and moves the data.
+// writes at home. Package [graven/internal/lanes] has the rules; this package finds the two ends and moves the data.
 package lanecmd
 
 import (
@@ -10,7 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
 )
 
 // Commands returns the top-level commands of this package, which run with a's streams and settings.

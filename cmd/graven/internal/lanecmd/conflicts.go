@@ -11,7 +11,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
 )
 
 // shownConflict is a conflict as JSON.

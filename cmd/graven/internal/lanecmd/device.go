@@ -19,11 +19,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/transport"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
-	"graven/local"
-	"graven/proof"
-	"graven/transport"
+	"graven/internal/format/proof"
+	"graven/internal/lanes"
+	"graven/internal/local"
 )
 
 const homeHelp = "HOME is one of:\n\n" +

@@ -13,11 +13,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/service/filing"
-	"graven/internal/service/lanes"
-	"graven/local"
-	"graven/record"
+	"graven/internal/lanes"
+	"graven/internal/local"
+	"graven/internal/maintenance/filing"
 )
 
 // home is the vault that a command merges into.

@@ -12,7 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
 )
 
 func importCommand(a *cli.App) *cobra.Command {

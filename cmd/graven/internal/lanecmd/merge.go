@@ -15,9 +15,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/transport"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
-	"graven/transport"
+	"graven/internal/lanes"
 )
 
 func mergeCommand(a *cli.App) *cobra.Command {

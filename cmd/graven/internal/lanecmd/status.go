@@ -13,7 +13,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
 )
 
 func statusCommand(a *cli.App) *cobra.Command {

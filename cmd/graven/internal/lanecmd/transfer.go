@@ -20,11 +20,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/transport"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
-	"graven/local"
-	"graven/transport"
+	"graven/internal/lanes"
+	"graven/internal/local"
 )
 
 // returnTrip is where a carried folder has home's records for one lane.

@@ -19,9 +19,9 @@ import (
 	"graven/internal/format/duration"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/util/slicex"
-	"graven/record/retention"
 )
 
 func approversCommand(a *cli.App) *cobra.Command {

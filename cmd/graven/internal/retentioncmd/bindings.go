@@ -15,11 +15,11 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/service/filing"
-	"graven/record"
-	"graven/record/retention"
-	"graven/sql/syntax"
+	"graven/internal/maintenance/filing"
+	"graven/internal/sql/syntax"
 )
 
 // bindingFlags are those that bind and unbind share.

@@ -14,8 +14,8 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 func retentionCommand(a *cli.App) *cobra.Command {

@@ -15,7 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // Commands returns the top-level commands of this package, which run with a's streams and settings.

@@ -14,7 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // parseVersions reads the values of --version, and refuses the flags that do not go with them.

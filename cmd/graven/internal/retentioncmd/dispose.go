@@ -12,8 +12,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 func disposeCommand(a *cli.App) *cobra.Command {

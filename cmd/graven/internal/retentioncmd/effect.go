@@ -10,8 +10,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 const dryRunOfRule = "show what existing data the change makes due, and write nothing; it may still be refused"

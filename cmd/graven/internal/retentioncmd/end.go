@@ -13,8 +13,8 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/record/retention"
+	"graven/internal/format/proof"
+	"graven/internal/format/record/retention"
 )
 
 // AddVaultCommands adds the commands that end a vault to the command "vault".

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 func holdConfirmCommand(a *cli.App) *cobra.Command {

@@ -13,9 +13,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/proof"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 func holdCommand(a *cli.App) *cobra.Command {

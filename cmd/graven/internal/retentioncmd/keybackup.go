@@ -13,11 +13,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/notice"
-	"graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // withRecoveryKey adds --recovery-key to a [dirCommand]. With that flag, run takes the command's place.

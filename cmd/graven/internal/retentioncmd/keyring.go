@@ -11,7 +11,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // What protects a master key, as [retention.Keyring] names it.

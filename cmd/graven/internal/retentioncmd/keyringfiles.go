@@ -16,11 +16,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
 	"graven/internal/format/notice"
-	"graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/local"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/local"
 )
 
 // keyrings runs one command on the keyring of the chosen vault, or else of every vault.

@@ -13,7 +13,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

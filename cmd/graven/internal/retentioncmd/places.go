@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // printPlaces writes a line for each table, stream and prefix of a plan.

@@ -5,7 +5,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // respelled says whether a change applies to keys that look like its selection, but have another Unicode spelling.

@@ -13,7 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/signer"
+	"graven/internal/server/signer"
 )
 
 func rotateCommand(a *cli.App) *cobra.Command {

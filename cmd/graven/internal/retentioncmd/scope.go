@@ -11,7 +11,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 const scopeSynopsis = "--key KEY | --prefix PREFIX | --table TABLE | --class CLASS | --data-subject SUBJECT | --all"

@@ -14,8 +14,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/retention"
 )
 
 // step is the change for one selection in one vault.

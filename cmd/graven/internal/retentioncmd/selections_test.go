@@ -11,7 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 func TestOnlyAnExistingHoldCountsAsPlaced(t *testing.T) {

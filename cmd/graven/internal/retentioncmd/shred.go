@@ -13,8 +13,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/internal/service/othervaults"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/othervaults"
 )
 
 func shredCommand(a *cli.App) *cobra.Command {

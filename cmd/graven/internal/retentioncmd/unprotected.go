@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record/retention"
 	"graven/internal/util/progress"
-	"graven/record/retention"
 )
 
 func coverageCommand(a *cli.App) *cobra.Command {

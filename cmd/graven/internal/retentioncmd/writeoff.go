@@ -13,9 +13,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/keybackup"
-	"graven/reads"
-	"graven/record/retention"
+	"graven/internal/copy/keybackup"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/reads"
 )
 
 func writeOffCommand(a *cli.App) *cobra.Command {

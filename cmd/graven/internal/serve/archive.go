@@ -13,11 +13,11 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/archive/s3bucket"
+	"graven/internal/copy/keybackup"
 	"graven/internal/format/notice"
-	"graven/internal/service/archive"
-	"graven/internal/service/archive/s3bucket"
-	"graven/internal/service/keybackup"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 // archiveOptions are the flags for continuous archiving.

@@ -9,14 +9,14 @@ import (
 	"net/url"
 
 	"graven"
-	"graven/cluster"
+	"graven/internal/cluster"
 )
 
 // Only the leader of a vault archives it, and any node may be asked to remove it.
 
 const flushService = "archive-flush"
 
-// flusher is [graven/internal/service/archive.Follower.Flush].
+// flusher is [graven/internal/copy/archive.Follower.Flush].
 type flusher func(ctx context.Context, vault string) (done bool, err error)
 
 // flushAtLeader returns a flusher that asks the other nodes of the region if this one does not archive the vault.

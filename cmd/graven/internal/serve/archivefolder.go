@@ -7,8 +7,8 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/archive"
 	"graven/internal/format/notice"
-	"graven/internal/service/archive"
 )
 
 // locate reads --archive as a bucket or a folder.

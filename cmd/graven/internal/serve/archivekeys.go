@@ -8,10 +8,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/notice"
-	"graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
 )
 
 // This file keeps a server from starting with backups that could not be restored.

@@ -13,10 +13,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/console"
-	"graven/cosign/anchors"
-	"graven/local"
-	"graven/server"
+	"graven/internal/console"
+	"graven/internal/local"
+	"graven/internal/oversight/anchors"
+	"graven/internal/server"
 )
 
 // site is where a server runs: on a machine, or in the sandbox of a tenant's worker. It holds all that

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
-	"graven/audit"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/client/audit"
 	"graven/internal/format/notice"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 type auditOptions struct {

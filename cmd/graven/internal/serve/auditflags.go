@@ -3,8 +3,8 @@ package serve
 import (
 	"github.com/spf13/pflag"
 
-	"graven/audit"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client/audit"
 )
 
 // checkFlags refuses values of audit's flags that make no sense, and flags that promise a check that

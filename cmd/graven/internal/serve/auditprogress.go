@@ -6,8 +6,8 @@ import (
 	"path"
 	"time"
 
-	"graven/audit"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client/audit"
 )
 
 // auditProgress shows how far a single round of an audit is. Logs that are audited concurrently take turns on its line.

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/cluster/mesh"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/server/idtoken"
+	"graven/internal/cluster/mesh"
+	"graven/internal/server/idtoken"
 )
 
 // tryWithin bounds the requests to one destination.

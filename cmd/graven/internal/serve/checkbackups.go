@@ -11,10 +11,10 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/archive"
-	"graven/internal/service/archive/s3bucket"
-	"graven/internal/service/backupset"
-	"graven/internal/service/keybackup"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/archive/s3bucket"
+	"graven/internal/copy/backupset"
+	"graven/internal/copy/keybackup"
 )
 
 func (p *preflight) tryBackups(ctx context.Context) {

@@ -18,12 +18,12 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/cosign/anchors"
-	"graven/cosign/timestamps"
+	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
-	"graven/merkle"
-	"graven/record/stamping"
-	"graven/tlog"
+	"graven/internal/format/record/stamping"
+	"graven/internal/oversight/anchors"
+	"graven/internal/oversight/timestamps"
+	"graven/internal/wire/tlog"
 )
 
 // unlockedDisk makes a reader behave as it does next to a writer: it recovers nothing, and keeps no server from starting.

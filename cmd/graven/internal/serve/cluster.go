@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/cluster"
 	"graven/internal/format/notice"
-	"graven/internal/fsx/private"
+	"graven/internal/util/private"
 )
 
 func clusterCommand(a *cli.App) *cobra.Command {

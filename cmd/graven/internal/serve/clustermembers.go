@@ -18,11 +18,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
-	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/cluster"
 	"graven/internal/format/notice"
-	"graven/internal/fsx/private"
+	"graven/internal/util/private"
 )
 
 const authorityUsage = "authority directory that graven cluster new created"

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
-	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/local"
+	"graven/internal/cluster"
+	"graven/internal/local"
 )
 
 func clusterRecoverCommand(a *cli.App) *cobra.Command {

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"graven"
-	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/cluster"
 )
 
 // withClusterHealth is [target.WithClusterStatus].

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven/cluster"
-	"graven/cluster/groups"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/cluster"
+	"graven/internal/cluster/groups"
 )
 
 func TestClusterStatusAsCSV(t *testing.T) {

@@ -1,7 +1,7 @@
 // Package serve implements the long-running processes: the server, the signer, the witness, the mirror
 // and the auditor. It also has graven cluster, which manages the nodes of a cluster.
 //
-// The services themselves are in packages such as graven/server and graven/witness. This package
+// The services themselves are in packages such as graven/internal/server and graven/internal/oversight/witness. This package
 // turns flags into their options, opens their listeners, and stops them when the context ends.
 package serve
 

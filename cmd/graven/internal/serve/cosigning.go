@@ -1,8 +1,8 @@
 package serve
 
 import (
-	"graven/cosign"
-	"graven/server"
+	"graven/internal/oversight/cosign"
+	"graven/internal/server"
 )
 
 // startCollector starts the collector that asks the witnesses of a store's vaults. If the store is a cluster

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/server"
+	"graven/internal/server"
 )
 
 // edgeList is the file of serve --edges, which is read again when it changes.

@@ -16,9 +16,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/archive"
 	"graven/internal/format/notice"
-	"graven/internal/service/archive"
-	"graven/internal/service/safeguards"
+	"graven/internal/server/safeguards"
 	"graven/internal/storage/block"
 )
 

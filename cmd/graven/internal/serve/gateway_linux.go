@@ -11,10 +11,10 @@ import (
 	"golang.org/x/net/netutil"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/console"
-	"graven/server"
-	"graven/sql/wire"
-	"graven/tenants"
+	"graven/internal/console"
+	"graven/internal/server"
+	"graven/internal/server/tenants"
+	"graven/internal/sql/wire"
 )
 
 // gate answers clients, and sends their requests on.

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"strings"
 
-	"graven/server"
-	"graven/tenants"
+	"graven/internal/server"
+	"graven/internal/server/tenants"
 )
 
 // withGatewayHealth makes the gateway's gRPC health service agree with its /readyz. After drain, the gateway also

@@ -17,8 +17,8 @@ import (
 	"connectrpc.com/grpcreflect"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/server"
-	"graven/tenants"
+	"graven/internal/server"
+	"graven/internal/server/tenants"
 )
 
 func TestGatewayHealth(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"graven/internal/service/safeguards"
+	"graven/internal/server/safeguards"
 )
 
 // gatewayReport has no error texts, because a tenant is not meant to learn the gateway's paths and addresses.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"path"
 
-	"graven/server"
+	"graven/internal/server"
 )
 
 // reportHeader has a [gatewayReport] as JSON. Only the gateway can reach a worker, and it removes a client's.

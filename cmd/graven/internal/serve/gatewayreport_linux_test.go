@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/internal/service/safeguards"
-	"graven/server"
+	"graven/internal/server"
+	"graven/internal/server/safeguards"
 )
 
 func TestOnlyTheGatewayReportsOnItself(t *testing.T) {

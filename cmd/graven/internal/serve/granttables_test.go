@@ -17,9 +17,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/trust"
+	"graven/internal/local"
+	"graven/internal/server"
 	"graven/internal/testkit/tally"
-	"graven/local"
-	"graven/server"
 )
 
 // tableServer is a server with SQL over both protocols.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/safeguards"
-	"graven/server"
+	"graven/internal/server"
+	"graven/internal/server/safeguards"
 )
 
 // hangups keeps SIGHUP from ending a server, and reloads its certificates instead.

@@ -2,9 +2,9 @@ package serve
 
 import (
 	"graven"
-	"graven/internal/service/inspect"
-	"graven/internal/service/optional"
-	"graven/server"
+	"graven/internal/server"
+	"graven/internal/server/inspect"
+	"graven/internal/server/optional"
 )
 
 // The server asks for these interfaces at run time, and does without the feature if one is missing.

@@ -10,9 +10,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
 )
 
 // keyBackupOptions are the flags for the continuous backup of keys.

@@ -15,10 +15,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/local"
-	"graven/mirror"
-	"graven/proof"
-	"graven/server"
+	"graven/internal/format/proof"
+	"graven/internal/local"
+	"graven/internal/oversight/mirror"
+	"graven/internal/server"
 )
 
 func mirrorCommand(a *cli.App) *cobra.Command {

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"graven/cluster"
-	"graven/cluster/mesh"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/cluster"
+	"graven/internal/cluster/mesh"
 )
 
 // node is a node of a cluster, as graven serve has it: a [server.Store] and a [server.Cluster].

@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"graven"
-	"graven/cluster"
-	"graven/internal/service/health"
-	"graven/server"
+	"graven/internal/cluster"
+	"graven/internal/server"
+	"graven/internal/storage/health"
 )
 
 // Health implements [server.Cluster].

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/cluster"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/cluster"
 	"graven/internal/format/notice"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/service/safeguards"
+	"graven/internal/server/safeguards"
 	"graven/internal/util/timex"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/record/events"
-	"graven/server/relp"
-	"graven/tenants"
+	"graven/internal/format/record/events"
+	"graven/internal/server/relp"
+	"graven/internal/server/tenants"
 )
 
 // relpOptions are the flags of the listener for rsyslog.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"graven/internal/server"
 	"graven/internal/testkit/proctest"
-	"graven/server"
 )
 
 func TestLostGrantEndsSessionsAndTheirLocks(t *testing.T) {

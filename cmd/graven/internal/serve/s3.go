@@ -9,7 +9,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/server/accesskey"
+	"graven/internal/wire/accesskey"
 )
 
 var domainName = regexp.MustCompile(`^(?i)([a-z0-9-]+\.)*[a-z][a-z0-9-]*$`)

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven/cluster/mesh"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/cluster/mesh"
+	"graven/internal/format/proof"
 	"graven/internal/testkit/savedtest"
-	"graven/proof"
 )
 
 // savedDesk holds the files of a test in one directory.

@@ -9,9 +9,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign/timestamps"
-	"graven/record/stamping"
-	"graven/server"
+	"graven/internal/format/record/stamping"
+	"graven/internal/oversight/timestamps"
+	"graven/internal/server"
 )
 
 // scheduleOptions are the flags for the intervals of scheduled tasks.

@@ -26,12 +26,12 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/console"
-	"graven/cosign"
+	"graven/internal/console"
 	"graven/internal/format/notice"
+	"graven/internal/oversight/cosign"
+	"graven/internal/server"
+	"graven/internal/sql"
 	"graven/internal/util/platform"
-	"graven/server"
-	"graven/sql"
 )
 
 // serveOptions are the flags of serve.

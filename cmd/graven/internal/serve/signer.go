@@ -17,10 +17,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/proof"
+	"graven/internal/local"
+	"graven/internal/server/signer"
 	"graven/internal/util/platform"
-	"graven/local"
-	"graven/proof"
-	"graven/signer"
 )
 
 func signerCommand(a *cli.App) *cobra.Command {

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/console"
-	"graven/server"
-	"graven/server/idtoken"
+	"graven/internal/console"
+	"graven/internal/server"
+	"graven/internal/server/idtoken"
 )
 
 // signInOptions adapt the server to its OpenID Connect provider.

@@ -9,7 +9,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/storesocket"
+	"graven/internal/server/storesocket"
 )
 
 // offerSocket lets the local commands of the store's owner write through the server, until stop is called. The server

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"graven/sql/wire"
+	"graven/internal/sql/wire"
 )
 
 // A PostgreSQL client cancels a statement over a new connection, which a balancer may give to any node. That node

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/cluster"
-	"graven/sql"
+	"graven/internal/cluster"
+	"graven/internal/sql"
 )
 
 // lockService is the name under which a leader serves SQL locks. An incompatible protocol needs another name.

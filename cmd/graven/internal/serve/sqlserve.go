@@ -15,13 +15,13 @@ import (
 	"golang.org/x/net/netutil"
 
 	"graven"
-	"graven/cluster"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/errkind"
-	"graven/server"
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/wire"
+	"graven/internal/cluster"
+	"graven/internal/server"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/wire"
+	"graven/internal/wire/errkind"
 )
 
 // sqlAdmin is the user of SQL whose password is the server's own token.

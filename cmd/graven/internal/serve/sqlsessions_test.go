@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"graven/internal/server"
 	"graven/internal/testkit/proctest"
-	"graven/server"
 )
 
 // grant gives a grant to a new token, and returns the token.

@@ -11,10 +11,10 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/relay"
-	"graven/tenants"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/relay"
+	"graven/internal/server/tenants"
 )
 
 // keyPlaceName is the entry of [tenants.Part.Contents] that names the tenant's key backup.

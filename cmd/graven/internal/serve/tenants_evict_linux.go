@@ -12,10 +12,10 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/keeper"
-	"graven/internal/service/archive"
-	"graven/internal/service/relay"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/relay"
 	"graven/internal/storage/block"
+	"graven/internal/storage/keeper"
 )
 
 // permitWithin bounds a worker's request for the permit to evict a block.

@@ -14,9 +14,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/console"
+	"graven/internal/console"
+	"graven/internal/server/tenants"
 	"graven/internal/util/confine"
-	"graven/tenants"
 )
 
 // Serve gives each store in a folder a process of its own.

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/tenants"
+	"graven/internal/server/tenants"
 )
 
 // commandSettings stay in the supervisor, because a command's arguments may be credentials.

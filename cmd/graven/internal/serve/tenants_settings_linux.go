@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/server"
-	"graven/tenants"
+	"graven/internal/server"
+	"graven/internal/server/tenants"
 )
 
 // settingsOf returns the settings that each tenant has its own value of.

@@ -16,8 +16,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/server"
-	"graven/tenants"
+	"graven/internal/server"
+	"graven/internal/server/tenants"
 )
 
 // asTenant returns a with the settings of a worker's tenant, and puts those that are flags of serve into o.

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"graven/cluster"
-	"graven/cluster/mesh"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/fsx/private"
+	"graven/internal/cluster"
+	"graven/internal/cluster/mesh"
+	"graven/internal/util/private"
 )
 
 // A ticket is a folder that makes a machine a node of a cluster: who it is, whom it asks, and what

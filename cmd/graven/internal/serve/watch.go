@@ -20,10 +20,10 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/local"
-	"graven/proof"
-	"graven/server"
-	"graven/witness"
+	"graven/internal/format/proof"
+	"graven/internal/local"
+	"graven/internal/oversight/witness"
+	"graven/internal/server"
 )
 
 // watchOptions are the flags of commands that watch logs for everybody: whoever asks them is known

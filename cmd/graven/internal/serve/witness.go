@@ -7,8 +7,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/proof"
-	"graven/witness"
+	"graven/internal/format/proof"
+	"graven/internal/oversight/witness"
 )
 
 func witnessCommand(a *cli.App) *cobra.Command {

@@ -15,10 +15,10 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/tableload"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/wire"
 	"graven/internal/util/spool"
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/wire"
 )
 
 func loadCommand(a *cli.App) *cobra.Command {

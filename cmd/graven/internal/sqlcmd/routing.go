@@ -10,9 +10,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
-	"graven/sql"
-	"graven/sql/syntax"
-	"graven/sql/types"
+	"graven/internal/sql"
+	"graven/internal/sql/syntax"
+	"graven/internal/sql/types"
 )
 
 // place is where a statement runs when there is a session on the server as well as the verifying one here.

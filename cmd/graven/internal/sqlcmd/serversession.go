@@ -16,15 +16,15 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/client"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/service/errkind"
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/wire"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/wire"
+	"graven/internal/wire/errkind"
 )
 
 // serverSession is an SQL session on the server. Its answers are not proven. It never reconnects, and never repeats

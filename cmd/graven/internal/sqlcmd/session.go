@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"graven"
-	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/client/sqlview"
 	"graven/internal/format/errreason"
-	"graven/internal/service/errkind"
-	"graven/reads"
-	"graven/server"
-	"graven/sql"
-	"graven/sql/sqlstate"
+	"graven/internal/server"
+	"graven/internal/server/reads"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/wire/errkind"
 )
 
 // sqlSession is a session of the vault here. With --server it only reads, and a second one on the server writes.

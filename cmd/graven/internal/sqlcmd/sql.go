@@ -13,9 +13,9 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/csvcell"
 	"graven/internal/format/notice"
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/types"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/types"
 )
 
 func sqlCommand(a *cli.App) *cobra.Command {

@@ -14,9 +14,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
-	"graven/local"
-	"graven/server"
-	"graven/sql"
+	"graven/internal/local"
+	"graven/internal/server"
+	"graven/internal/sql"
 )
 
 // TestSQLOfServer: each statement sees what is there when it begins, and a transaction what was there when it began.

@@ -13,11 +13,11 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/syntax"
 	"graven/internal/util/iox"
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/syntax"
-	"graven/textfile"
+	"graven/internal/util/textfile"
 )
 
 // copyFrom runs a COPY FROM. line is the script's line that an error is about.

@@ -9,10 +9,10 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/syntax"
-	"graven/textfile"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/syntax"
+	"graven/internal/util/textfile"
 )
 
 // scriptSource says how errors refer to a script.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // EndKey is end of an object that must have a key.

@@ -9,11 +9,11 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"graven/internal/service/signedwire"
-	"graven/record"
-	"graven/server"
-	"graven/server/accesskey"
-	"graven/server/ledgerpb"
+	"graven/internal/format/record"
+	"graven/internal/server"
+	"graven/internal/wire/accesskey"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/signedwire"
 )
 
 // GrantAccessKey makes an S3 access key and grants g to it. It returns g with its credential and its

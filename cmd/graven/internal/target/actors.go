@@ -5,7 +5,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
 )
 
 // TreatsActorsAlike reports whether the chosen local vault has no rule that depends on the name of an actor. That is not

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"graven/client"
-	"graven/internal/service/unrecorded"
-	"graven/record"
-	"graven/record/events"
+	"graven/internal/client"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
+	"graven/internal/server/unrecorded"
 )
 
 // Adoption is a point at which a restored vault became writable.

@@ -12,11 +12,11 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/errkind"
-	"graven/server/ledgerpb"
-	"graven/server/maintenance"
+	"graven/internal/client"
+	"graven/internal/wire/errkind"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/maintenance"
 )
 
 const (

@@ -6,15 +6,15 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign/anchors"
-	"graven/cosign/timeproof"
+	"graven/internal/client"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/anchoring"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/stampkeys"
-	"graven/record/anchoring"
-	"graven/record/retention"
-	"graven/server"
+	"graven/internal/oversight/anchors"
+	"graven/internal/oversight/timeproof"
+	"graven/internal/server"
 )
 
 // AnchorOptions returns the options for reaching the log that takes anchors. The token's file is read for each request, so

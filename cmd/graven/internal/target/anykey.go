@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client"
 )
 
 // knowsKey reports whether [Dial] has a verifier key for the chosen vault of the server, or may take the server's.

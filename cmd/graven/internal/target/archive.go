@@ -9,9 +9,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/archive"
-	"graven/internal/service/archive/s3bucket"
-	"graven/record"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/archive/s3bucket"
+	"graven/internal/format/record"
 )
 
 // A read of an evicted block may take archiveWait, and a second more for every archiveRate bytes.

@@ -7,15 +7,15 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client/logstate"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/notice"
-	"graven/internal/fsx"
-	"graven/internal/fsx/osfs"
-	"graven/internal/fsx/private"
-	"graven/internal/service/archive"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
-	"graven/internal/service/logstate"
+	"graven/internal/storage/fsx"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/platform"
+	"graven/internal/util/private"
 )
 
 // This file remembers what was backed up where, so that a missing disk or vault is not taken for a new start.

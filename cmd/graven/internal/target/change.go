@@ -6,8 +6,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Author returns a change by the actor of the settings, with its signature if there is a key.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/fsx/osfs"
-	"graven/internal/service/storesocket"
+	"graven/internal/client"
+	"graven/internal/server/storesocket"
+	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/timex"
 )
 

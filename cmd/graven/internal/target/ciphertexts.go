@@ -2,8 +2,8 @@ package target
 
 import (
 	"graven"
-	"graven/record"
-	"graven/record/encryption"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
 )
 
 // maxRemembered bounds the records and values that a [Ciphertexts] keeps.

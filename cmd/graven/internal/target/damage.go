@@ -2,7 +2,7 @@ package target
 
 import (
 	"graven"
-	"graven/server/ledgerpb"
+	"graven/internal/wire/ledgerpb"
 )
 
 // damageOf converts the damage in a server's status.

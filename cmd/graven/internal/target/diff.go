@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Diff yields which keys with a prefix differ between two views of one ledger. In a store it reads only what changed.
@@ -142,7 +142,7 @@ func listOf(entries []graven.Entry) iter.Seq2[graven.Entry, error] {
 	}
 }
 
-// Diff implements [graven/sql/changes.Differ].
+// Diff implements [graven/internal/sql/changes.Differ].
 func (t storedTables) Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Change, error] {
 	before, err1 := t.view.At(from)
 	after, err2 := t.view.At(to)
@@ -165,7 +165,7 @@ type writeLister interface {
 	KeysWritten(first, last uint64) (keys []string, known bool, err error)
 }
 
-// Diff implements [graven/sql/changes.Differ], in the way of [diffByLog].
+// Diff implements [graven/internal/sql/changes.Differ], in the way of [diffByLog].
 func (t remoteTables) Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Change, error] {
 	return func(yield func(graven.Change, error) bool) {
 		w := t.written

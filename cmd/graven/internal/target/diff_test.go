@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/local"
+	"graven/internal/local"
 )
 
 // elsewhere is a view that Diff takes for a server's. It counts the lists that are asked for.

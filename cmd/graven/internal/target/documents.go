@@ -9,14 +9,14 @@ import (
 	"strings"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign"
-	"graven/cosign/timestamps"
+	"graven/internal/client"
 	"graven/internal/format/notice"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/format/verdict"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/oversight/cosign"
+	"graven/internal/oversight/timestamps"
 )
 
 // Documents administers the policy, the authority and the witnesses of a vault, in the store or on a server.

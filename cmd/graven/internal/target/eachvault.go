@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/reads"
+	"graven/internal/server/reads"
 )
 
 // InEachVault runs a command about a data subject or a matter in every vault of the store or the server, except read ledgers. A vault

@@ -12,9 +12,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/lanes"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/lanes"
 )
 
 // errMirrorRemoved is the kind of a client.ErrMirrorRemoved that has become an [AnsweredError].

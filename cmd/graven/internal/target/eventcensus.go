@@ -3,8 +3,8 @@ package target
 import (
 	"context"
 
-	"graven/internal/service/eventlog"
-	"graven/record/events"
+	"graven/internal/events/eventlog"
+	"graven/internal/format/record/events"
 )
 
 // Streams lists the event streams with their last arrivals.

@@ -4,14 +4,14 @@ import (
 	"context"
 	"io"
 
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/eventlog"
-	"graven/internal/service/eventlog/eventcalls"
-	"graven/internal/service/eventlog/eventsearch"
-	"graven/proof"
-	"graven/record"
-	"graven/record/events"
+	"graven/internal/client"
+	"graven/internal/events/eventcalls"
+	"graven/internal/events/eventlog"
+	"graven/internal/events/eventsearch"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/events"
 )
 
 // OpenStream returns how the events of a stream must be filed, and creates a new one. Unless set is nil, the stream gets its

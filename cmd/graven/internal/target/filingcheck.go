@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"graven"
-	"graven/internal/service/filing"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/filing"
 )
 
 // FilingCheck returns a function that reports whether the version of a key that record seq wrote has the wanted class and

@@ -6,7 +6,7 @@ import (
 	"iter"
 
 	"graven"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Finder searches the puts and appends of a view. Its methods are those of [graven.View].

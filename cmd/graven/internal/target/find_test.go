@@ -15,13 +15,13 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
-	"graven/record"
-	"graven/server"
-	"graven/server/ledgerpb"
-	"graven/server/ledgerpb/ledgerpbconnect"
+	"graven/internal/client"
+	"graven/internal/format/record"
+	"graven/internal/local"
+	"graven/internal/server"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 )
 
 func TestFindThroughAServer(t *testing.T) {

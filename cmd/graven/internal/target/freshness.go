@@ -8,8 +8,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/errkind"
-	"graven/internal/service/paging"
+	"graven/internal/wire/errkind"
+	"graven/internal/wire/paging"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"graven"
-	"graven/client"
+	"graven/internal/client"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
-	"graven/internal/service/lanes"
-	"graven/record"
+	"graven/internal/lanes"
 )
 
 // Hidden has the records that deleted versions through S3, by the stem of the key and the number of the version.

@@ -7,7 +7,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
 )
 
 func (r remoteRetention) Inventory(ctx context.Context, values bool) (*retention.Inventory, error) {

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/copy/archive"
+	"graven/internal/copy/keybackup"
 	"graven/internal/format/notice"
-	"graven/internal/service/archive"
-	"graven/internal/service/keybackup"
 )
 
 // KeyPlace opens the key backup that a flag or an argument names. It makes no request.

@@ -6,13 +6,13 @@ import (
 	"strings"
 
 	"graven"
-	"graven/client"
-	"graven/internal/service/lanes"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/client"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/lanes"
 )
 
-// KeyCounts counts the keys that graven list shows. console/assets/lib/counts.js gives the same numbers.
+// KeyCounts counts the keys that graven list shows. internal/console/assets/lib/counts.js gives the same numbers.
 type KeyCounts struct {
 	Listed  uint64
 	Batches uint64 // of events, among the listed keys; 0 if there are too many streams to tell

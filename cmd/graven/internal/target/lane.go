@@ -14,9 +14,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/lanes"
 )
 
 // limitToOwnLog is for commands that know nothing of lanes. They may read the lane's own vault, and not write it.

@@ -2,7 +2,7 @@ package target
 
 import (
 	"graven"
-	"graven/internal/service/lanes"
+	"graven/internal/lanes"
 )
 
 // LaneReader is a view as a [lanes.Reader].

@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/ingest"
-	"graven/proof"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
-	"graven/record/stamping"
-	"graven/server"
-	"graven/sql"
-	"graven/sql/changes"
+	"graven/internal/client"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
+	"graven/internal/ingest"
+	"graven/internal/server"
+	"graven/internal/sql"
+	"graven/internal/sql/changes"
 )
 
 // Ledger is a vault as commands have it before them, so that each is written once: one of the
@@ -60,7 +60,7 @@ type Ledger interface {
 	Retention() retention.Manager
 	// Timestamps administers time stamps and evidence records. Its errors match those of a local store.
 	Timestamps() stamping.Manager
-	// ProveTimed returns a proof with a time stamp or an anchor; see package [graven/proof/timed].
+	// ProveTimed returns a proof with a time stamp or an anchor; see package [graven/internal/format/proof/timed].
 	ProveTimed(ctx context.Context, subject string, o client.TimedOptions) ([]byte, error)
 }
 

@@ -16,9 +16,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/lanes"
-	"graven/proof"
-	"graven/reads"
+	"graven/internal/format/proof"
+	"graven/internal/lanes"
+	"graven/internal/server/reads"
 )
 
 // TrustedKey has the verifier keys from --vkey, GRAVEN_LOG_KEY or the setting log-key, one for each log.

@@ -11,9 +11,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/local"
-	"graven/record"
-	"graven/signer"
+	"graven/internal/format/record"
+	"graven/internal/local"
+	"graven/internal/server/signer"
 )
 
 // MasterKey is the type of [graven.Options.MasterKey].

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/client"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 func sameOrigin(a, b string) bool {

@@ -10,9 +10,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
-	"graven/local"
-	"graven/reads"
+	"graven/internal/lanes"
+	"graven/internal/local"
+	"graven/internal/server/reads"
 )
 
 // commandOptions open the store for one command, for reading or for writing.

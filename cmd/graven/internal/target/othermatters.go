@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/reads"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/reads"
 )
 
 // HoldsOfMatter returns the holds of a matter that are in force. A server is asked for no others, as each needs a proof.

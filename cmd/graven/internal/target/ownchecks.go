@@ -7,12 +7,12 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/safeguards"
-	"graven/internal/service/storesocket"
-	"graven/server/ledgerpb"
-	"graven/server/ledgerpb/ledgerpbconnect"
+	"graven/internal/client"
+	"graven/internal/server/safeguards"
+	"graven/internal/server/storesocket"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 )
 
 // ownServerAnswersWithin bounds the wait of a local status for the store's server.

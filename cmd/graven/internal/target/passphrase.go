@@ -13,9 +13,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
-	"graven/signer"
-	"graven/textfile"
+	"graven/internal/local"
+	"graven/internal/server/signer"
+	"graven/internal/util/textfile"
 )
 
 // WithKeys adds to a store's options what opens encrypted signing keys and encrypts new ones, and

@@ -7,7 +7,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // Reached says whether the log has a record seq.

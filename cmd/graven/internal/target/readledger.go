@@ -3,7 +3,7 @@ package target
 import (
 	"slices"
 
-	"graven/reads"
+	"graven/internal/server/reads"
 )
 
 // WithReadLedger returns a vault, and its read ledger if that is among all.

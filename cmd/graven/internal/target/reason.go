@@ -3,10 +3,10 @@ package target
 import (
 	"fmt"
 
-	"graven/client"
+	"graven/internal/client"
 	"graven/internal/format/authorship"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // maxOpsForReason is the most ops that are downloaded only to look for a reason.

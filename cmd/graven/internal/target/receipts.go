@@ -9,8 +9,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/describe"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // VersionWritten returns the number of the version of a key that a committed transaction wrote, or 0 if that is not

@@ -9,9 +9,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/copy/keybackup"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/notice"
-	"graven/internal/service/keybackup"
-	"graven/internal/service/keybackup/recovery"
 )
 
 // WithStoreNotes calls fn with the local store, which may be in use. fn must open no vault.

@@ -10,13 +10,13 @@ import (
 	"slices"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/verdict"
-	"graven/internal/service/signedwire"
-	"graven/record"
-	"graven/record/retention"
-	"graven/server"
+	"graven/internal/server"
+	"graven/internal/wire/signedwire"
 )
 
 // judge fails for a claim that is false, or whose proof this program cannot read. It prints a note if there is no proof, as when a caller has

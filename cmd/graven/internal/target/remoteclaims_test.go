@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"graven"
-	"graven/client"
+	"graven/internal/client"
+	"graven/internal/format/record/retention"
+	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
-	"graven/record/retention"
-	"graven/server"
 )
 
 func TestFalseClaimsAreRefused(t *testing.T) {

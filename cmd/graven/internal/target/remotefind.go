@@ -9,10 +9,10 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/client"
+	"graven/internal/client"
+	"graven/internal/format/record"
 	"graven/internal/storage/valueindex"
-	"graven/record"
-	"graven/server/ledgerpb"
+	"graven/internal/wire/ledgerpb"
 )
 
 // remoteFinder is a [Finder] that asks a server which records to read, and verifies those. That the server has named all

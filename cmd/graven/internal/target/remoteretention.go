@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
+	"graven/internal/client"
 	"graven/internal/format/notice"
 	"graven/internal/format/placecount"
-	"graven/record/anchoring"
-	"graven/record/retention"
-	"graven/record/stamping"
+	"graven/internal/format/record/anchoring"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
 )
 
 // remoteRetention administers the retention of a server's vault, with the errors of a local store.

@@ -14,13 +14,13 @@ import (
 	"strings"
 	"sync"
 
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client"
 	"graven/internal/format/notice"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/service/signedwire"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/wire/signedwire"
 )
 
 // signing returns the HTTP client of o, which signs the writes if there is a signing key.

@@ -3,11 +3,11 @@ package target
 import (
 	"context"
 
-	"graven/client"
+	"graven/internal/client"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
-	"graven/record"
-	"graven/record/retention"
-	"graven/record/stamping"
 )
 
 // Timestamps implements [Ledger].

@@ -12,16 +12,16 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/logwindow"
+	"graven/internal/client"
+	"graven/internal/client/logwindow"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/reads"
 	"graven/internal/util/iox"
 	encrypted "graven/internal/util/spool"
-	"graven/proof"
-	"graven/reads"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // remoteView is a vault of a server at one position, of which everything that it says is

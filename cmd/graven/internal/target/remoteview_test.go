@@ -13,8 +13,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/local"
-	"graven/server"
+	"graven/internal/local"
+	"graven/internal/server"
 )
 
 // TestPositions: at each record, also between two commits, a server's vault lists what the

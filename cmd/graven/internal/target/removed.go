@@ -12,8 +12,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/keybackup"
-	"graven/record/retention"
+	"graven/internal/copy/keybackup"
+	"graven/internal/format/record/retention"
 )
 
 // RemovedVaults returns the names of the tombstones in a store's directory.

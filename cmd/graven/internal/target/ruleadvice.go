@@ -1,8 +1,8 @@
 package target
 
 import (
-	"graven/internal/service/ruleadvice"
-	"graven/server"
+	"graven/internal/server"
+	"graven/internal/server/ruleadvice"
 )
 
 // PrefixWarnings says if the prefix of a new grant misses the vault's keys only by case. A server says that by itself.

@@ -3,7 +3,7 @@ package target
 import (
 	"context"
 
-	"graven/internal/service/filing"
+	"graven/internal/maintenance/filing"
 )
 
 // Rules returns the classes and bindings of a vault, or of a lane's home.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven/client"
-	"graven/proof"
+	"graven/internal/client"
+	"graven/internal/format/proof"
 )
 
 // CoversServed is [TrustedKey.Covers] for a vault of the server. It uses no saved checkpoint and accepts an old answer,

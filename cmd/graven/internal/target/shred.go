@@ -10,8 +10,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/service/othervaults"
-	"graven/record/retention"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/othervaults"
 )
 
 // WithOtherVaults is [WithLedger] for a shred. others is nil with a server, which searches its vaults by itself.

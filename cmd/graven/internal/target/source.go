@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/federation"
-	"graven/proof"
+	"graven/internal/format/proof"
+	"graven/internal/ingest/federation"
 )
 
 // SourceTokenVariable holds the access token for another party's server.

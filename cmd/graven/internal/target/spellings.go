@@ -5,7 +5,7 @@ import (
 
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/spelling"
-	"graven/internal/service/ruleadvice"
+	"graven/internal/server/ruleadvice"
 )
 
 // OtherSpellings returns the other Unicode spellings of a prefix with which some key begins, deleted keys included. The

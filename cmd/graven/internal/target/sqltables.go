@@ -12,15 +12,15 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
-	"graven/client"
-	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/client"
+	"graven/internal/client/sqlview"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/service/errkind"
-	"graven/internal/service/ingest"
-	"graven/sql"
-	"graven/sql/sqlstate"
+	"graven/internal/ingest"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/wire/errkind"
 )
 
 // SQLTables implements [Ledger].

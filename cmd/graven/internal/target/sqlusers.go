@@ -1,8 +1,8 @@
 package target
 
 import (
-	"graven/server"
-	"graven/sql"
+	"graven/internal/server"
+	"graven/internal/sql"
 )
 
 // SQLUsers translates the result of [server.SQLUsers] for [sql.Options].

@@ -9,9 +9,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/internal/service/lanes"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/lanes"
 )
 
 // OpChoice is what --record SEQ [--op N] selects. Without --op, that is the record's only op with a value.

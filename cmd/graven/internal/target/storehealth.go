@@ -13,9 +13,9 @@ import (
 
 	"graven"
 	"graven/internal/format/notice"
-	"graven/internal/service/retentionwire"
-	"graven/internal/service/safeguards"
-	"graven/server/ledgerpb"
+	"graven/internal/server/safeguards"
+	"graven/internal/wire/ledgerpb"
+	"graven/internal/wire/retentionwire"
 )
 
 // Problem is something about a vault that needs an operator.

@@ -3,8 +3,8 @@ package target
 import (
 	"context"
 
-	"graven/client/sqlview"
-	"graven/sql"
+	"graven/internal/client/sqlview"
+	"graven/internal/sql"
 )
 
 // TableName is [sql.TableName] in the newest state of a vault.

@@ -5,11 +5,11 @@ import (
 	"iter"
 
 	"graven"
-	"graven/client"
-	"graven/client/sqlview"
-	"graven/record"
-	"graven/sql"
-	"graven/sql/changes"
+	"graven/internal/client"
+	"graven/internal/client/sqlview"
+	"graven/internal/format/record"
+	"graven/internal/sql"
+	"graven/internal/sql/changes"
 )
 
 // storedTables is the space of SQL in a vault of the store.

@@ -9,10 +9,10 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign/timestamps"
+	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/format/notice"
-	"graven/internal/service/keybackup/recovery"
-	"graven/record/stamping"
+	"graven/internal/format/record/stamping"
+	"graven/internal/oversight/timestamps"
 )
 
 // Timestamps implements [Ledger].

@@ -13,9 +13,9 @@ import (
 	"github.com/knadh/koanf/parsers/toml/v2"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign/timestamps"
+	"graven/internal/oversight/timestamps"
 	"graven/internal/util/cleartext"
-	"graven/textfile"
+	"graven/internal/util/textfile"
 )
 
 // StampOptions returns the options for asking time-stamp authorities, with the logins of the setting tsa-credentials.

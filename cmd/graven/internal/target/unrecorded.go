@@ -8,8 +8,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/unrecorded"
-	"graven/reads"
+	"graven/internal/server/reads"
+	"graven/internal/server/unrecorded"
 )
 
 // UnrecordedPeriods returns the periods that the read ledger with this name does not cover.

@@ -9,8 +9,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cosign"
 	"graven/internal/format/errreason"
+	"graven/internal/oversight/cosign"
 )
 
 func witnessesPath(a *cli.App) string { return "/witnesses/" + url.PathEscape(a.Conf.Vault) }

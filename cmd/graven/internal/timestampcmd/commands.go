@@ -12,7 +12,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/record/stamping"
+	"graven/internal/format/record/stamping"
 )
 
 // Commands returns the top-level commands of this package, which run with a's streams and settings.

@@ -16,9 +16,9 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/proof/evidence"
-	"graven/proof/tsa"
-	"graven/record/stamping"
+	"graven/internal/format/proof/evidence"
+	"graven/internal/format/proof/tsa"
+	"graven/internal/format/record/stamping"
 )
 
 func evidenceCommand(a *cli.App) *cobra.Command {

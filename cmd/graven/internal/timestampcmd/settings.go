@@ -10,9 +10,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/cosign/timestamps"
 	"graven/internal/format/notice"
-	"graven/record/stamping"
+	"graven/internal/format/record/stamping"
+	"graven/internal/oversight/timestamps"
 )
 
 // setFlags are the flags of timestamp set. What is not given stays as it is.

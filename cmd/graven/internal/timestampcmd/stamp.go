@@ -12,7 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/record/stamping"
+	"graven/internal/format/record/stamping"
 )
 
 func nowCommand(a *cli.App) *cobra.Command {

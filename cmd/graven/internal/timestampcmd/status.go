@@ -13,8 +13,8 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/proof/tsa"
-	"graven/record/stamping"
+	"graven/internal/format/proof/tsa"
+	"graven/internal/format/record/stamping"
 )
 
 func statusCommand(a *cli.App) *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/record/anchoring"
+	"graven/internal/format/record/anchoring"
 )
 
 func anchorCommand(a *cli.App) *cobra.Command {

@@ -15,9 +15,9 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/proof/saved"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/saved"
+	"graven/internal/format/record"
 )
 
 func keyRotateCommand(a *cli.App) *cobra.Command {

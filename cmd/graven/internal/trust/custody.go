@@ -9,11 +9,11 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/internal/service/federation"
-	"graven/proof"
-	"graven/proof/custody"
-	"graven/proof/saved"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/custody"
+	"graven/internal/format/proof/saved"
+	"graven/internal/format/record"
+	"graven/internal/ingest/federation"
 )
 
 // proveCustody writes the chain of custody of a key that was fetched.

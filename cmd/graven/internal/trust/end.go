@@ -5,7 +5,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/ending"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // explainEnd says that a proof shows the closing or the removal of a vault, and adds that to out, the JSON of the answer.

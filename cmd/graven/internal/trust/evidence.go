@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/proof/evidence"
+	"graven/internal/format/proof/evidence"
 )
 
 const evidenceHelp = "FILE may also be an RFC 4998 evidence record, as \"graven evidence\" writes it. Give the data with --value\n" +

@@ -16,7 +16,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
 	"graven/internal/format/notice"
-	"graven/server"
+	"graven/internal/server"
 )
 
 func grantCommand(a *cli.App) *cobra.Command {

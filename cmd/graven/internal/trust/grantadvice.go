@@ -8,7 +8,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/server"
+	"graven/internal/server"
 )
 
 // warnIfUnprovable is for a grant that may read a prefix but not get the proofs that clients check reads with.

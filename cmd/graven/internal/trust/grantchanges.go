@@ -16,8 +16,8 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
 	"graven/internal/format/people"
-	"graven/internal/service/ruleadvice"
-	"graven/server"
+	"graven/internal/server"
+	"graven/internal/server/ruleadvice"
 )
 
 func warnOfMissingTables(a *cli.App, v target.Ledger, tables []server.TableGrant) {

@@ -9,7 +9,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/server"
+	"graven/internal/server"
 )
 
 // describeGrant says what a new grant allows. expires is the flag's text.

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/server"
 	"graven/internal/util/slicex"
-	"graven/server"
 )
 
 const sqlNamePart = `(\*|"(?:[^"]|"")+"|[\pL_][\pL\pN_$]*)`

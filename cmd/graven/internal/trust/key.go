@@ -13,7 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/local"
+	"graven/internal/local"
 )
 
 func keyEncryptCommand(a *cli.App) *cobra.Command {

@@ -14,9 +14,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/fsx/private"
-	"graven/proof"
-	"graven/signer/device"
+	"graven/internal/format/proof"
+	"graven/internal/server/signer/device"
+	"graven/internal/util/private"
 )
 
 type keygenOptions struct {

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"graven/audit/pack"
-	packverify "graven/audit/pack/verify"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/oversight/pack"
+	packverify "graven/internal/oversight/pack/verify"
 )
 
 // packageSummary is the verdict on a valid package, for a reader who knows nothing of proofs.
-// console/verifier/check/verdict.js says the same in browsers.
+// internal/console/verifier/check/verdict.js says the same in browsers.
 type packageSummary struct {
 	*packverify.Result
 	basis         string   // where the vault's key came from

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"graven/audit/pack"
-	packverify "graven/audit/pack/verify"
-	"graven/record/events"
-	"graven/record/retention"
+	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
+	"graven/internal/oversight/pack"
+	packverify "graven/internal/oversight/pack/verify"
 )
 
 func TestPackageSummary(t *testing.T) {
@@ -28,7 +28,7 @@ func TestPackageSummary(t *testing.T) {
 		Matches, Lapsed                     uint64
 		Cosigners, Sentences, Caveats       []string
 	}
-	file, err := os.ReadFile("../../../../console/verifier/testdata/verdicts.json")
+	file, err := os.ReadFile("../../../../internal/console/verifier/testdata/verdicts.json")
 	if err := errors.Join(err, json.Unmarshal(file, &cases)); err != nil {
 		t.Fatal(err)
 	}

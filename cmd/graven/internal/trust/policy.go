@@ -15,10 +15,10 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/format/spelling"
-	"graven/proof"
-	"graven/record"
 )
 
 func policyCommand(a *cli.App) *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // trust is what verify believes: a log by its key and maybe a cosigner, or a

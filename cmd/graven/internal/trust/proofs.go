@@ -9,14 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/client"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/proof/saved"
-	"graven/proof/timed"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/saved"
+	"graven/internal/format/proof/timed"
+	"graven/internal/format/record"
 )
 
 // proveOptions say what prove is to prove.

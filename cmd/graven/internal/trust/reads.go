@@ -17,9 +17,9 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/reads"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/server/reads"
 )
 
 // readsOptions say which reads somebody wants to hear of.

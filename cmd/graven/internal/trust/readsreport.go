@@ -16,10 +16,10 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
-	"graven/internal/service/unrecorded"
-	"graven/proof"
-	"graven/reads"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/server/reads"
+	"graven/internal/server/unrecorded"
 )
 
 // readSums are what each actor has read.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/reads"
+	"graven/internal/server/reads"
 )
 
 // TestUnusual: what somebody has read is held against his own days, also those that were not asked for, and against others.

@@ -8,7 +8,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/reads"
+	"graven/internal/server/reads"
 )
 
 // selectReads returns at least the events of a report, the newest first, beginning at the end of a period. Times never

@@ -12,7 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/unrecorded"
+	"graven/internal/server/unrecorded"
 )
 
 // warnUnrecorded names the periods that a report does not cover. The time before recording began goes without saying,

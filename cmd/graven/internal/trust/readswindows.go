@@ -3,7 +3,7 @@ package trust
 import (
 	"bytes"
 
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // DocumentOf implements [reads.OpReader]. A server is asked for a value by the number of its op.

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/fsx/private"
+	"graven/internal/util/private"
 )
 
 // generateRecoveryKey writes a private key in the format of age-keygen, and prints its public key.

@@ -11,11 +11,11 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/proof"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // encryptionOf returns how the one value of a claim is encrypted. It is empty if there is no such value.

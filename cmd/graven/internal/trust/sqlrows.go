@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/sql/proven"
+	"graven/internal/sql/proven"
 )
 
 // verifyRows verifies rows of a table that the SQL function graven_prove has made a file of, and shows them.

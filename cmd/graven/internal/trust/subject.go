@@ -11,8 +11,8 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/strictjson"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
 )
 
 // wantedSubject spells a subject of the command line as package proof does, so

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 func TestWantedSubject(t *testing.T) {

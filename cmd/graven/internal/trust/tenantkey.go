@@ -8,8 +8,8 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/server/accesskey"
-	"graven/tenants"
+	"graven/internal/server/tenants"
+	"graven/internal/wire/accesskey"
 )
 
 func tenantKeyCommand(a *cli.App) *cobra.Command {

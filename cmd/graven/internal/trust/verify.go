@@ -15,10 +15,10 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/proof/custody"
-	"graven/proof/timed"
-	"graven/sql/proven"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/custody"
+	"graven/internal/format/proof/timed"
+	"graven/internal/sql/proven"
 )
 
 type verifyOptions struct {

@@ -7,8 +7,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/proof"
-	"graven/proof/timed"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/timed"
 )
 
 // orStatement accepts the handover of a log that has left the verifier's origin, if the known key leads to it.

@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"graven/audit/pack"
-	packverify "graven/audit/pack/verify"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/events"
+	"graven/internal/oversight/pack"
+	packverify "graven/internal/oversight/pack/verify"
 	"graven/internal/util/manyfiles"
-	"graven/record/events"
 )
 
 // packageVerifyFlags are the flags of verify that apply to an audit package. Any other would be a check that is not made.

@@ -12,9 +12,9 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/proof/anchor"
-	"graven/proof/timed"
+	"graven/internal/format/proof"
+	"graven/internal/format/proof/anchor"
+	"graven/internal/format/proof/timed"
 )
 
 // anchorDemand has the flags of verify that require an anchor.

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven/audit/pack"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/trust/zipped"
+	"graven/internal/oversight/pack"
 )
 
 // isZip also knows an archive by its first bytes, because downloads get names such as package.zip.1. A Word document is a

@@ -12,10 +12,10 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/cosign"
 	"graven/internal/format/notice"
-	"graven/proof"
-	"graven/record"
+	"graven/internal/format/proof"
+	"graven/internal/format/record"
+	"graven/internal/oversight/cosign"
 )
 
 func witnessesCommand(a *cli.App) *cobra.Command {

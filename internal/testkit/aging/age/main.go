@@ -18,10 +18,10 @@ import (
 	"os"
 	"time"
 
-	"graven/audit/pack"
-	"graven/audit/pack/export"
+	"graven/internal/local"
+	"graven/internal/oversight/pack"
+	"graven/internal/oversight/pack/export"
 	"graven/internal/testkit/aging"
-	"graven/local"
 )
 
 const week = 7 // days

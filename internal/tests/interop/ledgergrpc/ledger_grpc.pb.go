@@ -2,7 +2,7 @@
 // versions:
 // - protoc-gen-go-grpc v1.6.2
 // - protoc             v3.21.12
-// source: server/ledgerpb/ledger.proto
+// source: internal/wire/ledgerpb/ledger.proto
 
 // Package graven.v1 is what a Graven server offers to programs: gRPC, gRPC-Web, and JSON
 // over plain HTTP, all at the same addresses:
@@ -25,7 +25,7 @@ import (
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
-	. "graven/server/ledgerpb"
+	. "graven/internal/wire/ledgerpb"
 )
 
 // This is a compile-time assertion to ensure that this generated file

@@ -12,11 +12,11 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/steady"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/util/iox"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // lookup returns the newest version of a key, or nil. Without a listing, any error counts as an absent

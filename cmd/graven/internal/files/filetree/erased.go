@@ -11,9 +11,9 @@ import (
 	"graven/cmd/graven/internal/files/steady"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/format/notice"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 var (

@@ -12,13 +12,13 @@ import (
 	"syscall"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/client"
+	"graven/internal/format/record/events"
 	"graven/internal/util/filename"
 	"graven/internal/util/iox"
 	"graven/internal/util/oserr"
 	"graven/internal/util/replace"
-	"graven/record/events"
 )
 
 // ExportOptions say what an export does. The functions may be nil.

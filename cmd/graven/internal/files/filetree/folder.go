@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"graven"
-	"graven/client"
 	"graven/cmd/graven/internal/files/treemeta"
-	"graven/internal/fsx/private"
+	"graven/internal/client"
 	"graven/internal/util/platform"
+	"graven/internal/util/private"
 	"graven/internal/util/replace"
 )
 

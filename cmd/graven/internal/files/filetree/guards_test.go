@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // treeOf writes files. A name that ends with a slash is an empty folder.

@@ -15,8 +15,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/files/steady"
 	"graven/cmd/graven/internal/files/treemeta"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // ImportOptions say what an import does. The functions may be nil.

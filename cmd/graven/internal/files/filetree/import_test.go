@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"graven"
-	"graven/record"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // memoryVault is a vault in memory with hooks for faults.

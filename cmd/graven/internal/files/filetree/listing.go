@@ -11,7 +11,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // version is what an import needs to know about a key.

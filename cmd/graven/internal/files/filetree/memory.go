@@ -15,10 +15,10 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/util/replace"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 const memoryHeader = "graven-import-memory 1\n"

@@ -15,10 +15,10 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/format/record"
 	"graven/internal/util/iox"
 	"graven/internal/util/platform"
 	"graven/internal/util/replace"
-	"graven/record"
 )
 
 // makeRoom prepares a name in f for something of the given kind, or says why it cannot be used.

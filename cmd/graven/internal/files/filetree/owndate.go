@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/record/encryption"
-	"graven/record/retention"
 )
 
 // maxMailHeader bounds the bytes that are read for the header of a mail.

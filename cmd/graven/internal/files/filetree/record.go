@@ -11,8 +11,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/format/record"
 	"graven/internal/util/slicex"
-	"graven/record"
 )
 
 // mergeAt is the number of parts at which the next change merges a folder's parts into one.

@@ -13,7 +13,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
-	"graven/record"
+	"graven/internal/format/record"
 )
 
 // A Tree is a folder as [Scan] found it. It can be imported once.

@@ -12,9 +12,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
-	"graven/record"
-	"graven/record/encryption"
-	"graven/record/retention"
+	"graven/internal/format/record"
+	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // Reader reads a vault, local or remote. Its methods are those of [graven.View].

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"graven/sql/syntax"
+	"graven/internal/sql/syntax"
 )
 
 // MaxStatement limits the bytes of one statement, with the comments and white space before it. It

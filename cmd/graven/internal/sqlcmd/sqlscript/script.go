@@ -21,8 +21,8 @@ import (
 	"io"
 	"strings"
 
-	"graven/sql/sqlstate"
-	"graven/sql/syntax"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/syntax"
 )
 
 // Kind says what a command asks for.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"graven/sql/syntax"
+	"graven/internal/sql/syntax"
 )
 
 // describe lists the commands of a script, up to its first error.

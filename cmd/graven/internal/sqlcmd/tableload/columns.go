@@ -12,9 +12,9 @@ import (
 
 	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/internal/format/shellword"
-	"graven/sql/sqlstate"
-	"graven/sql/syntax"
-	"graven/sql/types"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/syntax"
+	"graven/internal/sql/types"
 )
 
 // column is a column of the table, and where its values are in the file.

@@ -6,8 +6,8 @@ import (
 
 	"graven/cmd/graven/internal/sqlcmd/spelling"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
-	"graven/sql"
-	"graven/sql/types"
+	"graven/internal/sql"
+	"graven/internal/sql/types"
 )
 
 // convert writes the values of a row as SQL reads them.

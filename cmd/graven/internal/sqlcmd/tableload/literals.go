@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"graven/cmd/graven/internal/sqlcmd/spelling"
-	"graven/sql/types"
+	"graven/internal/sql/types"
 )
 
 var (

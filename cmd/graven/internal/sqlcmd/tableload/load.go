@@ -27,10 +27,10 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/sqlcmd/tabular"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/syntax"
 	"graven/internal/util/slicex"
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/syntax"
 )
 
 // Options of a load. Most are the flags of graven load.

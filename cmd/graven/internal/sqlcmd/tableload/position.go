@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
-	"graven/sql/sqlstate"
+	"graven/internal/sql/sqlstate"
 )
 
 const createPositions = `CREATE TABLE IF NOT EXISTS graven_loads (table_name text, load_number bigint, source text NOT NULL,

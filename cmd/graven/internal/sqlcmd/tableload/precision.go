@@ -8,7 +8,7 @@ import (
 
 	"graven/cmd/graven/internal/sqlcmd/spelling"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
-	"graven/sql/types"
+	"graven/internal/sql/types"
 )
 
 // losses are the values of one column of the file that a table's column might not keep as they are.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven/sql"
+	"graven/internal/sql"
 )
 
 // digestVersion begins each digest. It changes when equal rows would get another hash.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"strings"
 
-	"graven/sql"
-	"graven/sql/sqlstate"
-	"graven/sql/syntax"
+	"graven/internal/sql"
+	"graven/internal/sql/sqlstate"
+	"graven/internal/sql/syntax"
 )
 
 func (l *Load) prepare(text string) (*sql.Prepared, error) {

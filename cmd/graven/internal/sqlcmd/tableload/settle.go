@@ -8,8 +8,8 @@ import (
 	"graven/cmd/graven/internal/sqlcmd/spelling"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/internal/format/shellword"
+	"graven/internal/sql/types"
 	"graven/internal/util/slicex"
-	"graven/sql/types"
 )
 
 func isNumber(t types.Type) bool {

@@ -9,7 +9,7 @@ import (
 
 	"graven/cmd/graven/internal/sqlcmd/spelling"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
-	"graven/sql/syntax"
+	"graven/internal/sql/syntax"
 )
 
 // The values of --decimal and --date-order, in the order of package spelling's conventions.

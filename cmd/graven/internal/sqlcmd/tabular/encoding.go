@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/encoding/htmlindex"
 
 	"graven/internal/format/notice"
-	"graven/textfile"
+	"graven/internal/util/textfile"
 )
 
 // otherFormats are the first bytes of files that are not text, with advice.

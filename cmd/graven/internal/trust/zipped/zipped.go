@@ -1,5 +1,5 @@
 // Package zipped reads an untrusted ZIP archive as a folder, without unpacking it. The format is that of PKWARE's
-// APPNOTE 6.3, and docs/format.md §31.12 has the rules, which console/verifier/ui/zip.js follows too.
+// APPNOTE 6.3, and docs/format.md §31.12 has the rules, which internal/console/verifier/ui/zip.js follows too.
 //
 // A verdict about the folder should also hold for what another program unpacks. So [Open] refuses names that are
 // repeated or lead out of the folder, and entries that the archive's directory hides or names differently. Those errors
@@ -21,7 +21,7 @@ import (
 	"sync"
 	"time"
 
-	"graven/proof"
+	"graven/internal/format/proof"
 )
 
 // ErrTooManyEntries means that the list of an archive's entries does not fit into the given memory.

@@ -1,0 +1,70 @@
+package backup_test
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+
+	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
+	"graven/internal/format/backupwire"
+	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/format/retain"
+	"graven/internal/testkit/retentiontest"
+)
+
+func TestANewHoldAddsWhatTheWholeLogGives(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		scope retention.Scope
+		whole bool
+	}{
+		{retention.Scope{Kind: retention.OfPrefix, Value: "people/"}, false},
+		{retention.Scope{Kind: retention.OfDataSubject, Value: "ann"}, false},
+		{retention.Scope{Kind: retention.OfTable, Value: "orders"}, false},
+		{retention.Scope{Kind: retention.OfClass, Value: "people"}, true},
+	} {
+		f := retentiontest.New(t, graven.Options{})
+		endBlocks := func() { f.Must((*vault.Vault)(f.Vault).SealBlocks(t.Context(), []string{"main", "people"})) }
+		f.Class("people", "none", retention.Governance, true)
+		f.Put("people/ann/before the binding", []byte("0"), "", "")
+		endBlocks()
+		_, err := f.Vault.Retention().Bind(t.Context(), retention.Binding{
+			Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "people/"}, SubjectSegment: 2,
+		}, retentiontest.By)
+		f.Must(err)
+		for i, key := range []string{"people/ann/1", "people/bob/1", "other", "people/ann/1"} {
+			f.Put(key, fmt.Append(nil, i+1), "", "")
+			endBlocks()
+		}
+		f.Put("elsewhere", []byte("5"), "people", "ann")
+		endBlocks()
+		rows := &graven.Tx{}
+		rows.In(record.SpaceSQL)
+		rows.Put(retain.DefinitionKey("orders"), graven.Bytes([]byte(`{"name":"orders","table":12}`)), graven.PutOptions{})
+		rows.Put(append(retain.TableKeys(12), "a0 1"...), graven.Bytes([]byte("{}")), graven.PutOptions{})
+		_, err = f.Vault.Commit(t.Context(), rows)
+		f.Must(err)
+		endBlocks()
+		keepsSince := func(since uint64) (map[string]backupwire.Keep, bool) {
+			keeps, whole, err := backup.KeepsOf(t.Context(), (*ledger.View)(f.Vault.View()), f.Clock.Now(), since)
+			f.Must(err)
+			return keeps, whole
+		}
+		before, _ := keepsSince(0)
+		since := f.Vault.View().Size()
+		_, err = f.Vault.Retention().PlaceHold(t.Context(), "case", c.scope, retentiontest.By)
+		f.Must(err)
+		added, whole := keepsSince(since)
+		got := maps.Clone(before)
+		for group, keep := range added {
+			got[group] = got[group].Add(keep)
+		}
+		if want, _ := keepsSince(0); !maps.Equal(got, want) || maps.Equal(before, want) || whole != c.whole {
+			t.Errorf("a hold on %v gives %v, from the whole log: %v; expected %v", c.scope, got, whole, want)
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package keybackup
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"graven"
+	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
+)
+
+func TestWriteOffSearchesTheServersBackup(t *testing.T) {
+	f := newFixture(t)
+	f.save()
+	lost := f.ledgerCopy(graven.Options{})
+	writeOff := func() (*retention.WriteOffReport, error) {
+		return lost.Vault.Retention().WriteOff(f.ctx, retention.WriteOffRequest{DryRun: true})
+	}
+	Follow(lost.Store, *f.options(time.Hour)).Close()
+	if _, err := writeOff(); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "/keys has it") {
+		t.Errorf("a write-off of saved keys gives %v", err)
+	}
+	other := must(ParseRecipients([]byte(must(age.GenerateX25519Identity()).Recipient().String())))
+	if err := must(newSaver(lost.Vault, f.place, other).saveBatches(f.ctx, (*vault.Vault)(lost.Vault).View())).problem; !strings.Contains(fmt.Sprint(err), "only this backup has") {
+		t.Errorf("saving under another recovery key gives %v", err)
+	}
+	clear(f.place.files)
+	for _, f.place.down = range []error{nil, errors.New("an outage")} {
+		if r := must(writeOff()); r.Lost.Values != 2 || strings.Contains(fmt.Sprint(r.Warnings), "not searched") != (f.place.down != nil) {
+			t.Errorf("with the error %v, the report is %+v", f.place.down, r)
+		}
+	}
+}

@@ -1,0 +1,12 @@
+package ingest
+
+import "graven/internal/sql"
+
+// Reason returns what [DB.SetReason] has set.
+func (db *DB) Reason() string { return db.reason }
+
+// Because returns a statement that gives its transaction another reason. The later transactions of the same [DB.Commit]
+// may keep it, unless they set their own.
+func Because(reason string) Statement {
+	return Statement{SQL: "SELECT set_config('" + sql.ReasonSetting + "', $1, true)", Args: Texts(reason)}
+}

@@ -1,0 +1,54 @@
+package local_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"graven"
+	"graven/internal/local"
+)
+
+// A store that is replaced by a copy of its own past must not be followed in silence.
+func TestFollowNoticesRollback(t *testing.T) {
+	base := t.TempDir()
+	dir, past := filepath.Join(base, "store"), filepath.Join(base, "past")
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	check(err)
+	check(store.Close())
+	check(os.CopyFS(past, os.DirFS(dir)))
+
+	views := 0
+	for w, err := range local.Follow(t.Context(), dir, "main", graven.Options{}) {
+		switch views++; views {
+		case 1: // the follower holds no lock, so a writer need not wait
+			check(err)
+			store, err := local.Open(t.Context(), dir, graven.Options{})
+			check(err)
+			v, err := store.Vault(t.Context(), "main")
+			check(err)
+			tx := &graven.Tx{}
+			tx.Put([]byte("k"), graven.Bytes(nil), graven.PutOptions{})
+			_, err = v.Commit(t.Context(), tx)
+			check(errors.Join(err, store.Close()))
+		case 2:
+			check(err)
+			_, err := w.Get([]byte("k"))
+			check(errors.Join(err, os.Rename(dir, dir+".new"), os.Rename(past, dir)))
+		default:
+			if !errors.Is(err, graven.ErrFork) {
+				t.Fatalf("after the rollback: %v", err)
+			}
+		}
+	}
+	if views != 3 {
+		t.Fatalf("%d iterations, expected 3", views)
+	}
+}

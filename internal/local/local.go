@@ -1,0 +1,143 @@
+// Package local creates and opens Graven stores in directories on this machine.
+// A program that embeds Graven starts here.
+//
+// This is the only package that connects package [graven] to the operating
+// system. It supplies files, the clock and randomness. Files are accessed through
+// [os.Root], so nothing outside the store's directory can be reached.
+//
+// # Example
+//
+//	store, err := local.Create(ctx, "ledger", graven.CreateOptions{}, graven.Options{})
+//	...
+//	vault, err := store.Vault(ctx, "main")
+//	tx := &graven.Tx{Actor: "me"}
+//	tx.Put([]byte("greeting"), graven.Bytes([]byte("hello")), graven.PutOptions{})
+//	receipt, err := vault.Commit(ctx, tx)
+//	...
+//	err = store.Close()
+package local
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"graven"
+	"graven/internal/storage/fsx/machine"
+	"graven/internal/storage/fsx/osfs"
+	"graven/internal/util/private"
+)
+
+// Create makes a store in dir, which is created if it is missing and must be
+// empty, and opens it. Close it after use. Only its owner can read the store, unless
+// dir was prepared for a group.
+func Create(ctx context.Context, dir string, c graven.CreateOptions, o graven.Options) (*graven.Store, error) {
+	return openInFolder(ctx, dir, func(h graven.Host) (*graven.Store, error) { return graven.Create(ctx, h, c, o) })
+}
+
+// Open opens the store in dir. Close it after use. The error is
+// [graven.ErrNoStore] if there is none, and [graven.ErrLocked] if another
+// process owns it for longer than Options.LockWait, which is zero unless it is set.
+func Open(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
+	return OpenThrough(ctx, dir, nil, o)
+}
+
+// Names changes what a directory holds, for a process that may only read there: see package
+// graven/internal/storage/keeper. An [os.Root] is one too.
+type Names = osfs.Names
+
+// OpenThrough is Open for such a process.
+func OpenThrough(ctx context.Context, dir string, names Names, o graven.Options) (*graven.Store, error) {
+	return open(ctx, dir, names, nil, o)
+}
+
+// OpenWithArchive is [Open] for a store that has evicted blocks, or is to evict some. archive is [graven.Host.Archive].
+func OpenWithArchive(ctx context.Context, dir string, archive func(location string, p []byte, off int64) error, o graven.Options) (*graven.Store, error) {
+	return open(ctx, dir, nil, archive, o)
+}
+
+func open(ctx context.Context, dir string, names Names, archive func(string, []byte, int64) error, o graven.Options) (*graven.Store, error) {
+	h, err := hostThrough(dir, names)
+	h.Archive = archive
+	if errors.Is(err, fs.ErrNotExist) {
+		err = graven.ErrNoStore
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	s, err := graven.Open(ctx, onMachine(ctx, dir, h), o)
+	return opened(dir, h, s, err)
+}
+
+// OpenForSync opens the store in dir to sync mirrors into it, or makes one without
+// vaults; dir is created if it is missing, and must hold a store or nothing.
+func OpenForSync(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
+	return openInFolder(ctx, dir, func(h graven.Host) (*graven.Store, error) { return graven.OpenForSync(ctx, h, o) })
+}
+
+// Host lends package graven/internal/cluster what it needs of this machine, for a store in dir, which is
+// created if it is missing. Close it if nothing was opened with it.
+func Host(dir string) (graven.Host, error) {
+	if err := private.Folder(dir); err != nil {
+		return graven.Host{}, fmt.Errorf("%s: %w", dir, err)
+	}
+	return host(dir)
+}
+
+// host lends the hall what it needs of this machine.
+func host(dir string) (graven.Host, error) { return hostThrough(dir, nil) }
+
+func hostThrough(dir string, names Names) (graven.Host, error) {
+	disk, err := osfs.OpenThrough(dir, names)
+	if err != nil {
+		return graven.Host{}, err
+	}
+	name, err := os.Hostname()
+	if err != nil {
+		name = "this host"
+	}
+	uptime() // reads the boot id now, because a tenant's worker cannot once it is confined
+	return graven.Host{
+		Disk: disk, Now: time.Now, After: time.After, Rand: rand.Reader, Uptime: uptime,
+		Owner: fmt.Sprintf("process %d on %s", os.Getpid(), name), Close: disk.Close,
+	}, nil
+}
+
+// openInFolder makes dir a private folder, and calls open with a host for it.
+func openInFolder(ctx context.Context, dir string, open func(graven.Host) (*graven.Store, error)) (*graven.Store, error) {
+	if err := private.Folder(dir); err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	h, err := host(dir)
+	if err != nil {
+		return nil, err
+	}
+	s, err := open(onMachine(ctx, dir, h))
+	return opened(dir, h, s, err)
+}
+
+// opened returns a store that has opened in dir. If it has not, it gives the directory back.
+func opened(dir string, h graven.Host, s *graven.Store, err error) (*graven.Store, error) {
+	if err != nil {
+		_ = h.Close() // nothing depends on it
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	return s, nil
+}
+
+// onMachine gives a host the clock and the disk of the context's machine, if there is one.
+func onMachine(ctx context.Context, dir string, h graven.Host) graven.Host {
+	m := machine.Of(ctx)
+	if m == nil {
+		return h
+	}
+	h.Now, h.Uptime = m.Now, m.Uptime
+	if disk := m.Disks[dir]; disk != nil {
+		h.Disk = disk
+	}
+	return h
+}

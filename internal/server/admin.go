@@ -1,0 +1,136 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	"graven"
+	"graven/internal/format/record/retention"
+	"graven/internal/server/reads"
+	"graven/internal/server/ruleadvice"
+	"graven/internal/wire/ledgerpb"
+)
+
+// administration implements [ledgerpbconnect.AdminServiceHandler].
+type administration struct{ ledger }
+
+// desk is a vault with the right to manage it, and who has it.
+func (l *administration) desk(ctx context.Context, name string) (v *graven.Vault, by retention.Change, err error) {
+	d, err := l.s.desk(ctx, name)
+	if err != nil {
+		return nil, by, err
+	}
+	v, err = d.vault(manage, nil)
+	return v, d.author(ctx), err
+}
+
+func (l *administration) CreateVault(ctx context.Context, r *connect.Request[ledgerpb.CreateVaultRequest]) (*connect.Response[ledgerpb.CreateVaultResponse], error) {
+	if !callerOf(ctx).root {
+		return nil, fmt.Errorf("%w: only the server's own token can create vaults", graven.ErrDenied)
+	}
+	if _, self := reads.Of(r.Msg.Name); self || r.Msg.Name == "" {
+		return nil, invalid("name %q: expected a vault name that is not empty and not that of a read ledger; the server creates read ledgers itself", r.Msg.Name)
+	}
+	v, err := l.s.create(ctx, graven.CreateOptions{Vault: r.Msg.Name, Origin: r.Msg.Origin})
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&ledgerpb.CreateVaultResponse{Vault: vaultOf(v)}), nil
+}
+
+func (l *administration) CreateSnapshot(ctx context.Context, r *connect.Request[ledgerpb.CreateSnapshotRequest]) (*connect.Response[ledgerpb.CreateSnapshotResponse], error) {
+	v, _, err := l.desk(ctx, r.Msg.Vault)
+	if err != nil {
+		return nil, err
+	}
+	made, err := control(ctx, l.s, v, func() (graven.SnapshotInfo, error) { return v.Snapshot(ctx) })
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&ledgerpb.CreateSnapshotResponse{Snapshot: snapshotOf(made)}), nil
+}
+
+func (l *administration) DropSnapshot(ctx context.Context, r *connect.Request[ledgerpb.DropSnapshotRequest]) (*connect.Response[ledgerpb.DropSnapshotResponse], error) {
+	v, _, err := l.desk(ctx, r.Msg.Vault)
+	if err != nil {
+		return nil, err
+	}
+	err = l.s.write(ctx, v, controlWrite, func() error { return v.DropSnapshot(ctx, r.Msg.Number) })
+	return connect.NewResponse(&ledgerpb.DropSnapshotResponse{}), err
+}
+
+func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[ledgerpb.CreateGrantRequest]) (*connect.Response[ledgerpb.CreateGrantResponse], error) {
+	v, by, err := l.desk(ctx, r.Msg.Vault)
+	if err != nil {
+		return nil, err
+	}
+	m := r.Msg.Grant
+	if m.GetSeq() != 0 {
+		return nil, invalid("grant.seq is %d, but the server assigns it; leave it out", m.GetSeq())
+	}
+	g := Grant{Credential: m.GetCredential(), Actor: m.GetActor(), Roles: slices.Clone(m.GetRoles()), Prefix: m.GetPrefix()}
+	for _, t := range m.GetTables() {
+		g.Tables = append(g.Tables, TableGrant{Table: t.GetTable(), Actions: t.GetActions()})
+	}
+	if t := m.GetExpires(); t != nil {
+		if g.Expires = t.AsTime(); t.CheckValid() != nil || !g.Expires.After(l.s.now()) {
+			return nil, invalid("grant.expires: expected a time in the future")
+		}
+	}
+	if err := mayGrant(v, by.Actor, g); err != nil {
+		return nil, err
+	}
+	out := &ledgerpb.CreateGrantResponse{}
+	switch g.Credential {
+	case "":
+		out.Token = NewToken()
+		g.Credential = TokenCredential(out.Token)
+	case S3Credential:
+		if g.Credential, out.Token, err = l.s.issueAccessKey(ctx); err != nil {
+			return nil, err
+		}
+	}
+	old, noOld := GrantTo(v, g.Credential)
+	if g.Seq, err = control(ctx, l.s, v, func() (uint64, error) { return g.PutAs(ctx, v, by) }); err != nil {
+		return nil, err
+	}
+	if noOld == nil {
+		warnCaller(ctx, ruleadvice.Replaced(old.Seq, old.Actor, old.Roles, old.Prefix))
+	}
+	warnCaller(ctx, grantWarnings(v, g)...)
+	out.Grant = grantOf(g)
+	return connect.NewResponse(out), nil
+}
+
+func grantOf(g Grant) *ledgerpb.Grant {
+	m := &ledgerpb.Grant{Credential: g.Credential, Actor: g.Actor, Roles: g.Roles, Prefix: g.Prefix, Expires: timeOf(g.Expires), Seq: g.Seq}
+	for _, t := range canonicalTables(g.Tables) {
+		m.Tables = append(m.Tables, &ledgerpb.TableGrant{Table: t.Table, Actions: t.Actions})
+	}
+	return m
+}
+
+func (l *administration) ListGrants(ctx context.Context, r *connect.Request[ledgerpb.ListGrantsRequest]) (*connect.Response[ledgerpb.ListGrantsResponse], error) {
+	v, _, err := l.desk(ctx, r.Msg.Vault)
+	if err != nil {
+		return nil, err
+	}
+	list, err := Grants(v)
+	out := &ledgerpb.ListGrantsResponse{}
+	for _, g := range list {
+		out.Grants = append(out.Grants, grantOf(g))
+	}
+	return connect.NewResponse(out), err
+}
+
+func (l *administration) RevokeGrant(ctx context.Context, r *connect.Request[ledgerpb.RevokeGrantRequest]) (*connect.Response[ledgerpb.RevokeGrantResponse], error) {
+	v, by, err := l.desk(ctx, r.Msg.Vault)
+	if err != nil {
+		return nil, err
+	}
+	seq, err := control(ctx, l.s, v, func() (uint64, error) { return RevokeAs(ctx, v, by, r.Msg.Credential) })
+	return connect.NewResponse(&ledgerpb.RevokeGrantResponse{Seq: seq}), err
+}

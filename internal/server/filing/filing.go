@@ -1,0 +1,29 @@
+// Package filing asks a vault how it would store one value, before that value is read. Plain HTTP, the typed API and S3
+// all do so, and therefore refuse the same writes with the same words.
+package filing
+
+import (
+	"errors"
+	"fmt"
+
+	"graven"
+	"graven/internal/format/record"
+)
+
+// Check returns the error that the class, the data subject or the reason of tx would cause for the value of a key, and
+// reports whether the value would be encrypted. An empty key stands for an appended value. tx must have no ops.
+func Check(v *graven.Vault, tx graven.Tx, key []byte) (encrypted bool, err error) {
+	if err := record.CheckReason(tx.Reason); tx.Reason != "" && err != nil {
+		return false, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+	}
+	if tx.Reason = ""; len(key) == 0 { // the reason may be encrypted although the value is not
+		tx.Append(graven.Content{}, "")
+	} else {
+		tx.Put(key, graven.Content{}, graven.PutOptions{})
+	}
+	encrypted, err = v.CheckFiling(&tx)
+	if op, is := errors.AsType[*graven.OpError](err); is {
+		err = op.Err // the number is not that of the caller's op
+	}
+	return encrypted, err
+}

@@ -1,0 +1,96 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/internal/format/people"
+	"graven/internal/server/idtoken"
+)
+
+// OIDC knows people by the ID tokens of an OpenID Connect provider. What they may do stands in
+// the vaults, as for others: see [Grant].
+type OIDC struct {
+	issuer   string
+	verifier *idtoken.Verifier
+}
+
+// NewOIDC fetches a provider's configuration, and fails if the provider does not answer. Tokens must
+// be made for the audience. The provider's keys are fetched when they are needed, and cached as its
+// responses allow: see package [idtoken].
+func NewOIDC(ctx context.Context, issuer, audience string) (*OIDC, error) {
+	// Callers may pass a context that covers only their startup.
+	v, err := idtoken.New(context.WithoutCancel(ctx), idtoken.Options{Issuer: issuer, Audience: audience})
+	if err != nil {
+		return nil, invalid("oidc: %v", err)
+	}
+	if err := v.Discover(ctx); err != nil {
+		return nil, fmt.Errorf("oidc: provider %s: %w", issuer, err)
+	}
+	return &OIDC{issuer, v}, nil
+}
+
+// startWait is how long StartOIDC waits for the provider, in order to report a wrong issuer at once.
+const startWait = time.Second
+
+// StartOIDC is like [NewOIDC], but succeeds while the provider is down. ID tokens then get
+// [graven.ErrBusy] until the provider answers. Its failures and recoveries go to log, which may be
+// nil. Fetches end when ctx does. Errors wrap [graven.ErrInvalid].
+func StartOIDC(ctx context.Context, issuer, audience string, log *slog.Logger) (*OIDC, error) {
+	return StartOIDCWith(ctx, idtoken.Options{Issuer: issuer, Audience: audience, Logger: log})
+}
+
+// StartOIDCWith is [StartOIDC] with all options, such as scopes and authorized parties.
+func StartOIDCWith(ctx context.Context, o idtoken.Options) (*OIDC, error) {
+	v, err := idtoken.New(ctx, o)
+	if err != nil {
+		return nil, invalid("%v", err)
+	}
+	soon, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	if err := v.Prefetch(soon); errors.Is(err, idtoken.ErrOptions) {
+		v.Close()
+		return nil, invalid("%s", strings.TrimPrefix(err.Error(), idtoken.ErrUnavailable.Error()+": "))
+	}
+	return &OIDC{o.Issuer, v}, nil
+}
+
+// SignIn returns the flow by which a browser gets an ID token, with the audience as its client id. secret is empty for
+// a public client.
+func (o *OIDC) SignIn(secret string) *idtoken.SignIn { return o.verifier.SignIn(secret) }
+
+// LastFetch is [idtoken.Verifier.LastFetch].
+func (o *OIDC) LastFetch() (succeeded time.Time, err error) { return o.verifier.LastFetch() }
+
+// Verify returns the credential of whoever shows an ID token. The error is [graven.ErrBusy] if the
+// provider's keys are wanted for that, and cannot be had.
+func (o *OIDC) Verify(ctx context.Context, token string) (credential string, err error) {
+	id, err := o.verify(ctx, token)
+	return id.credential, err
+}
+
+func (o *OIDC) verify(ctx context.Context, token string) (identity, error) {
+	claims, err := o.verifier.Verify(ctx, token)
+	if errors.Is(err, idtoken.ErrUnavailable) {
+		return identity{}, fmt.Errorf("%w: %v", graven.ErrBusy, err) // not %w: a timeout here is not the request's
+	}
+	if err != nil {
+		return identity{}, err
+	}
+	credential := people.Subject + o.issuer + " " + claims.Subject
+	payload := strings.Split(token, ".")[1] // a verified token has three parts
+	return identity{credential, claims.Expires, personOf(credential, payload)}, nil
+}
+
+// ofToken is verify of what may be an ID token: it is a JWT, and ours have no dot. Zero: it is none.
+func (o *OIDC) ofToken(ctx context.Context, token string) (identity, error) {
+	if o == nil || strings.Count(token, ".") != 2 {
+		return identity{}, nil
+	}
+	return o.verify(ctx, token)
+}
