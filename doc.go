@@ -33,6 +33,9 @@
 // transaction an ID to make a retry safe, and conditions to detect a concurrent change. Pass a large value through
 // [Vault.Stage], which streams it to disk.
 //
+// A [Vault] and the client of a server share the interface [Ledger], with the same [Tx] and the same errors. So one
+// function can serve both.
+//
 // # Read and prove
 //
 // A [View] is the vault at one position. It never changes, and needs no closing.
@@ -65,4 +68,9 @@
 //
 // Errors wrap the variables of this package, such as [ErrNotFound] and [ErrConflict], so test them with [errors.Is].
 // After [ErrUnknown] or [ErrPoisoned], a transaction may or may not be durable; commit it again with the same ID.
+//
+// # Shared types
+//
+// Some types are aliases, because several packages share them. For their fields and methods, run go doc on the target,
+// as in "go doc graven/internal/library.Tx".
 package graven

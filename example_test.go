@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/format/proof"
-	"graven/internal/format/record"
-	"graven/internal/format/record/retention"
-	"graven/internal/local"
+	"graven/local"
+	"graven/proof"
+	"graven/record"
+	"graven/record/retention"
 )
 
 // Create a store, commit a value, and verify a proof of it with nothing but the vault's public key.

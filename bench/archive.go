@@ -8,12 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/archivetest"
@@ -54,7 +56,7 @@ func uploadsAt(ctx context.Context, objects, rounds int) (mean [2]float64, err e
 	if err != nil {
 		return mean, err
 	}
-	s, err := graven.Open(ctx, graven.Host{Disk: disk, Now: now, Rand: rand.Reader}, graven.Options{})
+	s, err := store.Open(ctx, base.Host{Disk: disk, Now: now, Rand: rand.Reader}, base.Options{}, scrub.New)
 	if err != nil {
 		return mean, err
 	}
@@ -84,17 +86,17 @@ func uploadsAt(ctx context.Context, objects, rounds int) (mean [2]float64, err e
 }
 
 type archiveRun struct {
-	vault    *graven.Vault
+	vault    *vault.Vault
 	bucket   *archivetest.Bucket
 	archived *archive.Vault
 	keys     int
 }
 
-func (r *archiveRun) prepare(ctx context.Context, s *graven.Store, objects int) (err error) {
+func (r *archiveRun) prepare(ctx context.Context, s *store.Store, objects int) (err error) {
 	if r.vault, err = s.Vault(ctx, "main"); err != nil {
 		return err
 	}
-	_, err = r.vault.Retention().SetClass(ctx, retention.Class{Name: "main", Keep: retention.Period{Months: 72}, Mode: retention.Compliance}, retention.Change{})
+	_, err = retentionadmin.New(r.vault).SetClass(ctx, retention.Class{Name: "main", Keep: retention.Period{Months: 72}, Mode: retention.Compliance}, retention.Change{})
 	for r.keys < objects && err == nil {
 		err = r.put(ctx, min(100, objects-r.keys), archiveValueLimit+1)
 	}
@@ -110,21 +112,21 @@ func (r *archiveRun) prepare(ctx context.Context, s *graven.Store, objects int) 
 }
 
 func (r *archiveRun) put(ctx context.Context, values, size int) error {
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for range values {
 		r.keys++
 		content, err := r.vault.StageBytes(ctx, fmt.Appendf(nil, "%*d", size, r.keys), "")
 		if err != nil {
 			return err
 		}
-		tx.Put(fmt.Appendf(nil, "objects/%08d", r.keys), content, graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "objects/%08d", r.keys), content, vault.PutOptions{})
 	}
 	_, err := r.vault.Commit(ctx, tx)
 	return err
 }
 
 func (r *archiveRun) backup(ctx context.Context) error {
-	_, err := r.archived.Backup(ctx, archive.Source(r.vault), graven.BackupOptions{})
+	_, err := r.archived.Backup(ctx, archive.Source(r.vault), backup.Options{})
 	return err
 }
 

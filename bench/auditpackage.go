@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/proof/tsa/tsatest"
@@ -91,7 +91,7 @@ func packageStep(name string, step func(context.Context, task) (*pack.Report, er
 
 // exportTo opens the store as the command does, and writes the package of the position that is so many records back.
 func exportTo(ctx context.Context, t task, sink export.Sink, back uint64) (_ *pack.Report, err error) {
-	store, err := local.Open(ctx, packageFile(t, "store"), graven.Options{ReadOnly: true})
+	store, err := local.Open(ctx, packageFile(t, "store"), base.Options{ReadOnly: true})
 	if err != nil {
 		return nil, err
 	}

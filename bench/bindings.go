@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // bindingCost compares commits that get their class from a binding with commits that name it, in a vault without bindings.
@@ -35,19 +38,19 @@ type bindingContest struct {
 	prefixes     uint64
 	turn         time.Duration
 	from         *supply
-	plain, bound *graven.Vault
+	plain, bound *vault.Vault
 }
 
 func (c *bindingContest) prefix(n uint64) []byte {
 	return fmt.Appendf(nil, "records/%04d/", n%c.prefixes)
 }
 
-func (c *bindingContest) prepare(ctx context.Context, store *graven.Store) (err error) {
+func (c *bindingContest) prepare(ctx context.Context, store *store.Store) (err error) {
 	class := retention.Class{Name: c.class, Keep: retention.Period{Seconds: 365 * 86400}, Mode: retention.Compliance, Encrypt: c.class == "encrypted"}
-	create := func(name string) (*graven.Vault, error) {
-		v, err := store.CreateVault(ctx, graven.CreateOptions{Vault: name + "-" + c.class})
+	create := func(name string) (*vault.Vault, error) {
+		v, err := store.CreateVault(ctx, base.CreateOptions{Vault: name + "-" + c.class})
 		if err == nil {
-			_, err = v.Retention().SetClass(ctx, class, retention.Change{})
+			_, err = retentionadmin.New(v).SetClass(ctx, class, retention.Change{})
 		}
 		return v, err
 	}
@@ -56,24 +59,24 @@ func (c *bindingContest) prepare(ctx context.Context, store *graven.Store) (err 
 	}
 	for n := uint64(0); n < c.prefixes && err == nil; n++ {
 		scope := retention.Scope{Kind: retention.OfPrefix, Value: string(c.prefix(n))}
-		_, err = c.bound.Retention().Bind(ctx, retention.Binding{Scope: scope, Class: c.class}, retention.Change{})
+		_, err = retentionadmin.New(c.bound).Bind(ctx, retention.Binding{Scope: scope, Class: c.class}, retention.Change{})
 	}
 	return err
 }
 
 // write gives one vault a turn, and checks that its values get the class.
-func (c *bindingContest) write(ctx context.Context, v *graven.Vault, writers int, sum *effort) error {
+func (c *bindingContest) write(ctx context.Context, v *vault.Vault, writers int, sum *effort) error {
 	var sample []byte
 	began := time.Now()
 	b, err := writeFor(ctx, c.turn, writers, c.from, func(writer int, e Entry) error {
-		tx, key := &graven.Tx{}, append(c.prefix(binary.BigEndian.Uint64(e.Key)), e.Key...)
+		tx, key := &vault.Tx{}, append(c.prefix(binary.BigEndian.Uint64(e.Key)), e.Key...)
 		if v == c.plain {
 			tx.Class = c.class
 		}
 		if writer == 0 {
 			sample = key
 		}
-		tx.Put(key, graven.Bytes(e.Value), graven.PutOptions{})
+		tx.Put(key, vault.Bytes(e.Value), vault.PutOptions{})
 		_, err := v.Commit(ctx, tx)
 		return err
 	})
@@ -81,7 +84,7 @@ func (c *bindingContest) write(ctx context.Context, v *graven.Vault, writers int
 		return err
 	}
 	sum.commits, sum.took = sum.commits+len(b.took), sum.took+time.Since(began)
-	versions, err := v.Retention().Show(ctx, sample)
+	versions, err := retentionadmin.New(v).Show(ctx, sample)
 	if err == nil && versions[0].Class != c.class {
 		return fmt.Errorf("a value in vault %s has the class %q", v.Name(), versions[0].Class)
 	}
@@ -92,8 +95,8 @@ func (c *bindingContest) run(ctx context.Context, writers int, length time.Durat
 	var ratios []float64
 	var plain, bound float64
 	for round, began := 0, time.Now(); len(ratios) < 2 || time.Since(began) < length; round++ {
-		sums := map[*graven.Vault]*effort{c.plain: {}, c.bound: {}}
-		for _, v := range []*graven.Vault{c.plain, c.bound, c.bound, c.plain} { // a steady drift cancels out
+		sums := map[*vault.Vault]*effort{c.plain: {}, c.bound: {}}
+		for _, v := range []*vault.Vault{c.plain, c.bound, c.bound, c.plain} { // a steady drift cancels out
 			if err := c.write(ctx, v, writers, sums[v]); err != nil {
 				return nil, err
 			}

@@ -6,16 +6,17 @@ import (
 	"strconv"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // budgetVariable passes the flag -memory to the child processes.
 const budgetVariable = "GRAVEN_BENCH_MEMORY_MB"
 
 // withBudget returns the options of an embedded store that has the memory budget of this run.
-func withBudget() graven.Options {
+func withBudget() base.Options {
 	mb, _ := strconv.ParseInt(os.Getenv(budgetVariable), 10, 64) // bench has set it
-	return graven.Options{Memory: mb * 1e6}
+	return base.Options{Memory: mb * 1e6}
 }
 
 // spreadLoad loads n entries into so many vaults in turn, and reads a tenth of them back. Its figure of interest is the
@@ -23,17 +24,17 @@ func withBudget() graven.Options {
 func spreadLoad(vaults int) func(context.Context, task) ([]metric, error) {
 	return func(ctx context.Context, t task) ([]metric, error) {
 		return withPeer(ctx, t, func(p *gravenPeer) ([]metric, error) {
-			all := make([]*graven.Vault, min(uint64(vaults), max(t.N/batchSize, 1)))
+			all := make([]*vault.Vault, min(uint64(vaults), max(t.N/batchSize, 1)))
 			for i := range all {
 				var err error
-				if all[i], err = p.store.CreateVault(ctx, graven.CreateOptions{Vault: "v" + strconv.Itoa(i)}); err != nil {
+				if all[i], err = p.store.CreateVault(ctx, base.CreateOptions{Vault: "v" + strconv.Itoa(i)}); err != nil {
 					return nil, err
 				}
 			}
-			vaultOf := func(entry uint64) *graven.Vault { return all[entry/batchSize%uint64(len(all))] }
+			vaultOf := func(entry uint64) *vault.Vault { return all[entry/batchSize%uint64(len(all))] }
 			start := time.Now()
 			if err := eachPiece(loaders, t.N, batchSize, func(from, to uint64) error {
-				return commitTo(ctx, vaultOf(from), batch(loadedKeys, from, to), graven.PutOptions{})
+				return commitTo(ctx, vaultOf(from), batch(loadedKeys, from, to), vault.PutOptions{})
 			}); err != nil {
 				return nil, err
 			}

@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // disposalPauses compares the longest commit of a writer during a disposal in two vaults, of which one is ten times as
@@ -42,8 +46,8 @@ func disposalPauses(ctx context.Context, t task) ([]metric, error) {
 const expiringEvery = 100
 
 // expiredVault writes transactions of one entry each. Those of a class in clear text and of an encrypted one have expired.
-func expiredVault(ctx context.Context, store *graven.Store, records uint64) (*graven.Vault, error) {
-	v, err := store.CreateVault(ctx, graven.CreateOptions{Vault: fmt.Sprint("of-", records)})
+func expiredVault(ctx context.Context, store *store.Store, records uint64) (*vault.Vault, error) {
+	v, err := store.CreateVault(ctx, base.CreateOptions{Vault: fmt.Sprint("of-", records)})
 	if err != nil {
 		return nil, err
 	}
@@ -51,15 +55,15 @@ func expiredVault(ctx context.Context, store *graven.Store, records uint64) (*gr
 	set := func(c retention.Class) {
 		for i := 0; i < 2 && err == nil; i++ {
 			c.Name, c.Encrypt, c.Mode = classes[i], i == 1, retention.Governance
-			_, err = v.Retention().SetClass(ctx, c, retention.Change{})
+			_, err = retentionadmin.New(v).SetClass(ctx, c, retention.Change{})
 		}
 	}
 	if set(retention.Class{}); err != nil {
 		return nil, err
 	}
 	err = eachPiece(manyWriters, records, 1, func(n, _ uint64) error {
-		tx, e := &graven.Tx{Class: classes[n%expiringEvery]}, entryOf(loadedKeys, n)
-		tx.Put(e.Key, graven.Bytes(e.Value), graven.PutOptions{})
+		tx, e := &vault.Tx{Class: classes[n%expiringEvery]}, entryOf(loadedKeys, n)
+		tx.Put(e.Key, vault.Bytes(e.Value), vault.PutOptions{})
 		_, err := v.Commit(ctx, tx)
 		return err
 	})
@@ -69,8 +73,8 @@ func expiredVault(ctx context.Context, store *graven.Store, records uint64) (*gr
 }
 
 // disposeAll fails unless every expired value goes.
-func disposeAll(ctx context.Context, v *graven.Vault, records uint64) error {
-	report, err := v.Retention().Dispose(ctx, retention.DisposeRequest{})
+func disposeAll(ctx context.Context, v *vault.Vault, records uint64) error {
+	report, err := disposal.RetentionOf(v).Dispose(ctx, retention.DisposeRequest{})
 	if err != nil {
 		return err
 	}
@@ -85,12 +89,12 @@ func disposeAll(ctx context.Context, v *graven.Vault, records uint64) error {
 }
 
 // longestCommit writes entries until work returns. It rests for a millisecond after each, so that the log hardly grows.
-func longestCommit(ctx context.Context, v *graven.Vault, from *supply, work func() error) (longest time.Duration, err error) {
+func longestCommit(ctx context.Context, v *vault.Vault, from *supply, work func() error) (longest time.Duration, err error) {
 	done := make(chan error, 1)
 	go func() { done <- work() }()
 	for err == nil && (longest == 0 || len(done) == 0) {
 		e, began := from.entry(), time.Now()
-		err = commitTo(ctx, v, []Entry{e}, graven.PutOptions{})
+		err = commitTo(ctx, v, []Entry{e}, vault.PutOptions{})
 		longest = max(longest, time.Since(began))
 		time.Sleep(time.Millisecond)
 	}

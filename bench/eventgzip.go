@@ -24,7 +24,7 @@ func measureCompressedEvents(ctx context.Context, d *driver) (err error) {
 	defer func() { err = errors.Join(err, packed.Close()) }()
 	ctx, cancel := context.WithTimeout(ctx, d.run.Limit)
 	defer cancel()
-	if err := packed.setUpSubjects(ctx, false); err != nil {
+	if err := packed.setUpSubjects(ctx); err != nil {
 		return err
 	}
 	n := d.run.Entries

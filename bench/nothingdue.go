@@ -9,8 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // nothingDueSizes returns the transactions of the two vaults. A tenth of them come from [expiredVault], which also names them.
@@ -44,18 +47,18 @@ func loadNothingDue(ctx context.Context, t task) ([]metric, error) {
 }
 
 // fillKept writes transactions of one entry each, whose periods have not ended.
-func fillKept(ctx context.Context, v *graven.Vault, records uint64) error {
+func fillKept(ctx context.Context, v *vault.Vault, records uint64) error {
 	for _, name := range []string{"kept", "secret"} {
-		if _, err := v.Retention().SetClass(ctx, sixYears(name), retention.Change{}); err != nil {
+		if _, err := retentionadmin.New(v).SetClass(ctx, sixYears(name), retention.Change{}); err != nil {
 			return err
 		}
 	}
 	return eachPiece(manyWriters, records, 1, func(n, _ uint64) error {
-		tx, e := &graven.Tx{Class: "kept"}, entryOf(burstKeys, n)
+		tx, e := &vault.Tx{Class: "kept"}, entryOf(burstKeys, n)
 		if n%expiringEvery == 0 {
 			tx.Class = "secret"
 		}
-		tx.Put(e.Key, graven.Bytes(e.Value), graven.PutOptions{})
+		tx.Put(e.Key, vault.Bytes(e.Value), vault.PutOptions{})
 		_, err := v.Commit(ctx, tx)
 		return err
 	})
@@ -128,13 +131,13 @@ func nothingDueWhileOpen(ctx context.Context, t task) ([]metric, error) {
 	})
 }
 
-func setPruning(ctx context.Context, store *graven.Store, n uint64, after retention.Period) error {
+func setPruning(ctx context.Context, store *store.Store, n uint64, after retention.Period) error {
 	c := sixYears("kept")
 	c.PruneAfter = after
 	for _, size := range nothingDueSizes(n) {
 		v, err := store.Vault(ctx, nothingDueVault(size))
 		if err == nil {
-			_, err = v.Retention().SetClass(ctx, c, retention.Change{})
+			_, err = retentionadmin.New(v).SetClass(ctx, c, retention.Change{})
 		}
 		if err != nil {
 			return err
@@ -144,16 +147,16 @@ func setPruning(ctx context.Context, store *graven.Store, n uint64, after retent
 }
 
 // disposeAsScheduled makes the calls of a server's scheduled disposal, and fails if anything is due.
-func disposeAsScheduled(ctx context.Context, store *graven.Store, vault string) (time.Duration, error) {
+func disposeAsScheduled(ctx context.Context, store *store.Store, vault string) (time.Duration, error) {
 	v, err := store.Vault(ctx, vault)
 	if err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	if _, err := v.Retention().Overview(ctx); err != nil {
+	if _, err := retentionadmin.New(v).Overview(ctx); err != nil {
 		return 0, err
 	}
-	r, err := v.Retention().Dispose(ctx, retention.DisposeRequest{})
+	r, err := disposal.RetentionOf(v).Dispose(ctx, retention.DisposeRequest{})
 	if err == nil && len(r.Disposed)+len(r.Kept) > 0 {
 		err = fmt.Errorf("vault %s has %d blocks with values that are due", vault, len(r.Disposed)+len(r.Kept))
 	}

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // Peer is a store under measurement, open in a directory. The interfaces below say
@@ -190,7 +190,7 @@ func can[T any](p Peer) bool {
 func kinds() []kind {
 	return slices.Concat([]kind{
 		kindOf("graven", "", openGraven(withBudget())),
-		kindOf("graven-plain", "", openGraven(graven.Options{})),
+		kindOf("graven-plain", "", openGraven(base.Options{})),
 		kindOf("graven-encrypted", "", openEncrypted(0)),
 		kindOf("graven-subjects", "", openEncrypted(1000)),
 		kindOf("graven-envelope", "", openEnvelope(0)),

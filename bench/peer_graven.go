@@ -7,7 +7,11 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/local"
@@ -15,8 +19,8 @@ import (
 
 // gravenPeer is a store with the vault "main", opened as an embedding program does.
 type gravenPeer struct {
-	store    *graven.Store
-	vault    *graven.Vault
+	store    *store.Store
+	vault    *vault.Vault
 	verifier atomic.Pointer[proof.Verifier] // the client: knows the log's key, and the checkpoint that it saw last
 	verified atomic.Uint64                  // gets
 }
@@ -31,11 +35,11 @@ func (p *gravenPeer) newClient() error {
 	return err
 }
 
-func openGraven(o graven.Options) func(ctx context.Context, dir string) (*gravenPeer, error) {
+func openGraven(o base.Options) func(ctx context.Context, dir string) (*gravenPeer, error) {
 	return func(ctx context.Context, dir string) (*gravenPeer, error) {
 		store, err := local.Open(ctx, dir, o)
-		if errors.Is(err, graven.ErrNoStore) {
-			store, err = local.Create(ctx, dir, graven.CreateOptions{}, o)
+		if errors.Is(err, base.ErrNoStore) {
+			store, err = local.Create(ctx, dir, base.CreateOptions{}, o)
 		}
 		if err != nil {
 			return nil, err
@@ -52,31 +56,31 @@ func openGraven(o graven.Options) func(ctx context.Context, dir string) (*graven
 }
 
 func (p *gravenPeer) Commit(ctx context.Context, entries []Entry) error {
-	return commitTo(ctx, p.vault, entries, graven.PutOptions{})
+	return commitTo(ctx, p.vault, entries, vault.PutOptions{})
 }
 
 func (p *gravenPeer) CommitAbsent(ctx context.Context, e Entry) error {
-	return commitTo(ctx, p.vault, []Entry{e}, graven.PutOptions{If: &record.Cond{Kind: record.Absent}})
+	return commitTo(ctx, p.vault, []Entry{e}, vault.PutOptions{If: &record.Cond{Kind: record.Absent}})
 }
 
-func commitTo(ctx context.Context, vault *graven.Vault, entries []Entry, o graven.PutOptions) error {
-	tx := &graven.Tx{}
+func commitTo(ctx context.Context, v *vault.Vault, entries []Entry, o vault.PutOptions) error {
+	tx := &vault.Tx{}
 	for _, e := range entries {
-		tx.Put(e.Key, graven.Bytes(e.Value), o)
+		tx.Put(e.Key, vault.Bytes(e.Value), o)
 	}
-	_, err := vault.Commit(ctx, tx)
+	_, err := v.Commit(ctx, tx)
 	return err
 }
 
 // Split makes vaults beside "main".
 func (p *gravenPeer) Split(ctx context.Context, n int) (commits []func(context.Context, []Entry) error, err error) {
 	for i := range n {
-		vault, err := p.store.CreateVault(ctx, graven.CreateOptions{Vault: fmt.Sprintf("%d-of-%d", i+1, n)})
+		v, err := p.store.CreateVault(ctx, base.CreateOptions{Vault: fmt.Sprintf("%d-of-%d", i+1, n)})
 		if err != nil {
 			return nil, err
 		}
 		commits = append(commits, func(ctx context.Context, entries []Entry) error {
-			return commitTo(ctx, vault, entries, graven.PutOptions{})
+			return commitTo(ctx, v, entries, vault.PutOptions{})
 		})
 	}
 	return commits, nil
@@ -85,8 +89,8 @@ func (p *gravenPeer) Split(ctx context.Context, n int) (commits []func(context.C
 // Append has nothing to wait for once the commit returns: the receipt holds the
 // signed checkpoint over the record.
 func (p *gravenPeer) Append(ctx context.Context, record []byte) error {
-	tx := &graven.Tx{}
-	tx.Append(graven.Bytes(record), "")
+	tx := &vault.Tx{}
+	tx.Append(vault.Bytes(record), "")
 	_, err := p.vault.Commit(ctx, tx)
 	return err
 }
@@ -97,15 +101,15 @@ func (p *gravenPeer) Get(_ context.Context, key []byte) ([]byte, error) {
 
 func (p *gravenPeer) Find(_ context.Context, key []byte) error {
 	_, err := p.vault.View().Get(key)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return errAbsent
 	}
 	return err
 }
 
-func get(view *graven.View, key []byte) ([]byte, error) {
+func get(view *ledger.View, key []byte) ([]byte, error) {
 	entry, err := view.Get(key)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return nil, errAbsent
 	}
 	if err != nil {
@@ -114,7 +118,7 @@ func get(view *graven.View, key []byte) ([]byte, error) {
 	return valueIn(view, entry)
 }
 
-func valueIn(view *graven.View, entry graven.Entry) ([]byte, error) {
+func valueIn(view *ledger.View, entry ledger.Entry) ([]byte, error) {
 	value, err := view.Value(entry)
 	if err != nil {
 		return nil, err
@@ -135,7 +139,7 @@ func (p *gravenPeer) VerifiedGet(_ context.Context, key []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	file, err := view.ProveKey(key)
+	file, err := prove.Key(view, key)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +158,7 @@ func (p *gravenPeer) VerifiedGet(_ context.Context, key []byte) ([]byte, error) 
 
 func (p *gravenPeer) List(_ context.Context, from []byte, limit int) (entries []Entry, err error) {
 	view := p.vault.View()
-	for entry, err := range view.List(graven.Query{From: from, Limit: limit}) {
+	for entry, err := range view.List(ledger.Query{From: from, Limit: limit}) {
 		if err != nil {
 			return nil, err
 		}
@@ -168,7 +172,7 @@ func (p *gravenPeer) List(_ context.Context, from []byte, limit int) (entries []
 }
 
 func (p *gravenPeer) ProveList(_ context.Context, from []byte, limit int) ([]byte, error) {
-	return p.vault.View().ProveList(graven.Query{From: from, Limit: limit})
+	return prove.List(p.vault.View(), ledger.Query{From: from, Limit: limit})
 }
 
 func (p *gravenPeer) CheckList(file, from []byte, entries []Entry) error {

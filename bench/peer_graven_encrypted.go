@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"strconv"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // encryptedPeer is the embedded store with an encrypted class.
@@ -21,12 +23,12 @@ const encryptedClass = "personal"
 
 func openEncrypted(subjects uint64) func(ctx context.Context, dir string) (*encryptedPeer, error) {
 	return func(ctx context.Context, dir string) (*encryptedPeer, error) {
-		plain, err := openGraven(graven.Options{})(ctx, dir)
+		plain, err := openGraven(base.Options{})(ctx, dir)
 		if err != nil {
 			return nil, err
 		}
 		class := retention.Class{Name: encryptedClass, Mode: retention.Governance, Encrypt: true}
-		if _, err := plain.vault.Retention().SetClass(ctx, class, retention.Change{}); err != nil {
+		if _, err := retentionadmin.New(plain.vault).SetClass(ctx, class, retention.Change{}); err != nil {
 			return nil, errors.Join(err, plain.Close())
 		}
 		return &encryptedPeer{plain, subjects}, nil
@@ -41,20 +43,20 @@ func (p *encryptedPeer) Commit(ctx context.Context, entries []Entry) error {
 }
 
 func (p *encryptedPeer) CommitFor(ctx context.Context, entries []Entry, subject func(i int) uint64) error {
-	tx := &graven.Tx{Class: encryptedClass}
+	tx := &vault.Tx{Class: encryptedClass}
 	for i, e := range entries {
-		value := graven.Bytes(e.Value)
+		value := vault.Bytes(e.Value)
 		if subject != nil {
 			value = value.Encrypted("", strconv.FormatUint(subject(i), 10))
 		}
-		tx.Put(e.Key, value, graven.PutOptions{})
+		tx.Put(e.Key, value, vault.PutOptions{})
 	}
 	_, err := p.plain.vault.Commit(ctx, tx)
 	return err
 }
 
 func (p *encryptedPeer) Shred(ctx context.Context, subject uint64) (values uint64, err error) {
-	r, err := p.plain.vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: fmt.Sprint(subject)})
+	r, err := retentionadmin.New(p.plain.vault).Shred(ctx, retention.ShredRequest{DataSubject: fmt.Sprint(subject)})
 	if err != nil {
 		return 0, err
 	}

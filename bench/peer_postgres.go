@@ -18,7 +18,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql"
 	"graven/internal/sql/wire"
 )
@@ -53,7 +53,7 @@ func (p *pgPeer) Close() error { return errors.Join(p.conn.Close(context.Backgro
 
 // openGravenSQL is a store with its SQL server in this process.
 func openGravenSQL(ctx context.Context, dir string) (*pgPeer, error) {
-	store, err := openGraven(graven.Options{})(ctx, dir)
+	store, err := openGraven(base.Options{})(ctx, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/format/record/retention"
 )
 
 // Shredder can erase the entries of one data subject.
@@ -39,7 +39,7 @@ func shreds(ctx context.Context, t task) ([]metric, error) {
 			if err != nil || erased != each {
 				return nil, errors.Join(err, fmt.Errorf("subject %d: %d entries were erased, expected %d", subject, erased, each))
 			}
-			if _, err := p.Get(ctx, keyOf(loadedKeys, subject)); !errors.Is(err, graven.ErrErased) {
+			if _, err := p.Get(ctx, keyOf(loadedKeys, subject)); !errors.Is(err, retention.ErrErased) {
 				return nil, fmt.Errorf("subject %d: after the shred a read gives %v", subject, err)
 			}
 		}

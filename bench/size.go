@@ -267,7 +267,7 @@ func latencies(ctx context.Context, t task) ([]metric, error) {
 // findByValue searches by the checksum of an entry's value, and expects that entry alone.
 func findByValue(ctx context.Context, p *gravenPeer, e Entry) error {
 	var keys []string
-	for hit, err := range p.vault.View().FindCandidates(ctx, record.IDOf(e.Value), 0) {
+	for hit, err := range p.vault.View().Find(ctx, record.IDOf(e.Value), 0) {
 		if err != nil {
 			return err
 		}

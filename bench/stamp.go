@@ -8,7 +8,9 @@ import (
 	"net/http/httptest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
@@ -43,13 +45,13 @@ type stampContest struct {
 	writers        int
 	every          time.Duration // of writing, between two stamps
 	from           *supply
-	plain, stamped *graven.Vault
+	plain, stamped *vault.Vault
 	stamper        *timestamps.Stamper
 }
 
-func (c *stampContest) prepare(ctx context.Context, store *graven.Store, settings stamping.Settings) (err error) {
-	create := func(name string) (*graven.Vault, error) {
-		return store.CreateVault(ctx, graven.CreateOptions{Vault: fmt.Sprintf("%s-%d", name, c.writers)})
+func (c *stampContest) prepare(ctx context.Context, store *store.Store, settings stamping.Settings) (err error) {
+	create := func(name string) (*vault.Vault, error) {
+		return store.CreateVault(ctx, base.CreateOptions{Vault: fmt.Sprintf("%s-%d", name, c.writers)})
 	}
 	if c.plain, err = create("plain"); err != nil {
 		return err
@@ -74,7 +76,7 @@ type effort struct {
 func (e *effort) rate() float64 { return float64(e.commits) / e.took.Seconds() }
 
 // write gives one vault a turn. If it has a stamp, the turn lasts until that is stored.
-func (c *stampContest) write(ctx context.Context, v *graven.Vault, stamp bool, sum *effort) error {
+func (c *stampContest) write(ctx context.Context, v *vault.Vault, stamp bool, sum *effort) error {
 	began, stamped := time.Now(), make(chan error, 1)
 	go func() {
 		var err error
@@ -83,7 +85,7 @@ func (c *stampContest) write(ctx context.Context, v *graven.Vault, stamp bool, s
 		}
 		stamped <- err
 	}()
-	b, err := writeFor(ctx, c.every/turns, c.writers, c.from, func(_ int, e Entry) error { return commitTo(ctx, v, []Entry{e}, graven.PutOptions{}) })
+	b, err := writeFor(ctx, c.every/turns, c.writers, c.from, func(_ int, e Entry) error { return commitTo(ctx, v, []Entry{e}, vault.PutOptions{}) })
 	if err = errors.Join(err, <-stamped); err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // ratesInTurns gives each of two contestants one phase in short turns, and returns their mean rates.
@@ -36,7 +36,7 @@ func proofsByWidth(ctx context.Context, t task) (metrics []metric, err error) {
 		name  string
 		bytes int64
 	}{{"default cache", 0}, {"cache of 10 B per entry", 10 * int64(t.N)}} {
-		rates, err := proofRates(ctx, t, dirs, graven.Options{CacheBytes: cache.bytes})
+		rates, err := proofRates(ctx, t, dirs, base.Options{CacheBytes: cache.bytes})
 		if err != nil {
 			return nil, err
 		}
@@ -48,7 +48,7 @@ func proofsByWidth(ctx context.Context, t task) (metrics []metric, err error) {
 }
 
 func loadByWidth(ctx context.Context, dir string, n uint64, writers int, width uint64) error {
-	p, err := openGraven(graven.Options{})(ctx, dir)
+	p, err := openGraven(base.Options{})(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func loadByWidth(ctx context.Context, dir string, n uint64, writers int, width u
 }
 
 // proofRates opens both stores, and reads random keys without warming up.
-func proofRates(ctx context.Context, t task, dirs [2]string, o graven.Options) (rates [2]float64, err error) {
+func proofRates(ctx context.Context, t task, dirs [2]string, o base.Options) (rates [2]float64, err error) {
 	var ways [2]way
 	for i, dir := range dirs {
 		p, failure := openGraven(o)(ctx, dir)
@@ -76,7 +76,7 @@ func proofRates(ctx context.Context, t task, dirs [2]string, o graven.Options) (
 // subjectCost compares commits for random data subjects with commits in clear text. Every subject has its key before.
 func subjectCost(ctx context.Context, t task) (metrics []metric, err error) {
 	const subjects = 1000
-	plain, err := openGraven(graven.Options{})(ctx, filepath.Join(t.Dir, "clear"))
+	plain, err := openGraven(base.Options{})(ctx, filepath.Join(t.Dir, "clear"))
 	if err != nil {
 		return nil, err
 	}

@@ -1,5 +1,5 @@
-// Package eventlog appends audit events to an embedded vault, and searches them. Package [graven/internal/client] has the same calls
-// for a server, and package [graven/internal/format/record/events] has their arguments and results.
+// Package eventlog appends audit events to an embedded vault, and searches them. Package [graven/client] has the same calls
+// for a server, and package [graven/record/events] has their arguments and results.
 //
 //	log := &eventlog.Log{Vault: vault, Actor: "shop"}
 //	done, err := log.AppendEvents(ctx, "app", []any{map[string]any{"user": "u-17"}}, events.AppendOptions{})
@@ -14,6 +14,7 @@ import (
 	"fmt"
 
 	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventcalls"
 	streams "graven/internal/events/eventlog"
 	"graven/internal/format/record"
@@ -42,7 +43,7 @@ func (l *Log) AppendEvents(ctx context.Context, stream string, list []any, o eve
 	if err != nil {
 		return nil, err
 	}
-	done, f := call.Append(ctx, eventVault{l})
+	done, f := call.Append(ctx, l.engine())
 	if f != nil {
 		return nil, f.Err
 	}
@@ -59,9 +60,9 @@ func (l *Log) AppendEvents(ctx context.Context, stream string, list []any, o eve
 func (l *Log) SearchEvents(ctx context.Context, q events.Query, o events.SearchOptions, found func(*events.Match) error) (*events.Result, error) {
 	search, err := events.NewSearch(q)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
-	w := l.Vault.View()
+	w := l.engine().Vault.View()
 	source, err := streams.Local(w)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventcalls"
 	"graven/internal/events/eventfiling"
 	streams "graven/internal/events/eventlog"
@@ -17,7 +18,13 @@ import (
 )
 
 // eventVault implements [eventcalls.Vault].
-type eventVault struct{ *Log }
+type eventVault struct {
+	Vault *vault.Vault
+	Actor string
+	Sign  func(record.VaultID, record.ID) (record.Sig, error)
+}
+
+func (l *Log) engine() eventVault { return eventVault{(*vault.Vault)(l.Vault), l.Actor, l.Sign} }
 
 // Open leaves out the class unless the transaction is signed. The vault gives any other the class of its bindings.
 func (v eventVault) Open(ctx context.Context, name string, _ bool) (*events.Stream, error) {
@@ -30,9 +37,9 @@ func (v eventVault) Open(ctx context.Context, name string, _ bool) (*events.Stre
 }
 
 func (v eventVault) Commit(ctx context.Context, id, class string, batches []eventfiling.Batch) (*events.Appended, error) {
-	tx := &graven.Tx{Actor: v.Actor, Sign: v.Sign, ID: id, Class: class}
+	tx := &vault.Tx{Actor: v.Actor, Sign: v.Sign, ID: id, Class: class}
 	for _, b := range batches {
-		content := graven.Bytes(b.Value).Encrypted("", b.Subject)
+		content := vault.Bytes(b.Value).Encrypted("", b.Subject)
 		if b.Subject == "" {
 			var err error
 			if content, err = v.Vault.StageKey(ctx, bytes.NewReader(b.Value), class, b.Key); err != nil {
@@ -40,7 +47,7 @@ func (v eventVault) Commit(ctx context.Context, id, class string, batches []even
 			}
 			defer content.Discard() // it does nothing once the transaction has taken the value
 		}
-		tx.Put(b.Key, content, graven.PutOptions{Type: b.Type})
+		tx.Put(b.Key, content, vault.PutOptions{Type: b.Type})
 	}
 	r, err := v.Vault.Commit(ctx, tx)
 	if err != nil {
@@ -64,7 +71,7 @@ func (v eventVault) Transaction(ctx context.Context, seq uint64) (string, []reco
 	}
 	tx, is := r.Body.(*record.Tx)
 	if !is {
-		return "", nil, fmt.Errorf("%w: record %d is not a transaction", graven.ErrDamaged, seq)
+		return "", nil, fmt.Errorf("%w: record %d is not a transaction", base.ErrDamaged, seq)
 	}
 	ops, err := w.Ops(seq)
 	return tx.ID, ops, err
@@ -80,21 +87,21 @@ func (v eventVault) Value(_ context.Context, seq uint64, _ int, op *record.Op) (
 
 // Explain takes a poisoned, read-only or closed vault for lost, because only opening it again would help.
 func (eventVault) Explain(err error) eventcalls.Failure {
-	f := eventcalls.Failure{Err: err, Unknown: errors.Is(err, graven.ErrUnknown) || errors.Is(err, graven.ErrPoisoned)}
-	conflict, _ := errors.AsType[*graven.ConflictError](err)
+	f := eventcalls.Failure{Err: err, Unknown: errors.Is(err, base.ErrUnknown) || errors.Is(err, base.ErrPoisoned)}
+	conflict, _ := errors.AsType[*base.ConflictError](err)
 	switch {
 	case conflict != nil && conflict.ID != "":
 		f.Cause, f.Seq = eventcalls.UsedID, conflict.Seq
-	case errors.Is(err, graven.ErrConflict):
+	case errors.Is(err, base.ErrConflict):
 		f.Cause = eventcalls.Stale
-	case errors.Is(err, graven.ErrFull), errors.Is(err, graven.ErrBusy), errors.Is(err, graven.ErrUnknown), errors.Is(err, graven.ErrNotLeader), errors.Is(err, graven.ErrClock):
+	case errors.Is(err, base.ErrFull), errors.Is(err, base.ErrBusy), errors.Is(err, base.ErrUnknown), errors.Is(err, base.ErrNotLeader), errors.Is(err, retention.ErrClock):
 		f.Cause = eventcalls.Temporary
 	case errors.Is(err, errreason.WriteOnce):
 		f.Cause = eventcalls.UsedKey
 	case errors.Is(err, errreason.VaultClosed):
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		f.Cause = eventcalls.Denied
-	case errors.Is(err, graven.ErrInvalid), errors.Is(err, graven.ErrLimit):
+	case errors.Is(err, base.ErrInvalid), errors.Is(err, base.ErrLimit):
 		f.Cause = eventcalls.Refused
 	}
 	return f

@@ -10,7 +10,7 @@ import (
 
 // NewEventWriter starts a writer for a stream. Close it before the store.
 func (l *Log) NewEventWriter(stream string, o events.WriterOptions) (*EventWriter, error) {
-	w, err := eventwriter.New(eventVault{l}, stream, o)
+	w, err := eventwriter.New(l.engine(), stream, o)
 	if err != nil {
 		return nil, err
 	}

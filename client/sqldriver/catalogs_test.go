@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server"
 	"graven/internal/sql"
 	"graven/internal/sql/wire"
@@ -17,7 +17,7 @@ import (
 
 func TestQueriesAboutTheServer(t *testing.T) {
 	t.Parallel()
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	tables, err := sql.Open(sql.Vault{Vault: f.Vault}, sql.Options{Rand: rand.Reader, Now: time.Now})
 	f.Must(err)
 	answer := func(ctx context.Context, _ *server.Guest, body []byte) (any, error) {

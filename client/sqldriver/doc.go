@@ -8,7 +8,7 @@
 //	rows, err := db.Query("SELECT name, paid FROM orders WHERE id = $1", 42)
 //
 // A query runs here, not there: the server is only asked for rows, definitions and ranges of indexes, and each of them
-// comes with its proof (package client). So whatever SELECT can say is answered from proven data: joins, aggregates,
+// comes with its proof (package [graven/client]). So whatever SELECT can say is answered from proven data: joins, aggregates,
 // the past. An answer that does not fit is [client.ErrLie], and no row of it is given.
 //
 // Encrypted tables are read and written like others. A query leaves out an erased row only with the proof of its shred.

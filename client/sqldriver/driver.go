@@ -27,7 +27,8 @@ import (
 type Options struct {
 	client.Options
 	// Database is where statements go that change something: a connection string of PostgreSQL for the same vault, with
-	// the address that graven serve --sql-listen has. Empty: nothing can be changed.
+	// the address that graven serve --sql-listen has. Empty: nothing can be changed. If it has no password,
+	// each new connection gets that from TokenFunc, and must use TLS unless the host is this machine.
 	Database string
 }
 
@@ -49,7 +50,15 @@ func New(o Options) (driver.Connector, error) {
 			return nil, fmt.Errorf("sqldriver: Database: %w", err)
 		}
 		conf.RuntimeParams["graven.single_record"] = "on" // a write is proven from its one record
-		c.writes = stdlib.GetConnector(*conf)
+		var hooks []stdlib.OptionOpenDB
+		if o.TokenFunc != nil && conf.Password == "" {
+			hook, err := tokenAsPassword(conf, o.TokenFunc)
+			if err != nil {
+				return nil, err
+			}
+			hooks = append(hooks, stdlib.OptionBeforeConnect(hook))
+		}
+		c.writes = stdlib.GetConnector(*conf, hooks...)
 	}
 	return c, nil
 }

@@ -19,10 +19,13 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	_ "graven/client/sqldriver" // database/sql gets to know "graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/sql"
 	"graven/internal/sql/proven"
@@ -38,7 +41,7 @@ const token = "a-token-of-sixteen"
 // scene is a server with both faces, and somebody between its proofs and the clients.
 type scene struct {
 	t     testing.TB
-	vault *graven.Vault
+	vault *vault.Vault
 	vkey  string
 	sql   string // connection string
 	url   string
@@ -76,7 +79,7 @@ func (l *liar) ProveConsistency(ctx context.Context, r *connect.Request[ledgerpb
 
 func newScene(t testing.TB) *scene {
 	t.Helper()
-	store, err := graven.Create(t.Context(), graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(t.Context(), base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,8 +218,8 @@ func TestQueries(t *testing.T) {
 	then := s.vault.View().Seq()
 	do(t, db, `UPDATE people SET name = 'Ada' WHERE id = $1`, 7)
 	do(t, db, `DELETE FROM orders WHERE id > 30`)
-	tx := &graven.Tx{}
-	tx.Put([]byte("docs/a"), graven.Bytes([]byte(`{"x": 1}`)), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("docs/a"), vault.Bytes([]byte(`{"x": 1}`)), vault.PutOptions{})
 	if _, err := s.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
@@ -352,9 +355,9 @@ func TestDefinitionOfTwoReadings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
-	tx.Put(key, graven.Bytes(append(text[:len(text)-1], `,"NAME":"debts"}`...)), graven.PutOptions{})
+	tx.Put(key, vault.Bytes(append(text[:len(text)-1], `,"NAME":"debts"}`...)), vault.PutOptions{})
 	if _, err := s.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}

@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"testing"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/format/proof"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql"
 	"graven/internal/sql/proven"
 	"graven/internal/wire/ledgerpb"
@@ -23,7 +23,7 @@ func TestEncryptedTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	must(s.vault.Retention().SetClass(t.Context(), retention.Class{Name: "customers", Mode: retention.Governance, Encrypt: true}, retention.Change{}))
+	must(retentionadmin.New(s.vault).SetClass(t.Context(), retention.Class{Name: "customers", Mode: retention.Governance, Encrypt: true}, retention.Change{}))
 	db := s.open()
 	db.SetMaxOpenConns(1) // so that the same cache serves all queries
 	reads := func(want, text string) {
@@ -66,7 +66,7 @@ func TestEncryptedTable(t *testing.T) {
 			w.WriteHeader(http.StatusGone)
 			fmt.Fprint(w, `{"code":"failed_precondition","reason":"erased","erased":{"seq":3}}`)
 		})))
-		if got, err := read(s.open(), `SELECT name FROM people`); !errors.Is(err, client.ErrLie) || errors.Is(err, graven.ErrErased) {
+		if got, err := read(s.open(), `SELECT name FROM people`); !errors.Is(err, client.ErrLie) || errors.Is(err, retention.ErrErased) {
 			t.Errorf("a %s row gives %q, %v", name, got, err)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/vault"
 	"graven/internal/sql"
 	"graven/internal/sql/wire"
 )
@@ -266,11 +266,11 @@ type forgetful struct {
 	says func() uint64 // nil: it commits them
 }
 
-func (f *forgetful) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (f *forgetful) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if f.says == nil {
 		return f.Vault.Commit(ctx, tx)
 	}
-	return &graven.Receipt{Seq: f.says()}, nil
+	return &vault.Receipt{Seq: f.says()}, nil
 }
 
 // TestChangesThatWereNotMade: a change is confirmed by a record that is new, and of that table, and of so many rows.

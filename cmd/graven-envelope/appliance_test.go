@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 )
 
@@ -230,11 +230,11 @@ func TestApplianceThatDoesNotOpen(t *testing.T) {
 		code     int
 		says     string
 	}{
-		{failure(graven.ErrDamaged), 1, "damaged"},
-		{failure(graven.ErrInvalid), 2, "invalid"},
-		{failure(graven.ErrNotFound), 3, "not found"},
-		{failure(graven.ErrRefused), 4, "the newest store.img"},
-		{failure(graven.ErrReadOnly), 4, "belongs to its keys.img"}, // the key disk of another appliance
+		{failure(base.ErrDamaged), 1, "damaged"},
+		{failure(base.ErrInvalid), 2, "invalid"},
+		{failure(base.ErrNotFound), 3, "not found"},
+		{failure(base.ErrRefused), 4, "the newest store.img"},
+		{failure(base.ErrReadOnly), 4, "belongs to its keys.img"}, // the key disk of another appliance
 		{started + "\xfeended out of memory\n", 7, "out of memory"},
 		{"\xfestarted 2 NONCE\n", 7, "use a server of the same release"},
 	} {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope"
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/port"
@@ -164,7 +164,7 @@ func (d *demo) export(ctx context.Context) error {
 		return err
 	}
 	if report.Damaged() || report.Root != d.head.Root {
-		return fmt.Errorf("%w: the export has the root %v, expected %v; findings: %v", graven.ErrDamaged, report.Root, d.head.Root, report.Findings)
+		return fmt.Errorf("%w: the export has the root %v, expected %v; findings: %v", base.ErrDamaged, report.Root, d.head.Root, report.Findings)
 	}
 	d.say("   intact: %d records, with the root that the proof named", report.Records)
 	return nil

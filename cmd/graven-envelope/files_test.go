@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope"
 	"graven/internal/testkit/savedtest"
 )
@@ -50,7 +50,7 @@ func TestSavedFiles(t *testing.T) {
 	}
 	for _, text := range []string{"short", token + "\n" + token, token + "\u200b", strings.Repeat("a\x00", 20), strings.Repeat("a", maxTokenFile+1)} {
 		must(0, os.WriteFile("token", []byte(text), 0o600))
-		if _, err := readToken("token"); !errors.Is(err, graven.ErrInvalid) {
+		if _, err := readToken("token"); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("the token %.60q: %v", text, err)
 		}
 	}
@@ -118,7 +118,7 @@ func TestMissingParts(t *testing.T) {
 			t.Errorf("%s: exit code %d and %q", line, code, out)
 		}
 	}
-	if _, err := envelope.Folder("empty").Open(); !errors.Is(err, graven.ErrNotFound) || !strings.Contains(err.Error(), "neither store nor store.img") {
+	if _, err := envelope.Folder("empty").Open(); !errors.Is(err, base.ErrNotFound) || !strings.Contains(err.Error(), "neither store nor store.img") {
 		t.Errorf("without a store: %v", err)
 	}
 }

@@ -18,13 +18,16 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/envelope"
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/sandbox"
 	"graven/internal/envelope/wire"
 	"graven/internal/format/record"
 	"graven/internal/local"
+	"graven/internal/maintenance/scrub"
 )
 
 func compiledGuest(t *testing.T) *sandbox.Module {
@@ -92,28 +95,28 @@ func transactions(n int) (all []*wire.Commit) {
 // writeNatively uses only the public API, and the signing keys in the vault's folder.
 func writeNatively(t *testing.T, dir string, all []*wire.Commit) {
 	ctx := t.Context()
-	hostWith := func(random io.Reader) graven.Host {
+	hostWith := func(random io.Reader) base.Host {
 		h := must(local.Host(dir))
 		h.Now, h.After, h.Rand, h.Uptime = fixedTime, nil, random, nil
 		return h
 	}
-	must(0, must(graven.Create(ctx, hostWith(seeded()), graven.CreateOptions{}, graven.Options{})).Close())
-	store := must(graven.Open(ctx, hostWith(sameBytes{}), graven.Options{}))
-	vault := must(store.Vault(ctx, "main"))
+	must(0, must(store.Create(ctx, hostWith(seeded()), base.CreateOptions{}, base.Options{}, scrub.New)).Close())
+	store := must(store.Open(ctx, hostWith(sameBytes{}), base.Options{}, scrub.New))
+	v := must(store.Vault(ctx, "main"))
 	for _, m := range all {
-		tx := &graven.Tx{Actor: m.Actor, ID: m.ID}
+		tx := &vault.Tx{Actor: m.Actor, ID: m.ID}
 		for _, op := range m.Ops {
-			o := graven.PutOptions{Type: op.Type}
+			o := vault.PutOptions{Type: op.Type}
 			if op.If.Kind != 0 {
 				o.If = &op.If
 			}
 			if op.Kind == wire.Delete {
-				tx.Delete(op.Key, graven.DeleteOptions{})
+				tx.Delete(op.Key, vault.DeleteOptions{})
 			} else {
-				tx.Put(op.Key, must(vault.StageBytes(ctx, op.Value, "")), o)
+				tx.Put(op.Key, must(v.StageBytes(ctx, op.Value, "")), o)
 			}
 		}
-		must(vault.Commit(ctx, tx))
+		must(v.Commit(ctx, tx))
 	}
 	must(0, store.Close())
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope"
 	"graven/internal/envelope/image"
 	"graven/internal/storage/fsx"
@@ -71,12 +71,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // exitCode gives an error the code that graven has for it.
 func exitCode(err error) int {
 	for code, errs := range [][]error{
-		1: {graven.ErrDamaged, image.ErrDamaged},
-		2: {graven.ErrInvalid, graven.ErrLimit, image.ErrNotImage, fs.ErrInvalid},
-		3: {graven.ErrNotFound, fs.ErrNotExist},
-		4: {graven.ErrReadOnly, fs.ErrPermission},
-		5: {graven.ErrLocked, graven.ErrFull, graven.ErrNoSpace, syscall.EADDRINUSE},
-		6: {graven.ErrNotEmpty, fsx.ErrNotEmpty, image.ErrNotBlank, fs.ErrExist},
+		1: {base.ErrDamaged, image.ErrDamaged},
+		2: {base.ErrInvalid, base.ErrLimit, image.ErrNotImage, fs.ErrInvalid},
+		3: {base.ErrNotFound, fs.ErrNotExist},
+		4: {base.ErrReadOnly, fs.ErrPermission},
+		5: {base.ErrLocked, base.ErrFull, fsx.ErrNoSpace, syscall.EADDRINUSE},
+		6: {base.ErrNotEmpty, fsx.ErrNotEmpty, image.ErrNotBlank, fs.ErrExist},
 	} {
 		for _, target := range errs {
 			if errors.Is(err, target) {
@@ -94,11 +94,11 @@ func exitCode(err error) int {
 func advise(err error, folder string) error {
 	appliance := envelope.Folder(folder).IsAppliance() || envelope.Folder(filepath.Dir(folder)).IsAppliance()
 	switch {
-	case errors.Is(err, graven.ErrLocked) && appliance:
+	case errors.Is(err, base.ErrLocked) && appliance:
 		return fmt.Errorf("%w; the appliance is probably running, so stop its server and then the appliance", err)
-	case errors.Is(err, graven.ErrLocked):
+	case errors.Is(err, base.ErrLocked):
 		return fmt.Errorf("%w; another graven-envelope is probably serving %s, so stop it first", err, folder)
-	case errors.Is(err, graven.ErrRefused):
+	case errors.Is(err, base.ErrRefused):
 		return fmt.Errorf("%w\nIf %s has an older copy of its store, put back the newest one. To resume from the older copy,\n"+
 			"use graven signer accept CHECKPOINT as \"Restoring a store\" in \"graven manual envelope\" describes", err, folder)
 	}
@@ -106,7 +106,7 @@ func advise(err error, folder string) error {
 }
 
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", graven.ErrInvalid, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", base.ErrInvalid, fmt.Sprintf(format, args...))
 }
 
 func initCommand() *cobra.Command {
@@ -141,7 +141,7 @@ func initCommand() *cobra.Command {
 			vkey, err := envelope.Folder(args[0]).Init(cmd.Context(), o)
 			if errors.Is(err, image.ErrNotBlank) {
 				err = fmt.Errorf("%w; if its data can be destroyed, add --force", err)
-			} else if errors.Is(err, graven.ErrNotEmpty) && envelope.Folder(args[0]).Exists() {
+			} else if errors.Is(err, base.ErrNotEmpty) && envelope.Folder(args[0]).Exists() {
 				err = fmt.Errorf("%w; it is already an envelope, and graven-envelope key %s prints its verifier key", err, args[0])
 			} else if err == nil {
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), vkey)
@@ -201,7 +201,7 @@ func exportCommand() *cobra.Command {
 				cmd.PrintErrln(finding)
 			}
 			if report.Damaged() {
-				return fmt.Errorf("everything was copied to %s, but the copy is %w; keep any earlier export", store, graven.ErrDamaged)
+				return fmt.Errorf("everything was copied to %s, but the copy is %w; keep any earlier export", store, base.ErrDamaged)
 			}
 			return nil
 		},

@@ -14,7 +14,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server/reads"
 	"graven/internal/testkit/tally"
@@ -87,14 +88,14 @@ func (s *storeSession) hasVaults(store, names string) {
 func (s *storeSession) recordRead(dir string) {
 	s.Helper()
 	ctx := s.Context()
-	store, err := local.Open(ctx, dir, graven.Options{})
+	store, err := local.Open(ctx, dir, base.Options{})
 	s.must(err)
 	defer func() { s.must(store.Close()) }()
-	find := func(name string) (*graven.Vault, error) { return store.Vault(ctx, name) }
+	find := func(name string) (*vault.Vault, error) { return store.Vault(ctx, name) }
 	v, err := find("finance")
 	s.must(err)
-	ledger, err := reads.Open(ctx, v, time.Now, find, func(name string) (*graven.Vault, error) {
-		return store.CreateVault(ctx, graven.CreateOptions{Vault: name})
+	ledger, err := reads.Open(ctx, v, time.Now, find, func(name string) (*vault.Vault, error) {
+		return store.CreateVault(ctx, base.CreateOptions{Vault: name})
 	})
 	s.must(err)
 	head := v.View().Head()

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/oversight/anchors"
 	"graven/internal/oversight/timestamps"
@@ -24,7 +24,7 @@ import (
 
 // serveAnchoring serves a store that stamps and anchors, until the test ends.
 func serveAnchoring(t *testing.T, s scratchStore) (url string, handler *server.Server) {
-	store, err := local.Open(t.Context(), s.dir, graven.Options{})
+	store, err := local.Open(t.Context(), s.dir, base.Options{})
 	cli.Must(err)
 	service := anchors.NewService(anchors.Options{})
 	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{Jobs: []timestamps.Job{service.Job()}})

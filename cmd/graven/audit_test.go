@@ -21,8 +21,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -51,7 +52,7 @@ type audited struct {
 func TestAuditKilled(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), t.TempDir(), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,8 +68,8 @@ func TestAuditKilled(t *testing.T) {
 	defer stop()
 	writer.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			tx := &graven.Tx{}
-			tx.Put(fmt.Append(nil, i%500), graven.Bytes(fmt.Append(nil, i)), graven.PutOptions{})
+			tx := &vault.Tx{}
+			tx.Put(fmt.Append(nil, i%500), vault.Bytes(fmt.Append(nil, i)), vault.PutOptions{})
 			_, _ = v.Commit(ctx, tx)         // the last one is cut off
 			time.Sleep(2 * time.Millisecond) // leaves the processors to the auditor
 		}

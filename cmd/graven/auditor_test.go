@@ -12,10 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/local"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/sql"
 )
@@ -25,7 +28,7 @@ import (
 type auditedStore struct {
 	t     *testing.T
 	dir   string
-	vault *graven.Vault
+	vault *vault.Vault
 	http  *httptest.Server
 	now   chan time.Time // holds the current time
 }
@@ -41,7 +44,7 @@ func newAuditedStore(t *testing.T) *auditedStore {
 		s.now <- now
 		return now
 	}
-	store, err := graven.Create(t.Context(), host, graven.CreateOptions{}, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
+	store, err := store.Create(t.Context(), host, base.CreateOptions{}, base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1}, scrub.New)
 	s.check(err)
 	t.Cleanup(func() { s.check(store.Close()) })
 	s.vault, err = store.Vault(t.Context(), "main")
@@ -70,15 +73,15 @@ func (s *auditedStore) nextDay() { s.now <- (<-s.now).AddDate(0, 0, 1) }
 // put writes pairs of key and value in one transaction. The value "-" deletes the key.
 func (s *auditedStore) put(actor string, pairs ...string) {
 	s.t.Helper()
-	tx := &graven.Tx{Actor: actor}
+	tx := &vault.Tx{Actor: actor}
 	for pair := range slices.Chunk(pairs, 2) {
 		if pair[1] == "-" {
-			tx.Delete([]byte(pair[0]), graven.DeleteOptions{})
+			tx.Delete([]byte(pair[0]), vault.DeleteOptions{})
 			continue
 		}
 		value, err := s.vault.Stage(s.t.Context(), strings.NewReader(pair[1]))
 		s.check(err)
-		tx.Put([]byte(pair[0]), value, graven.PutOptions{})
+		tx.Put([]byte(pair[0]), value, vault.PutOptions{})
 	}
 	_, err := s.vault.Commit(s.t.Context(), tx)
 	s.check(err)

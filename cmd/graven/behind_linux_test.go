@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/record/retention"
 	"graven/internal/testkit/anchortest"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
@@ -139,7 +139,7 @@ func (l *behindLab) expectCompleteAnswers(current map[behindRow]behindAnswer) {
 			ctx := httptrace.WithClientTrace(l.t.Context(), &httptrace.ClientTrace{WroteHeaders: asked})
 			got := l.run(ctx, "c", r, env)
 			lostRace := r.writes && got.code == cli.ExitConflict
-			lacksClocks := r.writes && got.code == cli.ExitDenied && strings.Contains(got.talked, graven.ErrClock.Error()) // peers answered late
+			lacksClocks := r.writes && got.code == cli.ExitDenied && strings.Contains(got.talked, retention.ErrClock.Error()) // peers answered late
 			switch {
 			case l.isComplete(r, got, current), got.admits(r):
 			case got.code == cli.ExitUnavailable, lostRace, lacksClocks:

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -24,7 +24,7 @@ func TestCheckVerifiesTimeStamps(t *testing.T) {
 	dir, ctx, authority := filepath.Join(t.TempDir(), "store"), t.Context(), tsatest.New(time.Now)
 	site := httptest.NewServer(authority)
 	defer site.Close()
-	store, err := local.Create(ctx, dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(ctx, dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

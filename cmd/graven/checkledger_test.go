@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/testkit/tally"
 )
@@ -16,7 +16,7 @@ const financeKeys = "s/vaults/finance/meta/keys/priv"
 // holdStore takes a store's lock, so that a check can only read, as on a read-only medium.
 func (s *storeSession) holdStore(dir string) {
 	s.Helper()
-	store, err := local.Open(s.Context(), dir, graven.Options{})
+	store, err := local.Open(s.Context(), dir, base.Options{})
 	s.must(err)
 	s.Cleanup(func() { s.must(store.Close()) })
 }

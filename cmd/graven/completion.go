@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/ledger"
 )
 
 // Most that a completion offers at once.
@@ -44,7 +44,7 @@ func completeKey(a *cli.App, cmd *cobra.Command, args []string, begun string) ([
 	var keys []string
 	if a.Conf.Load(cmd) == nil && !strings.HasPrefix(begun, cli.KeyPrefix) {
 		_ = target.WithView(cmd.Context(), a, "", func(w target.View) error {
-			for e, err := range w.List(graven.Query{Prefix: []byte(begun), Limit: completeKeys}) {
+			for e, err := range w.List(ledger.Query{Prefix: []byte(begun), Limit: completeKeys}) {
 				if err != nil {
 					return err
 				}

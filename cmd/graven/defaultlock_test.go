@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/server/s3/object"
@@ -17,15 +18,15 @@ func TestSignedWritesThatGetNoDefaultLockAreRefused(t *testing.T) {
 	t.Parallel()
 	v := newSigningVault(t)
 	v.must("policy set --others allow")
-	store, err := local.Open(t.Context(), v.dir, graven.Options{})
+	store, err := local.Open(t.Context(), v.dir, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	vault, err := store.Vault(t.Context(), "main")
+	opened, err := store.Vault(t.Context(), "main")
 	if err == nil {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		object.SetDefault(tx, object.Default{Mode: retention.Compliance, Days: 1})
-		_, err = vault.Commit(t.Context(), tx)
+		_, err = opened.Commit(t.Context(), tx)
 	}
 	if err := errors.Join(err, store.Close()); err != nil {
 		t.Fatal(err)

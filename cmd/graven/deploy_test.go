@@ -23,10 +23,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.yaml.in/yaml/v3"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/serve"
 	"graven/internal/client/audit"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/anchoring"
@@ -233,7 +233,7 @@ func (healthy) Health() (server.Health, error) {
 // exported asks a server that has answered something for the names of its metrics.
 func exported(t *testing.T) map[string]bool {
 	t.Helper()
-	store, err := local.Create(t.Context(), filepath.Join(t.TempDir(), "store"), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), filepath.Join(t.TempDir(), "store"), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/store"
 	"graven/internal/server"
 )
 
 // receiveEvent gives the vault main a stream with one event, so that it has the metrics of streams.
-func receiveEvent(t *testing.T, store *graven.Store) {
+func receiveEvent(t *testing.T, store *store.Store) {
 	t.Helper()
 	s, err := server.New(store, server.Options{Token: fixtureToken})
 	if err != nil {

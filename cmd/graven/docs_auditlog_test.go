@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 	host "graven/internal/storage/fsx/machine"
@@ -42,7 +42,7 @@ func TestAuditLogRecipeExpires(t *testing.T) {
 	// send stores an event in each stream. They are too short to be compressed.
 	send := func(word string) {
 		ctx := host.With(t.Context(), &host.Machine{Now: m.clock.Now, Uptime: m.clock.Uptime})
-		opened, err := local.Open(ctx, store, graven.Options{}) // graven serve has only the real clock
+		opened, err := local.Open(ctx, store, base.Options{}) // graven serve has only the real clock
 		m.must(err)
 		defer func() { m.must(opened.Close()) }()
 		handler, err := server.New(opened, server.Options{Token: token, Logger: slog.New(slog.DiscardHandler)})

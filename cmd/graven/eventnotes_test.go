@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
@@ -31,7 +31,7 @@ type eventServer struct {
 
 func (s *eventStore) serveHere() *eventServer {
 	e := &eventServer{}
-	store, err := local.Open(s.t.Context(), s.store, graven.Options{})
+	store, err := local.Open(s.t.Context(), s.store, base.Options{})
 	s.must(err)
 	e.Server, err = server.New(store, server.Options{Token: fixtureToken, Logger: slog.New(slog.NewTextHandler(&e.log, nil))})
 	s.must(err)

@@ -18,8 +18,10 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/testkit/tally"
 )
@@ -69,11 +71,11 @@ func appendRecords(t *testing.T, dir string, n int) {
 	t.Helper()
 	open := local.Open
 	if _, err := os.Stat(dir); err != nil {
-		open = func(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
-			return local.Create(ctx, dir, graven.CreateOptions{}, o)
+		open = func(ctx context.Context, dir string, o base.Options) (*store.Store, error) {
+			return local.Create(ctx, dir, base.CreateOptions{}, o)
 		}
 	}
-	s, err := open(t.Context(), dir, graven.Options{})
+	s, err := open(t.Context(), dir, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,8 +89,8 @@ func appendRecords(t *testing.T, dir string, n int) {
 	for range 256 {
 		writers.Go(func() {
 			for i := next.Add(1); i <= int64(n); i = next.Add(1) {
-				tx := &graven.Tx{}
-				tx.Append(graven.Bytes(fmt.Append(nil, "event ", i)), "")
+				tx := &vault.Tx{}
+				tx.Append(vault.Bytes(fmt.Append(nil, "event ", i)), "")
 				if _, err := v.Commit(context.Background(), tx); err != nil {
 					t.Error(err)
 					return

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/custody"
 	"graven/internal/testkit/savedtest"
 	"graven/internal/testkit/tally"
@@ -199,10 +199,10 @@ func TestFetchFromLyingSource(t *testing.T) {
 	chain, err := custody.Parse([]byte(b.ok("", "prove", "honest", "--custody")))
 	cli.Must(err)
 	c.serve(c.dir)
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for key, claimed := range map[string][]byte{"forged": chain.Encode(), "junk": []byte("junk")} {
-		tx.Put([]byte(key), graven.Bytes([]byte("lies")), graven.PutOptions{})
-		tx.Append(graven.Bytes(claimed), custody.RecordType([]byte(key)))
+		tx.Put([]byte(key), vault.Bytes([]byte("lies")), vault.PutOptions{})
+		tx.Append(vault.Bytes(claimed), custody.RecordType([]byte(key)))
 	}
 	_, err = c.vault.Commit(t.Context(), tx)
 	cli.Must(err)

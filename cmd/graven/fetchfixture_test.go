@@ -12,8 +12,9 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server"
 )
@@ -24,7 +25,7 @@ type fetchParty struct {
 	name, key, token, tokenFile string
 
 	listening *httptest.Server
-	vault     *graven.Vault // while it is served
+	vault     *vault.Vault // while it is served
 	stop      func()
 
 	mu      sync.Mutex
@@ -70,7 +71,7 @@ func (p *fetchParty) setMeddle(meddle func(http.ResponseWriter, *http.Request, h
 // serve serves the store in dir, instead of the one that was served.
 func (p *fetchParty) serve(dir string) {
 	p.stop()
-	store, err := local.Open(p.t.Context(), dir, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
+	store, err := local.Open(p.t.Context(), dir, base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	cli.Must(err)
 	p.vault, err = store.Vault(p.t.Context(), "main")
 	cli.Must(err)
@@ -98,12 +99,12 @@ func (p *fetchParty) serveTLS() string {
 
 // set writes keys and values in one transaction while the store is served. An empty value deletes its key.
 func (p *fetchParty) set(pairs ...string) {
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for ; len(pairs) > 0; pairs = pairs[2:] {
 		if pairs[1] == "" {
-			tx.Delete([]byte(pairs[0]), graven.DeleteOptions{})
+			tx.Delete([]byte(pairs[0]), vault.DeleteOptions{})
 		} else {
-			tx.Put([]byte(pairs[0]), graven.Bytes([]byte(pairs[1])), graven.PutOptions{})
+			tx.Put([]byte(pairs[0]), vault.Bytes([]byte(pairs[1])), vault.PutOptions{})
 		}
 	}
 	_, err := p.vault.Commit(p.t.Context(), tx)

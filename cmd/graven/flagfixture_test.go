@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/oversight/anchors"
 	"graven/internal/oversight/timestamps"
@@ -252,7 +252,7 @@ func describeFiles(dir string) string {
 // that were made.
 func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 	copyPrivately(filepath.Join(dir, "served"), filepath.Join(dir, "store"))
-	store, err := local.Open(t.Context(), filepath.Join(dir, "served"), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
+	store, err := local.Open(t.Context(), filepath.Join(dir, "served"), base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	cli.Must(err)
 	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{})
 	handler, err := server.New(store, server.Options{Token: fixtureToken, SQLSession: fixtureSession, Timestamps: schedule, Anchors: anchors.NewService(anchors.Options{})})

@@ -12,8 +12,9 @@ import (
 	"syscall"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/testkit/tally"
 )
@@ -136,24 +137,24 @@ func TestFullImage(t *testing.T) {
 				tally.Skip(t, tally.FullDisks, 1, err.Error())
 			}
 			dir := filepath.Join(folder, "store")
-			store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+			store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer store.Close()
-			vault, err := store.Vault(t.Context(), "main")
+			v, err := store.Vault(t.Context(), "main")
 			if err != nil {
 				t.Fatal(err)
 			}
 			put := func() error {
 				value := make([]byte, 50_000)
 				rand.Read(value)
-				tx := &graven.Tx{}
-				tx.Put([]byte("key"), graven.Bytes(value), graven.PutOptions{})
-				_, err := vault.Commit(t.Context(), tx)
+				tx := &vault.Tx{}
+				tx.Put([]byte("key"), vault.Bytes(value), vault.PutOptions{})
+				_, err := v.Commit(t.Context(), tx)
 				return err
 			}
-			if err := errors.Join(put(), vault.Publish()); err != nil {
+			if err := errors.Join(put(), v.Publish()); err != nil {
 				t.Fatal(err)
 			}
 			if im.share != nil {
@@ -164,7 +165,7 @@ func TestFullImage(t *testing.T) {
 			for n := 0; err == nil && n < 1000; n++ {
 				err = put()
 			}
-			if !errors.Is(err, graven.ErrFull) || errors.Is(err, graven.ErrPoisoned) {
+			if !errors.Is(err, base.ErrFull) || errors.Is(err, base.ErrPoisoned) {
 				t.Fatalf("on the full disk: %v", err)
 			}
 			if err := os.Remove(filler); err != nil {

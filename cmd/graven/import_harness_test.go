@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 )
@@ -62,7 +62,7 @@ func (l *treeLab) serve() {
 	vkey, _, _ := strings.Cut(l.ok("key").out, "\n")
 	dir, err := filepath.Abs(cli.DefaultStore)
 	l.check(err)
-	s, err := local.Open(l.Context(), dir, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
+	s, err := local.Open(l.Context(), dir, base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	l.check(err)
 	token := server.NewToken()
 	h, err := server.New(s, server.Options{Token: token})

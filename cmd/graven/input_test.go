@@ -12,10 +12,10 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/data"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
 )
@@ -165,10 +165,10 @@ func TestEndlessInput(t *testing.T) {
 		{"apply", "line 100001: ", record.MaxOps * 26, false, same(`{"op":"append","text":""}` + "\n")},
 		{"apply", "line 1 has more than", data.MaxApplyLine, false, same(kilobyte)},
 		{"apply", "blank lines", data.MaxApplyBlank, false, same(strings.Repeat(" ", 1000) + "\n")},
-		{"apply", "op lines", graven.MaxInline, true, same(`{"op":"append","text":"","type":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
+		{"apply", "op lines", vault.MaxInline, true, same(`{"op":"append","text":"","type":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
 		{"apply", "line 1: ", 0, false, same(`{"op":"if","since":0,"from":"` + kilobyte + kilobyte + `"}` + "\n")},
-		{"apply", "values inside", graven.MaxInline, true, same(`{"op":"append","text":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
-		{"apply", "op lines", graven.MaxInline * 21 / 20, true, func(i int) []byte { return fmt.Appendf(nil, absent, kilobyte, i) }},
+		{"apply", "values inside", vault.MaxInline, true, same(`{"op":"append","text":"` + strings.Repeat(kilobyte, 100) + `"}` + "\n")},
+		{"apply", "op lines", vault.MaxInline * 21 / 20, true, func(i int) []byte { return fmt.Appendf(nil, absent, kilobyte, i) }},
 		{"sql", "tokens", 10 << 20, false, same(strings.Repeat("SELECT 1\n", 100))},
 		{"sql", "has more than", sqlscript.MaxStatement, true, same(kilobyte)},
 		{"sql", "has more than", sqlscript.MaxStatement, true, same("-- " + kilobyte + "\n")},

@@ -8,8 +8,8 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/store"
 	"graven/internal/testkit/tally"
 )
 
@@ -20,7 +20,7 @@ func TestDocsKeyBackup(t *testing.T) {
 }
 
 // savedKeysOnce returns the metrics of a key backup that has made one round.
-func savedKeysOnce(t *testing.T, store *graven.Store) *keybackup.Follower {
+func savedKeysOnce(t *testing.T, store *store.Store) *keybackup.Follower {
 	t.Helper()
 	key, err := age.GenerateX25519Identity()
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/testkit/tally"
 )
@@ -80,14 +81,14 @@ func TestLaneImportFailsIfItSkips(t *testing.T) {
 	s := newLaneScene(t)
 	s.do("", "L lane init --home $D/store", 0, "")
 	s.do("1", "L put kept", 0, "")
-	store, err := local.Open(t.Context(), filepath.Join(s.dir, "laptop"), graven.Options{})
+	store, err := local.Open(t.Context(), filepath.Join(s.dir, "laptop"), base.Options{})
 	cli.Must(err)
 	v, err := store.Vault(t.Context(), "main")
 	cli.Must(err)
 	value, err := v.StageBytes(t.Context(), []byte("2"), "")
 	cli.Must(err)
-	tx := &graven.Tx{}
-	tx.Put([]byte("direct"), value, graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("direct"), value, vault.PutOptions{})
 	_, err = v.Commit(t.Context(), tx)
 	cli.Must(err)
 	cli.Must(store.Close())

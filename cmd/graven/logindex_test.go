@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
 	"graven/internal/testkit/tally"
 )
@@ -23,8 +23,8 @@ func newOldStore(t *testing.T) *auditedStore {
 	for range 32 {
 		writers.Go(func() {
 			for range 64 {
-				tx := &graven.Tx{}
-				tx.Append(graven.Bytes(nil), "")
+				tx := &vault.Tx{}
+				tx.Append(vault.Bytes(nil), "")
 				if _, err := s.vault.Commit(t.Context(), tx); err != nil {
 					t.Error(err)
 				}

@@ -22,8 +22,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
@@ -251,7 +252,7 @@ func scriptEdit(ts *testscript.TestScript, _ bool, args []string) {
 
 // scriptHold: hold STORE; this process owns the store until the script ends.
 func scriptHold(ts *testscript.TestScript, _ bool, args []string) {
-	s, err := local.Open(context.Background(), ts.MkAbs(args[0]), graven.Options{})
+	s, err := local.Open(context.Background(), ts.MkAbs(args[0]), base.Options{})
 	ts.Check(err)
 	_, err = s.Vault(context.Background(), "main")
 	ts.Check(err)
@@ -262,13 +263,13 @@ func scriptHold(ts *testscript.TestScript, _ bool, args []string) {
 func scriptCommits(ts *testscript.TestScript, _ bool, args []string) {
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)
-	s, err := local.Open(context.Background(), ts.MkAbs(args[0]), graven.Options{})
+	s, err := local.Open(context.Background(), ts.MkAbs(args[0]), base.Options{})
 	ts.Check(err)
 	v, err := s.Vault(context.Background(), "main")
 	ts.Check(err)
 	for i := range n {
-		tx := &graven.Tx{}
-		tx.Put(fmt.Appendf(nil, "n/%d", i), graven.Bytes(fmt.Appendf(nil, "value %d\n", i)), graven.PutOptions{})
+		tx := &vault.Tx{}
+		tx.Put(fmt.Appendf(nil, "n/%d", i), vault.Bytes(fmt.Appendf(nil, "value %d\n", i)), vault.PutOptions{})
 		_, err := v.Commit(context.Background(), tx)
 		ts.Check(err)
 	}

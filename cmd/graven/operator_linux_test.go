@@ -19,9 +19,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/testkit/tally"
 )
@@ -163,7 +165,7 @@ func (o *operator) judge(kind string, ok bool, action string) {
 
 // look reads every version in the store through the library.
 func (o *operator) look() contents {
-	s, err := local.Open(o.Context(), o.store, graven.Options{ReadOnly: true})
+	s, err := local.Open(o.Context(), o.store, base.Options{ReadOnly: true})
 	o.check(err)
 	defer func() { o.check(s.Close()) }()
 	names, err := s.Vaults(o.Context())
@@ -174,7 +176,7 @@ func (o *operator) look() contents {
 		o.check(err)
 		for space, prefix := range map[byte]string{record.SpaceUser: "", record.SpaceSQL: "", record.SpaceSystem: "retention/"} {
 			w := v.View().In(space)
-			for key, err := range w.List(graven.Query{Prefix: []byte(prefix), Deleted: true}) {
+			for key, err := range w.List(ledger.Query{Prefix: []byte(prefix), Deleted: true}) {
 				if o.check(err); !bytes.HasPrefix(key.Key, []byte("retention/clock")) {
 					fmt.Fprintf(state, "%s %q %d\n", name, key.Key, key.Seq)
 				}
@@ -188,13 +190,13 @@ func (o *operator) look() contents {
 	return c
 }
 
-func (o *operator) addTexts(readable map[string]bool, w *graven.View, key []byte) {
+func (o *operator) addTexts(readable map[string]bool, w *ledger.View, key []byte) {
 	for e, err := range w.History(key) {
 		if o.check(err); !e.Live {
 			continue
 		}
 		value, err := w.Value(e)
-		if errors.Is(err, graven.ErrErased) {
+		if errors.Is(err, retention.ErrErased) {
 			continue
 		}
 		o.check(err)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/forgetest"
@@ -28,7 +28,7 @@ func TestForgedAppendOnlyTable(t *testing.T) {
 		}
 		t.Run(c.Name, func(t *testing.T) {
 			dir, last := filepath.Join(t.TempDir(), "store"), len(c.Transactions)-1
-			store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+			store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -53,7 +53,7 @@ func TestForgedAppendOnlyTable(t *testing.T) {
 				}
 			}
 			reports("", "check")
-			if store, err = local.Open(t.Context(), dir, graven.Options{}); err != nil {
+			if store, err = local.Open(t.Context(), dir, base.Options{}); err != nil {
 				t.Fatal(err)
 			}
 			defer store.Close()

@@ -12,7 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/server/reads"
@@ -21,7 +22,7 @@ import (
 // servedReads is a read ledger with generated events, behind a server.
 type servedReads struct {
 	*testing.T
-	ledger *graven.Vault
+	ledger *vault.Vault
 	flags  []string
 }
 
@@ -36,12 +37,12 @@ func serveReads(t *testing.T, random *rand.Rand, events int) servedReads {
 	dir := filepath.Join(t.TempDir(), "store")
 	mustRun(t, dir, "init")
 	mustRun(t, dir, "policy", "set", "--reads", "strict")
-	store, err := local.Open(t.Context(), dir, graven.Options{})
+	store, err := local.Open(t.Context(), dir, base.Options{})
 	check(err)
 	t.Cleanup(func() { _ = store.Close() })
-	find := func(name string) (*graven.Vault, error) { return store.Vault(t.Context(), name) }
-	create := func(name string) (*graven.Vault, error) {
-		return store.CreateVault(t.Context(), graven.CreateOptions{Vault: name})
+	find := func(name string) (*vault.Vault, error) { return store.Vault(t.Context(), name) }
+	create := func(name string) (*vault.Vault, error) {
+		return store.CreateVault(t.Context(), base.CreateOptions{Vault: name})
 	}
 	of, err := find("main")
 	check(err)

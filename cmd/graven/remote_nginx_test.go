@@ -18,8 +18,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/proctest"
@@ -59,7 +59,7 @@ func startNginxSite(t *testing.T) *nginxSite {
 		}
 	}
 	s := &nginxSite{t: t, dir: t.TempDir(), token: server.NewToken()}
-	store, err := local.Create(t.Context(), filepath.Join(s.dir, "served"), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), filepath.Join(s.dir, "served"), base.CreateOptions{}, base.Options{})
 	s.check(err)
 	t.Cleanup(func() { s.check(store.Close()) })
 	v, err := store.Vault(t.Context(), "main")

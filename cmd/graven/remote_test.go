@@ -13,7 +13,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/sql"
@@ -25,13 +26,13 @@ var theServer sync.Map
 // served is the server of a script.
 type served struct {
 	url   string
-	vault *graven.Vault
+	vault *vault.Vault
 }
 
 // scriptServe: serve STORE; offers it until the script ends, and sets URL, TLSURL and
 // GRAVEN_TOKEN. ca.pem is who signs the certificate.
 func scriptServe(ts *testscript.TestScript, _ bool, args []string) {
-	s, err := local.Open(context.Background(), ts.MkAbs(args[0]), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
+	s, err := local.Open(context.Background(), ts.MkAbs(args[0]), base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	ts.Check(err)
 	v, err := s.Vault(context.Background(), "main")
 	ts.Check(err)

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/local"
+	"graven/internal/maintenance/scrub"
 )
 
 // says runs a command, and checks its exit code and that its output or its messages have a text.
@@ -26,7 +28,7 @@ func TestWriterIsWarnedOfRecordsFromTheFuture(t *testing.T) {
 	host, err := local.Host(s.dir)
 	cli.Must(err)
 	host.Now = func() time.Time { return time.Now().AddDate(50, 0, 0) }
-	store, err := graven.Create(t.Context(), host, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(t.Context(), host, base.CreateOptions{}, base.Options{}, scrub.New)
 	cli.Must(err)
 	cli.Must(store.Close())
 	says(s, cli.ExitOK, "warning: the newest record is dated", "put", "a")

@@ -7,10 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/tally"
@@ -99,15 +103,15 @@ func TestSignedDisposalExpiresObjects(t *testing.T) {
 	v.vars["GRAVEN_STORE"] = v.dir
 	disk, err := osfs.Open(v.dir)
 	cli.Must(err)
-	lastWeek := graven.Host{Disk: disk, Rand: rand.Reader, Now: func() time.Time { return time.Now().AddDate(0, 0, -7) }}
-	store, err := graven.Create(t.Context(), lastWeek, graven.CreateOptions{}, graven.Options{})
+	lastWeek := base.Host{Disk: disk, Rand: rand.Reader, Now: func() time.Time { return time.Now().AddDate(0, 0, -7) }}
+	store, err := store.Create(t.Context(), lastWeek, base.CreateOptions{}, base.Options{}, scrub.New)
 	cli.Must(err)
-	vault, err := store.Vault(t.Context(), "main")
+	opened, err := store.Vault(t.Context(), "main")
 	cli.Must(err)
-	tx := &graven.Tx{}
-	tx.Put([]byte("logs/a"), graven.Bytes([]byte("a")), graven.PutOptions{})
-	cli.Must(tx.SetPruneRules([]retention.PruneRule{{Prefix: "logs/", ExpireDays: 1}}))
-	_, err = vault.Commit(t.Context(), tx)
+	tx := &vault.Tx{}
+	tx.Put([]byte("logs/a"), vault.Bytes([]byte("a")), vault.PutOptions{})
+	cli.Must(retentionadmin.SetPruneRules(tx, []retention.PruneRule{{Prefix: "logs/", ExpireDays: 1}}))
+	_, err = opened.Commit(t.Context(), tx)
 	cli.Must(errors.Join(err, store.Close(), disk.Close()))
 	v.must("retention set other")
 	v.must("retention confirm-clock")

@@ -17,9 +17,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/local"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/testkit/anchortest"
 	"graven/internal/testkit/proctest"
@@ -163,9 +165,9 @@ func (s *watchedSite) createOldStore() {
 	host, err := local.Host(s.path("store"))
 	s.require(err)
 	host.Now = func() time.Time { return then }
-	store, err := graven.Create(ctx, host, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(ctx, host, base.CreateOptions{}, base.Options{}, scrub.New)
 	s.require(err)
-	v, err := store.CreateVault(ctx, graven.CreateOptions{Vault: brokenVault})
+	v, err := store.CreateVault(ctx, base.CreateOptions{Vault: brokenVault})
 	s.require(err)
 	s.oldGrant = server.NewToken()
 	_, err = server.Grant{Credential: server.TokenCredential(s.oldGrant), Actor: "ann", Roles: []string{"read"}, Expires: then.Add(90 * aDay)}.Put(ctx, v, "test")

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
@@ -56,7 +56,7 @@ func (m *machines) sql(node, body string) {
 }
 
 // stampedOnce gives a vault an authority and a stamp. The schedule that it returns has already been closed.
-func stampedOnce(t *testing.T, v *graven.Vault) *timestamps.Schedule {
+func stampedOnce(t *testing.T, v *vault.Vault) *timestamps.Schedule {
 	t.Helper()
 	authority := tsatest.New(time.Now)
 	web := httptest.NewServer(authority)

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
@@ -100,7 +100,7 @@ func TestMistakesWithCopies(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(dir, "w", "logs")); err != nil {
 		t.Fatal(err)
 	}
-	held, err := local.OpenForSync(t.Context(), filepath.Join(dir, "held"), graven.Options{})
+	held, err := local.OpenForSync(t.Context(), filepath.Join(dir, "held"), base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

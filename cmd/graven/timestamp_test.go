@@ -20,8 +20,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/proof/tsa/tsatest"
@@ -360,7 +360,7 @@ func TestEvidenceThroughServer(t *testing.T) {
 	s, a := newScratchStore(t), newStampAuthority(t)
 	s.ok("", "retention", "set", "people", "--encrypt")
 	s.ok("value", "put", "p", "--class", "people")
-	store, err := local.Open(t.Context(), s.dir, graven.Options{})
+	store, err := local.Open(t.Context(), s.dir, base.Options{})
 	cli.Must(err)
 	defer store.Close()
 	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{})

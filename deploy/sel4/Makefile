@@ -67,4 +67,4 @@ $(BUILD)/%/translated.a: $(BUILD)/%.wasm translate Makefile
 $(BUILD)/guest.wasm $(BUILD)/services.wasm $(BUILD)/origin.c: modules ;
 modules:
 	@mkdir -p $(BUILD)
-	$(GO) run -C .. ./deploy/sel4/internal/modules $(abspath $(BUILD)) "$$SEL4_ORIGIN"
+	$(GO) run -C ../.. ./deploy/sel4/internal/modules $(abspath $(BUILD)) "$$SEL4_ORIGIN"

@@ -19,16 +19,25 @@ import (
 // defaultPatience outlasts a server that is started again.
 const defaultPatience = 15 * time.Second
 
-// attempts are those of one thing in a row that did not get any further. The zero value with a
-// patience is ready.
+// attempts are those of one thing in a row that did not get any further.
 type attempts struct {
 	patience time.Duration
 	n        int       // that failed
 	since    time.Time // the first of them ended
+	// With a token that may change, one denial is followed by another attempt.
+	renewable, renewed bool
+}
+
+func (l line) attempts() attempts {
+	return attempts{patience: l.patience, renewable: l.tokenFunc != nil}
 }
 
 // again reports whether it makes sense to try once more after an error, and waits.
 func (a *attempts) again(ctx context.Context, err error) bool {
+	if a.renewable && !a.renewed && errors.Is(err, ErrDenied) {
+		a.renewed = true // it is not counted, because a denied write has not happened
+		return true
+	}
 	if a.n++; a.n == 1 {
 		a.since = time.Now()
 	}
@@ -56,7 +65,7 @@ func (a *attempts) again(ctx context.Context, err error) bool {
 }
 
 // forget says that something got further.
-func (a *attempts) forget() { a.n = 0 }
+func (a *attempts) forget() { a.n, a.renewed = 0, false }
 
 // exceedsLimit reports whether this client, and not the server or a proxy, has refused a message for its size.
 func exceedsLimit(err error) bool {
@@ -68,10 +77,10 @@ func exceedsLimit(err error) bool {
 
 // patient sends requests of the typed API again that the server did not answer, or not now. A
 // transaction has an id, so it happens once.
-func patient(patience time.Duration) connect.ClientOption {
+func patient(l line) connect.ClientOption {
 	return connect.WithInterceptors(connect.UnaryInterceptorFunc(func(next connect.UnaryFunc) connect.UnaryFunc {
 		return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
-			for tries := (attempts{patience: patience}); ; {
+			for tries := l.attempts(); ; {
 				answer, err := next(ctx, r)
 				if exceedsLimit(err) {
 					return nil, tooLarge("the answer", proof.MaxFile)

@@ -121,7 +121,7 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 
 func (c *Client) downloadPackage(ctx context.Context, path string, headers []string, unpack func(io.Reader) (fs.FS, error)) (fs.FS, error) {
 	a, err := c.line.ask(ctx, http.MethodGet, path, nil, 0, headers...)
-	for tries := (attempts{patience: c.line.patience}); err != nil && tries.again(ctx, err); {
+	for tries := c.line.attempts(); err != nil && tries.again(ctx, err); {
 		a, err = c.line.ask(ctx, http.MethodGet, path, nil, 0, headers...)
 	}
 	if err != nil {

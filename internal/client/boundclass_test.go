@@ -14,13 +14,14 @@ import (
 	"graven/internal/client"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/wire/ledgerpb"
 )
 
 func (s *retaining) bindPrefix(class, prefix string) retention.Scope {
 	scope := retention.Scope{Kind: retention.OfPrefix, Value: prefix}
-	_, err := s.Vault.Retention().Bind(s.t.Context(), retention.Binding{Class: class, Scope: scope}, retentiontest.By)
+	_, err := retentionadmin.New(s.Vault).Bind(s.t.Context(), retention.Binding{Class: class, Scope: scope}, retentiontest.By)
 	s.Must(err)
 	return scope
 }
@@ -56,7 +57,7 @@ func TestBoundClassIsVerified(t *testing.T) {
 	s := serveRetention(t)
 	s.Class("logs", "none", retention.Governance, false)
 	unbind := func(scope retention.Scope) {
-		_, err := s.Vault.Retention().Unbind(t.Context(), scope, retention.Change{Reason: "a test", Override: true})
+		_, err := retentionadmin.New(s.Vault).Unbind(t.Context(), scope, retention.Change{Reason: "a test", Override: true})
 		s.Must(err)
 	}
 	expect := func(c *client.Client, tx *client.Tx, class string) {

@@ -1,4 +1,5 @@
-// Package client reads and writes a vault on a Graven server, without trusting the server.
+// Package client reads and writes a vault on a Graven server, without trusting the server. Package [graven/client] has
+// the part of it that programs use.
 //
 // # Model
 //
@@ -27,12 +28,6 @@
 //
 // Some information has no proof, such as a vault's status, snapshots and grants. It is available
 // separately, through [Raw].
-//
-// # Example
-//
-//	c, err := client.New(client.Options{URL: url, Vault: "main", VKey: key, Token: token})
-//	receipt, err := c.Commit(ctx, (&client.Tx{}).Put([]byte("a"), client.Bytes([]byte("1")), client.PutOptions{}))
-//	found, err := c.Get(ctx, []byte("a"), record.Moment{})
 package client
 
 import (
@@ -64,16 +59,12 @@ import (
 	"graven/internal/wire/retentionwire"
 )
 
-var (
-	// ErrNotFound: it is proven that the key has no value, or had none then.
-	ErrNotFound = errors.New("not found")
-	// ErrLie: the server's answer does not show what it has to. It wraps an error that says
-	// what is wrong.
-	//
-	// An error that does not match ErrLie accuses nobody. The client could not tell, because the answer has a newer format
-	// ([proof.ErrUnknownVersion]), exceeds its limit ([proof.ErrTooLarge]), was refused, or did not arrive.
-	ErrLie = errors.New("client: the server's answer failed verification")
-)
+// ErrLie: the server's answer does not show what it has to. It wraps an error that says
+// what is wrong.
+//
+// An error that does not match ErrLie accuses nobody. The client could not tell, because the answer has a newer format
+// ([proof.ErrUnknownVersion]), exceeds its limit ([proof.ErrTooLarge]), was refused, or did not arrive.
+var ErrLie = errors.New("client: the server's answer failed verification")
 
 // Options of a Client.
 type Options struct {
@@ -85,6 +76,9 @@ type Options struct {
 	VKey string
 	// Token is shown to the server. It requires https://, unless the host is localhost or a loopback address.
 	Token string
+	// TokenFunc replaces Token if tokens expire, and has the same need for TLS. Any goroutine may call it for any request,
+	// so it should cache its token. A request that is denied is sent once more. An error of TokenFunc ends the call.
+	TokenFunc func(context.Context) (string, error)
 	// State is the file that keeps the newest checkpoint. It is synced before an answer is returned. If State is empty, the
 	// file is the one that the graven command has for this log, under $XDG_STATE_HOME/graven or ~/.local/state/graven. That
 	// one is not synced, so it survives the program but perhaps not a loss of power. See also [NoState].
@@ -108,7 +102,7 @@ type Client struct {
 	api    ledgerpbconnect.LedgerServiceClient
 	memory memory
 	shared *sharing
-	events *eventMemory // a pointer keeps Client comparable
+	events *eventMemory
 
 	trustErasures bool
 	verified      atomic.Bool // [Client.Update] has succeeded
@@ -130,7 +124,7 @@ func New(o Options) (*Client, error) {
 	c.line = l
 	c.shared = newSharing(l, c.memory.advance)
 	noting := connect.WithInterceptors(connect.UnaryInterceptorFunc(retentionwire.CollectNotes))
-	c.api = ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, noting, patient(l.patience), c.shared.option())
+	c.api = ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, noting, patient(l), classified, c.shared.option())
 	verifier, err := proof.NewVerifier(o.logKey())
 	if err != nil {
 		return nil, fmt.Errorf("client: the log's verifier key: %w", err)
@@ -193,7 +187,7 @@ func Raw(o Options) (ledgerpbconnect.LedgerServiceClient, ledgerpbconnect.AdminS
 	if err != nil {
 		return nil, nil, err
 	}
-	return ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer), ledgerpbconnect.NewAdminServiceClient(l, l.url, maxAnswer), nil
+	return ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, classified), ledgerpbconnect.NewAdminServiceClient(l, l.url, maxAnswer, classified), nil
 }
 
 // Call sends one request to a plain route that speaks JSON, such as /sql/VAULT, and never repeats it. As with [Raw], the
@@ -219,6 +213,7 @@ func Call(ctx context.Context, o Options, method, path string, body []byte) ([]b
 type line struct {
 	http       *http.Client
 	url, token string
+	tokenFunc  func(context.Context) (string, error)
 	patience   time.Duration
 	limit      *bodyLimit
 	reached    *atomic.Bool // a request has succeeded, so the URL is right
@@ -236,7 +231,10 @@ func (o *Options) dial() (line, error) {
 	if strings.ContainsAny(o.URL, "?#") { // a path appended to it would not be part of the path
 		return line{}, fmt.Errorf("client: URL %q: expected a URL without a query or a fragment", o.URL)
 	}
-	if err := cleartext.Check(o.URL); err != nil && (o.Token != "" || u.User != nil) {
+	if o.Token != "" && o.TokenFunc != nil {
+		return line{}, errors.New("client: set either Token or TokenFunc")
+	}
+	if err := cleartext.Check(o.URL); err != nil && (o.Token != "" || o.TokenFunc != nil || u.User != nil) {
 		return line{}, fmt.Errorf("client: %w", err)
 	}
 	way := http.DefaultClient
@@ -247,7 +245,7 @@ func (o *Options) dial() (line, error) {
 	straight := *way
 	straight.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	l := line{http: &straight, url: strings.TrimSuffix(o.URL, "/"), token: o.Token, patience: o.Patience, limit: &bodyLimit{}, reached: new(atomic.Bool)}
-	l.vault = o.Vault
+	l.vault, l.tokenFunc = o.Vault, o.TokenFunc
 	if l.patience <= 0 {
 		l.patience = defaultPatience
 	}
@@ -297,8 +295,15 @@ const (
 
 // send shows the token with every request.
 func (l line) send(r *http.Request) (*http.Response, error) {
-	if l.token != "" {
-		r.Header.Set("Authorization", "Bearer "+l.token)
+	token, err := l.currentToken(r.Context())
+	if err != nil {
+		if r.Body != nil {
+			_ = r.Body.Close() // as the transport would have
+		}
+		return nil, err
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	r.Header.Set("User-Agent", userAgent)
 	prefer := preferences
@@ -330,7 +335,7 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 	}
 	defer a.Body.Close()
 	if !proxy.FromServer(a) {
-		return nil, &refusal{a.StatusCode, l.proxyError(a, plainCode(a.StatusCode))}
+		return nil, classify(&refusal{a.StatusCode, l.proxyError(a, plainCode(a.StatusCode))})
 	}
 	said := struct {
 		Code       connect.Code
@@ -349,7 +354,7 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 	refused.Meta().Set(notice.Header, a.Header.Get(notice.Header))
 	refused.Meta().Set("Constraint", said.Constraint)
 	refused.Meta().Set("Sqlstate", said.State)
-	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased, said.erasureEvidence)
+	return nil, explain(classify(&refusal{a.StatusCode, refused}), said.Reason, said.Erased, said.erasureEvidence)
 }
 
 // errorKindHeader tells apart the errors that share a code. conflictKind is its value for a condition that is not met.
@@ -368,6 +373,9 @@ func (r *refusal) Unwrap() error { return r.err }
 func lie(err error) error {
 	if verdict.CannotTell(err) {
 		return &finalError{verdict.Blame(ErrLie, err)}
+	}
+	if refuted, is := errors.AsType[*classifiedError](err); is {
+		refuted.kind = ErrLie // a program that waits after ErrFuture must not miss a rollback
 	}
 	return verdict.Blame(ErrLie, err)
 }

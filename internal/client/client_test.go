@@ -18,8 +18,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/local"
 	"graven/internal/server"
@@ -31,9 +31,9 @@ const token = "a-token-of-the-tests"
 // serve offers the store in a directory, which it makes if need be.
 func serve(t *testing.T, dir string) (url, vkey string) {
 	t.Helper()
-	store, err := local.Open(t.Context(), dir, graven.Options{})
-	if errors.Is(err, graven.ErrNoStore) || errors.Is(err, os.ErrNotExist) {
-		store, err = local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Open(t.Context(), dir, base.Options{})
+	if errors.Is(err, base.ErrNoStore) || errors.Is(err, os.ErrNotExist) {
+		store, err = local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func serve(t *testing.T, dir string) (url, vkey string) {
 // create makes a store that nobody has open.
 func create(t *testing.T, dir string) {
 	t.Helper()
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	if err == nil {
 		err = store.Close()
 	}

@@ -145,7 +145,7 @@ type Receipt struct {
 // have been lost on the way is sent again, and happens once. After an [*UnconfirmedError],
 // which may wrap that of ctx, it may have happened: commit the same Tx again to know.
 // If the server has lost a staged value meanwhile, and the id is in the log, it says in which
-// record, as a [ledgerpb.Conflict].
+// record, as a [*ConflictError].
 //
 // Concurrent commits share a stream if the server can be reached over HTTP/2. They remain
 // independent transactions, and no commit waits for others to join it.
@@ -153,7 +153,7 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	for i := range t.ops {
 		inline := max(len(t.sent[i].GetPut().GetBytes()), len(t.sent[i].GetAppend().GetBytes()))
 		if inline > MaxInline { // the server may cut it, and a wide record does not say how
-			return nil, fmt.Errorf("client: op %d: an inline value has %d bytes, but the limit is %d; stage larger values before the commit", i, inline, MaxInline)
+			return nil, &classifiedError{fmt.Errorf("client: op %d: an inline value has %d bytes, but the limit is %d; stage larger values before the commit", i, inline, MaxInline), ErrLimit}
 		}
 	}
 	if err := t.checkStaging(); err != nil {
@@ -191,7 +191,7 @@ func (t *Tx) withReason() (*Tx, error) {
 		return t, nil
 	}
 	if err := record.CheckReason(t.Reason); err != nil {
-		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+		return nil, classify(connect.NewError(connect.CodeInvalidArgument, err))
 	}
 	full := *t
 	full.ops, full.contents, full.sent = slices.Clip(t.ops), slices.Clip(t.contents), slices.Clip(t.sent)

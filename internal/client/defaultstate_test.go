@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/local"
 	"graven/internal/util/cleartext"
@@ -26,7 +26,7 @@ func TestTheDefaultStateRefusesAnOlderCopyAtAnyAddress(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	for _, name := range []string{"live", "namesake"} {
-		s, err := local.Create(t.Context(), in(name), graven.CreateOptions{Origin: "ledger.example/main"}, graven.Options{})
+		s, err := local.Create(t.Context(), in(name), base.CreateOptions{Origin: "ledger.example/main"}, base.Options{})
 		must(err)
 		must(s.Close())
 	}
@@ -62,7 +62,7 @@ func TestTheDefaultStateRefusesAnOlderCopyAtAnyAddress(t *testing.T) {
 func TestTheDefaultStateInheritsACheckpointAcrossAChangeOfKey(t *testing.T) {
 	dir, home := filepath.Join(t.TempDir(), "store"), t.TempDir()
 	t.Setenv("XDG_STATE_HOME", home)
-	s, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	s, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

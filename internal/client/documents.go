@@ -178,7 +178,7 @@ func (d *Documents) ProposePolicy(ctx context.Context, doc record.Policy, after 
 	return p, err
 }
 
-// AuthorityChange says how the authority is to change. It has the fields of graven.AuthorityChange.
+// AuthorityChange says how the authority is to change. It has the fields of rules.AuthorityChange.
 type AuthorityChange struct {
 	NewKeys             bool
 	LogKey, CosignerKey string
@@ -259,7 +259,7 @@ func (d *Documents) path(route, rest string) string {
 
 // send repeats a request until it has an answer, and reports whether it had to.
 func (d *Documents) send(ctx context.Context, method, path string, body []byte) (text []byte, repeated bool, err error) {
-	for tries := (attempts{patience: d.c.line.patience}); ; repeated = true {
+	for tries := d.c.line.attempts(); ; repeated = true {
 		if text, err = d.sendOnce(ctx, method, path, body); err == nil || !tries.again(ctx, err) {
 			return text, repeated, err
 		}

@@ -11,8 +11,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
@@ -20,8 +21,8 @@ import (
 
 func TestTheEndOfAVaultMustBeProven(t *testing.T) {
 	t.Parallel()
-	f, ctx, secret := retentiontest.New(t, graven.Options{}), t.Context(), server.NewToken()
-	next, err := f.Store.CreateVault(ctx, graven.CreateOptions{Vault: "next", Origin: "example.org/next"})
+	f, ctx, secret := retentiontest.New(t, base.Options{}), t.Context(), server.NewToken()
+	next, err := f.Store.CreateVault(ctx, base.CreateOptions{Vault: "next", Origin: "example.org/next"})
 	f.Must(err)
 	honest, err := server.New(f.Store, server.Options{Token: secret})
 	f.Must(err)
@@ -36,7 +37,7 @@ func TestTheEndOfAVaultMustBeProven(t *testing.T) {
 			honest.ServeHTTP(said, r)
 			_, _ = w.Write(bytes.Replace(said.Body.Bytes(), []byte(`"successor":"example.org/next`), []byte(`"successor":"example.org/evil`), 1))
 		default:
-			refusal := connect.NewError(connect.CodeNotFound, graven.ErrRemoved)
+			refusal := connect.NewError(connect.CodeNotFound, base.ErrRemoved)
 			refusal.Meta().Set("Graven-Error", "the vault was removed")
 			_ = connect.NewErrorWriter().Write(w, r, refusal)
 		}
@@ -66,11 +67,11 @@ func TestTheEndOfAVaultMustBeProven(t *testing.T) {
 
 func TestARemovedMirrorIsNoLie(t *testing.T) {
 	t.Parallel()
-	edge, centre := retentiontest.New(t, graven.Options{}), retentiontest.New(t, graven.Options{})
+	edge, centre := retentiontest.New(t, base.Options{}), retentiontest.New(t, base.Options{})
 	ctx, secret := t.Context(), server.NewToken()
 	_, err := edge.Vault.ClosePermanently(ctx, "")
 	edge.Must(err)
-	_, err = graven.Sync(ctx, edge.Vault, centre.Store.Mirror("sensor", graven.SyncOptions{}))
+	_, err = delta.Sync(ctx, delta.SourceOf(edge.Vault), delta.NewMirror(centre.Store, "sensor", delta.Options{}))
 	centre.Must(err)
 	s, err := server.New(centre.Store, server.Options{Token: secret})
 	centre.Must(err)

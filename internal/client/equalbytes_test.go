@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
 )
@@ -20,19 +22,19 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 	s, ctx, narrow := serveRetention(t), t.Context(), server.NewToken()
 	_, err := server.Grant{Credential: server.TokenCredential(narrow), Actor: "clerk", Roles: []string{"read", "prove"}, Prefix: "p/"}.Put(ctx, s.Vault, "")
 	s.Must(err)
-	_, err = s.Vault.Retention().SetClass(ctx, retention.Class{Name: "inbox", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
+	_, err = retentionadmin.New(s.Vault).SetClass(ctx, retention.Class{Name: "inbox", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
 	s.Must(err)
 	limited, err := client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: s.Vault.VKeys()[0], Token: narrow})
 	s.Must(err)
 	prune := func(key string) uint64 {
 		found, err := s.c.Lookup(ctx, []byte(key), record.Moment{})
 		s.Must(err)
-		tx := &graven.Tx{}
-		tx.Delete([]byte(key), graven.DeleteOptions{})
+		tx := &vault.Tx{}
+		tx.Delete([]byte(key), vault.DeleteOptions{})
 		_, err = s.Vault.Commit(ctx, tx)
 		s.Must(err)
 		s.Clock.Pass(time.Hour)
-		r, err := s.Vault.Retention().Dispose(ctx, retention.DisposeRequest{})
+		r, err := disposal.RetentionOf(s.Vault).Dispose(ctx, retention.DisposeRequest{})
 		if err != nil || len(r.Disposed) != 1 {
 			t.Fatalf("pruning %s gives %+v, %v", key, r, err)
 		}

@@ -17,10 +17,12 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
 )
@@ -30,10 +32,10 @@ func prefixErasures(t *testing.T, dial dialer) {
 	s, ctx := newRetaining(t), t.Context()
 	s.Class("logs", "1d", retention.Compliance, false)
 	withOthers := func(key string, others int) {
-		tx := &graven.Tx{Class: "logs"}
-		tx.Put([]byte(key), graven.Bytes([]byte(key)), graven.PutOptions{})
+		tx := &vault.Tx{Class: "logs"}
+		tx.Put([]byte(key), vault.Bytes([]byte(key)), vault.PutOptions{})
 		for i := range others {
-			tx.Put(fmt.Append(nil, "private/", i), graven.Bytes([]byte("other")), graven.PutOptions{})
+			tx.Put(fmt.Append(nil, "private/", i), vault.Bytes([]byte("other")), vault.PutOptions{})
 		}
 		_, err := s.Vault.Commit(ctx, tx)
 		s.Must(err)
@@ -47,7 +49,7 @@ func prefixErasures(t *testing.T, dial dialer) {
 	s.Put("a/copied", []byte("other"), "logs", "")
 	s.Put("a/secret", plaintext(9), "people", "c-1")
 	s.Put("a/alive", plaintext(9), "people", "c-2")
-	admin := s.Vault.Retention()
+	admin := disposal.RetentionOf(s.Vault)
 	_, err := admin.SetClass(ctx, retention.Class{Name: "logs", Keep: retention.Period{Seconds: 86400}, Mode: retention.Compliance, Closed: true}, retentiontest.By)
 	s.Must(err)
 	s.Clock.Pass(48 * time.Hour)
@@ -126,7 +128,7 @@ func prefixErasures(t *testing.T, dial dialer) {
 
 	kept, err := s.Vault.View().Get([]byte("a/kept"))
 	s.Must(err)
-	put, err := s.Vault.View().ProveOp(kept.Seq, 0)
+	put, err := prove.Op(s.Vault.View(), kept.Seq, 0)
 	s.Must(err)
 	with := func(r refusal, proofs ...[]string) *refusal { r.Proofs = slices.Concat(proofs...); return &r }
 	read("a/kept", false, &small)

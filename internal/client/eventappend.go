@@ -101,7 +101,7 @@ func (v eventVault) Open(ctx context.Context, name string, fresh bool) (*events.
 		return known.Stream, nil
 	}
 	s, err := v.c.OpenEventStream(ctx, name, nil)
-	for tries := (attempts{patience: v.c.line.patience}); hasStatus(err, http.StatusServiceUnavailable) && tries.again(ctx, err); {
+	for tries := v.c.line.attempts(); hasStatus(err, http.StatusServiceUnavailable) && tries.again(ctx, err); {
 		s, err = v.c.OpenEventStream(ctx, name, nil)
 	}
 	if err != nil {

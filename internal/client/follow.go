@@ -13,31 +13,44 @@ import (
 
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
+	"graven/internal/format/record"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/paging"
 )
 
-// Follow yields the lines of the log from a record on, and then those that are committed, as it
+// Follow yields the records of the log from one on, and then those that are committed, as it
 // happens: to the end of ctx, or until an error. Of each message the client builds the tree and
-// holds its root against a signed checkpoint before it yields a line.
+// holds its root against a signed checkpoint before it yields a record. [Client.OpsOf] gives a transaction's ops.
 //
 // If the stream breaks, Follow resumes at the next record, and gives up after [Options.Patience]
 // without progress. A proxy that ends an idle stream does not count as a failure. A cluster node that is
 // cut off ends the stream with [connect.CodeUnavailable], which does.
-func (c *Client) Follow(ctx context.Context, from uint64) iter.Seq2[[]byte, error] {
-	return func(yield func([]byte, error) bool) {
+func (c *Client) Follow(ctx context.Context, from uint64) iter.Seq2[*proof.RecordProven, error] {
+	return func(yield func(*proof.RecordProven, error) bool) {
 		for m, err := range c.messages(ctx, span{from: from}) {
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			for _, line := range m.Records {
-				if !yield([]byte(line), nil) {
+			for i, line := range m.Records {
+				if r, err := parseProven(m.First+uint64(i), []byte(line)); !yield(r, err) || err != nil {
 					return
 				}
 			}
 		}
 	}
+}
+
+// parseProven parses a line that is proven to be record seq.
+func parseProven(seq uint64, line []byte) (*proof.RecordProven, error) {
+	r, err := record.Parse(line)
+	if err == nil && r.Seq != seq {
+		err = fmt.Errorf("it calls itself record %d", r.Seq)
+	}
+	if err != nil {
+		return nil, lie(fmt.Errorf("%w: record %d: %w", proof.ErrDamaged, seq, err))
+	}
+	return &proof.RecordProven{Seq: seq, Line: line, Record: r}, nil
 }
 
 // span is what a stream is asked for.
@@ -61,7 +74,8 @@ func (s span) request(vault string) *connect.Request[ledgerpb.FollowRequest] {
 // messages yields verified messages until the caller stops, and resumes a stream that breaks or ends.
 func (c *Client) messages(ctx context.Context, s span) iter.Seq2[*ledgerpb.FollowResponse, error] {
 	return func(yield func(*ledgerpb.FollowResponse, error) bool) {
-		for next, tries := s.from, (attempts{patience: c.line.patience}); ; {
+		for next, tries := s.from, c.line.attempts(); ; {
+			token, _ := c.line.currentToken(ctx) // the request reports a failure
 			first, began := next, time.Now()
 			err := c.followOnce(ctx, span{first, s.end, s.values}, func(m *ledgerpb.FollowResponse) bool {
 				next += uint64(len(m.Records))
@@ -71,7 +85,7 @@ func (c *Client) messages(ctx context.Context, s span) iter.Seq2[*ledgerpb.Follo
 				return
 			}
 			lasted := time.Since(began)
-			if next > first || wasAccepted(err, lasted) || c.wasIdle(ctx, err, next, lasted) {
+			if next > first || wasAccepted(err, lasted) || c.line.outlivedToken(ctx, err, token, lasted) || c.wasIdle(ctx, err, next, lasted) {
 				tries.forget()
 			}
 			if !errors.As(err, new(*brokenStream)) || !tries.again(ctx, err) {
@@ -115,7 +129,7 @@ func (c *Client) followOnce(ctx context.Context, s span, yield func(*ledgerpb.Fo
 	}
 	stream, err := c.api.Follow(ctx, s.request(c.vault))
 	if err != nil {
-		return &brokenStream{err}
+		return &brokenStream{classify(err)}
 	}
 	defer stream.Close()
 	defer cancel() // before Close, which would wait for the rest of the stream
@@ -143,7 +157,7 @@ func (c *Client) followOnce(ctx context.Context, s span, yield func(*ledgerpb.Fo
 	if err = stream.Err(); err == nil {
 		err = fmt.Errorf("client: the server ended the stream at record %d: %w", next, io.ErrUnexpectedEOF)
 	}
-	return &brokenStream{err}
+	return &brokenStream{classify(err)}
 }
 
 // grow adds the records of a message to the tree, whose root must be proven then.

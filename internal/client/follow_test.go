@@ -3,9 +3,12 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,5 +54,31 @@ func TestFollowHasPatienceForEachOutage(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestFollowYieldsRecordsWithTheirOps(t *testing.T) {
+	url, vkey := serve(t, filepath.Join(t.TempDir(), "store"))
+	c := dial(t, url, vkey, "")
+	first := mustCommit(t, c, put("a", "1")).Seq
+	last := mustCommit(t, c, wideTx(100)).Seq
+	var got []string
+	for r, err := range c.Follow(t.Context(), first) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if alone, err := c.Record(t.Context(), r.Seq); err != nil || !reflect.DeepEqual(r, alone) {
+			t.Errorf("got %+v, but Record gives %+v, %v", r, alone, err)
+		}
+		ops, err := c.OpsOf(t.Context(), r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got = append(got, fmt.Sprint(r.Seq, " ", r.Record.Kind, " ", len(ops))); r.Seq == last {
+			break
+		}
+	}
+	if want := []string{"2 tx 1", "3 commit 0", "4 tx 100"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, expected %q", got, want)
 	}
 }

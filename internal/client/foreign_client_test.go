@@ -32,7 +32,7 @@ type verifying interface {
 	Prove(ctx context.Context, subject string, o client.ProveOptions) (*client.Proof, error)
 	Record(ctx context.Context, seq uint64) (*proof.RecordProven, error)
 	Ops(ctx context.Context, seq uint64, tx *record.Tx) ([]record.Op, error)
-	Follow(ctx context.Context, from uint64) iter.Seq2[[]byte, error]
+	Follow(ctx context.Context, from uint64) iter.Seq2[*proof.RecordProven, error]
 	Stage(ctx context.Context, r io.ReaderAt, size int64) (client.Content, error)
 	Commit(ctx context.Context, t *client.Tx) (*client.Receipt, error)
 	Update(ctx context.Context) error
@@ -262,14 +262,14 @@ func (f *foreign) Ops(_ context.Context, seq uint64, _ *record.Tx) (ops []record
 // followedLines is how many lines Follow asks for. A driver cannot be interrupted during a request.
 const followedLines = 6
 
-func (f *foreign) Follow(_ context.Context, from uint64) iter.Seq2[[]byte, error] {
+func (f *foreign) Follow(_ context.Context, from uint64) iter.Seq2[*proof.RecordProven, error] {
 	var texts []string
 	err := f.ask(conformance.Request{Op: "follow", From: from, Count: followedLines}, &texts)
-	var lines [][]byte
+	var records []*proof.RecordProven
 	for _, text := range texts {
-		lines = append(lines, []byte(text))
+		records = append(records, &proof.RecordProven{Line: []byte(text)})
 	}
-	return thenError(lines, err)
+	return thenError(records, err)
 }
 
 // Stage only reads the value. These clients upload it when they commit.

@@ -33,7 +33,7 @@ func TestForeignClients(t *testing.T) {
 	}
 	t.Run("typescript", func(t *testing.T) {
 		t.Parallel()
-		compiled := conformance.Unpack(t, conformance.Pack(t, ".."))
+		compiled := conformance.Unpack(t, conformance.Pack(t, "../.."))
 		l := language{interpreter: conformance.Node(t), script: "../../clients/typescript/test/driver.js", variable: compiled}
 		l.test(t)
 	})
@@ -165,7 +165,7 @@ func (l liar) Find(ctx context.Context, q *connect.Request[ledgerpb.FindRequest]
 	return from.Err()
 }
 
-// findLies are for the foreign clients alone, because package client has no search by value.
+// findLies are for the foreign clients alone, which prove single ops. Package client reads whole records; see TestLiesAboutFind.
 func (s *scene) findLies() []lie {
 	find := func(_ context.Context, c verifying) (text string, err error) {
 		var hits []entry

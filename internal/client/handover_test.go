@@ -10,8 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/local"
@@ -20,9 +21,9 @@ import (
 )
 
 // hosted is a vault behind a server, and itself.
-func hosted(t *testing.T, dir string) (*graven.Vault, string) {
+func hosted(t *testing.T, dir string) (*vault.Vault, string) {
 	t.Helper()
-	store, err := local.Open(t.Context(), dir, graven.Options{})
+	store, err := local.Open(t.Context(), dir, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"graven/internal/client"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -36,7 +37,7 @@ func TestListsAndVersionsHaveEveryValueOrAnError(t *testing.T) {
 	s.Put("b", []byte("secret"), "people", "bob")
 	s.Put("c", nil, "", "")
 	s.Put("d", large, "people", "dan")
-	_, err := s.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "bob", Change: retentiontest.By})
+	_, err := retentionadmin.New(s.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "bob", Change: retentiontest.By})
 	s.Must(err)
 	check := func(key string, content []byte, err error) {
 		t.Helper()

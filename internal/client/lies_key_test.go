@@ -38,7 +38,7 @@ func absent(ctx context.Context, c verifying) (string, error) {
 	return string(f.Content), err
 }
 
-func prove(subject string) question {
+func proveQuestion(subject string) question {
 	return func(ctx context.Context, c verifying) (string, error) {
 		p, err := c.Prove(ctx, subject, client.ProveOptions{})
 		if p == nil {
@@ -185,10 +185,10 @@ func (s *scene) keyLies() []lie {
 		{what: "a signed checkpoint with another root", ask: a, after: file(func(f string) string {
 			return checkpoint(f, sign(s.signer, func(c *proof.Checkpoint) { c.Root[0]++ }))
 		})},
-		{what: "another number of a key's versions", ask: prove("count:{}"), after: on(func(_ *ledgerpb.ProveRequest, a *ledgerpb.ProveResponse) {
+		{what: "another number of a key's versions", ask: proveQuestion("count:{}"), after: on(func(_ *ledgerpb.ProveRequest, a *ledgerpb.ProveResponse) {
 			a.Proof = s.file(`count:{"prefix":"c/"}`)
 		})},
-		{what: "another op", ask: prove(fmt.Sprintf(`op:{"seq":%d,"op":7}`, s.wide)), after: on(func(_ *ledgerpb.ProveRequest, a *ledgerpb.ProveResponse) {
+		{what: "another op", ask: proveQuestion(fmt.Sprintf(`op:{"seq":%d,"op":7}`, s.wide)), after: on(func(_ *ledgerpb.ProveRequest, a *ledgerpb.ProveResponse) {
 			a.Proof = s.file(fmt.Sprintf(`op:{"seq":%d,"op":8}`, s.wide))
 		})},
 	}

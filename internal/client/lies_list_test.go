@@ -128,7 +128,7 @@ func (s *scene) historyLies() []lie {
 			return strings.Split(strings.Replace(text, middle, old, 1), "\n")
 		})},
 		{what: "one version for a history", ask: history, after: s.instead("a")},
-		{what: "a history for one version", ask: prove(`past:{"key":"a","at":5}`), after: s.instead(`history:{"key":"a","at":5}`)},
+		{what: "a history for one version", ask: proveQuestion(`past:{"key":"a","at":5}`), after: s.instead(`history:{"key":"a","at":5}`)},
 	}
 }
 

@@ -25,11 +25,11 @@ func update(ctx context.Context, c verifying) (string, error) {
 // follow reads six lines from record 3 on.
 func follow(ctx context.Context, c verifying) (string, error) {
 	var lines []string
-	for line, err := range c.Follow(ctx, 3) {
+	for r, err := range c.Follow(ctx, 3) {
 		if err != nil {
 			return strings.Join(lines, ""), err
 		}
-		if lines = append(lines, string(line)+"\n"); len(lines) == followedLines {
+		if lines = append(lines, string(r.Line)+"\n"); len(lines) == followedLines {
 			break
 		}
 	}
@@ -130,12 +130,12 @@ func (s *scene) logLies() []lie {
 		})
 	}
 	return []lie{
-		{what: "another record", ask: prove("record:2"), after: s.instead("record:4")},
-		{what: "a key for a record", ask: prove("record:2"), after: s.instead("a")},
-		{what: "another record in the proof of one", ask: prove("record:2"), after: on(func(_ *ledgerpb.ProveRequest, a *ledgerpb.ProveResponse) {
+		{what: "another record", ask: proveQuestion("record:2"), after: s.instead("record:4")},
+		{what: "a key for a record", ask: proveQuestion("record:2"), after: s.instead("a")},
+		{what: "another record in the proof of one", ask: proveQuestion("record:2"), after: on(func(_ *ledgerpb.ProveRequest, a *ledgerpb.ProveResponse) {
 			a.Proof = strings.Replace(a.Proof, "index 2\n", "index 3\n", 1)
 		})},
-		{what: "another size", ask: prove("size:2"), after: s.instead("size:4")},
+		{what: "another size", ask: proveQuestion("size:2"), after: s.instead("size:4")},
 
 		{what: "another history, as long as this one", fork: true, ask: a, after: s.twins(0, false)},
 		{what: "another history, longer than this one", fork: true, ask: a, after: s.twins(2, false)},

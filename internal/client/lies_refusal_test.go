@@ -15,6 +15,7 @@ import (
 	"graven/internal/client"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/wire/ledgerpb"
 )
@@ -75,7 +76,7 @@ func falseErasures(t *testing.T, dial dialer) {
 	s.Put("repeated", plaintext(51), "logs", "")
 	s.Put("held/later", append(large, '!'), "logs", "")
 	s.Put("secret", plaintext(9), "people", "c-1")
-	admin := s.Vault.Retention()
+	admin := disposal.RetentionOf(s.Vault)
 	_, err := admin.PlaceHold(ctx, "m", retention.Scope{Kind: retention.OfPrefix, Value: "held/"}, retentiontest.By)
 	s.Must(err)
 	_, err = admin.SetClass(ctx, retention.Class{Name: "logs", Keep: retention.Period{Seconds: 86400}, Mode: retention.Compliance, Closed: true}, retentiontest.By)

@@ -14,13 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/local"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/wire/ledgerpb"
@@ -28,7 +30,7 @@ import (
 
 // untoldAnswers may come from an honest server. A client must neither use them nor call them lies.
 func (s *scene) untoldAnswers() []lie {
-	proofOfA := prove("a")
+	proofOfA := proveQuestion("a")
 	edited := func(edit func(string) string) func(q, a any) {
 		return on(func(_ *ledgerpb.ProveRequest, a *ledgerpb.ProveResponse) { a.Proof = edit(a.Proof) })
 	}
@@ -70,7 +72,7 @@ func (s *retaining) readError(c verifying, key string) error {
 // movingDisposals asks about the values of disposals of version 2: one that moves a value, and one of the copy.
 func movingDisposals(t *testing.T, dial dialer) {
 	s, ctx := newRetaining(t), t.Context()
-	admin := s.Vault.Retention()
+	admin := disposal.RetentionOf(s.Vault)
 	s.allowMoves()
 	s.Put("ann", plaintext(20_000), "people", "ann")
 	s.Put("bob", plaintext(10), "people", "bob")
@@ -111,7 +113,7 @@ func movingDisposals(t *testing.T, dial dialer) {
 
 func (s *retaining) allowMoves() {
 	policy, number := s.Vault.Policy()
-	features := []string{graven.FeatureLocks, graven.FeatureProtection, graven.FeatureWriteOff, graven.FeaturePrune, retain.MoveFeature}
+	features := []string{retain.LocksFeature, retain.ProtectionFeature, retain.WriteOffFeature, retain.PruneFeature, retain.MoveFeature}
 	policy.Features = slices.Compact(slices.Sorted(slices.Values(append(features, policy.Features...))))
 	_, err := s.Vault.SetPolicy(s.t.Context(), policy, number)
 	s.Must(err)
@@ -121,14 +123,14 @@ func (s *retaining) allowMoves() {
 func newerDisposal(t *testing.T, dial dialer) {
 	dir := filepath.Join(t.TempDir(), "store")
 	create(t, dir)
-	store, err := local.Open(t.Context(), dir, graven.Options{})
+	store, err := local.Open(t.Context(), dir, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	v, err := store.Vault(t.Context(), "main")
 	if err == nil {
-		tx := &graven.Tx{}
-		tx.Put([]byte("large"), graven.Bytes([]byte("a value")), graven.PutOptions{})
+		tx := &vault.Tx{}
+		tx.Put([]byte("large"), vault.Bytes([]byte("a value")), vault.PutOptions{})
 		_, err = v.Commit(t.Context(), tx)
 	}
 	if err := errors.Join(err, store.Close()); err != nil {

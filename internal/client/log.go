@@ -49,7 +49,7 @@ func (c *Client) Accept(ctx context.Context, note []byte) error {
 
 // get reads an answer, with patience. It refuses one of more than most bytes.
 func (l line) get(ctx context.Context, path string, most int64) (b []byte, err error) {
-	for tries := (attempts{patience: l.patience}); ; {
+	for tries := l.attempts(); ; {
 		var a *http.Response
 		if a, err = l.ask(ctx, http.MethodGet, path, nil, 0); err == nil {
 			b, err = io.ReadAll(io.LimitReader(a.Body, most+1))

@@ -104,7 +104,7 @@ func EventError(e *maintenance.Error) error {
 	said.Meta().Set(errorKindHeader, e.Kind)
 	said.Meta().Set(errreason.Header, e.Refusal)
 	said.Meta().Set(notice.Header, e.Commands)
-	return &refusal{http.StatusOK, said}
+	return classify(&refusal{http.StatusOK, said})
 }
 
 // run returns the last event of a request, and gives the others to each.
@@ -126,7 +126,7 @@ func (m *Maintenance) run(ctx context.Context, path string, each func(maintenanc
 }
 
 func (m *Maintenance) open(ctx context.Context, path string, body []byte) (*eventStream, error) {
-	for tries := (attempts{patience: m.line.patience}); ; {
+	for tries := m.line.attempts(); ; {
 		a, err := m.line.ask(ctx, http.MethodPost, path, bytes.NewReader(body), int64(len(body)))
 		if err == nil {
 			return &eventStream{ctx: ctx, Closer: a.Body, in: bufio.NewReaderSize(a.Body, 64<<10)}, nil

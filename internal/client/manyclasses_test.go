@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestOverviewAsksForNoClassSingly(t *testing.T) {
@@ -17,7 +18,7 @@ func TestOverviewAsksForNoClassSingly(t *testing.T) {
 		requests.Store(0)
 		got, err := s.c.Retention().Overview(t.Context())
 		s.Must(err)
-		want, err := s.Vault.Retention().Overview(t.Context())
+		want, err := retentionadmin.New(s.Vault).Overview(t.Context())
 		s.Must(err)
 		if !sameJSON(got.Classes, want.Classes) {
 			t.Errorf("the classes are %+v, expected %+v", got.Classes, want.Classes)

@@ -12,7 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 )
 
@@ -31,7 +32,7 @@ func newOriginScenario(t *testing.T, open dialer) {
 	}
 	dir := t.TempDir()
 	first, second := filepath.Join(dir, "first"), filepath.Join(dir, "second")
-	store, err := local.Create(t.Context(), first, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), first, base.CreateOptions{}, base.Options{})
 	check(err)
 	check(errors.Join(store.Close(), os.CopyFS(second, os.DirFS(first)), os.Chmod(filepath.Join(second, "vaults/main/meta/keys/priv/log.skey"), 0o600)))
 	var behind atomic.Pointer[url.URL]
@@ -53,9 +54,9 @@ func newOriginScenario(t *testing.T, open dialer) {
 	mustWrite(t, running[1], put("b", "lost"))
 	_, newest := running[1].Checkpoint()
 
-	store, err = local.Open(t.Context(), second, graven.Options{})
+	store, err = local.Open(t.Context(), second, base.Options{})
 	check(err)
-	r, err := store.AdoptNewOrigin(t.Context(), "main", graven.NewOriginOptions{Reason: "a fire", Newest: [][]byte{newest}})
+	r, err := store.AdoptNewOrigin(t.Context(), "main", vault.NewOriginOptions{Reason: "a fire", Newest: [][]byte{newest}})
 	check(errors.Join(err, store.Close()))
 	newKey := start(second)
 

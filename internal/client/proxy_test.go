@@ -117,12 +117,12 @@ func TestFollowOutlastsProxyTimeout(t *testing.T) {
 		written <- err
 	}()
 	next := uint64(2)
-	for line, err := range c.Follow(t.Context(), next) {
+	for r, err := range c.Follow(t.Context(), next) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if rec, err := record.Parse(line); err != nil || rec.Seq != next {
-			t.Fatalf("expected record %d: %s, %v", next, line, err)
+		if r.Record.Seq != next {
+			t.Fatalf("expected record %d: %s", next, r.Line)
 		}
 		if next++; next == 6 {
 			break

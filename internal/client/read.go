@@ -16,6 +16,7 @@ import (
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/library"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/paging"
 	"graven/internal/wire/signedwire"
@@ -192,17 +193,8 @@ func asked(r *proof.Result, at record.Moment, about func(record.Moment) string) 
 	return nil
 }
 
-// Found is a version of a key that has a value, as it is proven.
-type Found struct {
-	proof.Version
-	// Content are the bytes of the value. [Client.Lookup] leaves them out.
-	Content []byte
-	// Proof is the file that shows it to others.
-	Proof []byte
-	// Key is set with the Content of an encrypted value. Content is then the plaintext, while Value, Size and the proof
-	// are about the ciphertext. Others need the key to check Content against the proof.
-	Key *encryption.ValueKey
-}
+// Found is a version of a key, with its proof.
+type Found = library.Found
 
 // Get returns the version of a key that is in force now, or was at a moment. [ErrNotFound] is
 // proven too, and so is [retention.ErrErased], unless [Options.TrustErasures] is set.
@@ -315,6 +307,14 @@ func (c *Client) Ops(ctx context.Context, seq uint64, tx *record.Tx) ([]record.O
 		return nil, lie(err)
 	}
 	return ops, nil
+}
+
+// OpsOf is [Client.Ops] for a record of any kind. Only a transaction has ops.
+func (c *Client) OpsOf(ctx context.Context, r *proof.RecordProven) ([]record.Op, error) {
+	if tx, is := r.Record.Body.(*record.Tx); is {
+		return c.Ops(ctx, r.Seq, tx)
+	}
+	return nil, nil
 }
 
 // OpLines returns the bytes that the record of a wide transaction names as its op lines. Whether

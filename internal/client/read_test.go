@@ -91,12 +91,12 @@ func TestFollow(t *testing.T) {
 	mustCommit(t, c, put("a", "1"))
 	for from := range uint64(5) {
 		seq := from
-		for line, err := range c.Follow(t.Context(), from) {
+		for r, err := range c.Follow(t.Context(), from) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if f, err := record.ParseFrame(line); err != nil || f.Seq != seq {
-				t.Fatalf("record %d is %s: %v", seq, line, err)
+			if f, err := record.ParseFrame(r.Line); err != nil || f.Seq != seq || r.Seq != seq {
+				t.Fatalf("record %d is %s: %v", seq, r.Line, err)
 			}
 			if seq++; seq == 4 {
 				mustCommit(t, c, put("b", "2"))

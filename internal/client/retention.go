@@ -45,8 +45,8 @@ var _ retention.Manager = (*Retention)(nil)
 func (c *Client) Retention() *Retention {
 	return &Retention{
 		c:       c,
-		reads:   ledgerpbconnect.NewRetentionServiceClient(c.line, c.line.url, maxAnswer, explained, patient(c.line.patience)),
-		changes: ledgerpbconnect.NewRetentionServiceClient(c.line, c.line.url, maxAnswer, connect.WithInterceptors(connect.UnaryInterceptorFunc(c.checkingWrites)), explained),
+		reads:   ledgerpbconnect.NewRetentionServiceClient(c.line, c.line.url, maxAnswer, explained, patient(c.line), classified),
+		changes: ledgerpbconnect.NewRetentionServiceClient(c.line, c.line.url, maxAnswer, connect.WithInterceptors(connect.UnaryInterceptorFunc(c.checkingWrites)), explained, classified),
 	}
 }
 

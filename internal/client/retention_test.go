@@ -15,11 +15,13 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/wire/ledgerpb"
@@ -42,7 +44,7 @@ func serveRetention(t *testing.T) *retaining {
 
 func newRetaining(t *testing.T) *retaining {
 	t.Helper()
-	s := &retaining{Fixture: retentiontest.New(t, graven.Options{}), t: t}
+	s := &retaining{Fixture: retentiontest.New(t, base.Options{}), t: t}
 	s.Class("people", "none", retention.Governance, true)
 	h, err := server.New(s.Store, server.Options{Token: token})
 	s.Must(err)
@@ -191,7 +193,7 @@ func sameJSON(a, b any) bool {
 func TestRetentionManager(t *testing.T) {
 	s := serveRetention(t)
 	ctx, by := t.Context(), retention.Change{Reason: "a test"}
-	admin, officer, reader, local := s.as("", "admin").Retention(), s.as("", "admin", "governance").Retention(), s.as("", "audit").Retention(), s.Vault.Retention()
+	admin, officer, reader, local := s.as("", "admin").Retention(), s.as("", "admin", "governance").Retention(), s.as("", "audit").Retention(), disposal.RetentionOf(s.Vault)
 	done := func(seq uint64, err error) uint64 { t.Helper(); s.Must(err); return seq }
 	class := retention.Class{Name: "people", Keep: retention.Period{Months: 72}, FromEvent: true, Mode: retention.Governance, Encrypt: true, Officers: []string{"bob", "ann"}}
 	done(admin.SetClass(ctx, class, by))
@@ -256,10 +258,10 @@ func TestDisposedValues(t *testing.T) {
 	s.Put("large", plaintext(client.MaxInline+1), "logs", "")
 	s.Put("kept", plaintext(60), "", "")
 	s.Put("repeated", plaintext(50), "logs", "")
-	_, err := s.Vault.Retention().SetClass(ctx, retention.Class{Name: "logs", Keep: retention.Period{Seconds: 86400}, Mode: retention.Compliance, Closed: true}, retentiontest.By)
+	_, err := retentionadmin.New(s.Vault).SetClass(ctx, retention.Class{Name: "logs", Keep: retention.Period{Seconds: 86400}, Mode: retention.Compliance, Closed: true}, retentiontest.By)
 	s.Must(err)
 	s.Clock.Pass(48 * time.Hour)
-	_, err = s.Vault.Retention().Dispose(ctx, retention.DisposeRequest{})
+	_, err = disposal.RetentionOf(s.Vault).Dispose(ctx, retention.DisposeRequest{})
 	s.Must(err)
 	for _, key := range []string{"small", "large", "repeated"} {
 		if _, err := s.c.Get(ctx, []byte(key), record.Moment{}); !errors.Is(err, retention.ErrErased) || errors.Is(err, client.ErrUnproven) {
@@ -332,7 +334,7 @@ func TestLiesAboutEncryption(t *testing.T) {
 	s.Class("other", "none", retention.Governance, true)
 	s.Put("k", plaintext(100), "people", "c-1")
 	s.Put("gone", plaintext(100), "people", "c-2")
-	report, err := s.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "c-2"})
+	report, err := retentionadmin.New(s.Vault).Shred(ctx, retention.ShredRequest{DataSubject: "c-2"})
 	s.Must(err)
 	shred := report.Shredded[0]
 	f, err := s.c.Get(ctx, []byte("k"), record.Moment{})

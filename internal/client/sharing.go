@@ -112,6 +112,9 @@ func (s *sharing) option() connect.ClientOption {
 			if errors.Is(err, errNotTaken) {
 				return next(ctx, r)
 			}
+			if s.line.tokenFunc != nil && connect.CodeOf(err) == connect.CodePermissionDenied {
+				stream.retire() // it keeps the token that it was opened with
+			}
 			if err != nil {
 				return nil, err
 			}

@@ -20,8 +20,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/local"
 	"graven/internal/server"
@@ -32,7 +33,7 @@ import (
 type streamServer struct {
 	url     string
 	handler *server.Server
-	vault   *graven.Vault
+	vault   *vault.Vault
 
 	singles, streams atomic.Int64
 }
@@ -42,7 +43,7 @@ type inFront map[string]func(w http.ResponseWriter, r *http.Request, next http.H
 
 func serveStreams(t testing.TB, o server.Options, front inFront) *streamServer {
 	t.Helper()
-	store, err := local.Create(t.Context(), filepath.Join(t.TempDir(), "store"), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), filepath.Join(t.TempDir(), "store"), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +89,7 @@ func (s *streamServer) dial(t testing.TB, o client.Options) *client.Client {
 	if o.URL == "" {
 		o.URL = s.url
 	}
-	if o.Token == "" {
+	if o.Token == "" && o.TokenFunc == nil {
 		o.Token = token
 	}
 	c, err := client.New(o)

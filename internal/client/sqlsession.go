@@ -20,7 +20,7 @@ func DialSQL(ctx context.Context, o Options) (io.ReadWriteCloser, error) {
 		return nil, err
 	}
 	path := "/sql/" + url.PathEscape(o.Vault) + "/sessions"
-	for tries := (attempts{patience: l.patience}); ; {
+	for tries := l.attempts(); ; {
 		a, err := l.ask(ctx, http.MethodPost, path, nil, 0)
 		if err == nil {
 			return &sqlStream{ReadCloser: a.Body, ctx: ctx, line: l, path: path + "/" + url.PathEscape(a.Header.Get("Graven-Session"))}, nil
@@ -42,7 +42,7 @@ type sqlStream struct {
 // Write implements [io.Writer]. The server recognises a repeated part by its offset.
 func (s *sqlStream) Write(p []byte) (n int, err error) {
 	const most = 1 << 20 // the default limit of nginx
-	for tries := (attempts{patience: s.line.patience}); n < len(p); {
+	for tries := s.line.attempts(); n < len(p); {
 		size := s.line.limit.fit(int64(min(len(p)-n, most)))
 		a, err := s.line.ask(s.ctx, http.MethodPost, fmt.Sprint(s.path, "?offset=", s.sent), bytes.NewReader(p[n:][:size]), size)
 		switch {

@@ -138,7 +138,7 @@ func (t *Timestamps) Renew(ctx context.Context, r stamping.RenewRequest, progres
 	if r.Hash != "" {
 		path += "?hash=" + url.QueryEscape(r.Hash)
 	}
-	total, tries := &stamping.Report{Stamps: []stamping.Stamp{}}, attempts{patience: t.c.line.patience}
+	total, tries := &stamping.Report{Stamps: []stamping.Stamp{}}, t.c.line.attempts()
 	if err := t.c.CheckWrite(ctx); err != nil {
 		return total, err
 	}

@@ -15,8 +15,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/proof/tsa/tsatest"
@@ -46,12 +47,12 @@ func (s *stamped) authorityAt(h http.Handler) stamping.Authority {
 func serveStamps(t *testing.T) *stamped {
 	t.Helper()
 	t.Parallel()
-	s := &stamped{retaining: &retaining{Fixture: retentiontest.New(t, graven.Options{}), t: t}}
+	s := &stamped{retaining: &retaining{Fixture: retentiontest.New(t, base.Options{}), t: t}}
 	s.authority = tsatest.New(s.Clock.Real)
 	s.settings.Authorities = []stamping.Authority{s.authorityAt(s.authority)}
 	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{
 		Options: timestamps.Options{Now: s.Clock.Now, Timeout: time.Minute},
-		Leads:   func(*graven.Vault) bool { return s.leads.Load() },
+		Leads:   func(*vault.Vault) bool { return s.leads.Load() },
 	})
 	t.Cleanup(schedule.Close)
 	var err error

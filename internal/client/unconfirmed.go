@@ -9,7 +9,7 @@ import (
 )
 
 // UnconfirmedError means that a transaction may be in the log, although the client has no verified receipt. To find out,
-// commit the same ops again with ID as [Tx.ID].
+// commit the same ops again with ID as [Tx.ID]. It matches [ErrUnknown].
 type UnconfirmedError struct {
 	ID  string
 	Err error
@@ -20,6 +20,9 @@ func (e *UnconfirmedError) Error() string {
 }
 
 func (e *UnconfirmedError) Unwrap() error { return e.Err }
+
+// Is reports whether target is [ErrUnknown].
+func (e *UnconfirmedError) Is(target error) bool { return target == ErrUnknown }
 
 // repeatedError is the error of a request whose earlier attempts may have reached the server.
 type repeatedError struct{ error }
@@ -32,6 +35,9 @@ const lostKind, forkKind = "records that exist elsewhere are missing here", "for
 // commitError returns the error for a transaction that got no receipt.
 func (c *Client) commitError(ctx context.Context, id string, err error) error {
 	open := errors.As(err, new(*repeatedError))
+	if !open && errors.As(err, new(*tokenError)) { // nothing was sent
+		return err
+	}
 	switch connect.CodeOf(err) {
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeInternal, connect.CodeUnknown, connect.CodeDataLoss:
 		open = true

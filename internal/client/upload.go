@@ -57,7 +57,7 @@ func (c *Client) Stage(ctx context.Context, r io.ReaderAt, size int64) (Content,
 // send runs an upload to its end, or discards it.
 func (c *Client) send(ctx context.Context, up *upload) error {
 	up.partSize = firstPart
-	for tries := (attempts{patience: c.line.patience}); ; {
+	for tries := c.line.attempts(); ; {
 		before := up.arrived
 		err := up.goOn(ctx)
 		if err == nil {

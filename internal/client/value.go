@@ -52,7 +52,7 @@ func (c *Client) opStream(ctx context.Context, seq uint64, number int, op *recor
 }
 
 func (c *Client) newStream(ctx context.Context, path string, seq uint64, id record.ID, size uint64, enc string) *stream {
-	return &stream{ctx: ctx, client: c, path: path, seq: seq, id: id, size: size, enc: enc, sum: sha256.New(), tries: attempts{patience: c.line.patience}}
+	return &stream{ctx: ctx, client: c, path: path, seq: seq, id: id, size: size, enc: enc, sum: sha256.New(), tries: c.line.attempts()}
 }
 
 // asStored makes a stream that has not begun read the stored bytes.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 )
@@ -49,7 +49,7 @@ const beganFile = "began.json"
 const maxBegan = 64 << 10
 
 // ErrBegan says that a node without a log had one before.
-var ErrBegan = fmt.Errorf("this node has been a member before and its log is gone or incomplete, so it cannot rejoin under the same identity; remove it from the cluster and add it as a new node with an empty store (%w, %w): %w", notice.Run("graven cluster remove"), notice.Run("graven cluster add"), graven.ErrConflict)
+var ErrBegan = fmt.Errorf("this node has been a member before and its log is gone or incomplete, so it cannot rejoin under the same identity; remove it from the cluster and add it as a new node with an empty store (%w, %w): %w", notice.Run("graven cluster remove"), notice.Run("graven cluster add"), base.ErrConflict)
 
 // blank reports whether a log holds nothing, or only the beginning of the directory.
 func blank(h *groups.Host) bool {
@@ -106,7 +106,7 @@ func (n *Node) foundDirectory(h *groups.Host) (err error) {
 		p := firstPlan(n.opts.Founders, n.opts.Shards)
 		if p.Signed = n.opts.Membership; p.Signed != nil {
 			if m, err := n.guard.verify(p.Signed); err != nil || !m.describes(p) {
-				return fmt.Errorf("the ticket: %w: its founders are not the nodes that its authority signed", graven.ErrInvalid)
+				return fmt.Errorf("the ticket: %w: its founders are not the nodes that its authority signed", base.ErrInvalid)
 			}
 		}
 		if first, err = json.Marshal(p); err != nil {
@@ -137,7 +137,7 @@ func (n *Node) ask(ctx context.Context, nodes []Member, enough int, log record.V
 			err := n.getJSON(limited, m.ID, beganPath, url.Values{"log": {log.String()}}, &theirs)
 			cancel()
 			switch {
-			case errors.Is(err, graven.ErrConflict):
+			case errors.Is(err, base.ErrConflict):
 				return fmt.Errorf("node %q says: %w", m.Name, ErrBegan)
 			case err != nil:
 				missing, why = append(missing, m.Name), err
@@ -173,14 +173,14 @@ func (n *Node) ask(ctx context.Context, nodes []Member, enough int, log record.V
 func (n *Node) serveBegan(peer groups.NodeID, w http.ResponseWriter, r *http.Request) error {
 	log, err := record.ParseVaultID(r.URL.Query().Get("log"))
 	if err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	known, err := n.firstLog(r.Context(), peer, log)
 	if err != nil {
 		return err
 	}
 	if known != log {
-		return fmt.Errorf("node %d previously had log %v, but now presents log %v: %w", peer, known, log, graven.ErrConflict)
+		return fmt.Errorf("node %d previously had log %v, but now presents log %v: %w", peer, known, log, base.ErrConflict)
 	}
 	self, err := n.identify()
 	if err != nil {
@@ -200,7 +200,7 @@ func (n *Node) firstLog(ctx context.Context, peer groups.NodeID, log record.Vaul
 	switch {
 	case err == nil:
 		if err := json.Unmarshal(text, &logs); err != nil {
-			return log, fmt.Errorf("cluster/%s: %w: %w", beganFile, graven.ErrDamaged, err)
+			return log, fmt.Errorf("cluster/%s: %w: %w", beganFile, base.ErrDamaged, err)
 		}
 		if first, ok := logs[peer]; ok {
 			return first, nil
@@ -211,7 +211,7 @@ func (n *Node) firstLog(ctx context.Context, peer groups.NodeID, log record.Vaul
 		return log, nil // neither of the two takes part yet
 	}
 	if !n.loop.running.Load() {
-		return log, fmt.Errorf("this node is starting: %w", graven.ErrBusy)
+		return log, fmt.Errorf("this node is starting: %w", base.ErrBusy)
 	}
 	if err := n.tell(ctx, directoryCommand{Began: &began{peer, log}}); err != nil {
 		return log, err
@@ -220,5 +220,5 @@ func (n *Node) firstLog(ctx context.Context, peer groups.NodeID, log record.Vaul
 	if m, _ := findMember(p.Nodes, peer); m.Log != nil {
 		return *m.Log, nil
 	}
-	return log, fmt.Errorf("node %d: %w by the cluster: the node was removed, or has not been added yet", peer, graven.ErrDenied)
+	return log, fmt.Errorf("node %d: %w by the cluster: the node was removed, or has not been added yet", peer, base.ErrDenied)
 }

@@ -11,8 +11,9 @@ import (
 	"strconv"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
 )
@@ -35,7 +36,7 @@ type broughtBlock struct {
 }
 
 // take receives a block that the leader of a term brings.
-func (b *brought) take(v *graven.Vault, rec record.Block, term uint64, from fsx.File) error {
+func (b *brought) take(v *vault.Vault, rec record.Block, term uint64, from fsx.File) error {
 	drop, err := engine(v).Receive(rec, from)
 	if err != nil {
 		return err
@@ -163,7 +164,7 @@ func (n *Node) majorityOf(ctx context.Context, members groups.Members, do func(c
 		}
 	}
 	if !enough() {
-		return fmt.Errorf("%w: too few nodes have the data: %w", graven.ErrBusy, errors.Join(errs...))
+		return fmt.Errorf("%w: too few nodes have the data: %w", base.ErrBusy, errors.Join(errs...))
 	}
 	return nil
 }

@@ -9,9 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/clockwatch"
+	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 )
 
 // The leader's clock dates records and ends periods. While it keeps pace with the machine's uptime, nobody is asked.
@@ -31,7 +33,7 @@ type peerClock struct {
 	node groups.NodeID
 }
 
-func serveClock(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
+func serveClock(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
 	now := engine(v).Clock()
 	c := peerClock{Now: now.Now}
 	if now.Steady() {
@@ -49,7 +51,7 @@ func (e *elder) clock() (peerClock, error) {
 }
 
 // followClock anchors this node's clock if it is not steady and the peer vouches for it.
-func (e *elder) followClock(v *graven.Vault) error {
+func (e *elder) followClock(v *vault.Vault) error {
 	if e.node.host.Uptime == nil || engine(v).Clock().Steady() {
 		return nil
 	}
@@ -128,7 +130,7 @@ func (r *replica) CompareClock(w *clockwatch.Watch, now clockwatch.Reading, deci
 	}
 	if decisive && !c.backs(c.own) {
 		return fmt.Errorf("%w: %w: the leader's clock shows %s, and no majority of the nodes agrees with it within %v; correct the clocks, or start the nodes that are down",
-			graven.ErrDenied, graven.ErrClock, now.Now.Format(time.RFC3339), clockwatch.Tolerance)
+			base.ErrDenied, retention.ErrClock, now.Now.Format(time.RFC3339), clockwatch.Tolerance)
 	}
 	for _, p := range c.peers {
 		_ = w.Follow(now, p.Vouched) // an anchor that was not saved still serves
@@ -144,5 +146,5 @@ func (r *replica) yieldTo(p *peerClock, own time.Time) error {
 	if err := n.loop.ask(func(h *groups.Host) error { return h.Transfer(r.shard.id, p.node) }); err != nil {
 		n.complain("cannot transfer leadership of the shard", err)
 	}
-	return fmt.Errorf("vault %q: %w: its clock shows %s, but that of node %d shows %s", r.name, graven.ErrNotLeader, own.Format(time.RFC3339), p.node, p.Now.Format(time.RFC3339))
+	return fmt.Errorf("vault %q: %w: its clock shows %s, but that of node %d shows %s", r.name, base.ErrNotLeader, own.Format(time.RFC3339), p.node, p.Now.Format(time.RFC3339))
 }

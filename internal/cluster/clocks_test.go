@@ -7,9 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 const day = 24 * time.Hour
@@ -38,8 +39,8 @@ func TestWrongClockNeitherDatesNorExpires(t *testing.T) {
 				}
 				bad.now().clock.Store(int64(c.wrong))
 				l.give(1, bad.member.ID)
-				report, err := l.replica(bad).Retention().Shred(t.Context(), retention.ShredRequest{Expired: true, Change: officer})
-				if err != nil && !errors.Is(err, graven.ErrRetained) || len(report.Shredded) != 0 {
+				report, err := retentionadmin.New(l.replica(bad)).Shred(t.Context(), retention.ShredRequest{Expired: true, Change: officer})
+				if err != nil && !errors.Is(err, retention.ErrRetained) || len(report.Shredded) != 0 {
 					t.Errorf("its clock has expired a value: %+v, %v", report, err)
 				}
 				receipt, err := putSecret(t.Context(), l.replica(bad), "next", "v", "")
@@ -48,7 +49,7 @@ func TestWrongClockNeitherDatesNorExpires(t *testing.T) {
 					t.Errorf("the record is dated %v off, and node %d leads", off, l.leader().member.ID)
 				}
 				l.give(1, bad.member.ID)
-				_, err = l.replica(bad).Retention().ConfirmClock(t.Context(), officer)
+				_, err = retentionadmin.New(l.replica(bad)).ConfirmClock(t.Context(), officer)
 				l.must(err)
 				if at := l.secret(bad, "last", "v", "").Time; at.Sub(l.trueTime()).Abs() > time.Second {
 					t.Errorf("after a confirmation a record is dated %v", at)
@@ -93,16 +94,16 @@ func TestAllClocksLeap(t *testing.T) {
 		for i, m := range l.machines {
 			m.now().clock.Store(int64(time.Duration(400+i) * day))
 		}
-		if _, err := v.Retention().ConfirmClock(t.Context(), officer); !errors.Is(err, graven.ErrClock) {
+		if _, err := retentionadmin.New(v).ConfirmClock(t.Context(), officer); !errors.Is(err, retention.ErrClock) {
 			t.Errorf("three different clocks are confirmed: %v", err)
 		}
 		for _, m := range l.machines {
 			m.now().clock.Store(int64(400 * day))
 		}
-		if _, err := putSecret(t.Context(), v, "next", "v", ""); !errors.Is(err, graven.ErrClock) || !errors.Is(err, graven.ErrDenied) {
+		if _, err := putSecret(t.Context(), v, "next", "v", ""); !errors.Is(err, retention.ErrClock) || !errors.Is(err, base.ErrDenied) {
 			t.Errorf("a write after the leap gives %v", err)
 		}
-		_, err := v.Retention().ConfirmClock(t.Context(), officer)
+		_, err := retentionadmin.New(v).ConfirmClock(t.Context(), officer)
 		l.must(err)
 		time.Sleep(exchangeEvery + time.Second)
 		leader.crash(false)

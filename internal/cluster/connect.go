@@ -9,9 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
 )
 
 // Mesh is the Network of real machines: package mesh between nodes. The mesh and the node need
@@ -64,7 +64,7 @@ func Connect(o mesh.Options, nodes []Member) (*Mesh, error) {
 	o.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		n := m.node.Load()
 		if n == nil || !n.loop.running.Load() && r.URL.Path != beganPath {
-			refuse(w, fmt.Errorf("this node is starting: %w", graven.ErrBusy))
+			refuse(w, fmt.Errorf("this node is starting: %w", base.ErrBusy))
 			return
 		}
 		handler().ServeHTTP(w, r)

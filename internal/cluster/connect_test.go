@@ -10,9 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/memnet"
 	"graven/internal/testkit/tally"
@@ -66,8 +67,8 @@ func (s *street) open(ctx context.Context, m Member, known []Member) (n *Node, e
 		return nil, nil, err
 	}
 	o.Network, o.Bind = way, way.Bind
-	host := graven.Host{Disk: s.disks[m.ID], Now: time.Now, After: time.After, Rand: rand.Reader, Owner: "a test"}
-	if n, err = Open(ctx, host, graven.Options{ScrubPeriod: -1}, o); err != nil {
+	host := base.Host{Disk: s.disks[m.ID], Now: time.Now, After: time.After, Rand: rand.Reader, Owner: "a test"}
+	if n, err = Open(ctx, host, base.Options{ScrubPeriod: -1}, o); err != nil {
 		return nil, nil, errors.Join(err, way.Close())
 	}
 	return n, func() {
@@ -106,15 +107,15 @@ func testFirstLife(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	if err := nodes[0].CreateVault(ctx, graven.CreateOptions{Vault: "main"}); err != nil {
+	if err := nodes[0].CreateVault(ctx, base.CreateOptions{Vault: "main"}); err != nil {
 		t.Fatal(err)
 	}
 	v, err := nodes[1].Barrier(ctx, "main") // which was not told of it
 	if err != nil {
 		t.Fatal(err)
 	}
-	tx := &graven.Tx{}
-	tx.Put([]byte("k"), graven.Bytes([]byte("v")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("k"), vault.Bytes([]byte("v")), vault.PutOptions{})
 	receipt, err := v.Commit(ctx, tx)
 	if err != nil {
 		t.Fatal(err)

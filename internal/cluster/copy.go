@@ -12,8 +12,8 @@ import (
 	"net/url"
 	"time"
 
-	"graven"
 	"graven/internal/copy/transfer"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
@@ -64,7 +64,7 @@ func (s *shard) obtain(r *replica, e *elder, replay bool) error {
 		return s.copyVault(r, e, true)
 	}
 	if g, _, _, err := f.Read(); err != nil || g.Vault != r.id || g.Name != r.name || r.genesis != (record.ID{}) && r.genesis != genesisOf(f) {
-		return fmt.Errorf("%w: node %d has another first record of vault %q than the cluster's log", graven.ErrDamaged, e.peer, r.name)
+		return fmt.Errorf("%w: node %d has another first record of vault %q than the cluster's log", base.ErrDamaged, e.peer, r.name)
 	}
 	store := storeEngine(s.node.store)
 	if err := store.DiscardStage(r.name); err != nil {
@@ -89,9 +89,9 @@ func (s *shard) copyVault(r *replica, e *elder, rebuild bool) error {
 	switch {
 	case err == nil:
 		n.opts.Logger.Warn("the replica has started from a verified snapshot of a peer", "vault", r.name, "peer", e.peer, "records", done.Size, "replayed", done.Replayed, "bytes", done.Received)
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		n.opts.Logger.Error("a peer's copy of a vault failed verification; run graven check on that node", "vault", r.name, "peer", e.peer, "err", err)
-	case errors.Is(err, graven.ErrFull) && n.opts.Evicts:
+	case errors.Is(err, base.ErrFull) && n.opts.Evicts:
 		if err := s.evictAside(r, copySource{e}); err != nil {
 			n.opts.Logger.Warn("cannot evict blocks of a retired replica; delete its folder under aside/ to free the disk", "vault", r.name, "err", err)
 		}
@@ -118,7 +118,7 @@ func (c copySource) Listing(ctx context.Context) (*transfer.Listing, error) {
 	}
 	list := new(transfer.Listing)
 	if err := json.Unmarshal(text, list); err != nil {
-		return nil, fmt.Errorf("%w: the listing of node %d: %w", graven.ErrDamaged, c.peer, err)
+		return nil, fmt.Errorf("%w: the listing of node %d: %w", base.ErrDamaged, c.peer, err)
 	}
 	return list, nil
 }
@@ -139,7 +139,7 @@ func (c copySource) Keys(ctx context.Context) (proof.Keys, error) {
 		return proof.Keys{}, err
 	}
 	if f.Keys.Log.SKey == "" && c.node.vaults.Signer == nil {
-		return proof.Keys{}, fmt.Errorf("%w: a signer holds the signing keys of node %d; give this node a signer with the same keys", graven.ErrConflict, c.peer)
+		return proof.Keys{}, fmt.Errorf("%w: a signer holds the signing keys of node %d; give this node a signer with the same keys", base.ErrConflict, c.peer)
 	}
 	return f.Keys, c.node.leaveKeysToSigner(&f.Keys)
 }
@@ -174,7 +174,7 @@ func (w *watchedBody) Close() error {
 	return w.body.Close()
 }
 
-func serveListing(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveListing(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	describe := transfer.List
 	if r.URL.Query().Has("evicted") {
 		describe = transfer.ListEvicted
@@ -186,17 +186,17 @@ func serveListing(v *graven.Vault, w http.ResponseWriter, r *http.Request) error
 	return json.NewEncoder(w).Encode(list)
 }
 
-func serveFile(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveFile(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	var p transfer.Part
 	if err := json.NewDecoder(io.LimitReader(r.Body, 4096)).Decode(&p); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	to := &startedWriter{to: w}
 	err := transfer.Send(engine(v).Ledger(), p, to)
 	switch {
 	case err == nil || !to.started:
 		return err
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		return nil // a short answer tells the receiver that this file is damaged
 	}
 	panic(http.ErrAbortHandler)

@@ -13,8 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 )
@@ -51,7 +52,7 @@ func flipLastByte(resp *http.Response) {
 func TestNodeStartsFromASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 95, "", "", "")
-		l.tune = func(o *Options, _ *graven.Options) { o.Shards, o.CutEntries = 1, 5 }
+		l.tune = func(o *Options, _ *base.Options) { o.Shards, o.CutEntries = 1, 5 }
 		l.start()
 		late := l.machines[2]
 		l.stop(late)
@@ -93,7 +94,7 @@ func TestCopyFallsBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var first atomic.Uint64 // the peer that was asked first
-				l := begin(t, 96, func(o *Options, _ *graven.Options) {
+				l := begin(t, 96, func(o *Options, _ *base.Options) {
 					o.Shards, o.Network = 1, altered{o.Network, func(from groups.NodeID, path string, resp *http.Response) {
 						if strings.HasSuffix(path, "/listing") {
 							first.CompareAndSwap(0, uint64(from))
@@ -117,7 +118,7 @@ func TestCopyFallsBack(t *testing.T) {
 func TestRebuildDestroysRotatedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 97, oneShard, "", "", "")
-		l.with(l.machines[0], "rotating", func(ctx context.Context, v *graven.Vault) error {
+		l.with(l.machines[0], "rotating", func(ctx context.Context, v *vault.Vault) error {
 			_, err := v.Rotate(ctx)
 			return err
 		})

@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"slices"
 
-	"graven"
 	"graven/internal/cluster/cosigner"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -103,7 +103,7 @@ func (c *cosigning) cosign(list []cosignText, own bool) []cosignAnswer {
 	for k, i := range of {
 		if errs[k] != nil {
 			answers[i].Why = errs[k].Error()
-			if errors.Is(errs[k], graven.ErrDiverged) {
+			if errors.Is(errs[k], base.ErrDiverged) {
 				c.node.opts.Logger.Error("this node was asked to cosign a history that differs from its own", "err", errs[k])
 			}
 			continue
@@ -128,7 +128,7 @@ func (c *cosigning) petition(p *panel, t cosignText, own bool, answer *cosignAns
 		one.Head, err = proof.ParseCheckpointText(note.Text)
 	}
 	if err != nil {
-		return one, false, fmt.Errorf("vault %q: %w: %w", v.Name(), graven.ErrInvalid, err)
+		return one, false, fmt.Errorf("vault %q: %w: %w", v.Name(), base.ErrInvalid, err)
 	}
 	var sigs []proof.NoteSignature
 	for _, sig := range note.Sigs {
@@ -138,11 +138,11 @@ func (c *cosigning) petition(p *panel, t cosignText, own bool, answer *cosignAns
 		}
 		if !own {
 			if err := s.key.CheckCosignature(one.Head, sig); err != nil {
-				return one, false, fmt.Errorf("vault %q: %w: %w", v.Name(), graven.ErrInvalid, err)
+				return one, false, fmt.Errorf("vault %q: %w: %w", v.Name(), base.ErrInvalid, err)
 			}
 		}
 		if slices.ContainsFunc(sigs, func(o proof.NoteSignature) bool { return o.Name == sig.Name && o.ID == sig.ID }) {
-			return one, false, fmt.Errorf("vault %q: %w: node %d has signed twice", v.Name(), graven.ErrInvalid, s.node)
+			return one, false, fmt.Errorf("vault %q: %w: node %d has signed twice", v.Name(), base.ErrInvalid, s.node)
 		}
 		signed = signed || s.node == c.node.opts.Self.ID
 		sigs = append(sigs, sig)
@@ -162,7 +162,7 @@ func (c *cosigning) petition(p *panel, t cosignText, own bool, answer *cosignAns
 func (c *cosigning) serveCosign(w http.ResponseWriter, r *http.Request) error {
 	var list []cosignText
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxCosign*proof.MaxNote)).Decode(&list); err != nil || len(list) > maxCosign {
-		return fmt.Errorf("received %d checkpoints to cosign, and the limit is %d: %w", len(list), maxCosign, errors.Join(graven.ErrInvalid, err))
+		return fmt.Errorf("received %d checkpoints to cosign, and the limit is %d: %w", len(list), maxCosign, errors.Join(base.ErrInvalid, err))
 	}
 	c.awaitSizes(r.Context(), list)
 	return json.NewEncoder(w).Encode(c.cosign(list, false))

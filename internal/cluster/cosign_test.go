@@ -12,10 +12,14 @@ import (
 
 	"filippo.io/torchwood"
 
-	"graven"
 	"graven/internal/cluster/cosigner"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
@@ -66,7 +70,7 @@ func published(n *Node) (served, file []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if served, _, err = v.View().Resource("checkpoint"); err != nil {
+	if served, _, err = prove.Resource(v.View(), "checkpoint"); err != nil {
 		return nil, nil, err
 	}
 	f, err := n.host.Disk.Open("vaults/main/checkpoint", 0)
@@ -141,7 +145,7 @@ func TestCosign(t *testing.T) {
 		stolen := l.leader()
 		l.stop(stolen)
 		cosigned(majority)
-		thief, err := graven.Open(t.Context(), graven.Host{Disk: stolen.disk, Now: time.Now, Rand: zeros{}}, graven.Options{ScrubPeriod: -1})
+		thief, err := store.Open(t.Context(), base.Host{Disk: stolen.disk, Now: time.Now, Rand: zeros{}}, base.Options{ScrubPeriod: -1}, scrub.New)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -149,8 +153,8 @@ func TestCosign(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &graven.Tx{Actor: "a thief"}
-		tx.Put([]byte("key"), graven.Bytes([]byte("two")), graven.PutOptions{})
+		tx := &vault.Tx{Actor: "a thief"}
+		tx.Put([]byte("key"), vault.Bytes([]byte("two")), vault.PutOptions{})
 		if _, err := v.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
@@ -229,7 +233,7 @@ func (zeros) Read(p []byte) (int, error) {
 func TestPolicyRefuses(t *testing.T) {
 	var nodes []Member
 	for i := range 3 {
-		c, err := cosigner.Open(fsx.NewDir(fsx.NewMem(), rules()), [16]byte{7}, rand.NewChaCha8([32]byte{byte(i)}))
+		c, err := cosigner.Open(fsx.NewDir(fsx.NewMem(), folderRules()), [16]byte{7}, rand.NewChaCha8([32]byte{byte(i)}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -240,12 +244,12 @@ func TestPolicyRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	st := Status{Nodes: nodes, Vaults: []VaultStatus{{placement: placement{Name: "main", Region: "eu"}}}}
-	for quorum, want := range map[int]error{0: nil, 1: nil, 3: nil, 4: graven.ErrInvalid, -1: graven.ErrInvalid} {
+	for quorum, want := range map[int]error{0: nil, 1: nil, 3: nil, 4: base.ErrInvalid, -1: base.ErrInvalid} {
 		if _, err := st.Policy("main", keys.Log.VKey, quorum); !errors.Is(err, want) {
 			t.Errorf("a quorum of %d: %v, wanted %v", quorum, err, want)
 		}
 	}
-	if _, err := st.Policy("other", keys.Log.VKey, 0); !errors.Is(err, graven.ErrNoVault) {
+	if _, err := st.Policy("other", keys.Log.VKey, 0); !errors.Is(err, base.ErrNoVault) {
 		t.Errorf("a vault that is not there: %v", err)
 	}
 	st.Nodes[1].Region = "us" // its signature is not asked for
@@ -253,7 +257,7 @@ func TestPolicyRefuses(t *testing.T) {
 		t.Errorf("with a node elsewhere: %v\n%s", err, text)
 	}
 	st.Nodes[2].Cosigner = ""
-	if _, err := st.Policy("main", keys.Log.VKey, 0); !errors.Is(err, graven.ErrBusy) {
+	if _, err := st.Policy("main", keys.Log.VKey, 0); !errors.Is(err, base.ErrBusy) {
 		t.Errorf("a node without a key: %v", err)
 	}
 }

@@ -12,9 +12,8 @@ import (
 	"slices"
 	"strconv"
 
-	"graven"
 	"graven/internal/cluster/groups"
-	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -33,8 +32,8 @@ type command struct {
 }
 
 // CreateVault founds a vault in a region: this node's if the options name none. It returns when a
-// majority of the region's nodes has it. [graven.ErrVaultExists]: there is one of that name.
-func (n *Node) CreateVault(ctx context.Context, c graven.CreateOptions) error {
+// majority of the region's nodes has it. [base.ErrVaultExists]: there is one of that name.
+func (n *Node) CreateVault(ctx context.Context, c base.CreateOptions) error {
 	if c.Region == "" {
 		c.Region = n.opts.Self.Region
 	}
@@ -52,13 +51,13 @@ func (n *Node) CreateVault(ctx context.Context, c graven.CreateOptions) error {
 	}
 	p, ok := n.directory.place(c.Vault)
 	if !ok {
-		return fmt.Errorf("vault %q: %w: the cluster directory does not list it yet; try again", c.Vault, graven.ErrBusy)
+		return fmt.Errorf("vault %q: %w: the cluster directory does not list it yet; try again", c.Vault, base.ErrBusy)
 	}
 	if p.Region != c.Region {
-		return fmt.Errorf("vault %q: %w, in region %q", c.Vault, graven.ErrVaultExists, p.Region)
+		return fmt.Errorf("vault %q: %w, in region %q", c.Vault, base.ErrVaultExists, p.Region)
 	}
 	if p.Moves != 0 { // it need not be in any shard now
-		return fmt.Errorf("vault %q: %w", c.Vault, graven.ErrVaultExists)
+		return fmt.Errorf("vault %q: %w", c.Vault, base.ErrVaultExists)
 	}
 	text, err := json.Marshal(c)
 	if err != nil {
@@ -78,9 +77,9 @@ func (n *Node) serveCreate(_ http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	var c graven.CreateOptions
+	var c base.CreateOptions
 	if err := json.NewDecoder(io.LimitReader(r.Body, 64<<10)).Decode(&c); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	return s.create(r.Context(), c)
 }
@@ -91,13 +90,13 @@ func (n *Node) shardNamed(number string) (*shard, error) {
 	if s := n.shard(groups.GroupID(id)); err == nil && s != nil {
 		return s, nil
 	}
-	return nil, fmt.Errorf("shard %q is not on this node: %w", number, graven.ErrNotLeader)
+	return nil, fmt.Errorf("shard %q is not on this node: %w", number, base.ErrNotLeader)
 }
 
 // create founds a vault, as the leader of its shard.
-func (s *shard) create(ctx context.Context, c graven.CreateOptions) error {
+func (s *shard) create(ctx context.Context, c base.CreateOptions) error {
 	if s.named(c.Vault) != nil || s.mirror(c.Vault).Size > 0 {
-		return fmt.Errorf("vault %q: %w", c.Vault, graven.ErrVaultExists)
+		return fmt.Errorf("vault %q: %w", c.Vault, base.ErrVaultExists)
 	}
 	// One that this node had alone may be on its way into the cluster.
 	names, err := s.node.store.Vaults(ctx)
@@ -105,10 +104,10 @@ func (s *shard) create(ctx context.Context, c graven.CreateOptions) error {
 		return err
 	}
 	if slices.Contains(names, c.Vault) && !s.node.storesMirror(c.Vault) { // a mirror has its name only once it is decided
-		return fmt.Errorf("vault %q: %w", c.Vault, graven.ErrVaultExists)
+		return fmt.Errorf("vault %q: %w", c.Vault, base.ErrVaultExists)
 	}
-	if ledger := c.Vault + delta.ReadsSuffix; s.node.isMirror(ledger) { // a new node could not copy both
-		return fmt.Errorf("vault %q: %w: a mirror has the name of its read ledger, %q", c.Vault, graven.ErrVaultExists, ledger)
+	if ledger := c.Vault + base.ReadsSuffix; s.node.isMirror(ledger) { // a new node could not copy both
+		return fmt.Errorf("vault %q: %w: a mirror has the name of its read ledger, %q", c.Vault, base.ErrVaultExists, ledger)
 	}
 	f, err := draftVault(s.node.store, c)
 	if err == nil && c.Origin != "" && s.node.vaults.Signer != nil {
@@ -134,12 +133,12 @@ func (s *shard) declare(ctx context.Context, term uint64, c command) error {
 	return s.await(ctx, index)
 }
 
-// decide makes a vault one of the shard's, as its leader. [graven.ErrVaultExists]: there is
+// decide makes a vault one of the shard's, as its leader. [base.ErrVaultExists]: there is
 // another one of that name.
 func (s *shard) decide(ctx context.Context, f *vault.Founding, size, moves uint64) error {
 	term := s.leads.Load()
 	if term == 0 {
-		return fmt.Errorf("shard %d: %w", s.id, graven.ErrNotLeader)
+		return fmt.Errorf("shard %d: %w", s.id, base.ErrNotLeader)
 	}
 	id, err := f.Vault()
 	if err != nil {
@@ -154,7 +153,7 @@ func (s *shard) decide(ctx context.Context, f *vault.Founding, size, moves uint6
 		return err
 	}
 	if p, ok := s.node.directory.place(name); !ok || p.Shard != s.id || p.Moves != moves {
-		return fmt.Errorf("vault %q: %w: the cluster directory does not assign it to this shard, or not yet", name, graven.ErrBusy)
+		return fmt.Errorf("vault %q: %w: the cluster directory does not assign it to this shard, or not yet", name, base.ErrBusy)
 	}
 	// The keys are in no log. They must be where the vault will be before it is there: a vault
 	// that is decided, and of which the only key died with its node, could never be written.
@@ -174,10 +173,10 @@ func (s *shard) decide(ctx context.Context, f *vault.Founding, size, moves uint6
 		return err
 	}
 	if _, left := s.departure(name); left {
-		return fmt.Errorf("vault %q has moved to another group: %w", name, graven.ErrBusy)
+		return fmt.Errorf("vault %q has moved to another group: %w", name, base.ErrBusy)
 	}
 	if r := s.named(name); r == nil || r.id != id {
-		return fmt.Errorf("vault %q: %w", name, graven.ErrVaultExists) // another request was faster
+		return fmt.Errorf("vault %q: %w", name, base.ErrVaultExists) // another request was faster
 	}
 	return nil
 }
@@ -242,7 +241,7 @@ func (s *shard) found(f *vault.Founding, size, moves, index uint64) error {
 func (s *shard) plant(r *replica, f *vault.Founding, size uint64) error {
 	r.held.Store(size > 0)
 	v, err := s.reopen(r)
-	if errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrNoVault) {
 		if err = nil; size == 0 {
 			v, err = s.plantNew(r, f)
 		}
@@ -259,7 +258,7 @@ func (s *shard) plant(r *replica, f *vault.Founding, size uint64) error {
 }
 
 // plantNew creates a vault from its first records. The vault is nil if the keys at hand cannot sign those.
-func (s *shard) plantNew(r *replica, f *vault.Founding) (*graven.Vault, error) {
+func (s *shard) plantNew(r *replica, f *vault.Founding) (*vault.Vault, error) {
 	text, err := s.keys(r.id)
 	if err == nil {
 		err = json.Unmarshal(text, &f.Keys)
@@ -270,7 +269,7 @@ func (s *shard) plantNew(r *replica, f *vault.Founding) (*graven.Vault, error) {
 	if err != nil || !f.Replayable() && (!f.AtSigner() || s.node.vaults.Signer == nil) {
 		return nil, err
 	}
-	if err := storeEngine(s.node.store).Plant(f); errors.Is(err, graven.ErrRefused) {
+	if err := storeEngine(s.node.store).Plant(f); errors.Is(err, base.ErrRefused) {
 		return nil, nil // the signer has signed later records
 	} else if err != nil {
 		return nil, err
@@ -282,7 +281,7 @@ func (s *shard) plantNew(r *replica, f *vault.Founding) (*graven.Vault, error) {
 // had alone.
 func (s *shard) setAside(r *replica) error {
 	id, err := s.node.store.VaultID(r.name)
-	if errors.Is(err, graven.ErrNoVault) || err == nil && id == r.id && !s.node.storesMirror(r.name) {
+	if errors.Is(err, base.ErrNoVault) || err == nil && id == r.id && !s.node.storesMirror(r.name) {
 		return nil
 	}
 	if err != nil {

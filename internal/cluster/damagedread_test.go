@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/testkit/tally"
 )
 
@@ -30,14 +32,14 @@ func withLargeValue(t *testing.T, value string, encrypted bool) *lab {
 		l.encrypting("none")
 		l.secret(l.leader(), "large", value, "somebody")
 	} else {
-		l.with(l.leader(), "writing a large value", func(ctx context.Context, v *graven.Vault) error {
+		l.with(l.leader(), "writing a large value", func(ctx context.Context, v *vault.Vault) error {
 			c, err := v.Stage(ctx, strings.NewReader(value))
 			if err != nil {
 				return err
 			}
 			defer c.Discard()
-			tx := &graven.Tx{Actor: "lab"}
-			tx.Put([]byte("large"), c, graven.PutOptions{})
+			tx := &vault.Tx{Actor: "lab"}
+			tx.Put([]byte("large"), c, vault.PutOptions{})
 			_, err = v.Commit(ctx, tx)
 			return err
 		})
@@ -60,7 +62,7 @@ func (m *machine) spoilChunk(t *testing.T) string {
 	return ""
 }
 
-func (l *lab) openLarge(m *machine) *graven.Value {
+func (l *lab) openLarge(m *machine) *ledger.Value {
 	l.t.Helper()
 	w := l.replica(m).View()
 	e, err := w.Get([]byte("large"))
@@ -110,13 +112,13 @@ func TestDamagedChunkIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := withLargeValue(t, largeValue(), false)
 		_, err := l.openLarge(l.machines[0]).WriteTo(failingWriter{fs.ErrNotExist})
-		if time.Sleep(time.Second); !errors.Is(err, fs.ErrNotExist) || errors.Is(err, graven.ErrDamaged) || l.logged(rebuilding) {
+		if time.Sleep(time.Second); !errors.Is(err, fs.ErrNotExist) || errors.Is(err, base.ErrDamaged) || l.logged(rebuilding) {
 			t.Fatalf("a writer's error counts as damage: %v", err)
 		}
 		for _, m := range l.machines {
 			m.spoilChunk(t)
 		}
-		if _, err := l.openLarge(l.machines[0]).Bytes(); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := l.openLarge(l.machines[0]).Bytes(); !errors.Is(err, base.ErrDamaged) {
 			t.Fatalf("the read: %v", err)
 		}
 		time.Sleep(time.Minute)
@@ -143,7 +145,7 @@ func TestDamagedRecordIsRebuilt(t *testing.T) {
 		for name, text := range allFiles(m.disk, "vaults/main/log") {
 			m.flipAt(name, int64(strings.Index(text, "a-key-to-find")), 2)
 		}
-		if _, err := w.Record(e.Seq); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := w.Record(e.Seq); !errors.Is(err, base.ErrDamaged) {
 			t.Fatalf("the read: %v", err)
 		}
 		time.Sleep(10 * time.Second)

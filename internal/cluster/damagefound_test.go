@@ -9,7 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
@@ -20,7 +22,7 @@ func TestCheckReportsDamage(t *testing.T) {
 		l := withLargeValue(t, largeValue(), false)
 		m := l.leader()
 		m.spoilChunk(t)
-		if r, err := l.replica(m).Check(t.Context(), graven.CheckOptions{}, nil); err != nil || !r.Damaged() {
+		if r, err := check.Live(t.Context(), l.replica(m), check.Options{}, nil); err != nil || !r.Damaged() {
 			t.Fatalf("the check: %+v, %v", r, err)
 		}
 		time.Sleep(10 * time.Second)
@@ -38,7 +40,7 @@ func TestRebuildIsRetried(t *testing.T) {
 	for name, scrub := range map[string]time.Duration{"without a report": -1, "after a restart": scrubPeriod} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := begin(t, 74, func(_ *Options, v *graven.Options) { v.ScrubPeriod = scrub }, "", "", "")
+				l := begin(t, 74, func(_ *Options, v *base.Options) { v.ScrubPeriod = scrub }, "", "", "")
 				l.put(l.node(0), "main", "k", "this value rots")
 				time.Sleep(3 * settleEvery)
 				intact := l.machines[2]
@@ -53,7 +55,7 @@ func TestRebuildIsRetried(t *testing.T) {
 					time.Sleep(time.Minute + 3*scrubPeriod)
 				} else {
 					for _, m := range l.machines[:2] {
-						_, _ = l.replica(m).Check(t.Context(), graven.CheckOptions{}, nil) // the rebuild may close the vault under it
+						_, _ = check.Live(t.Context(), l.replica(m), check.Options{}, nil) // the rebuild may close the vault under it
 						time.Sleep(5 * time.Second)
 					}
 					l.start(intact)
@@ -71,13 +73,13 @@ func TestRebuildIsRetried(t *testing.T) {
 // TestDamageStopsCatchUp lets a replica catch up with a snapshot that seals a block which is damaged on its disk.
 func TestDamageStopsCatchUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 73, func(o *Options, _ *graven.Options) { o.CutEntries = 5 }, "", "", "")
+		l := begin(t, 73, func(o *Options, _ *base.Options) { o.CutEntries = 5 }, "", "", "")
 		l.put(l.node(0), "main", "k", strings.Repeat("rots ", 100))
 		away := l.machines[2]
 		time.Sleep(2 * settleEvery)
 		l.stop(away)
 		away.spoil(t, "blocks/open/main-00000000.blk", "rots rots")
-		l.with(l.machines[0], "making a snapshot", func(ctx context.Context, v *graven.Vault) error {
+		l.with(l.machines[0], "making a snapshot", func(ctx context.Context, v *vault.Vault) error {
 			_, err := v.Snapshot(ctx)
 			return err
 		})
@@ -98,7 +100,7 @@ func TestDamageStopsCatchUp(t *testing.T) {
 // can look like another vault, or like one of a later release.
 func TestDamagedFirstRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 75, func(o *Options, _ *graven.Options) { o.CutEntries = 3 }, "", "", "")
+		l := begin(t, 75, func(o *Options, _ *base.Options) { o.CutEntries = 3 }, "", "", "")
 		for i := range 5 {
 			l.put(l.node(0), "main", "k", fmt.Sprint(i))
 			time.Sleep(time.Second)
@@ -136,13 +138,13 @@ func TestDamagedFirstRecords(t *testing.T) {
 // TestNoReplicaOpensAtFirst restarts a cluster in which every node gets an I/O error when it first opens the vault.
 func TestNoReplicaOpensAtFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 76, func(o *Options, _ *graven.Options) { o.CutEntries = 3 }, "", "", "")
+		l := begin(t, 76, func(o *Options, _ *base.Options) { o.CutEntries = 3 }, "", "", "")
 		for i := range 5 {
 			l.put(l.node(0), "main", "k", fmt.Sprint(i))
 			time.Sleep(2 * settleEvery) // so that the log is compacted
 		}
 		l.stop()
-		l.tune = func(o *Options, _ *graven.Options) {
+		l.tune = func(o *Options, _ *base.Options) {
 			disk := &l.machines[o.Self.ID-1].life.disk
 			var failed atomic.Bool
 			disk.Disk = fsx.Fault(disk.Disk, func(c fsx.Call) error {

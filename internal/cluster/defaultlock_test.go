@@ -7,7 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
@@ -17,9 +18,9 @@ func TestEveryNodeRefusesAPutWithoutItsDefaultLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 83, oneShard, "", "", "")
 		leader := l.replica(l.leader())
-		setting := &graven.Tx{}
+		setting := &vault.Tx{}
 		setting.In(record.SpaceSystem)
-		setting.Put([]byte(retain.DefaultKey), graven.Bytes([]byte(`{"v":1,"mode":"governance","days":1}`)), graven.PutOptions{})
+		setting.Put([]byte(retain.DefaultKey), vault.Bytes([]byte(`{"v":1,"mode":"governance","days":1}`)), vault.PutOptions{})
 		_, err := leader.Commit(t.Context(), setting)
 		l.must(err)
 		pair, err := proof.GenerateKey("ann", proof.TypeEd25519, rand.Reader)
@@ -32,12 +33,12 @@ func TestEveryNodeRefusesAPutWithoutItsDefaultLock(t *testing.T) {
 			_, err = leader.SetPolicy(t.Context(), policy, number)
 			l.must(err)
 			for i, m := range l.machines {
-				tx := &graven.Tx{Actor: "ann", ID: rand.Text(), Sign: signer.SignRequest}
-				tx.Put([]byte("a"), graven.Bytes(nil), graven.PutOptions{})
+				tx := &vault.Tx{Actor: "ann", ID: rand.Text(), Sign: signer.SignRequest}
+				tx.Put([]byte("a"), vault.Bytes(nil), vault.PutOptions{})
 				_, err := l.replica(m).Commit(t.Context(), tx)
 				if !refuse {
 					l.must(err)
-				} else if !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "cannot lock this write") {
+				} else if !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), "cannot lock this write") {
 					t.Errorf("node %d gives %v", i, err)
 				}
 			}

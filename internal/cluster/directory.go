@@ -10,9 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/layout"
+	"graven/internal/engine/base"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/record"
 )
@@ -195,7 +195,7 @@ func (d *directory) begin(in groups.Install) error {
 	defer d.mu.Unlock()
 	d.plan = plan{}
 	if err := json.Unmarshal(in.Data, &d.plan); err != nil {
-		return fmt.Errorf("directory: %w: %w", graven.ErrDamaged, err)
+		return fmt.Errorf("directory: %w: %w", base.ErrDamaged, err)
 	}
 	d.applied = max(d.applied, in.Index)
 	return d.node.guard.adopt(d.plan.Signed)
@@ -303,9 +303,9 @@ func (d *directory) admit(id groups.NodeID, region string) error {
 	if m, ok := findMember(d.plan.Nodes, id); ok && m.Region == region {
 		return nil
 	} else if ok {
-		return fmt.Errorf("%w: node %d is in region %q, and the vault may not leave region %q", graven.ErrDenied, id, m.Region, region)
+		return fmt.Errorf("%w: node %d is in region %q, and the vault may not leave region %q", base.ErrDenied, id, m.Region, region)
 	}
-	return fmt.Errorf("the cluster directory on this node does not list node %d, or not yet: %w", id, graven.ErrBusy)
+	return fmt.Errorf("the cluster directory on this node does not list node %d, or not yet: %w", id, base.ErrBusy)
 }
 
 // snapshot is the plan as it is now.
@@ -318,7 +318,7 @@ func (d *directory) snapshot() (p plan, applied, term uint64) {
 // mayTell refuses what a peer says in the name of another node.
 func (c *directoryCommand) mayTell(peer groups.NodeID) error {
 	if c.Began != nil && c.Began.Node != peer || c.Cosigns != nil && c.Cosigns.Node != peer {
-		return fmt.Errorf("%w: node %d sent a command on behalf of another node", graven.ErrDenied, peer)
+		return fmt.Errorf("%w: node %d sent a command on behalf of another node", base.ErrDenied, peer)
 	}
 	return nil
 }

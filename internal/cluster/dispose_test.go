@@ -9,9 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // Every replica frees the blocks: one that follows, one that was down, and one that is made again from the stubs.
@@ -29,7 +31,7 @@ func TestDisposalOnAllNodes(t *testing.T) {
 		shred := l.shred(leader, "someone").Shredded[0].Seq
 		// The leader is as slow to remove the blocks as it can be: it takes this for a disposal of its own.
 		_, err := engine(l.replica(leader)).Dispose(func() {
-			r, err := l.replica(follower).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+			r, err := disposal.RetentionOf(l.replica(follower)).Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 			l.must(err)
 			if len(r.Disposed) != 2 || len(r.Pending)+len(r.Kept) > 0 {
 				t.Fatalf("a follower reports %+v, expected the chunk block, and the block that was open", r)
@@ -38,7 +40,7 @@ func TestDisposalOnAllNodes(t *testing.T) {
 			for _, key := range []string{"short", "large"} {
 				e, err := w.Get([]byte(key))
 				l.must(err)
-				if _, err = w.StoredValue(e); !errors.Is(err, graven.ErrErased) {
+				if _, err = w.StoredValue(e); !errors.Is(err, retention.ErrErased) {
 					t.Errorf("after the disposal was acknowledged, the leader reads %s with the error %v", key, err)
 				}
 			}
@@ -51,7 +53,7 @@ func TestDisposalOnAllNodes(t *testing.T) {
 		l.replica(down)
 		l.rebuild(follower)
 		for _, m := range l.machines {
-			l.with(m, "freeing the blocks", func(_ context.Context, v *graven.Vault) error {
+			l.with(m, "freeing the blocks", func(_ context.Context, v *vault.Vault) error {
 				for name, content := range allFiles(m.disk, "vaults/main/blocks") {
 					if strings.Contains(content, "GRVNENC1") {
 						return fmt.Errorf("%s has an encrypted value", name)
@@ -61,7 +63,7 @@ func TestDisposalOnAllNodes(t *testing.T) {
 				if err == nil {
 					_, err = v.View().StoredValue(e)
 				}
-				if !errors.Is(err, graven.ErrErased) {
+				if !errors.Is(err, retention.ErrErased) {
 					return fmt.Errorf("the stored value gives %v", err)
 				}
 				return nil
@@ -79,14 +81,14 @@ func TestDisposalOfClearTextWarnsOfTheRaftLog(t *testing.T) {
 		l := begin(t, 82, oneShard, "", "", "")
 		leader := l.leader()
 		class := retention.Class{Name: "people", Keep: retention.Period{Seconds: 1}, Mode: retention.Compliance}
-		_, err := l.replica(leader).Retention().SetClass(t.Context(), class, officer)
+		_, err := retentionadmin.New(l.replica(leader)).SetClass(t.Context(), class, officer)
 		l.must(err)
 		l.secret(leader, "letter", "clear text", "")
 		class.Closed = true
-		_, err = l.replica(leader).Retention().SetClass(t.Context(), class, officer)
+		_, err = retentionadmin.New(l.replica(leader)).SetClass(t.Context(), class, officer)
 		l.must(err)
 		time.Sleep(3 * time.Second) // in virtual time
-		r, err := l.replica(leader).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		r, err := disposal.RetentionOf(l.replica(leader)).Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 		l.must(err)
 		if len(r.Disposed) != 1 || len(r.Pending) > 0 || !strings.Contains(strings.Join(notice.Texts(r.Shred.Warnings), "\n"), "Raft log") {
 			t.Errorf("the report is %+v, with the warnings %q", r, r.Shred.Warnings)

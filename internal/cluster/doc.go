@@ -4,7 +4,7 @@
 //
 // # Model
 //
-//	server ─▶ Node ─▶ store of this machine, whose vaults have the cluster's log (graven.Host.Share)
+//	server ─▶ Node ─▶ store of this machine, whose vaults have the cluster's log (base.Host.Share)
 //	            │
 //	            ├── steward    who belongs to what; the directory says it
 //	            ├── shards     one goroutine each: apply what was decided to its vaults

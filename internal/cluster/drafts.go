@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 
-	"graven"
 	"graven/internal/engine/vault"
 )
 
@@ -40,7 +39,7 @@ func (r *replica) DraftsOf(ctx context.Context, pseudonym string) []vault.Subjec
 	return found
 }
 
-func serveDrafts(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveDrafts(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	found := engine(v).OwnDraftsOf(r.URL.Query().Get("pseudonym"))
 	if found.Err != nil {
 		return found.Err

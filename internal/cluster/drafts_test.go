@@ -10,21 +10,23 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestAnErasureNamesUploadsOnOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 67, func(*Options, *graven.Options) {}, "", "", "")
+		l := begin(t, 67, func(*Options, *base.Options) {}, "", "", "")
 		l.encrypting("none")
 		leader := l.leader()
 		l.secret(leader, "key", "value", "ann")
 		l.sameKeyrings(l.machines...)
 		other := l.others(leader)[0]
-		l.with(other, "beginning an upload", func(ctx context.Context, v *graven.Vault) error {
+		l.with(other, "beginning an upload", func(ctx context.Context, v *vault.Vault) error {
 			d, err := v.Draft("u1")
 			if err != nil {
 				return err
@@ -32,8 +34,8 @@ func TestAnErasureNamesUploadsOnOtherNodes(t *testing.T) {
 			return d.Write(ctx, "upload", []byte("scan"), strings.NewReader(`{"v":1,"key":"scan","dataSubject":"ann"}`))
 		})
 		var said string
-		l.with(leader, "shredding", func(ctx context.Context, v *graven.Vault) error {
-			report, err := v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "ann", Change: officer})
+		l.with(leader, "shredding", func(ctx context.Context, v *vault.Vault) error {
+			report, err := retentionadmin.New(v).Shred(ctx, retention.ShredRequest{DataSubject: "ann", Change: officer})
 			if !errors.Is(err, errreason.StaysReadable) {
 				return fmt.Errorf("expected a refusal, got: %w", err)
 			}
@@ -48,7 +50,7 @@ func TestAnErasureNamesUploadsOnOtherNodes(t *testing.T) {
 
 func TestANodeThatWasDownRemovesTheUploadsOfAShreddedSubject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 68, func(*Options, *graven.Options) {}, "", "", "")
+		l := begin(t, 68, func(*Options, *base.Options) {}, "", "", "")
 		l.encrypting("none")
 		leader := l.leader()
 		l.secret(leader, "key", "value", "ann")
@@ -56,7 +58,7 @@ func TestANodeThatWasDownRemovesTheUploadsOfAShreddedSubject(t *testing.T) {
 		l.sameKeyrings(l.machines...)
 		other := l.others(leader)[0]
 		upload := func(name, subject string, started time.Time) {
-			l.with(other, "beginning an upload", func(ctx context.Context, v *graven.Vault) error {
+			l.with(other, "beginning an upload", func(ctx context.Context, v *vault.Vault) error {
 				d, err := v.Draft(name)
 				if err != nil {
 					return err
@@ -82,8 +84,8 @@ func TestANodeThatWasDownRemovesTheUploadsOfAShreddedSubject(t *testing.T) {
 		other.crash(true)
 		l.shred(leader, "ann")
 		again := func(partial bool, want error) {
-			l.with(leader, "shredding again", func(ctx context.Context, v *graven.Vault) error {
-				_, err := v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "ann", Partial: partial, Change: officer})
+			l.with(leader, "shredding again", func(ctx context.Context, v *vault.Vault) error {
+				_, err := retentionadmin.New(v).Shred(ctx, retention.ShredRequest{DataSubject: "ann", Partial: partial, Change: officer})
 				if !errors.Is(err, want) {
 					t.Errorf("a repeated shred gives %v, expected %v", err, want)
 				}

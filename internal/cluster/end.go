@@ -23,13 +23,14 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/removal"
 )
 
-// RemoveVault is [graven.Store.RemoveVault] for the nodes of this region. It returns when this node has deleted its copy.
+// RemoveVault is [removal.Remove] for the nodes of this region. It returns when this node has deleted its copy.
 // The others do so when they learn of it, and a node that is down when it returns.
 func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveRequest) (*retention.RemovalReport, error) {
 	var report *retention.RemovalReport
@@ -37,7 +38,7 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 	if err == nil {
 		report, err = n.recordRemoval(ctx, v, r)
 	}
-	if err != nil && !errors.Is(err, graven.ErrRemoved) && (v == nil || !v.Removed() || engine(v).Mirror() != "") {
+	if err != nil && !errors.Is(err, base.ErrRemoved) && (v == nil || !v.Removed() || engine(v).Mirror() != "") {
 		return nil, err
 	}
 	if err == nil && r.DryRun {
@@ -45,7 +46,7 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 	}
 	for !storeEngine(n.store).IsRemoved(name) {
 		if err := n.pause(ctx, n.opts.Tick); err != nil {
-			return nil, fmt.Errorf("vault %q: %w: its removal is recorded, and the nodes will go on to delete it: %w", name, graven.ErrUnknown, err)
+			return nil, fmt.Errorf("vault %q: %w: its removal is recorded, and the nodes will go on to delete it: %w", name, base.ErrUnknown, err)
 		}
 	}
 	stored, readErr := removal.Earlier(storeEngine(n.store), name, r)
@@ -61,7 +62,7 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 	return stored, n.bury(&stored.End)
 }
 
-func (n *Node) recordRemoval(ctx context.Context, v *graven.Vault, r retention.RemoveRequest) (*retention.RemovalReport, error) {
+func (n *Node) recordRemoval(ctx context.Context, v *vault.Vault, r retention.RemoveRequest) (*retention.RemovalReport, error) {
 	mirror := engine(v).Mirror() != ""
 	if !r.DryRun && engine(v).View().Policy().Closed() && (mirror || !v.Removed()) {
 		if err := n.mayRemove(ctx, v.Name()); err != nil {
@@ -111,7 +112,7 @@ func (n *Node) mayRemove(ctx context.Context, name string) error {
 	}
 	asked.Wait()
 	for i, m := range nodes {
-		if errors.Is(errs[i], graven.ErrDenied) {
+		if errors.Is(errs[i], base.ErrDenied) {
 			return fmt.Errorf("on node %q: %w", m.Name, errs[i])
 		}
 	}
@@ -188,7 +189,7 @@ func (n *Node) noteTombstone(name string, id record.VaultID) error {
 }
 
 // awaitsWitnesses reports whether the witnesses of a vault may still cosign its removal.
-func (n *Node) awaitsWitnesses(v *graven.Vault) bool {
+func (n *Node) awaitsWitnesses(v *vault.Vault) bool {
 	w := engine(v).View()
 	end, err := w.End()
 	cosigned := w.Ledger().Endorsed.Load()

@@ -10,8 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/tally"
 )
 
@@ -50,7 +51,7 @@ func (l *lab) buried(name string) {
 	for _, m := range l.all() {
 		l.until(fmt.Sprintf("burying %s at node %d", name, m.member.ID), func(ctx context.Context) error {
 			n := m.now().node.Load()
-			if _, err := n.Barrier(ctx, name); !errors.Is(err, graven.ErrRemoved) {
+			if _, err := n.Barrier(ctx, name); !errors.Is(err, base.ErrRemoved) {
 				return fmt.Errorf("asking for it gives %v", err)
 			}
 			end, err := n.store.Tombstone(name)
@@ -75,16 +76,16 @@ func TestRemoveVault(t *testing.T) {
 		follower := l.machines[1]
 		l.closeVault(follower, "main")
 		v := l.replica(follower)
-		if _, err := putSecret(t.Context(), v, "bob", "secret", "bob"); !errors.Is(err, graven.ErrDenied) {
+		if _, err := putSecret(t.Context(), v, "bob", "secret", "bob"); !errors.Is(err, base.ErrDenied) {
 			t.Errorf("a write after the closing: %v", err)
 		}
 		by := retention.Change{Reason: "a test"}
-		_, err := v.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix}, by)
+		_, err := retentionadmin.New(v).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix}, by)
 		l.must(err)
-		if _, err := l.node(1).RemoveVault(t.Context(), "main", retention.RemoveRequest{}); !errors.Is(err, graven.ErrRetained) {
+		if _, err := l.node(1).RemoveVault(t.Context(), "main", retention.RemoveRequest{}); !errors.Is(err, retention.ErrRetained) {
 			t.Errorf("a removal under a hold: %v", err)
 		}
-		_, err = v.Retention().ReleaseHold(t.Context(), "case", nil, by)
+		_, err = retentionadmin.New(v).ReleaseHold(t.Context(), "case", nil, by)
 		l.must(err)
 		time.Sleep(2 * time.Second) // the class counts whole seconds
 		l.removeVault(follower, "main")
@@ -97,7 +98,7 @@ func TestRemoveVault(t *testing.T) {
 			l.buried("main")
 		}
 		l.until("using the name again", func(ctx context.Context) error {
-			if err := l.node(2).CreateVault(ctx, graven.CreateOptions{Vault: "main"}); !errors.Is(err, graven.ErrVaultExists) {
+			if err := l.node(2).CreateVault(ctx, base.CreateOptions{Vault: "main"}); !errors.Is(err, base.ErrVaultExists) {
 				return fmt.Errorf("it gives %v", err)
 			}
 			return nil

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -9,11 +8,11 @@ import (
 
 // Replication works below the public API. These functions give the engine's side of a store and of a vault.
 
-func storeEngine(s *graven.Store) *store.Store { return (*store.Store)(s) }
+func storeEngine(s *store.Store) *store.Store { return (*store.Store)(s) }
 
-func engine(v *graven.Vault) *vault.Vault { return (*vault.Vault)(v) }
+func engine(v *vault.Vault) *vault.Vault { return (*vault.Vault)(v) }
 
 // draftVault prepares a vault without creating it.
-func draftVault(s *graven.Store, c graven.CreateOptions) (*vault.Founding, error) {
+func draftVault(s *store.Store, c base.CreateOptions) (*vault.Founding, error) {
 	return storeEngine(s).Draft(base.CreateOptions{Vault: c.Vault, Origin: c.Origin, Region: c.Region})
 }

@@ -7,10 +7,11 @@ import (
 	"io"
 	"net/http"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/util/fence"
 	"graven/internal/wire/errkind"
@@ -19,13 +20,13 @@ import (
 // Errors of this package are those of package graven, so that whoever serves a vault need not
 // know whether a cluster holds it.
 var (
-	errClosed = fmt.Errorf("this node: %w", graven.ErrClosed)
+	errClosed = fmt.Errorf("this node: %w", base.ErrClosed)
 	// errLost: the node lost its place as a leader, and nobody knows what became of the proposal.
-	errLost = fmt.Errorf("this node is no longer the leader: %w", graven.ErrUnknown)
+	errLost = fmt.Errorf("this node is no longer the leader: %w", base.ErrUnknown)
 	// errSuperseded: another entry took the proposal's place, so it will never count.
-	errSuperseded = fmt.Errorf("a new leader replaced the proposal: %w", graven.ErrNotLeader)
+	errSuperseded = fmt.Errorf("a new leader replaced the proposal: %w", base.ErrNotLeader)
 	// errNotHere: the vault belongs to this node, which has not caught up with it yet.
-	errNotHere = fmt.Errorf("the replica on this node is not ready yet: %w", graven.ErrBusy)
+	errNotHere = fmt.Errorf("the replica on this node is not ready yet: %w", base.ErrBusy)
 	// errUnknownRoute: the peer does not know the request.
 	errUnknownRoute = errors.New("it does not know this request")
 )
@@ -33,7 +34,7 @@ var (
 // hallError makes an error of package groups one that vaults know.
 func hallError(err error) error {
 	if errors.Is(err, groups.ErrNotLeader) {
-		return fmt.Errorf("%w: %w", graven.ErrNotLeader, err)
+		return fmt.Errorf("%w: %w", base.ErrNotLeader, err)
 	}
 	return err
 }
@@ -44,22 +45,22 @@ var kinds = []struct {
 	name string
 	err  error
 }{
-	{"not-leader", graven.ErrNotLeader},
-	{"unknown", graven.ErrUnknown},
-	{"conflict", graven.ErrConflict},
-	{"limit", graven.ErrLimit},
-	{"denied", graven.ErrDenied},
-	{"not-found", graven.ErrNotFound},
-	{"vault-exists", graven.ErrVaultExists},
-	{"removed", graven.ErrRemoved},
-	{"no-vault", graven.ErrNoVault},
-	{"full", graven.ErrFull},
-	{"busy", graven.ErrBusy},
-	{"poisoned", graven.ErrPoisoned},
-	{"read-only", graven.ErrReadOnly},
-	{"closed", graven.ErrClosed},
-	{"damaged", graven.ErrDamaged},
-	{"invalid", graven.ErrInvalid},
+	{"not-leader", base.ErrNotLeader},
+	{"unknown", base.ErrUnknown},
+	{"conflict", base.ErrConflict},
+	{"limit", base.ErrLimit},
+	{"denied", base.ErrDenied},
+	{"not-found", base.ErrNotFound},
+	{"vault-exists", base.ErrVaultExists},
+	{"removed", base.ErrRemoved},
+	{"no-vault", base.ErrNoVault},
+	{"full", base.ErrFull},
+	{"busy", base.ErrBusy},
+	{"poisoned", base.ErrPoisoned},
+	{"read-only", base.ErrReadOnly},
+	{"closed", base.ErrClosed},
+	{"damaged", base.ErrDamaged},
+	{"invalid", base.ErrInvalid},
 }
 
 // causes are the errors that say more about a kind, and cross with it.
@@ -67,8 +68,8 @@ var causes = []struct {
 	name string
 	err  error
 }{
-	{"clock", graven.ErrClock},
-	{"no-key", graven.ErrNoKey},
+	{"clock", retention.ErrClock},
+	{"no-key", retention.ErrNoKey},
 	{"fence", fence.ErrLost},
 }
 
@@ -77,11 +78,11 @@ const maxRules = 5
 
 // errorText is an error as it goes between nodes.
 type errorText struct {
-	Kind     string                `json:"kind,omitempty"`
-	Text     string                `json:"text"`
-	Conflict *graven.ConflictError `json:"conflict,omitempty"`
-	Cause    string                `json:"cause,omitempty"`
-	Breach   *retain.Breach        `json:"breach,omitempty"`
+	Kind     string              `json:"kind,omitempty"`
+	Text     string              `json:"text"`
+	Conflict *base.ConflictError `json:"conflict,omitempty"`
+	Cause    string              `json:"cause,omitempty"`
+	Breach   *retain.Breach      `json:"breach,omitempty"`
 }
 
 // refuse answers with an error.

@@ -4,7 +4,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/wire/errkind"
@@ -12,7 +12,7 @@ import (
 
 func TestReasonsCrossBetweenNodes(t *testing.T) {
 	t.Parallel()
-	sent := &graven.OpError{Err: errreason.WriteOnce.Errorf("%w: key %q is written once; see %w", graven.ErrDenied, "it is append-only", notice.Run("graven policy"))}
+	sent := &base.OpError{Err: errreason.WriteOnce.Errorf("%w: key %q is written once; see %w", base.ErrDenied, "it is append-only", notice.Run("graven policy"))}
 	const want = "vault-op, write-once"
 	w := httptest.NewRecorder()
 	refuse(w, sent)

@@ -9,8 +9,9 @@ import (
 	"regexp"
 	"time"
 
-	"graven"
 	"graven/internal/copy/transfer"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/maintenance/evict"
 	"graven/internal/storage/block"
@@ -22,8 +23,8 @@ import (
 // replica going on a small disk, and through an outage of the archive.
 
 // Replica returns this node's replica of a vault, also while it is catching up and [Node.Vault] refuses it. It is for
-// [graven.Vault.Evictor], because catching up may need the disk space. Do not serve clients from it.
-func (n *Node) Replica(name string) (*graven.Vault, error) {
+// [evict.New], because catching up may need the disk space. Do not serve clients from it.
+func (n *Node) Replica(name string) (*vault.Vault, error) {
 	r, err := n.named(name)
 	if err != nil {
 		return nil, err
@@ -36,7 +37,7 @@ func (n *Node) Replica(name string) (*graven.Vault, error) {
 
 // waitsForArchive reports whether a group was not applied only because the archive did not answer.
 func waitsForArchive(err error) bool {
-	return errors.Is(err, block.ErrUnavailable) && !errors.Is(err, graven.ErrDiverged) && !errors.Is(err, graven.ErrPoisoned)
+	return errors.Is(err, block.ErrUnavailable) && !errors.Is(err, base.ErrDiverged) && !errors.Is(err, base.ErrPoisoned)
 }
 
 // askArchiveEvery is the pause between two requests to an archive that is unavailable.
@@ -71,7 +72,7 @@ func (r *replica) due(what error) error {
 	if d, is := errors.AsType[dueDamage](what); is {
 		return d.error
 	}
-	if v == nil || errors.Is(what, graven.ErrPoisoned) || !engine(v).Ledger().Blocks.MayHaveEvicted() {
+	if v == nil || errors.Is(what, base.ErrPoisoned) || !engine(v).Ledger().Blocks.MayHaveEvicted() {
 		return what
 	}
 	if _, waits := n.postponed.LoadOrStore(v, true); waits {

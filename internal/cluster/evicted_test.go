@@ -16,9 +16,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/evict"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/block"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
@@ -37,12 +43,12 @@ type evictingLab struct {
 
 func newEvictingLab(t *testing.T, seed uint64, tune func(*Options)) *evictingLab {
 	l := &evictingLab{lab: newLab(t, seed, "", "", ""), values: map[string]string{}}
-	l.tune = func(o *Options, _ *graven.Options) {
+	l.tune = func(o *Options, _ *base.Options) {
 		if o.Shards, o.Evicts = 1, true; tune != nil {
 			tune(o)
 		}
 	}
-	l.equip = func(m *machine, h *graven.Host) {
+	l.equip = func(m *machine, h *base.Host) {
 		disk, capacity := m.disk, &l.capacity[m.member.ID]
 		h.Archive = l.readAt
 		h.Disk = fsx.Fault(h.Disk, func(c fsx.Call) error {
@@ -84,25 +90,25 @@ func (l *evictingLab) readAt(location string, p []byte, off int64) error {
 	return nil
 }
 
-func (l *evictingLab) host(m *machine) graven.Host {
-	return graven.Host{Disk: m.disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test", Archive: l.readAt}
+func (l *evictingLab) host(m *machine) base.Host {
+	return base.Host{Disk: m.disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test", Archive: l.readAt}
 }
 
 // write commits a value that repeats a text. The space is that of users if it is 0.
 func (l *evictingLab) write(m *machine, space byte, key, text string, size int) {
 	l.t.Helper()
 	value := strings.Repeat(text+" ", size)[:size]
-	l.with(m, "writing "+key, func(ctx context.Context, v *graven.Vault) error {
+	l.with(m, "writing "+key, func(ctx context.Context, v *vault.Vault) error {
 		c, err := v.StageBytes(ctx, []byte(value), "")
 		if err != nil {
 			return err
 		}
 		defer c.Discard()
-		tx := &graven.Tx{Actor: "lab", ID: key}
+		tx := &vault.Tx{Actor: "lab", ID: key}
 		if space != 0 {
 			tx.In(space)
 		}
-		tx.Put([]byte(key), c, graven.PutOptions{})
+		tx.Put([]byte(key), c, vault.PutOptions{})
 		_, err = v.Commit(ctx, tx)
 		return err
 	})
@@ -123,15 +129,15 @@ func (l *evictingLab) fill(prefix string, large int) {
 }
 
 // evictNow archives a machine's blocks, and evicts all of them.
-func (l *evictingLab) evictNow(m *machine, v *graven.Vault) {
+func (l *evictingLab) evictNow(m *machine, v *vault.Vault) {
 	l.t.Helper()
-	e, err := v.Evictor()
+	e, err := evict.New(v)
 	l.must(err)
-	_, err = e.Run(l.t.Context(), graven.EvictOptions{Locate: func(_ context.Context, id record.ID) (graven.ArchivedBlock, error) {
+	_, err = e.Run(l.t.Context(), evict.Options{Locate: func(_ context.Context, id record.ID) (evict.Copy, error) {
 		location := "test://bucket/" + block.SealedFile(id)
 		text, err := fsx.NewDir(m.disk, nil).ReadFile("vaults/main/"+block.SealedFile(id), 1<<20)
 		l.objects.LoadOrStore(location, string(text))
-		return graven.ArchivedBlock{Location: location, Held: true}, err
+		return evict.Copy{Location: location, Held: true}, err
 	}})
 	l.must(err)
 }
@@ -159,7 +165,7 @@ func (l *evictingLab) intact() {
 				l.t.Errorf("node %d reads %d bytes for %s: %v", m.member.ID, len(got), key, err)
 			}
 		}
-		if r, err := l.replica(m).Check(l.t.Context(), graven.CheckOptions{}, nil); err != nil || len(r.Findings) > 0 {
+		if r, err := check.Live(l.t.Context(), l.replica(m), check.Options{}, nil); err != nil || len(r.Findings) > 0 {
 			l.t.Errorf("the check of node %d: %v, %+v", m.member.ID, err, r)
 		}
 	}
@@ -205,7 +211,7 @@ func TestOutageStopsNoReplica(t *testing.T) {
 		follower, damaged := l.others(leader)[0], l.others(leader)[1]
 		l.down.Store(true)
 		old := l.replica(damaged)
-		damaged.now().node.Load().shard(1).named("main").Damaged(graven.ErrDamaged)
+		damaged.now().node.Load().shard(1).named("main").Damaged(base.ErrDamaged)
 		l.write(follower, 0, "the large one again", "a0", chunkedSize)
 		l.write(leader, record.SpaceSystem, "must stay", "a", 20_000) // the bytes of an evicted value
 		time.Sleep(time.Minute)
@@ -214,13 +220,13 @@ func TestOutageStopsNoReplica(t *testing.T) {
 				t.Errorf("node %d needs the archive for a value that must stay: %v", m.member.ID, err)
 			}
 		}
-		if _, err := read(l.replica(damaged).View(), "a-large0"); !errors.Is(err, graven.ErrUnavailable) || errors.Is(err, graven.ErrDamaged) {
+		if _, err := read(l.replica(damaged).View(), "a-large0"); !errors.Is(err, base.ErrUnavailable) || errors.Is(err, base.ErrDamaged) {
 			t.Errorf("a read during the outage gives %v", err)
 		}
 		l.nothingRetired()
 
 		l.down.Store(false)
-		l.with(damaged, "rebuilding", func(_ context.Context, v *graven.Vault) error {
+		l.with(damaged, "rebuilding", func(_ context.Context, v *vault.Vault) error {
 			if v == old {
 				return errNotHere
 			}
@@ -245,10 +251,10 @@ func TestDamagedArchiveRebuildsNoReplica(t *testing.T) {
 			return true
 		})
 		v := l.replica(l.machines[0])
-		if _, err := read(v.View(), "a-small"); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := read(v.View(), "a-small"); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("the read gives %v", err)
 		}
-		if r, err := v.Check(t.Context(), graven.CheckOptions{}, nil); err != nil || len(r.Findings) == 0 {
+		if r, err := check.Live(t.Context(), v, check.Options{}, nil); err != nil || len(r.Findings) == 0 {
 			t.Errorf("the check gives %+v, %v", r, err)
 		}
 		time.Sleep(time.Minute)
@@ -328,7 +334,7 @@ func TestEvictedVaultIsDisposedOfAndMoved(t *testing.T) {
 		before := l.evicted(l.machines[0])
 		l.down.Store(true)
 		shred := l.shred(l.leader(), "someone").Shredded[0].Seq
-		r, err := l.replica(l.leader()).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		r, err := disposal.RetentionOf(l.replica(l.leader())).Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 		if l.must(err); len(r.Disposed) != 1 || len(r.Pending) > 0 {
 			t.Fatalf("the disposal reports %+v", r)
 		}
@@ -353,12 +359,12 @@ func TestEvictedStoreIsRecoveredAndTakenIn(t *testing.T) {
 		l.evict(left)
 		l.stop()
 		l.down.Store(true)
-		if remains, err := Recover(t.Context(), l.host(left), graven.Options{}); err != nil || len(remains) != 1 || remains[0].Err != nil {
+		if remains, err := Recover(t.Context(), l.host(left), base.Options{}); err != nil || len(remains) != 1 || remains[0].Err != nil {
 			t.Fatalf("%+v, %v", remains, err)
 		}
-		s, err := graven.Open(t.Context(), l.host(left), graven.Options{})
+		s, err := store.Open(t.Context(), l.host(left), base.Options{}, scrub.New)
 		l.must(err)
-		_, err = s.Adopt(t.Context(), "main", graven.AdoptOptions{NothingNewer: true})
+		_, err = s.Adopt(t.Context(), "main", vault.AdoptOptions{NothingNewer: true})
 		l.must(errors.Join(err, s.Close()))
 		l.down.Store(false)
 

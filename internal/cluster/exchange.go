@@ -12,9 +12,10 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
 )
 
 // The exchange brings every replica to the full keyring. A batch only ever loses keys, and each node applies the
@@ -43,7 +44,7 @@ func digestOf(batches []datakeys.BatchID) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-func (n *Node) serveBatches(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func (n *Node) serveBatches(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	_, served, _ := n.replicaOf(v.ID().String()) // an error says that it is not served
 	batches, err := keyringOf(v).Batches()
 	if err != nil {
@@ -60,7 +61,7 @@ func (n *Node) serveBatches(v *graven.Vault, w http.ResponseWriter, r *http.Requ
 
 // pullKeys copies the batches that a peer has and this replica lacks. complete says that the peer's keyring was
 // in service, and that none of its batches was damaged.
-func (e *elder) pullKeys(ctx context.Context, v *graven.Vault) (complete bool, err error) {
+func (e *elder) pullKeys(ctx context.Context, v *vault.Vault) (complete bool, err error) {
 	return e.pullRing(ctx, v.Name(), keyringOf(v))
 }
 
@@ -80,13 +81,13 @@ func (e *elder) pullRing(ctx context.Context, vault string, ring *datakeys.Ring)
 	for _, name := range list.Batches {
 		id, err := datakeys.ParseBatchID(name)
 		if err != nil {
-			return false, fmt.Errorf("node %d lists the batch %q: %w", e.peer, name, graven.ErrInvalid)
+			return false, fmt.Errorf("node %d lists the batch %q: %w", e.peer, name, base.ErrInvalid)
 		}
 		if _, here := slices.BinarySearchFunc(own, id, func(a, b datakeys.BatchID) int { return slices.Compare(a[:], b[:]) }); here {
 			continue
 		}
 		exported, err := e.batch(ctx, id)
-		if errors.Is(err, graven.ErrDamaged) { // the others are still worth having
+		if errors.Is(err, base.ErrDamaged) { // the others are still worth having
 			e.node.opts.Logger.Warn("a peer has a damaged file in its keyring", "vault", vault, "err", err)
 			complete = false
 			continue
@@ -103,7 +104,7 @@ func (e *elder) pullRing(ctx context.Context, vault string, ring *datakeys.Ring)
 
 // pairing is an open vault of this node, and a peer.
 type pairing struct {
-	vault *graven.Vault
+	vault *vault.Vault
 	peer  groups.NodeID
 }
 
@@ -137,7 +138,7 @@ func (n *Node) exchange() {
 	}
 }
 
-func (x *round) visit(r *replica, v *graven.Vault) {
+func (x *round) visit(r *replica, v *vault.Vault) {
 	n, size, pulled := r.shard.node, v.View().Size(), false
 	if err := engine(v).Ledger().DataKeys.FinishShreds(); err != nil { // a full disk may have left one unfinished
 		n.complain(fmt.Sprintf("shredded data keys are still in the keyring of vault %q", r.name), err)
@@ -159,7 +160,7 @@ func (x *round) visit(r *replica, v *graven.Vault) {
 		}
 		if errors.As(err, new(*url.Error)) {
 			x.silent[peer] = true
-		} else if err != nil && !errors.Is(err, graven.ErrBusy) {
+		} else if err != nil && !errors.Is(err, base.ErrBusy) {
 			n.complain(fmt.Sprintf("cannot copy the keyring of vault %q from a peer", r.name), err)
 		}
 	}

@@ -6,14 +6,13 @@ import (
 	"errors"
 	"io"
 
-	"graven"
 	"graven/internal/engine/vault"
 )
 
 // The leader's answer to a forwarded transaction is two JSON values: the record, and whether it existed before.
 
 // answerForwarded commits a transaction of another replica, and writes the answer.
-func answerForwarded(ctx context.Context, w io.Writer, v *graven.Vault, tx []byte) error {
+func answerForwarded(ctx context.Context, w io.Writer, v *vault.Vault, tx []byte) error {
 	ctx, replayed := vault.WatchReplay(ctx)
 	seq, err := engine(v).CommitForwarded(ctx, tx)
 	if err != nil {

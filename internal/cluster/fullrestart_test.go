@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
@@ -20,7 +20,7 @@ func TestRestartOnFullDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 73, 100*time.Millisecond)
 		tune := w.tune
-		w.tune = func(o *Options, vaults *graven.Options) {
+		w.tune = func(o *Options, vaults *base.Options) {
 			tune(o, vaults)
 			vaults.ScrubPeriod = scrubPeriod
 			w.disks[o.Network.(wire).from.machine].fill(true, 0)

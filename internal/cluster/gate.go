@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/formatgate"
 )
@@ -36,7 +36,7 @@ func (n *Node) regionMembers() []Member {
 	return slices.DeleteFunc(p.Nodes, func(m Member) bool { return m.Region != region })
 }
 
-// admit returns [graven.ErrReadOnly] unless all the members run the floor or a later release, and can read the features.
+// admit returns [base.ErrReadOnly] unless all the members run the floor or a later release, and can read the features.
 func (n *Node) admit(ctx context.Context, members []Member, features ...*formatgate.Feature) error {
 	newest := &formatgate.Feature{Since: formatgate.Floor, What: "this cluster"}
 	for _, f := range features {
@@ -49,7 +49,7 @@ func (n *Node) admit(ctx context.Context, members []Member, features ...*formatg
 	var old, states, unknown []string
 	for _, m := range members {
 		if err := n.releases.refusal(m.ID); err != nil {
-			return fmt.Errorf("%w: %w", graven.ErrReadOnly, err)
+			return fmt.Errorf("%w: %w", base.ErrReadOnly, err)
 		}
 		switch release := known[m.ID]; {
 		case release == "" && m.Cosigner == "": // it has never run, and is asked before it gets a vote
@@ -62,7 +62,7 @@ func (n *Node) admit(ctx context.Context, members []Member, features ...*formatg
 			old, states = append(old, m.Name), append(states, fmt.Sprintf("%s runs %s", m.Name, release))
 		}
 	}
-	refusal := fmt.Errorf("%w: every node needs release %s for %s", graven.ErrReadOnly, newest.Since, newest.What)
+	refusal := fmt.Errorf("%w: every node needs release %s for %s", base.ErrReadOnly, newest.Since, newest.What)
 	switch {
 	case len(old) > 0:
 		return fmt.Errorf("%w, but the nodes %q run a release without it (%s); upgrade them first", refusal, old, strings.Join(states, "; "))
@@ -81,7 +81,7 @@ func (n *Node) admitVault(ctx context.Context, v *vault.Vault) error {
 	peers := slices.DeleteFunc(n.regionMembers(), func(m Member) bool { return m.ID == n.ID() })
 	if err := n.admit(ctx, peers, features...); err != nil {
 		n.complain(fmt.Sprintf("cannot import vault %q into the cluster yet", v.Name()), err)
-		return fmt.Errorf("%w: %w", graven.ErrBusy, err)
+		return fmt.Errorf("%w: %w", base.ErrBusy, err)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (n *Node) newerVaults() (count int) {
 	outdated := slices.ContainsFunc(slices.Collect(maps.Values(n.releases.known())), formatgate.Current.Before)
 	for _, placed := range p.Vaults {
 		v := storeEngine(n.store).Opened(placed.Name)
-		if v == nil || !errors.Is(v.View().Supported(), graven.ErrUnsupported) {
+		if v == nil || !errors.Is(v.View().Supported(), base.ErrUnsupported) {
 			continue
 		}
 		if v.Mirror() == "" || outdated {

@@ -17,14 +17,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
@@ -48,7 +51,7 @@ func (d *disguises) of(node groups.NodeID) string {
 // withoutRoute is a release that neither tells its own release nor asks for those of others.
 const withoutRoute = "0.3.0"
 
-func (d *disguises) options(o *Options, _ *graven.Options) {
+func (d *disguises) options(o *Options, _ *base.Options) {
 	o.Shards, o.Network = 1, disguisedNetwork{o.Network, d, o.Self.ID}
 }
 
@@ -81,24 +84,24 @@ func (n disguisedNetwork) Client(to groups.NodeID) *http.Client {
 	})}
 }
 
-func putIn(ctx context.Context, v *graven.Vault, space byte, key, value string) error {
-	tx := &graven.Tx{}
+func putIn(ctx context.Context, v *vault.Vault, space byte, key, value string) error {
+	tx := &vault.Tx{}
 	tx.In(space)
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 	_, err := v.Commit(ctx, tx)
 	return err
 }
 
 // declareStream stores a stream with pointers, which the floor cannot read.
-func declareStream(ctx context.Context, v *graven.Vault) error {
-	tx := &graven.Tx{}
+func declareStream(ctx context.Context, v *vault.Vault) error {
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte("events/app"), graven.Bytes(nil), graven.PutOptions{Type: "application/vnd.graven.events.v4"})
+	tx.Put([]byte("events/app"), vault.Bytes(nil), vault.PutOptions{Type: "application/vnd.graven.events.v4"})
 	_, err := v.Commit(ctx, tx)
 	return err
 }
 
-func listFeature(ctx context.Context, v *graven.Vault, name string) error {
+func listFeature(ctx context.Context, v *vault.Vault, name string) error {
 	policy, number := v.Policy()
 	policy.Features = slices.Compact(slices.Sorted(slices.Values(slices.Concat(policy.Features, retain.FeaturesUpTo(name)))))
 	_, err := v.SetPolicy(ctx, policy, number)
@@ -126,8 +129,8 @@ func TestSenderAndLeaderBothAskTheGate(t *testing.T) {
 			l.put(l.node(int(pair.sender-1)), "main", "key", "v")
 			v := l.replica(l.machines[pair.sender-1])
 			size := v.View().Size()
-			expectRefusal(t, declareStream(t.Context(), v), graven.ErrReadOnly, "node3 runs 0.5.0")
-			expectRefusal(t, listFeature(t.Context(), v, retain.MetadataFeature), graven.ErrReadOnly, "node3 runs 0.5.0")
+			expectRefusal(t, declareStream(t.Context(), v), base.ErrReadOnly, "node3 runs 0.5.0")
+			expectRefusal(t, listFeature(t.Context(), v, retain.MetadataFeature), base.ErrReadOnly, "node3 runs 0.5.0")
 			if v.View().Size() != size {
 				t.Errorf("%+v: a refused write has left records", pair)
 			}
@@ -144,7 +147,7 @@ func TestSenderAndLeaderBothAskTheGate(t *testing.T) {
 		if err := declareStream(t.Context(), v); err != nil {
 			t.Errorf("a feature that the vault has already: %v", err)
 		}
-		expectRefusal(t, listFeature(t.Context(), v, retain.MetadataFeature), graven.ErrReadOnly, "node3 runs 0.5.0")
+		expectRefusal(t, listFeature(t.Context(), v, retain.MetadataFeature), base.ErrReadOnly, "node3 runs 0.5.0")
 		l.stop()
 	})
 }
@@ -163,7 +166,7 @@ func TestReleasesAreRememberedOverRestarts(t *testing.T) {
 				t.Errorf("the status has %v, expected %v: %v", st.Releases, want, err)
 			}
 			if err := declareStream(t.Context(), l.replica(l.machines[0])); release == floor {
-				expectRefusal(t, err, graven.ErrReadOnly, "node3 does not answer, and last ran 0.5.0")
+				expectRefusal(t, err, base.ErrReadOnly, "node3 does not answer, and last ran 0.5.0")
 			} else if err != nil {
 				t.Errorf("while a node of this release is down: %v", err)
 			}
@@ -189,8 +192,8 @@ func TestMemberBeforeTheFloorIsRefusedByName(t *testing.T) {
 				t.Errorf("the leader is %q: %v", leader.Name, err)
 			}
 			expectRefusal(t, l.node(0).getJSON(t.Context(), 3, "/nodes", nil, new(any)), mesh.ErrUnsent, refusal)
-			expectRefusal(t, l.node(2).getJSON(t.Context(), 1, "/nodes", nil, new(any)), graven.ErrBusy, refusal)
-			expectRefusal(t, declareStream(t.Context(), l.replica(l.machines[0])), graven.ErrReadOnly, refusal)
+			expectRefusal(t, l.node(2).getJSON(t.Context(), 1, "/nodes", nil, new(any)), base.ErrBusy, refusal)
+			expectRefusal(t, declareStream(t.Context(), l.replica(l.machines[0])), base.ErrReadOnly, refusal)
 
 			// The old node counts toward no majority.
 			v := l.replica(l.machines[0])
@@ -233,7 +236,7 @@ func TestRememberedReleasesRefuseNoPeer(t *testing.T) {
 			if err := listFeature(t.Context(), l.replica(l.machines[0]), retain.RecordsFeature); err != nil {
 				t.Errorf("a feature of the floor: %v", err)
 			}
-			expectRefusal(t, declareStream(t.Context(), l.replica(l.machines[0])), graven.ErrReadOnly, why)
+			expectRefusal(t, declareStream(t.Context(), l.replica(l.machines[0])), base.ErrReadOnly, why)
 			l.start(l.machines[2])
 			l.shows(l.machines[2], "after", "v")
 			if err := declareStream(t.Context(), l.replica(l.machines[0])); err != nil {
@@ -315,9 +318,9 @@ func TestReleasesVector(t *testing.T) {
 }
 
 // fillAnd is fill for a vault "ledger", which then gets one more write.
-func fillAnd(t *testing.T, disk *fsx.Mem, write func(context.Context, *graven.Vault) error) {
+func fillAnd(t *testing.T, disk *fsx.Mem, write func(context.Context, *vault.Vault) error) {
 	fill(t, disk, "ledger", 1)
-	s, err := graven.Open(t.Context(), graven.Host{Disk: disk, Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.Options{})
+	s, err := store.Open(t.Context(), base.Host{Disk: disk, Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -346,7 +349,7 @@ func TestImportWaitsForOldNode(t *testing.T) {
 	})
 }
 
-func storeLaterTables(ctx context.Context, v *graven.Vault) error {
+func storeLaterTables(ctx context.Context, v *vault.Vault) error {
 	return putIn(ctx, v, record.SpaceSQL, "/catalog", `{"v":99,"last":1}`)
 }
 
@@ -370,7 +373,7 @@ func TestGateRefusesTablesThatNoNodeKnows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 79, new(disguises).options, "")
 		err := storeLaterTables(t.Context(), l.replica(l.machines[0]))
-		expectRefusal(t, err, graven.ErrReadOnly, "a later version of SQL tables")
+		expectRefusal(t, err, base.ErrReadOnly, "a later version of SQL tables")
 		l.stop()
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 )
 
 // membershipFile holds the newest signed membership, so that it counts from the first moment of a restart.
@@ -70,7 +70,7 @@ func openGuard(n *Node) (*guard, error) {
 func (g *guard) verify(s *SignedMembership) (*Membership, error) {
 	a, ok := g.node.opts.Network.(authority)
 	if !ok {
-		return nil, fmt.Errorf("%w: this node's network does not know the cluster's authority", graven.ErrDenied)
+		return nil, fmt.Errorf("%w: this node's network does not know the cluster's authority", base.ErrDenied)
 	}
 	cluster, keys := a.Authority()
 	return s.Verify(cluster, keys...)

@@ -7,8 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/wal"
@@ -130,7 +131,7 @@ func (s *shard) renew(r *replica, index uint64) (renewed bool) {
 	r.renewing.Store(true)
 	defer r.renewing.Store(false)
 	s.stepDown()
-	if errors.Is(why, graven.ErrPoisoned) && s.openAgain(r, index) {
+	if errors.Is(why, base.ErrPoisoned) && s.openAgain(r, index) {
 		return true
 	}
 	size := r.newest.Load() + 1
@@ -148,7 +149,7 @@ func (s *shard) renew(r *replica, index uint64) (renewed bool) {
 			r.doomed.Store(nil)
 		}
 		lacking, err := s.fetch(r, size)
-		if lacking && !errors.Is(why, graven.ErrDiverged) {
+		if lacking && !errors.Is(why, base.ErrDiverged) {
 			return s.putBack(r, aside)
 		}
 		renewed = err == nil
@@ -184,10 +185,10 @@ func (s *shard) fetch(r *replica, size uint64) (lacking bool, err error) {
 					return false, nil
 				}
 				answered = true
-				cut = cut || !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrDiverged) && !errors.Is(err, graven.ErrConflict)
+				cut = cut || !errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrDiverged) && !errors.Is(err, base.ErrConflict)
 			}
 			errs = append(errs, err)
-			if errors.Is(err, graven.ErrDiverged) && !errors.Is(err, block.ErrDamaged) {
+			if errors.Is(err, base.ErrDiverged) && !errors.Is(err, block.ErrDamaged) {
 				diverged++
 			}
 			// One peer's word is not enough to give up a replica, unless the keys that it needs no longer exist.
@@ -202,14 +203,14 @@ func (s *shard) fetch(r *replica, size uint64) (lacking bool, err error) {
 			}
 		}
 		// Replay takes each artifact from whoever has it intact, so it can succeed where every copy has failed.
-		if _, err := s.node.store.VaultID(r.name); cut || !answered || !errors.Is(err, graven.ErrNoVault) {
+		if _, err := s.node.store.VaultID(r.name); cut || !answered || !errors.Is(err, base.ErrNoVault) {
 			break
 		}
 	}
 	if s.dropRemoved(r) {
 		return false, nil
 	}
-	return lacking && !cut, fmt.Errorf("cannot fetch the vault from any peer: %w", errors.Join(append(errs, graven.ErrBusy)...))
+	return lacking && !cut, fmt.Errorf("cannot fetch the vault from any peer: %w", errors.Join(append(errs, base.ErrBusy)...))
 }
 
 // openAgain closes a vault that a write has failed on, and opens it, which finds out what the disk
@@ -218,14 +219,14 @@ func (s *shard) fetch(r *replica, size uint64) (lacking bool, err error) {
 func (s *shard) openAgain(r *replica, index uint64) (works bool) {
 	s.insist("reopen a vault", func() error {
 		err := s.release(r)
-		var v *graven.Vault
+		var v *vault.Vault
 		if err == nil {
 			v, err = s.open(s.node.ctx, r)
 		}
 		if err == nil {
 			err = s.replayLog(r, v, index)
 		}
-		if errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrDiverged) {
+		if errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrDiverged) {
 			return nil
 		}
 		if err == nil {
@@ -238,7 +239,7 @@ func (s *shard) openAgain(r *replica, index uint64) (works bool) {
 }
 
 // replayLog gives a vault that is out of service its groups from the log, up to an entry.
-func (s *shard) replayLog(r *replica, v *graven.Vault, index uint64) error {
+func (s *shard) replayLog(r *replica, v *vault.Vault, index uint64) error {
 	var missing []groups.Entry
 	err := s.entries(func(e groups.Entry) error {
 		if id, ok := wal.PackedFor(e.Data); ok && id == r.id && e.Index <= index {
@@ -301,12 +302,12 @@ func (s *shard) putBack(r *replica, aside string) error {
 
 // reopen opens the vault of a replica that may be there. One that is too damaged for that, or is
 // another vault by its first record, is moved away, and is not there the next time.
-func (s *shard) reopen(r *replica) (*graven.Vault, error) {
+func (s *shard) reopen(r *replica) (*vault.Vault, error) {
 	v, err := s.open(s.node.ctx, r)
-	if errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrUnsupported) && s.hasOtherGenesis(r) {
+	if errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrUnsupported) && s.hasOtherGenesis(r) {
 		_, asideErr := s.retire(r)
 		err = errors.Join(err, asideErr)
-	} else if errors.Is(err, graven.ErrNoVault) {
+	} else if errors.Is(err, base.ErrNoVault) {
 		if asideErr := s.setAside(r); asideErr != nil {
 			err = asideErr
 		}
@@ -333,7 +334,7 @@ func (s *shard) catchUp(r *replica, from groups.NodeID, replay bool) error {
 	v := r.vault.Load()
 	if v == nil {
 		var err error
-		if v, err = s.reopen(r); errors.Is(err, graven.ErrNoVault) {
+		if v, err = s.reopen(r); errors.Is(err, base.ErrNoVault) {
 			if err = s.obtain(r, e, replay); err == nil {
 				v, err = s.open(s.node.ctx, r)
 			}
@@ -350,7 +351,7 @@ func (s *shard) catchUp(r *replica, from groups.NodeID, replay bool) error {
 	}
 	if err := engine(v).CatchUp(s.node.ctx, e); err != nil {
 		r.broken = err
-		if errors.Is(err, graven.ErrPoisoned) { // it must be opened again before the next try
+		if errors.Is(err, base.ErrPoisoned) { // it must be opened again before the next try
 			err = errors.Join(err, s.release(r))
 		}
 		return err
@@ -360,7 +361,7 @@ func (s *shard) catchUp(r *replica, from groups.NodeID, replay bool) error {
 }
 
 // serve takes a vault into service that has everything that the shard has applied.
-func (r *replica) serve(v *graven.Vault) {
+func (r *replica) serve(v *vault.Vault) {
 	r.shard.node.salvage(v) // what remains is tried again by the exchange
 	r.genesis = record.ID(engine(v).Ledger().Docs.Founder.Leaf)
 	r.vault.Store(v)

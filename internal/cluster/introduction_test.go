@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
 )
 
 // withAndWithoutSignatures runs a test in both kinds of cluster.
@@ -183,10 +183,10 @@ func TestIntroductionsAdmitNoStranger(t *testing.T) {
 // only if one of them knows that the removal is committed.
 func TestAMajorityRightAfterARemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 1, func(o *Options, _ *graven.Options) { o.Shards = 1 }, "", "", "", "")
+		l := begin(t, 1, func(o *Options, _ *base.Options) { o.Shards = 1 }, "", "", "", "")
 		l.leadAll()
 		l.must(l.node(0).tell(t.Context(), directoryCommand{Leave: new(groups.NodeID(4))}))
-		err := graven.ErrBusy
+		err := base.ErrBusy
 		for i := 0; i < 20_000 && err != nil; i++ { // as the command does, but more often
 			time.Sleep(time.Millisecond)
 			err = l.node(0).counted(t.Context(), l.machines[3].member)

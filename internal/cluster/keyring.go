@@ -10,9 +10,10 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
 )
 
 // Each replica has a keyring of its own, under its own master key. Batches of data keys travel between them in
@@ -27,10 +28,10 @@ const (
 	maxExported  = 128 << 10
 )
 
-func keyringOf(v *graven.Vault) *datakeys.Ring { return engine(v).Ledger().DataKeys.Ring }
+func keyringOf(v *vault.Vault) *datakeys.Ring { return engine(v).Ledger().DataKeys.Ring }
 
 // retains reports whether a vault is there and has retention, without which no value uses a data key.
-func retains(v *graven.Vault) bool { return v != nil && engine(v).View().Policy().Retains() }
+func retains(v *vault.Vault) bool { return v != nil && engine(v).View().Policy().Retains() }
 
 func (r *replica) at(peer groups.NodeID) *elder {
 	return &elder{node: r.shard.node, peer: peer, vault: r.id}
@@ -47,14 +48,14 @@ func (r *replica) SpreadKeys(ctx context.Context, id datakeys.BatchID, exported 
 	defer context.AfterFunc(ctx, cancel)()
 	for {
 		if r.gone.Load() {
-			return fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, graven.ErrClosed)
+			return fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, base.ErrClosed)
 		}
 		err := r.spreadOnce(sending, "keyring/"+id.String(), exported)
 		if err == nil {
 			return nil
 		}
 		if n.pause(sending, n.opts.Tick) != nil {
-			return fmt.Errorf("vault %q: %w: new data keys have not reached a majority of the nodes, so nothing was written: %v", r.name, graven.ErrBusy, err)
+			return fmt.Errorf("vault %q: %w: new data keys have not reached a majority of the nodes, so nothing was written: %v", r.name, base.ErrBusy, err)
 		}
 	}
 }
@@ -136,12 +137,12 @@ func (e *elder) batch(ctx context.Context, id datakeys.BatchID) ([]byte, error) 
 func batchNamed(r *http.Request) (datakeys.BatchID, error) {
 	id, err := datakeys.ParseBatchID(r.PathValue("batch"))
 	if err != nil {
-		err = fmt.Errorf("the batch of data keys %q: %w", r.PathValue("batch"), graven.ErrInvalid)
+		err = fmt.Errorf("the batch of data keys %q: %w", r.PathValue("batch"), base.ErrInvalid)
 	}
 	return id, err
 }
 
-func serveBatch(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveBatch(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	id, err := batchNamed(r)
 	if err != nil {
 		return err
@@ -154,7 +155,7 @@ func serveBatch(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-func serveTakeBatch(v *graven.Vault, _ http.ResponseWriter, r *http.Request) error {
+func serveTakeBatch(v *vault.Vault, _ http.ResponseWriter, r *http.Request) error {
 	id, err := batchNamed(r)
 	if err != nil {
 		return err

@@ -10,8 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/tally"
 )
 
@@ -22,7 +24,7 @@ func TestKeyringsUnderTrouble(t *testing.T) {
 	for seed := range tally.Seeds(uint64(tally.RareCases(1, 4, 8, 300))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := begin(t, 800+seed, func(o *Options, _ *graven.Options) { o.CutEntries = 10 }, "", "", "")
+				l := begin(t, 800+seed, func(o *Options, _ *base.Options) { o.CutEntries = 10 }, "", "", "")
 				l.encrypting("none")
 				var over atomic.Bool
 				var writers sync.WaitGroup
@@ -56,7 +58,7 @@ func (l *lab) troubleKeys(m *machine) {
 	switch l.draw(4) {
 	case 0:
 		if r, err := p.node.Load().named("main"); err == nil {
-			r.Damaged(graven.ErrDamaged)
+			r.Damaged(base.ErrDamaged)
 		}
 	case 1:
 		ctx, cancel := context.WithTimeout(l.t.Context(), 5*time.Second)
@@ -93,13 +95,13 @@ func (d *secretDiary) try(m *machine, key string, shred bool) {
 	}
 	if !shred {
 		d.kept = append(d.kept, key)
-	} else if r, err := v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: key, Change: officer}); err == nil {
+	} else if r, err := retentionadmin.New(v).Shred(ctx, retention.ShredRequest{DataSubject: key, Change: officer}); err == nil {
 		d.shredded = append(d.shredded, r.Shredded[0].DataKey)
 	}
 }
 
 func (d *secretDiary) check(l *lab, m *machine) {
-	l.with(m, "reading and searching", func(_ context.Context, v *graven.Vault) (err error) {
+	l.with(m, "reading and searching", func(_ context.Context, v *vault.Vault) (err error) {
 		for _, key := range d.kept {
 			if got, readErr := read(v.View(), key); got != key {
 				err = errors.Join(err, readErr, fmt.Errorf("key %s has %q", key, got))

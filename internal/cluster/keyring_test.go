@@ -14,14 +14,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 )
@@ -43,8 +47,8 @@ func (f filtered) Client(to groups.NodeID) *http.Client {
 }
 
 // keyless tunes a lab so that the nodes for which lacks is true receive no data keys.
-func keyless(lacks func(groups.NodeID) bool) func(*Options, *graven.Options) {
-	return func(o *Options, _ *graven.Options) {
+func keyless(lacks func(groups.NodeID) bool) func(*Options, *base.Options) {
+	return func(o *Options, _ *base.Options) {
 		self := o.Self.ID
 		o.Shards, o.Network = 1, filtered{o.Network, func(to groups.NodeID, r *http.Request) bool {
 			receiver := self
@@ -71,7 +75,7 @@ func TestEncryptionAndErasureOnThreeNodes(t *testing.T) {
 				t.Errorf("a retry on another node gives record %d, expected %d", again.Seq, first.Seq)
 			}
 			_, err := putSecret(t.Context(), l.replica(other), key, "different", fmt.Sprint("customer-", i))
-			if c, is := errors.AsType[*graven.ConflictError](err); !is || c.ID != key || c.Seq != first.Seq {
+			if c, is := errors.AsType[*base.ConflictError](err); !is || c.ID != key || c.Seq != first.Seq {
 				t.Errorf("another value with the id of record %d gives %v", first.Seq, err)
 			}
 		}
@@ -143,7 +147,7 @@ func TestKeysReachAMajorityFirst(t *testing.T) {
 				t.Fatal("values are written with keys that only one node has")
 			}
 		}
-		if !errors.Is(err, graven.ErrBusy) || v.View().Size() != size {
+		if !errors.Is(err, base.ErrBusy) || v.View().Size() != size {
 			t.Errorf("the error is %v, and the log grew from %d to %d", err, size, v.View().Size())
 		}
 		cut.Store(false)
@@ -155,9 +159,9 @@ func TestKeysReachAMajorityFirst(t *testing.T) {
 // A node that was away gets the keys for a read, and the rest by the exchange. Nothing leaves the region.
 func TestKeysAreFetchedAndExchanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 63, func(o *Options, _ *graven.Options) { o.Shards, o.CutEntries = 1, 5 }, "eu", "eu", "eu", "us")
+		l := begin(t, 63, func(o *Options, _ *base.Options) { o.Shards, o.CutEntries = 1, 5 }, "eu", "eu", "eu", "us")
 		eu := l.machines[:3]
-		l.with(eu[0], "setting a class", func(ctx context.Context, v *graven.Vault) error { return setClass(ctx, v, "people", "none") })
+		l.with(eu[0], "setting a class", func(ctx context.Context, v *vault.Vault) error { return setClass(ctx, v, "people", "none") })
 		l.stop(eu[2])
 		for i := range 8 {
 			l.secret(eu[i%2], fmt.Sprint(i), "v", fmt.Sprint(i))
@@ -181,7 +185,7 @@ func TestKeysAreFetchedAndExchanged(t *testing.T) {
 		v := l.replica(eu[0])
 		batches, err := keyringOf(v).Batches()
 		l.must(err)
-		if _, err := (&elder{node: l.node(3), peer: 1, vault: v.ID()}).batch(t.Context(), batches[0]); !errors.Is(err, graven.ErrDenied) {
+		if _, err := (&elder{node: l.node(3), peer: 1, vault: v.ID()}).batch(t.Context(), batches[0]); !errors.Is(err, base.ErrDenied) {
 			t.Errorf("a node of another region asks for keys: %v", err)
 		}
 		if files := l.machines[3].filesWith("graven-keyring"); len(files) > 0 {
@@ -222,7 +226,7 @@ func TestRebuiltReplicaKeepsItsKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cut atomic.Bool
 		l := begin(t, 65, keyless(func(id groups.NodeID) bool { return id == 3 || cut.Load() }), "", "", "")
-		l.with(l.machines[0], "setting a class", func(ctx context.Context, v *graven.Vault) error { return setClass(ctx, v, "people", "none") })
+		l.with(l.machines[0], "setting a class", func(ctx context.Context, v *vault.Vault) error { return setClass(ctx, v, "people", "none") })
 		l.secret(l.machines[0], "key", "v", "someone")
 		m := l.machines[1]
 		old := l.replica(m)
@@ -232,7 +236,7 @@ func TestRebuiltReplicaKeepsItsKeys(t *testing.T) {
 		l.rebuild(m)
 		_, err = read(l.replica(m).View(), "key")
 		l.must(err)
-		if _, err := keyringOf(old).Fresh(t.Context()); !errors.Is(err, graven.ErrClosed) {
+		if _, err := keyringOf(old).Fresh(t.Context()); !errors.Is(err, base.ErrClosed) {
 			t.Errorf("the keyring of the old replica still makes keys: %v", err)
 		}
 		report := l.shred(m, "someone")
@@ -253,9 +257,9 @@ func TestMembersChangeOnlyWithTheKeys(t *testing.T) {
 		l := begin(t, 66, keyless(func(id groups.NodeID) bool { return uint64(id) == lacking.Load() }), "", "", "")
 		l.leadAll()
 		first, leaving := l.machines[0], l.machines[1]
-		l.with(first, "setting a class", func(ctx context.Context, v *graven.Vault) error { return setClass(ctx, v, "people", "none") })
+		l.with(first, "setting a class", func(ctx context.Context, v *vault.Vault) error { return setClass(ctx, v, "people", "none") })
 		l.secret(leaving, "key", "v", "someone")
-		if err := l.remove(0, 1, 8*time.Second); !errors.Is(err, graven.ErrBusy) {
+		if err := l.remove(0, 1, 8*time.Second); !errors.Is(err, base.ErrBusy) {
 			t.Fatalf("one of the two nodes with a key is removed: %v", err)
 		}
 		lacking.Store(0)
@@ -293,10 +297,10 @@ func TestMembersChangeOnlyWithTheKeys(t *testing.T) {
 func TestKeyringFromTakeInToRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 67, "", "", "")
-		hostOf := func(m *machine) graven.Host {
-			return graven.Host{Disk: m.disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{byte(m.member.ID), 67}), Owner: "a test"}
+		hostOf := func(m *machine) base.Host {
+			return base.Host{Disk: m.disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{byte(m.member.ID), 67}), Owner: "a test"}
 		}
-		s, err := graven.Create(t.Context(), hostOf(l.machines[0]), graven.CreateOptions{}, graven.Options{})
+		s, err := store.Create(t.Context(), hostOf(l.machines[0]), base.CreateOptions{}, base.Options{}, scrub.New)
 		l.must(err)
 		v, err := s.Vault(t.Context(), "main")
 		l.must(err)
@@ -315,21 +319,21 @@ func TestKeyringFromTakeInToRecovery(t *testing.T) {
 		l.stop()
 
 		host := hostOf(l.machines[1])
-		remains, err := Recover(t.Context(), host, graven.Options{})
+		remains, err := Recover(t.Context(), host, base.Options{})
 		l.must(errors.Join(err, remains[0].Err))
-		s, err = graven.Open(t.Context(), host, graven.Options{})
+		s, err = store.Open(t.Context(), host, base.Options{}, scrub.New)
 		l.must(err)
 		defer s.Close()
-		_, err = s.Adopt(t.Context(), "main", graven.AdoptOptions{NothingNewer: true})
+		_, err = s.Adopt(t.Context(), "main", vault.AdoptOptions{NothingNewer: true})
 		l.must(err)
 		v, err = s.Vault(t.Context(), "main")
 		l.must(err)
 		if got, err := read(v.View(), "new"); err != nil || got != "after the move" {
 			t.Errorf("the recovered vault reads %q, %v", got, err)
 		}
-		_, err = v.Retention().ConfirmHolds(t.Context(), officer)
+		_, err = retentionadmin.New(v).ConfirmHolds(t.Context(), officer)
 		l.must(err)
-		report, err := v.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "someone", Change: officer})
+		report, err := retentionadmin.New(v).Shred(t.Context(), retention.ShredRequest{DataSubject: "someone", Change: officer})
 		l.must(err)
 		if got := pending(report, "has left the cluster"); len(got) != 2 || len(pending(report, "node2")) != 0 {
 			t.Errorf("pending are %q, expected the two lost nodes", report.Pending)
@@ -355,14 +359,14 @@ func TestRefusalsCrossTheMesh(t *testing.T) {
 		l.shows(leader, "second", "with a new key")
 
 		lag()
-		_, err = l.replica(leader).Retention().PlaceHold(t.Context(), "case-17", retention.Scope{Kind: retention.OfPrefix, Value: "sec"}, officer)
+		_, err = retentionadmin.New(l.replica(leader)).PlaceHold(t.Context(), "case-17", retention.Scope{Kind: retention.OfPrefix, Value: "sec"}, officer)
 		l.must(err)
-		report, err := v.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "someone", Change: officer})
-		if !errors.Is(err, graven.ErrDenied) || !errors.Is(err, graven.ErrRetained) || !strings.Contains(err.Error(), "case-17") || len(report.Blocked) != 1 {
+		report, err := retentionadmin.New(v).Shred(t.Context(), retention.ShredRequest{DataSubject: "someone", Change: officer})
+		if !errors.Is(err, base.ErrDenied) || !errors.Is(err, retention.ErrRetained) || !strings.Contains(err.Error(), "case-17") || len(report.Blocked) != 1 {
 			t.Errorf("a shred under a hold gives %v and %+v", err, report)
 		}
-		_, err = v.Retention().SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance}, officer)
-		if !errors.Is(err, graven.ErrDenied) || !errors.As(err, new(*retain.Breach)) {
+		_, err = retentionadmin.New(v).SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance}, officer)
+		if !errors.Is(err, base.ErrDenied) || !errors.As(err, new(*retain.Breach)) {
 			t.Errorf("weakening a class gives %v", err)
 		}
 		l.equal()
@@ -375,7 +379,7 @@ func TestFactsAcrossAChangeOfLeader(t *testing.T) {
 		l := begin(t, 69, oneShard, "", "", "")
 		l.encrypting("none")
 		var writers sync.WaitGroup
-		insist := func(m *machine, times int, do func(ctx context.Context, v *graven.Vault, name string) error) {
+		insist := func(m *machine, times int, do func(ctx context.Context, v *vault.Vault, name string) error) {
 			v := l.replica(m)
 			writers.Go(func() {
 				for i := range times {
@@ -387,8 +391,8 @@ func TestFactsAcrossAChangeOfLeader(t *testing.T) {
 			})
 		}
 		for _, m := range l.machines {
-			insist(m, 4, func(ctx context.Context, v *graven.Vault, name string) error { return setClass(ctx, v, name, "1y") })
-			insist(m, 8, func(ctx context.Context, v *graven.Vault, name string) error {
+			insist(m, 4, func(ctx context.Context, v *vault.Vault, name string) error { return setClass(ctx, v, name, "1y") })
+			insist(m, 8, func(ctx context.Context, v *vault.Vault, name string) error {
 				_, err := putSecret(ctx, v, name, name, name)
 				return err
 			})
@@ -398,7 +402,7 @@ func TestFactsAcrossAChangeOfLeader(t *testing.T) {
 		writers.Wait()
 		for _, m := range l.machines {
 			l.shows(m, "n2-7", "n2-7")
-			if o, err := l.replica(m).Retention().Overview(t.Context()); err != nil || len(o.Classes) != 13 {
+			if o, err := retentionadmin.New(l.replica(m)).Overview(t.Context()); err != nil || len(o.Classes) != 13 {
 				t.Errorf("node %d: %+v, %v", m.member.ID, o, err)
 			}
 		}
@@ -437,7 +441,7 @@ func TestAFollowerWritesASharedBatch(t *testing.T) {
 		l.encrypting("none")
 		follower := l.others(l.leader())[0]
 		v := l.replica(follower)
-		_, err := v.Retention().Bind(t.Context(), retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/"}}, retentiontest.By)
+		_, err := retentionadmin.New(v).Bind(t.Context(), retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/"}}, retentiontest.By)
 		l.must(err)
 		time.Sleep(5 * time.Second) // until the nodes know each other's releases
 		stream, err := eventlog.Open(t.Context(), v, "app", func(s *events.Stream, isNew bool) {
@@ -449,8 +453,8 @@ func TestAFollowerWritesASharedBatch(t *testing.T) {
 		for i := range 5 {
 			filer.Add(fmt.Appendf(nil, `{"user":"customer-%d"}`, i))
 		}
-		b, tx := filer.Finish()[0], &graven.Tx{}
-		tx.Put(b.Key, graven.Bytes(b.Value), graven.PutOptions{Type: b.Type})
+		b, tx := filer.Finish()[0], &vault.Tx{}
+		tx.Put(b.Key, vault.Bytes(b.Value), vault.PutOptions{Type: b.Type})
 		_, err = v.Commit(t.Context(), tx)
 		l.must(err)
 		l.shred(follower, "customer-0")

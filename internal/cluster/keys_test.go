@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestWaitingKeysAreSealed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const head = "-----BEGIN AGE ENCRYPTED FILE-----\n"
-		l := begin(t, 11, func(_ *Options, v *graven.Options) {
+		l := begin(t, 11, func(_ *Options, v *base.Options) {
 			v.SealKey = func(text []byte) ([]byte, error) { return fmt.Appendf(nil, "%s%x", head, text), nil }
 			v.OpenKey = func(_ string, file []byte) ([]byte, error) {
 				return hex.DecodeString(string(bytes.TrimSpace(bytes.TrimPrefix(file, []byte(head)))))
@@ -32,7 +32,7 @@ func TestWaitingKeysAreSealed(t *testing.T) {
 		if got, err := n.keysOf(id); err != nil || string(got) != keys {
 			t.Errorf("they are %q, %v", got, err)
 		}
-		if err := n.CreateVault(t.Context(), graven.CreateOptions{Vault: "second"}); err != nil {
+		if err := n.CreateVault(t.Context(), base.CreateOptions{Vault: "second"}); err != nil {
 			t.Fatal(err)
 		}
 		l.put(n, "second", "key", "v")

@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx"
 )
 
@@ -25,9 +27,9 @@ type lab struct {
 	t    testing.TB
 	net  *network
 	work sync.WaitGroup // processes that begin or end
-	tune func(*Options, *graven.Options)
+	tune func(*Options, *base.Options)
 
-	equip func(*machine, *graven.Host) // changes the host of each process; may be nil
+	equip func(*machine, *base.Host) // changes the host of each process; may be nil
 
 	ledgerStuck atomic.Bool  // no machine can open the vault "ledger" for writing
 	skipped     atomic.Int64 // nanoseconds that have passed on all machines without being simulated
@@ -171,7 +173,7 @@ func (m *machine) boot() *life {
 	m.life = p
 	m.boots++
 	id, boot := m.member.ID, fmt.Sprint(m.boots)
-	host := graven.Host{
+	host := base.Host{
 		Disk: &p.disk, Owner: "a lab", After: p.after,
 		Now:    func() time.Time { return time.Now().Add(time.Duration(p.clock.Load() + l.skipped.Load())) },
 		Uptime: func() (string, time.Duration) { return boot, time.Since(l.began) + time.Duration(l.skipped.Load()) },
@@ -188,7 +190,7 @@ func (m *machine) boot() *life {
 		Shards: 2, LogBytes: 1 << 15, CutEntries: 200, SpreadAfter: -1,
 		Tick: 100*time.Millisecond + time.Duration(len(l.machines)*1000+int(id%997))*time.Nanosecond, // never at the same instant as others
 	}
-	vaults := graven.Options{ScrubPeriod: -1, SnapshotEvery: -1, CacheBytes: 1 << 20, Queue: 1024, Logger: logger}
+	vaults := base.Options{ScrubPeriod: -1, SnapshotEvery: -1, CacheBytes: 1 << 20, Queue: 1024, Logger: logger}
 	if l.equip != nil {
 		l.equip(m, &host)
 	}
@@ -380,7 +382,7 @@ func (l *lab) found(name, region string) {
 		err := errors.New("no node of the region is on")
 		for _, m := range l.all() {
 			if p := m.now(); p != nil && m.member.Region == region {
-				if err = p.node.Load().CreateVault(ctx, graven.CreateOptions{Vault: name}); errors.Is(err, graven.ErrVaultExists) {
+				if err = p.node.Load().CreateVault(ctx, base.CreateOptions{Vault: name}); errors.Is(err, base.ErrVaultExists) {
 					err = nil
 				}
 				break
@@ -391,15 +393,15 @@ func (l *lab) found(name, region string) {
 }
 
 // put writes one key through a node.
-func (l *lab) put(n *Node, vault, key, value string) {
+func (l *lab) put(n *Node, name, key, value string) {
 	l.t.Helper()
 	l.until("writing "+key, func(ctx context.Context) error {
-		v, err := n.Vault(ctx, vault)
+		v, err := n.Vault(ctx, name)
 		if err != nil {
 			return err
 		}
-		tx := &graven.Tx{Actor: "lab", ID: key + "=" + value[:min(len(value), 20)]}
-		tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+		tx := &vault.Tx{Actor: "lab", ID: key + "=" + value[:min(len(value), 20)]}
+		tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 		_, err = v.Commit(ctx, tx)
 		return err
 	})
@@ -415,9 +417,9 @@ func get(ctx context.Context, n *Node, vault, key string) (string, error) {
 }
 
 // read returns "" for an absent key.
-func read(w *graven.View, key string) (string, error) {
+func read(w *ledger.View, key string) (string, error) {
 	e, err := w.Get([]byte(key))
-	if errors.Is(err, graven.ErrNotFound) || err == nil && !e.Live {
+	if errors.Is(err, base.ErrNotFound) || err == nil && !e.Live {
 		return "", nil
 	}
 	if err != nil {

@@ -10,8 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // What reviews found of nodes that join and leave.
@@ -73,18 +74,18 @@ func (l *lab) join(region string) (m *machine) {
 	return m
 }
 
-func write(ctx context.Context, n *Node, vault string, values ...string) error {
-	v, err := n.Vault(ctx, vault)
+func write(ctx context.Context, n *Node, name string, values ...string) error {
+	v, err := n.Vault(ctx, name)
 	if err != nil {
 		return err
 	}
-	tx := &graven.Tx{Actor: "lab"}
+	tx := &vault.Tx{Actor: "lab"}
 	for _, value := range values {
 		content, err := v.StageBytes(ctx, []byte(value), "")
 		if err != nil {
 			return err
 		}
-		tx.Put([]byte(value[:1]), content, graven.PutOptions{})
+		tx.Put([]byte(value[:1]), content, vault.PutOptions{})
 	}
 	_, err = v.Commit(ctx, tx)
 	return err
@@ -94,7 +95,7 @@ func write(ctx context.Context, n *Node, vault string, values ...string) error {
 func TestTwoLeaveWhileAValueIsBrought(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := slowValues{first: &sync.Map{}, held: make(chan bool, 1), goOn: make(chan bool)}
-		l := begin(t, 61, func(o *Options, _ *graven.Options) { s := s; s.Network = o.Network; o.Network = s }, "", "", "", "", "")
+		l := begin(t, 61, func(o *Options, _ *base.Options) { s := s; s.Network = o.Network; o.Network = s }, "", "", "", "", "")
 		l.leadAll()
 		a, b := strings.Repeat("a", 1e6), strings.Repeat("b", 1e6)
 		done := make(chan error, 1)
@@ -123,7 +124,7 @@ func TestTwoLeaveWhileAValueIsBrought(t *testing.T) {
 func TestTakenInAndNotHere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 62, "", "", "")
-		l.tune = func(o *Options, _ *graven.Options) { o.Shards = 1 }
+		l.tune = func(o *Options, _ *base.Options) { o.Shards = 1 }
 		fill(t, l.machines[1].disk, "ledger", 40)
 		l.start()
 		l.net.keepFrom(3, true)
@@ -233,7 +234,7 @@ func TestRegionAgain(t *testing.T) {
 		l.machines[3].crash(false)
 		late := l.join("us")
 		l.until("founding", func(ctx context.Context) error {
-			return late.now().node.Load().CreateVault(ctx, graven.CreateOptions{Vault: "there"})
+			return late.now().node.Load().CreateVault(ctx, base.CreateOptions{Vault: "there"})
 		})
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/util/syncx"
 )
 
@@ -86,7 +86,7 @@ func (l *loop) askWithin(ctx context.Context, do func(h *groups.Host) error) err
 		if claimed.Swap(true) {
 			return <-done
 		}
-		return fmt.Errorf("%w: %w", graven.ErrBusy, ctx.Err())
+		return fmt.Errorf("%w: %w", base.ErrBusy, ctx.Err())
 	}
 }
 

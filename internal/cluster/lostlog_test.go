@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
@@ -90,7 +90,7 @@ func TestDamagedLogIsKeptOut(t *testing.T) {
 		for who, late := range map[string]bool{"a founder": false, "a later member": true} {
 			t.Run(who+" with "+what, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := begin(t, 73, func(o *Options, _ *graven.Options) { o.Shards, o.LogBytes = 1, 1<<20 }, "", "", "")
+					l := begin(t, 73, func(o *Options, _ *base.Options) { o.Shards, o.LogBytes = 1, 1<<20 }, "", "", "")
 					m := l.machines[2]
 					if late {
 						m = l.join("")
@@ -116,7 +116,7 @@ func TestDamagedLogIsKeptOut(t *testing.T) {
 // back while the leader is unreachable, and its log grows again. It stops when it meets the leader.
 func TestOlderDiskMeetsItsPeerLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 74, func(o *Options, _ *graven.Options) { o.Shards = 1 }, "", "", "")
+		l := begin(t, 74, func(o *Options, _ *base.Options) { o.Shards = 1 }, "", "", "")
 		a, b, c := l.machines[0], l.machines[1], l.machines[2]
 		l.leadAll()
 		l.stop(b)

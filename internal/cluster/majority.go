@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -127,21 +127,21 @@ func (n *Node) freshPlan(ctx context.Context) (plan, error) {
 // canAdd refuses a new node that could never be reached or told apart.
 func (n *Node) canAdd(ctx context.Context, p *plan, m Member) error {
 	if m.Name == "" || m.Address == "" {
-		return fmt.Errorf("new node: %w: a name and an address are required, got %q and %q", graven.ErrInvalid, m.Name, m.Address)
+		return fmt.Errorf("new node: %w: a name and an address are required, got %q and %q", base.ErrInvalid, m.Name, m.Address)
 	}
 	if m.Region == "" && !slices.ContainsFunc(p.Nodes, func(o Member) bool { return o.Region == "" }) {
-		return fmt.Errorf("node %q: %w: all other nodes have a region, so this node requires an existing or a new region", m.Name, graven.ErrInvalid)
+		return fmt.Errorf("node %q: %w: all other nodes have a region, so this node requires an existing or a new region", m.Name, base.ErrInvalid)
 	}
 	if err := checkUnused(p.Nodes, m); err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(p.Gone, func(o Member) bool { return o.Name == m.Name && o.Region != m.Region }); i >= 0 {
-		return fmt.Errorf("node %q: %w: a removed node of region %q had that name; choose another name", m.Name, graven.ErrConflict, p.Gone[i].Region)
+		return fmt.Errorf("node %q: %w: a removed node of region %q had that name; choose another name", m.Name, base.ErrConflict, p.Gone[i].Region)
 	}
 	// The address may be another spelling of a member's.
 	for i, err := range n.askEach(ctx, p.Nodes, func(ctx context.Context, _ int, o Member) error { return n.probe(ctx, o, m.Address) }) {
 		if err == nil {
-			return fmt.Errorf("node %q: %w: node %q listens at %s", m.Name, graven.ErrConflict, p.Nodes[i].Name, m.Address)
+			return fmt.Errorf("node %q: %w: node %q listens at %s", m.Name, base.ErrConflict, p.Nodes[i].Name, m.Address)
 		}
 	}
 	return nil
@@ -150,10 +150,10 @@ func (n *Node) canAdd(ctx context.Context, p *plan, m Member) error {
 // checkUnused refuses a new node that has the name or the address of one of the nodes.
 func checkUnused(nodes []Member, m Member) error {
 	if slices.ContainsFunc(nodes, func(o Member) bool { return o.Name == m.Name }) {
-		return fmt.Errorf("node %q: %w: a node with that name already exists; choose another name, or remove that node first if you are replacing it", m.Name, graven.ErrConflict)
+		return fmt.Errorf("node %q: %w: a node with that name already exists; choose another name, or remove that node first if you are replacing it", m.Name, base.ErrConflict)
 	}
 	if i := slices.IndexFunc(nodes, func(o Member) bool { return o.Address == m.Address }); i >= 0 {
-		return fmt.Errorf("node %q: %w: %s is the address of node %q; give the new node an address of its own", m.Name, graven.ErrConflict, m.Address, nodes[i].Name)
+		return fmt.Errorf("node %q: %w: %s is the address of node %q; give the new node an address of its own", m.Name, base.ErrConflict, m.Address, nodes[i].Name)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (n *Node) canMove(ctx context.Context, p *plan, m Member) (former string, e
 		return old.Former, nil
 	}
 	if i := slices.IndexFunc(p.Nodes, func(o Member) bool { return o.Address == m.Address }); i >= 0 {
-		return "", fmt.Errorf("node %q: %w: node %q is at %s", m.Name, graven.ErrConflict, p.Nodes[i].Name, m.Address)
+		return "", fmt.Errorf("node %q: %w: node %q is at %s", m.Name, base.ErrConflict, p.Nodes[i].Name, m.Address)
 	}
 	addresses := []string{m.Address, old.Address, old.Former}
 	probes := n.askEach(ctx, []Member{old, old, old}, func(ctx context.Context, i int, o Member) error { return n.probe(ctx, o, addresses[i]) })
@@ -177,7 +177,7 @@ func (n *Node) canMove(ctx context.Context, p *plan, m Member) (former string, e
 	case probes[0] == nil:
 		return "", nil
 	case errors.Is(probes[0], mesh.ErrWrongPeer):
-		return "", fmt.Errorf("node %q: %w: address %s: %w; check the node's name, the host and the port", m.Name, graven.ErrConflict, m.Address, probes[0])
+		return "", fmt.Errorf("node %q: %w: address %s: %w; check the node's name, the host and the port", m.Name, base.ErrConflict, m.Address, probes[0])
 	}
 	contacts := n.contacts(ctx, p.Nodes)
 	if slices.ContainsFunc(contacts, func(c contact) bool { return c.ID == m.ID && c.silent }) {
@@ -186,7 +186,7 @@ func (n *Node) canMove(ctx context.Context, p *plan, m Member) (former string, e
 	// A cluster of one or two nodes can only move a node that runs. The former address makes that safe.
 	if off, _, short := n.withoutMajority(contacts, m, true); short && len(off) > 0 {
 		return "", fmt.Errorf("node %q: %w: it is running, but does not answer at %s, and without it there would be no majority, because other nodes are down or not at their address (%s); check the name and the address, or bring those nodes back first",
-			m.Name, graven.ErrInvalid, m.Address, strings.Join(off, ", "))
+			m.Name, base.ErrInvalid, m.Address, strings.Join(off, ", "))
 	}
 	return former, nil
 }
@@ -194,14 +194,14 @@ func (n *Node) canMove(ctx context.Context, p *plan, m Member) (former string, e
 // canRemove refuses to take a node out if too few of the others answer to go on without it.
 func (n *Node) canRemove(ctx context.Context, p *plan, m Member) error {
 	if m.ID == n.opts.Self.ID {
-		return fmt.Errorf("node %q: %w: a node cannot remove itself; ask another node to remove it", m.Name, graven.ErrInvalid)
+		return fmt.Errorf("node %q: %w: a node cannot remove itself; ask another node to remove it", m.Name, base.ErrInvalid)
 	}
 	others := slices.ContainsFunc(p.Nodes, func(o Member) bool { return o.Region == m.Region && o.ID != m.ID })
 	if !others && slices.ContainsFunc(p.Vaults, func(v placement) bool { return v.Region == m.Region }) {
-		return fmt.Errorf("node %q: %w: it is the last node of region %q, which still has vaults", m.Name, graven.ErrInvalid, m.Region)
+		return fmt.Errorf("node %q: %w: it is the last node of region %q, which still has vaults", m.Name, base.ErrInvalid, m.Region)
 	}
 	if off, rest, short := n.withoutMajority(n.contacts(ctx, p.Nodes), m, false); short {
-		return fmt.Errorf("node %q: %w: removing it leaves %d nodes, of which %s do not answer, so there would be no majority; start those nodes, or first remove the ones that are permanently gone", m.Name, graven.ErrInvalid, rest, strings.Join(off, ", "))
+		return fmt.Errorf("node %q: %w: removing it leaves %d nodes, of which %s do not answer, so there would be no majority; start those nodes, or first remove the ones that are permanently gone", m.Name, base.ErrInvalid, rest, strings.Join(off, ", "))
 	}
 	return nil
 }

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
 )
 
 // probing is a network in which each machine of a lab listens at the address that it was made with,
@@ -35,7 +35,7 @@ func (p probing) Probe(_ context.Context, m Member) error {
 }
 
 func probingLab(t *testing.T, regions ...string) (l *lab) {
-	l = begin(t, 76, func(o *Options, _ *graven.Options) { o.Network, o.Shards = probing{o.Network, &l}, 1 }, regions...)
+	l = begin(t, 76, func(o *Options, _ *base.Options) { o.Network, o.Shards = probing{o.Network, &l}, 1 }, regions...)
 	return l
 }
 
@@ -49,14 +49,14 @@ func TestMistypedAddress(t *testing.T) {
 			want          error
 			former        string
 		}{
-			{false, "node2", "lab3", graven.ErrConflict, ""},
-			{false, "node2", "LAB3", graven.ErrConflict, ""},
+			{false, "node2", "lab3", base.ErrConflict, ""},
+			{false, "node2", "LAB3", base.ErrConflict, ""},
 			{false, "node2", "typo", nil, "lab2"},
 			{false, "node2", "another typo", nil, "lab2"},
-			{false, "node3", "typo", graven.ErrInvalid, ""}, // node 2 is not at its address either
+			{false, "node3", "typo", base.ErrInvalid, ""}, // node 2 is not at its address either
 			{false, "node2", "lab2", nil, ""},
-			{true, "node2", "typo", graven.ErrInvalid, ""},
-			{false, "node1", "typo", graven.ErrInvalid, ""},
+			{true, "node2", "typo", base.ErrInvalid, ""},
+			{false, "node1", "typo", base.ErrInvalid, ""},
 			{false, "node2", "LAB2", nil, ""},
 			{false, "node3", "new place", nil, "lab3"},
 		} {
@@ -77,7 +77,7 @@ func TestMistypedAddress(t *testing.T) {
 			{"d", "lab1", `lab1 is the address of node "node1"; give the new node`},
 			{"node1", "lab9", "choose another name"},
 		} {
-			if _, _, err := n.Add(ctx, Member{Name: c.name, Address: c.address}); !errors.Is(err, graven.ErrConflict) || !strings.Contains(err.Error(), c.says) {
+			if _, _, err := n.Add(ctx, Member{Name: c.name, Address: c.address}); !errors.Is(err, base.ErrConflict) || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%+v: %v", c, err)
 			}
 		}

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -22,7 +22,7 @@ import (
 // be told to join. It has a say once it has caught up. A node that lost its disk comes back like
 // this, after the old one was removed.
 //
-// Add, SetAddress and Remove fail with [graven.ErrDenied] where changes must be signed; see
+// Add, SetAddress and Remove fail with [base.ErrDenied] where changes must be signed; see
 // [Node.ChangeMembership].
 func (n *Node) Add(ctx context.Context, m Member) (self Member, all []Member, err error) {
 	p, err := n.unsignedPlan(ctx)
@@ -43,7 +43,7 @@ func (n *Node) Add(ctx context.Context, m Member) (self Member, all []Member, er
 		return known, p.Nodes, nil
 	}
 	if err = checkUnused(p.Nodes, m); err == nil {
-		err = fmt.Errorf("node %q: %w: the membership was changed at the same time; see %w, and run the command again", m.Name, graven.ErrConflict, notice.Run("graven cluster members"))
+		err = fmt.Errorf("node %q: %w: the membership was changed at the same time; see %w, and run the command again", m.Name, base.ErrConflict, notice.Run("graven cluster members"))
 	}
 	return m, nil, p.refusal(err)
 }
@@ -98,7 +98,7 @@ func (n *Node) SetAddress(ctx context.Context, name, address, api string) error 
 		return err
 	}
 	p, _, _ = n.directory.snapshot()
-	return p.refusal(fmt.Errorf("node %q: %w: another node is at %s", name, graven.ErrConflict, m.Address))
+	return p.refusal(fmt.Errorf("node %q: %w: another node is at %s", name, base.ErrConflict, m.Address))
 }
 
 // Remove takes a node out of the cluster for good. What is on its disk stays there. It returns
@@ -130,7 +130,7 @@ func (n *Node) Remove(ctx context.Context, name string) error {
 func (n *Node) awaitRemoval(ctx context.Context, m Member) error {
 	for {
 		err := n.counted(ctx, m)
-		if !errors.Is(err, graven.ErrBusy) {
+		if !errors.Is(err, base.ErrBusy) {
 			return err
 		}
 		if n.pause(ctx, n.opts.Tick) != nil {
@@ -156,7 +156,7 @@ func (n *Node) counted(ctx context.Context, m Member) error {
 		return nil
 	})
 	if off, _, short := n.withoutMajority(contacts, m, false); short {
-		return fmt.Errorf("nodes %s have not confirmed it: %w", strings.Join(off, ", "), graven.ErrBusy)
+		return fmt.Errorf("nodes %s have not confirmed it: %w", strings.Join(off, ", "), base.ErrBusy)
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (n *Node) counted(ctx context.Context, m Member) error {
 func (n *Node) serveCounts(w http.ResponseWriter, r *http.Request) error {
 	id, err := strconv.ParseUint(r.PathValue("node"), 10, 64)
 	if err != nil {
-		return fmt.Errorf("node %q: %w", r.PathValue("node"), graven.ErrInvalid)
+		return fmt.Errorf("node %q: %w", r.PathValue("node"), base.ErrInvalid)
 	}
 	if err := n.counts(groups.NodeID(id)); err != nil {
 		return err
@@ -192,7 +192,7 @@ func (n *Node) counts(id groups.NodeID) error {
 		return nil
 	})
 	if err == nil && len(list) > 0 {
-		err = fmt.Errorf("groups %v still depend on the node: %w", list, graven.ErrBusy)
+		err = fmt.Errorf("groups %v still depend on the node: %w", list, base.ErrBusy)
 	}
 	return err
 }
@@ -204,7 +204,7 @@ func (n *Node) member(name string) (Member, error) {
 			return m, nil
 		}
 	}
-	return Member{}, fmt.Errorf("node %q: %w in the cluster; %w lists the nodes", name, graven.ErrNotFound, notice.Run("graven cluster members"))
+	return Member{}, fmt.Errorf("node %q: %w in the cluster; %w lists the nodes", name, base.ErrNotFound, notice.Run("graven cluster members"))
 }
 
 // HandOver gives all groups that this node leads to others: do it before the node stops, and

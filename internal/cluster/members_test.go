@@ -9,8 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // TestSetAddress lets a node move. It cannot take the place of another one.
@@ -28,10 +29,10 @@ func TestSetAddress(t *testing.T) {
 		if m, err := l.node(2).member(names[1]); err != nil || m.Address != "there:7412" || m.API != "http://elsewhere:7410" {
 			t.Errorf("the node is at %q and %q (%v)", m.Address, m.API, err)
 		}
-		if err := l.node(2).SetAddress(t.Context(), names[0], "there:7412", ""); !errors.Is(err, graven.ErrConflict) {
+		if err := l.node(2).SetAddress(t.Context(), names[0], "there:7412", ""); !errors.Is(err, base.ErrConflict) {
 			t.Errorf("two nodes at one address: %v", err)
 		}
-		if err := l.node(2).SetAddress(t.Context(), "nobody", "here:7412", ""); !errors.Is(err, graven.ErrNotFound) {
+		if err := l.node(2).SetAddress(t.Context(), "nobody", "here:7412", ""); !errors.Is(err, base.ErrNotFound) {
 			t.Errorf("a node that is not there: %v", err)
 		}
 		l.stop()
@@ -44,7 +45,7 @@ func TestBadNameIsNotTaken(t *testing.T) {
 		l := newLab(t, 1, "", "", "")
 		l.start()
 		l.found("main", "")
-		if err := l.node(0).CreateVault(t.Context(), graven.CreateOptions{Vault: "../main"}); !errors.Is(err, graven.ErrInvalid) {
+		if err := l.node(0).CreateVault(t.Context(), base.CreateOptions{Vault: "../main"}); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("a vault with a name that is none: %v", err)
 		}
 		if p, _, _ := l.node(0).directory.snapshot(); len(p.Vaults) != 1 {
@@ -130,12 +131,12 @@ func TestRemoveWhatIsNeeded(t *testing.T) {
 		l := begin(t, 20, nil, "", "", "")
 		a, b, c := l.machines[0].member.Name, l.machines[1], l.machines[2].member.Name
 		l.stop(b)
-		if err := l.node(0).Remove(t.Context(), c); !errors.Is(err, graven.ErrInvalid) {
+		if err := l.node(0).Remove(t.Context(), c); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("the one before the last can go: %v", err)
 		}
 		l.until("removing the one that is off", func(ctx context.Context) error { return l.node(0).Remove(ctx, b.member.Name) })
 		l.put(l.node(0), "main", "k", "v")
-		if err := l.node(0).Remove(t.Context(), a); !errors.Is(err, graven.ErrInvalid) {
+		if err := l.node(0).Remove(t.Context(), a); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("a node removes itself: %v", err)
 		}
 		if err := l.node(2).Remove(t.Context(), a); err != nil {
@@ -149,7 +150,7 @@ func TestRemoveWhatIsNeeded(t *testing.T) {
 // TestHandOverSpreads stops the node that leads most: the others share that.
 func TestHandOverSpreads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 21, func(o *Options, _ *graven.Options) { o.Shards = 8 }, "", "", "")
+		l := begin(t, 21, func(o *Options, _ *base.Options) { o.Shards = 8 }, "", "", "")
 		l.until("leading all", func(context.Context) error {
 			for g := range groups.GroupID(9) {
 				if err := l.node(0).loop.ask(func(h *groups.Host) error {
@@ -210,8 +211,8 @@ func TestLeaveWithALongValue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &graven.Tx{Actor: "lab"}
-		tx.Put([]byte("k"), content, graven.PutOptions{})
+		tx := &vault.Tx{Actor: "lab"}
+		tx.Put([]byte("k"), content, vault.PutOptions{})
 		if _, err := v.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
@@ -228,7 +229,7 @@ func TestLeaveWithALongValue(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.machines[1].crash(false)
-		if err := leaves(2, 20*time.Second); !errors.Is(err, graven.ErrBusy) {
+		if err := leaves(2, 20*time.Second); !errors.Is(err, base.ErrBusy) {
 			t.Fatalf("the value is on two disks of four, and one of them may go: %v", err)
 		}
 		l.net.keepFrom(4, false)

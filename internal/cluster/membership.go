@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 )
 
 // membershipHeader starts every statement. The same key signs certificates, which never start like this.
@@ -85,14 +85,14 @@ func (m Membership) Sign(key ed25519.PrivateKey) (*SignedMembership, error) {
 }
 
 // Verify returns the membership if one of the keys signed it for that cluster. Otherwise the error
-// is [graven.ErrDenied].
+// is [base.ErrDenied].
 func (s *SignedMembership) Verify(cluster string, keys ...ed25519.PublicKey) (*Membership, error) {
 	if !slices.ContainsFunc(keys, func(key ed25519.PublicKey) bool { return ed25519.Verify(key, []byte(s.Statement), s.Signature) }) {
-		return nil, fmt.Errorf("%w: the membership is not signed by this cluster's authority", graven.ErrDenied)
+		return nil, fmt.Errorf("%w: the membership is not signed by this cluster's authority", base.ErrDenied)
 	}
 	m, err := s.parse()
 	if err == nil && m.Cluster != cluster {
-		return nil, fmt.Errorf("%w: the membership is signed for cluster %q, and this is cluster %s", graven.ErrDenied, m.Cluster, cluster)
+		return nil, fmt.Errorf("%w: the membership is signed for cluster %q, and this is cluster %s", base.ErrDenied, m.Cluster, cluster)
 	}
 	return m, err
 }
@@ -111,7 +111,7 @@ func (s *SignedMembership) parse() (*Membership, error) {
 	text, ok := strings.CutPrefix(s.Statement, membershipHeader)
 	m := &Membership{}
 	if !ok || json.Unmarshal([]byte(text), m) != nil || m.Serial == 0 {
-		return nil, fmt.Errorf("%w: expected a statement of the line %q and a membership in JSON", graven.ErrDenied, membershipHeader)
+		return nil, fmt.Errorf("%w: expected a statement of the line %q and a membership in JSON", base.ErrDenied, membershipHeader)
 	}
 	return m, nil
 }
@@ -141,7 +141,7 @@ func (m *Membership) describes(p *plan) bool {
 // after returns the plan that a verified membership makes of this one, and the change between them.
 // The first signed membership changes no node. former is as in [directoryCommand].
 func (p *plan) after(next *Membership, signed *SignedMembership, former string) (q plan, c directoryCommand, err error) {
-	stale := fmt.Errorf("%w: the signed membership does not follow from the current one, number %d; run the command again", graven.ErrConflict, p.Signed.serial())
+	stale := fmt.Errorf("%w: the signed membership does not follow from the current one, number %d; run the command again", base.ErrConflict, p.Signed.serial())
 	if next.Serial != p.Signed.serial()+1 || next.Previous != p.Signed.digest() {
 		return q, c, stale
 	}

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/testkit/tally"
 )
 
@@ -68,7 +68,7 @@ func (l *lab) signChange(change func(*Membership)) *SignedMembership {
 }
 
 func trustingLab(t *testing.T, regions ...string) *lab {
-	return begin(t, 71, func(o *Options, _ *graven.Options) { o.Network, o.Shards = trusting{o.Network}, 1 }, regions...)
+	return begin(t, 71, func(o *Options, _ *base.Options) { o.Network, o.Shards = trusting{o.Network}, 1 }, regions...)
 }
 
 // votersAre waits until a node has these voters in all its groups.
@@ -99,14 +99,14 @@ func TestSignedChanges(t *testing.T) {
 		n, ctx := l.node(1), t.Context()
 		_, _, err := n.Add(ctx, Member{Name: "x", Address: "x"})
 		for _, err := range []error{err, n.SetAddress(ctx, "node3", "x", ""), n.Remove(ctx, "node3")} {
-			if !errors.Is(err, graven.ErrDenied) {
+			if !errors.Is(err, base.ErrDenied) {
 				t.Errorf("an unsigned change: %v", err)
 			}
 		}
 
 		late := Member{ID: 9, Name: "late", Address: "lab9"}
 		ticket := l.signChange(func(m *Membership) { m.Set(late) })
-		l.tune = func(o *Options, _ *graven.Options) {
+		l.tune = func(o *Options, _ *base.Options) {
 			if o.Network = (trusting{o.Network}); o.Self.ID == late.ID {
 				o.Membership = ticket
 			}
@@ -154,7 +154,7 @@ func TestSignedChanges(t *testing.T) {
 // TestSigningNeedsEveryNode refuses the switch while a node is down, and so cannot verify it.
 func TestSigningNeedsEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 72, func(o *Options, _ *graven.Options) {
+		l := begin(t, 72, func(o *Options, _ *base.Options) {
 			o.Network = trusting{o.Network}
 		}, "", "", "")
 		s := signedBy(t, labAuthority, l.nextMembership())
@@ -285,7 +285,7 @@ func TestSignedChurn(t *testing.T) {
 	for seed := range tally.Seeds(seeds) {
 		synctest.Test(t, func(t *testing.T) {
 			var tickets sync.Map
-			l := begin(t, seed, func(o *Options, _ *graven.Options) {
+			l := begin(t, seed, func(o *Options, _ *base.Options) {
 				o.Network, o.Shards, o.CutEntries = trusting{o.Network}, 1, 5+200*(seed%2)
 				if s, ok := tickets.Load(o.Self.ID); ok {
 					o.Membership = s.(*SignedMembership)
@@ -347,7 +347,7 @@ func TestSnapshotFromNewNode(t *testing.T) {
 		}
 		known, late := l.nextMembership().Nodes, Member{ID: 9, Name: "late", Address: "lab9"}
 		ticket := l.signChange(func(m *Membership) { m.Set(late) })
-		l.tune = func(o *Options, _ *graven.Options) {
+		l.tune = func(o *Options, _ *base.Options) {
 			if o.Network = (trusting{o.Network}); o.Self.ID == late.ID {
 				o.Membership = ticket
 			}

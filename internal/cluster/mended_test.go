@@ -9,8 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // These tests hold what was wrong once.
@@ -20,7 +21,7 @@ import (
 func TestLongValueAfterAKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, "", "", "")
-		l.tune = func(o *Options, _ *graven.Options) { o.CutEntries = 10 }
+		l.tune = func(o *Options, _ *base.Options) { o.CutEntries = 10 }
 		l.start()
 		l.found("main", "")
 		for i := range 15 {
@@ -52,8 +53,8 @@ func TestLongValueAfterAKill(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &graven.Tx{Actor: "lab"}
-		tx.Put([]byte("k"), c, graven.PutOptions{})
+		tx := &vault.Tx{Actor: "lab"}
+		tx.Put([]byte("k"), c, vault.PutOptions{})
 		if _, err := v.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}

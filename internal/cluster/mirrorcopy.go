@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
@@ -44,7 +44,7 @@ func (m *mirrorCopy) lock(ctx context.Context) (unlock func(), err error) {
 	case m.filling <- struct{}{}:
 		return func() { <-m.filling }, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("mirror %q: %w: another sync has not finished", m.name, graven.ErrBusy)
+		return nil, fmt.Errorf("mirror %q: %w: another sync has not finished", m.name, base.ErrBusy)
 	}
 }
 
@@ -60,7 +60,7 @@ func (m *mirrorCopy) opened() *vault.Vault {
 func (m *mirrorCopy) open() (*vault.Vault, error) {
 	defer m.present()
 	if m.opened() == nil && m.node.storesMirror(m.name) {
-		if _, err := m.node.store.Vault(m.node.ctx, m.name); err != nil && !errors.Is(err, graven.ErrUnfinished) && !errors.Is(err, graven.ErrNoVault) {
+		if _, err := m.node.store.Vault(m.node.ctx, m.name); err != nil && !errors.Is(err, base.ErrUnfinished) && !errors.Is(err, base.ErrNoVault) {
 			return nil, err
 		}
 	}
@@ -138,17 +138,17 @@ func (m *mirrorCopy) wakeLocked() {
 }
 
 // vault returns what readers get, which may be behind.
-func (m *mirrorCopy) vault() (*graven.Vault, error) {
+func (m *mirrorCopy) vault() (*vault.Vault, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.served == nil || m.own.Closed() {
 		return nil, fmt.Errorf("vault %q: %w", m.name, errNotHere)
 	}
-	return (*graven.Vault)(m.served), nil
+	return (*vault.Vault)(m.served), nil
 }
 
 // await is vault, as soon as that has so many records.
-func (m *mirrorCopy) await(ctx context.Context, size uint64) (*graven.Vault, error) {
+func (m *mirrorCopy) await(ctx context.Context, size uint64) (*vault.Vault, error) {
 	for {
 		m.mu.Lock()
 		changed := m.changed
@@ -157,7 +157,7 @@ func (m *mirrorCopy) await(ctx context.Context, size uint64) (*graven.Vault, err
 			return v, nil
 		}
 		if m.node.isRemoved(m.name) {
-			return nil, fmt.Errorf("vault %q: %w", m.name, graven.ErrRemoved)
+			return nil, fmt.Errorf("vault %q: %w", m.name, base.ErrRemoved)
 		}
 		m.tendSoon()
 		select {
@@ -207,7 +207,7 @@ func (m *mirrorCopy) catchUp(ctx context.Context) error {
 	s, decided := m.node.decidedMirror(m.name)
 	own, err = m.open()
 	switch {
-	case errors.Is(err, graven.ErrDamaged), m.needsRepair(own):
+	case errors.Is(err, base.ErrDamaged), m.needsRepair(own):
 		if err = m.repair(ctx, s, decided, own != nil); err != nil && m.has(decided) {
 			m.node.opts.Logger.Error("a damaged copy of a mirror could not be replaced, and stays in service", "vault", m.name, "err", err)
 			return nil
@@ -232,17 +232,17 @@ func (m *mirrorCopy) fetch(ctx context.Context, s *shard, decided mirrorHead) er
 	if pullFromAny() {
 		return nil
 	}
-	if contradicts(err) || errors.Is(err, graven.ErrVaultExists) { // what only this copy has was never acknowledged
+	if contradicts(err) || errors.Is(err, base.ErrVaultExists) { // what only this copy has was never acknowledged
 		if _, err = m.retire(err); err == nil && pullFromAny() {
 			return nil
 		}
 	}
-	return fmt.Errorf("mirror %q: %w: no peer has sent its first %d records: %v", m.name, graven.ErrBusy, decided.Size, err) //nolint:errorlint // a peer's damage is not the caller's
+	return fmt.Errorf("mirror %q: %w: no peer has sent its first %d records: %v", m.name, base.ErrBusy, decided.Size, err) //nolint:errorlint // a peer's damage is not the caller's
 }
 
 // contradicts reports whether a sync failed because the copy is no beginning of the source.
 func contradicts(err error) bool {
-	return slices.ContainsFunc([]error{graven.ErrFork, graven.ErrLost, graven.ErrConflict, graven.ErrOtherKey}, func(kind error) bool { return errors.Is(err, kind) })
+	return slices.ContainsFunc([]error{base.ErrFork, base.ErrLost, base.ErrConflict, base.ErrOtherKey}, func(kind error) bool { return errors.Is(err, kind) })
 }
 
 // retire moves the folder aside, with any evidence of a fork. The caller holds the lock.
@@ -284,9 +284,9 @@ func (m *mirrorCopy) repair(ctx context.Context, s *shard, decided mirrorHead, o
 		defer cancel()
 		return n.askMirror(ctx, peer, "intact", mirrorRequest{Head: decided}) == nil
 	}) {
-		return fmt.Errorf("mirror %q: %w: this node's copy is damaged, and no peer has an intact one", m.name, graven.ErrBusy)
+		return fmt.Errorf("mirror %q: %w: this node's copy is damaged, and no peer has an intact one", m.name, base.ErrBusy)
 	}
-	aside, err := m.retire(graven.ErrDamaged)
+	aside, err := m.retire(base.ErrDamaged)
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,9 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/removal"
 )
@@ -32,14 +33,14 @@ func (m *mirrorCopy) remove(ctx context.Context, r retention.RemoveRequest) (*re
 	case n.isRemoved(m.name):
 		return report, nil
 	case err != nil:
-		return nil, fmt.Errorf("mirror %q: %w; repeat the removal to complete it: %w", m.name, graven.ErrUnknown, err)
+		return nil, fmt.Errorf("mirror %q: %w; repeat the removal to complete it: %w", m.name, base.ErrUnknown, err)
 	}
 	_ = storeEngine(n.store).CancelRemoval(m.name) // otherwise the next startup does it
 	return nil, m.errPushedMeanwhile()
 }
 
 func (m *mirrorCopy) errPushedMeanwhile() error {
-	return fmt.Errorf("mirror %q: %w: it was not removed, because a push is adding records; try again", m.name, graven.ErrBusy)
+	return fmt.Errorf("mirror %q: %w: it was not removed, because a push is adding records; try again", m.name, base.ErrBusy)
 }
 
 // judgeRemoval applies the rules of a removal to a decided checkpoint.
@@ -54,7 +55,7 @@ func (m *mirrorCopy) judgeRemoval(ctx context.Context, head mirrorHead, r retent
 	case err != nil:
 		return nil, nil, err
 	case m.node.isRemoved(m.name):
-		return nil, nil, fmt.Errorf("vault %q: %w", m.name, graven.ErrRemoved)
+		return nil, nil, fmt.Errorf("vault %q: %w", m.name, base.ErrRemoved)
 	case own == nil || m.headOf(own) != head:
 		return nil, nil, m.errPushedMeanwhile()
 	}
@@ -62,20 +63,20 @@ func (m *mirrorCopy) judgeRemoval(ctx context.Context, head mirrorHead, r retent
 	if err != nil {
 		return nil, nil, err
 	}
-	return report, &departed{Name: m.name, Vault: (*graven.Vault)(own).ID(), Size: head.Size, Removed: &report.End}, nil
+	return report, &departed{Name: m.name, Vault: (*vault.Vault)(own).ID(), Size: head.Size, Removed: &report.End}, nil
 }
 
 // declareRemoval proposes the entry, as the leader.
 func (m *mirrorCopy) declareRemoval(ctx context.Context, d *departed) error {
 	if d == nil || d.Name != m.name || d.Removed == nil {
-		return fmt.Errorf("%w: the request has no tombstone of mirror %q", graven.ErrInvalid, m.name)
+		return fmt.Errorf("%w: the request has no tombstone of mirror %q", base.ErrInvalid, m.name)
 	}
 	s, _ := m.node.decidedMirror(m.name)
 	if s == nil && m.node.isRemoved(m.name) {
 		return nil
 	}
 	if s == nil || s.leads.Load() == 0 {
-		return fmt.Errorf("mirror %q: %w", m.name, graven.ErrNotLeader)
+		return fmt.Errorf("mirror %q: %w", m.name, base.ErrNotLeader)
 	}
 	return s.declare(ctx, s.leads.Load(), command{Leave: d})
 }
@@ -108,7 +109,7 @@ func (s *shard) forgetRemovedMirrors() {
 // last checkpoint, or is damaged, cannot be judged. One that is ahead may have a hold from an unfinished push.
 func (m *mirrorCopy) mayBury(d departed) error {
 	own, err := m.open()
-	if err != nil && !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrRemoved) {
+	if err != nil && !errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrRemoved) {
 		return err
 	}
 	if own == nil || own.View().Size() < d.Size {

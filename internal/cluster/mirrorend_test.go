@@ -8,8 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/tally"
 )
 
@@ -19,7 +22,7 @@ func (e *edge) close() {
 }
 
 func (e *edge) hold() {
-	_, err := e.Retention().PlaceHold(e.lab.t.Context(), "case", retention.Scope{Kind: retention.OfPrefix}, officer)
+	_, err := retentionadmin.New(e.Vault).PlaceHold(e.lab.t.Context(), "case", retention.Scope{Kind: retention.OfPrefix}, officer)
 	e.lab.must(err)
 }
 
@@ -41,13 +44,13 @@ func TestRemoveMirror(t *testing.T) {
 					}
 				}
 				e.put("key", "v")
-				refused(graven.ErrDenied)
+				refused(base.ErrDenied)
 				e.awaitShown(l.machines[2])
 				l.stop(l.machines[2])
 				e.close()
 				e.hold()
-				refused(graven.ErrRetained)
-				_, err := e.Retention().ReleaseHold(t.Context(), "case", nil, officer)
+				refused(retention.ErrRetained)
+				_, err := retentionadmin.New(e.Vault).ReleaseHold(t.Context(), "case", nil, officer)
 				l.must(err)
 				e.push()
 				_, err = l.node(1).RemoveVault(t.Context(), edgeName, retention.RemoveRequest{DryRun: true})
@@ -58,7 +61,7 @@ func TestRemoveMirror(t *testing.T) {
 				l.must(err)
 				l.removeVault(l.machines[1], edgeName)
 				l.removeVault(l.machines[0], edgeName)
-				if _, err := reader.Check(t.Context(), graven.CheckOptions{}, func(f graven.Finding) { t.Error(f) }); !errors.Is(err, graven.ErrClosed) {
+				if _, err := check.Live(t.Context(), reader, check.Options{}, func(f base.Finding) { t.Error(f) }); !errors.Is(err, base.ErrClosed) {
 					t.Errorf("a check that the removal has overtaken gives %v", err)
 				}
 				for i := 0; name == "cut" && i < 2; i++ {
@@ -75,7 +78,7 @@ func TestRemoveMirror(t *testing.T) {
 				}
 				l.start(l.all()...)
 				l.buried(edgeName)
-				if _, err := graven.Sync(t.Context(), e.Vault, e.target(l.machines[0])); !errors.Is(err, graven.ErrVaultExists) {
+				if _, err := delta.Sync(t.Context(), delta.SourceOf(e.Vault), e.target(l.machines[0])); !errors.Is(err, base.ErrVaultExists) {
 					t.Errorf("a push after the removal gives %v", err)
 				}
 				if names, _ := l.node(2).Vaults(t.Context()); len(names) != 1 {
@@ -105,7 +108,7 @@ func TestHoldOutlivesTheRemovalOfAMirror(t *testing.T) {
 		declare := func(ctx context.Context) error { return leader.declareRemoval(ctx, judged) }
 		l.until("the late entry", declare)
 		e.shownBy("key", "v", l.machines...)
-		if err := leader.mayBury(*judged); !errors.Is(err, graven.ErrRetained) {
+		if err := leader.mayBury(*judged); !errors.Is(err, retention.ErrRetained) {
 			t.Errorf("a copy with a hold after the judged checkpoint may be deleted: %v", err)
 		}
 

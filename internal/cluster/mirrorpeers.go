@@ -11,9 +11,9 @@ import (
 	"net/http"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 )
 
 // What the nodes of a region ask each other about mirrors. Each request is a POST of a mirrorRequest:
@@ -30,7 +30,7 @@ type mirrorRequest struct {
 }
 
 // maxMirrorRequest has space for a position, or for a tombstone with its proofs.
-const maxMirrorRequest = 2*graven.MaxPosition + 16<<20
+const maxMirrorRequest = 2*delta.MaxPosition + 16<<20
 
 // copyWithin bounds one request that waits for a copy. The next one resumes where it ended.
 const copyWithin = 10 * time.Minute
@@ -57,13 +57,13 @@ func (n *Node) serveMirror(peer groups.NodeID, w http.ResponseWriter, r *http.Re
 	what := r.PathValue("what")
 	var q mirrorRequest
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxMirrorRequest)).Decode(&q); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
-	if err := graven.CheckName(q.Head.Name); err != nil {
+	if err := base.CheckName(q.Head.Name); err != nil {
 		return err
 	}
 	if q.Head.Size == 0 {
-		return fmt.Errorf("%w: the request names no checkpoint of mirror %q", graven.ErrInvalid, q.Head.Name)
+		return fmt.Errorf("%w: the request names no checkpoint of mirror %q", base.ErrInvalid, q.Head.Name)
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
@@ -136,7 +136,7 @@ func (p peerCopy) WriteDelta(ctx context.Context, w io.Writer, at delta.Position
 func (m *mirrorCopy) pull(ctx context.Context, peer groups.NodeID, head mirrorHead) error {
 	_, err := delta.Sync(ctx, peerCopy{m.node, peer, head}, delta.NewMirror(storeEngine(m.node.store), m.name, delta.Options{VKey: head.VKey}))
 	if !m.has(head) && err == nil {
-		err = fmt.Errorf("%w: node %d did not send the checkpoint of size %d", graven.ErrBusy, peer, head.Size)
+		err = fmt.Errorf("%w: node %d did not send the checkpoint of size %d", base.ErrBusy, peer, head.Size)
 	}
 	return err
 }
@@ -163,7 +163,7 @@ func (m *mirrorCopy) hold(ctx context.Context, leader groups.NodeID, head mirror
 		return stale
 	}
 	if now := s.reign.Load(); now == nil || now.leader != leader || s.mirror(m.name).Size > head.Size {
-		return fmt.Errorf("node %d: %w", leader, graven.ErrNotLeader)
+		return fmt.Errorf("node %d: %w", leader, base.ErrNotLeader)
 	}
 	if _, err := m.retire(err); err != nil {
 		return err
@@ -171,8 +171,8 @@ func (m *mirrorCopy) hold(ctx context.Context, leader groups.NodeID, head mirror
 	return m.pull(ctx, leader, head)
 }
 
-// offer has a checkpoint decided that this copy covers. [graven.ErrConflict]: the leader's copy contradicts it.
-// [graven.ErrVaultExists]: the name belongs to another vault.
+// offer has a checkpoint decided that this copy covers. [base.ErrConflict]: the leader's copy contradicts it.
+// [base.ErrVaultExists]: the name belongs to another vault.
 func (m *mirrorCopy) offer(ctx context.Context, head mirrorHead) error {
 	n := m.node
 	if _, placed := n.directory.place(m.name); !placed {
@@ -182,9 +182,9 @@ func (m *mirrorCopy) offer(ctx context.Context, head mirrorHead) error {
 	}
 	p, placed := n.directory.place(m.name)
 	if !placed {
-		return fmt.Errorf("vault %q: %w: the cluster directory does not list it yet", m.name, graven.ErrBusy)
+		return fmt.Errorf("vault %q: %w: the cluster directory does not list it yet", m.name, base.ErrBusy)
 	} else if p.Region != n.regionNow() {
-		return fmt.Errorf("vault %q: %w, in region %q", m.name, graven.ErrVaultExists, p.Region)
+		return fmt.Errorf("vault %q: %w, in region %q", m.name, base.ErrVaultExists, p.Region)
 	}
 	s := n.shard(p.Shard)
 	if s == nil {
@@ -192,7 +192,7 @@ func (m *mirrorCopy) offer(ctx context.Context, head mirrorHead) error {
 	}
 	var answer error
 	once := func(err error) error { // the caller repeats the rest, for as long as it has a reason
-		if answer = err; errors.Is(err, graven.ErrNotLeader) {
+		if answer = err; errors.Is(err, base.ErrNotLeader) {
 			return err
 		}
 		return nil
@@ -216,18 +216,18 @@ func (m *mirrorCopy) adopt(ctx context.Context, from groups.NodeID, head mirrorH
 		return err
 	}
 	if p, placed := n.directory.place(m.name); !placed || p.Shard != s.id {
-		return fmt.Errorf("vault %q: %w: the cluster directory does not list it yet", m.name, graven.ErrBusy)
+		return fmt.Errorf("vault %q: %w: the cluster directory does not list it yet", m.name, base.ErrBusy)
 	}
 	if !m.has(head) {
 		unlock, err := m.lock(ctx)
 		if err != nil {
 			return err
 		}
-		if err = graven.ErrFork; from != n.ID() { // else the decided history has replaced it
+		if err = base.ErrFork; from != n.ID() { // else the decided history has replaced it
 			err = m.pull(ctx, from, head)
 		}
 		if unlock(); contradicts(err) && !m.has(head) {
-			return fmt.Errorf("mirror %q: %w: the leader's copy does not lead to this checkpoint of size %d: %v", m.name, graven.ErrConflict, head.Size, err) //nolint:errorlint // one kind crosses the mesh
+			return fmt.Errorf("mirror %q: %w: the leader's copy does not lead to this checkpoint of size %d: %v", m.name, base.ErrConflict, head.Size, err) //nolint:errorlint // one kind crosses the mesh
 		} else if !m.has(head) {
 			return err
 		}
@@ -257,16 +257,16 @@ func (m *mirrorCopy) decide(ctx context.Context, s *shard, term uint64, head mir
 			ctx, cancel := context.WithTimeout(ctx, copyWithin)
 			defer cancel()
 			return n.askMirror(ctx, peer, "hold", mirrorRequest{Head: head})
-		}); errors.Is(err, graven.ErrFull) {
-			return fmt.Errorf("mirror %q: %w on too many nodes; free some space and sync again", m.name, graven.ErrFull)
+		}); errors.Is(err, base.ErrFull) {
+			return fmt.Errorf("mirror %q: %w on too many nodes; free some space and sync again", m.name, base.ErrFull)
 		} else if err != nil {
-			return fmt.Errorf("mirror %q: %w: %v", m.name, graven.ErrBusy, err) //nolint:errorlint // a peer's error is not the edge's
+			return fmt.Errorf("mirror %q: %w: %v", m.name, base.ErrBusy, err) //nolint:errorlint // a peer's error is not the edge's
 		}
 		if before.Size == head.Size {
 			return nil
 		}
 		if now, err := s.members(); err != nil || !sameVoters(now, members) {
-			return errors.Join(err, fmt.Errorf("mirror %q: %w: the members have changed", m.name, graven.ErrBusy))
+			return errors.Join(err, fmt.Errorf("mirror %q: %w: the members have changed", m.name, base.ErrBusy))
 		}
 		if err := s.declare(ctx, term, command{Mirror: &mirrorStep{head, before.Size}}); err != nil || s.mirror(m.name) == head {
 			return err

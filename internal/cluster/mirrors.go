@@ -10,7 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 )
@@ -93,7 +94,7 @@ func (s *shard) learnMirrors(heads ...mirrorHead) {
 // them while ctx lasts.
 func (s *shard) holdsMirrors(ctx context.Context) error {
 	for _, head := range s.mirrorHeads() {
-		if _, err := s.node.copyOf(head.Name).await(ctx, head.Size); err != nil && !errors.Is(err, graven.ErrRemoved) {
+		if _, err := s.node.copyOf(head.Name).await(ctx, head.Size); err != nil && !errors.Is(err, base.ErrRemoved) {
 			return err
 		}
 	}
@@ -171,13 +172,13 @@ func (n *Node) refuseMirror(ctx context.Context, p placement) error {
 	}
 	_ = n.upToDate(ctx, s.id, s.await) // without a leader, what this node knows must do
 	if s.mirror(p.Name).Size > 0 {
-		return fmt.Errorf("vault %q: %w: a mirror cannot move to another group", p.Name, graven.ErrInvalid)
+		return fmt.Errorf("vault %q: %w: a mirror cannot move to another group", p.Name, base.ErrInvalid)
 	}
 	return nil
 }
 
 func errMirror(name string) error {
-	return fmt.Errorf("vault %q: %w: the vault is a mirror; only graven sync can add to it", name, graven.ErrReadOnly)
+	return fmt.Errorf("vault %q: %w: the vault is a mirror; only graven sync can add to it", name, base.ErrReadOnly)
 }
 
 // openMirrors recovers the copies in the store. A tenant's keeper allows a recovery only during startup.
@@ -207,7 +208,7 @@ func (n *Node) tendMirrors() {
 
 // readMirror returns this node's copy of a mirror once it shows what this node knows to be decided. asked is when the
 // caller began to learn that.
-func (n *Node) readMirror(ctx context.Context, name string, asked time.Time) (*graven.Vault, error) {
+func (n *Node) readMirror(ctx context.Context, name string, asked time.Time) (*vault.Vault, error) {
 	_, head := n.decidedMirror(name)
 	m := n.copyOf(name)
 	v, err := m.await(ctx, head.Size)
@@ -218,7 +219,7 @@ func (n *Node) readMirror(ctx context.Context, name string, asked time.Time) (*g
 }
 
 // recentMirror returns the copy of a mirror if it was up to date so long ago, and otherwise nil.
-func (n *Node) recentMirror(name string, age time.Duration) *graven.Vault {
+func (n *Node) recentMirror(name string, age time.Duration) *vault.Vault {
 	if !n.isMirror(name) {
 		return nil
 	}
@@ -273,9 +274,9 @@ func (m *mirrorCopy) tend(ctx context.Context) error {
 	defer cancel()
 	head := m.headOf(own)
 	switch err = m.offer(ctx, head); {
-	case errors.Is(err, graven.ErrConflict):
+	case errors.Is(err, base.ErrConflict):
 		return m.withdraw(ctx, head, err)
-	case errors.Is(err, graven.ErrVaultExists) && !m.node.isRemoved(m.name):
+	case errors.Is(err, base.ErrVaultExists) && !m.node.isRemoved(m.name):
 		m.refused.Store(own.View())
 		m.node.opts.Logger.Error("a mirror in this store could not be added to the cluster and is not served", "vault", m.name, "err", err)
 		return nil

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -48,13 +48,13 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 	}
 	p, ok := n.directory.place(name)
 	if !ok {
-		return fmt.Errorf("vault %q: %w", name, graven.ErrNoVault)
+		return fmt.Errorf("vault %q: %w", name, base.ErrNoVault)
 	}
 	if err := n.refuseMirror(ctx, p); err != nil {
 		return err
 	}
 	if n.isRemoved(name) {
-		return fmt.Errorf("vault %q: %w", name, graven.ErrRemoved)
+		return fmt.Errorf("vault %q: %w", name, base.ErrRemoved)
 	}
 	if (p.Shard != to || p.To != 0) && p.To != to {
 		if err := n.tell(ctx, directoryCommand{Move: &placement{Name: name, To: to}}); err != nil {
@@ -63,9 +63,9 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 		switch p, _ = n.directory.place(name); {
 		case p.Shard == to && p.To == 0 || p.To == to:
 		case p.To != 0:
-			return fmt.Errorf("vault %q: %w: it is being moved to group %d; wait for the move to finish", name, graven.ErrBusy, p.To)
+			return fmt.Errorf("vault %q: %w: it is being moved to group %d; wait for the move to finish", name, base.ErrBusy, p.To)
 		default:
-			return fmt.Errorf("vault %q: %w: its region has no group %d that can hold vaults; %w lists the groups", name, graven.ErrInvalid, to, notice.Run("graven cluster status"))
+			return fmt.Errorf("vault %q: %w: its region has no group %d that can hold vaults; %w lists the groups", name, base.ErrInvalid, to, notice.Run("graven cluster status"))
 		}
 	}
 	for {
@@ -75,10 +75,10 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 			}
 		}
 		if n.isRemoved(name) {
-			return fmt.Errorf("vault %q: %w", name, graven.ErrRemoved)
+			return fmt.Errorf("vault %q: %w", name, base.ErrRemoved)
 		}
 		if err := n.pause(ctx, n.opts.Tick); err != nil {
-			return fmt.Errorf("vault %q: %w: it is being moved to group %d, and the move will continue: %w", name, graven.ErrBusy, to, err)
+			return fmt.Errorf("vault %q: %w: it is being moved to group %d, and the move will continue: %w", name, base.ErrBusy, to, err)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func (s *shard) sendOff(r *replica) {
 		d := departed{Name: r.name, Vault: r.id, Moves: r.moves}
 		err := engine(v).Rest()
 		if d.Size = v.View().Size(); err == nil && d.Size <= r.newest.Load() {
-			err = fmt.Errorf("vault %q has not applied all committed records: %w", r.name, graven.ErrBusy)
+			err = fmt.Errorf("vault %q has not applied all committed records: %w", r.name, base.ErrBusy)
 		}
 		if err == nil && v.Removed() {
 			d.Removed, err = v.End()
@@ -279,10 +279,10 @@ func (s *shard) receive(name string, id record.VaultID, moves, size uint64) *rep
 		defer n.mu.Unlock()
 		if r.shadow = moves < n.moves[id]; !r.shadow {
 			if other := n.carried(id); other != nil {
-				return fmt.Errorf("vault %q is still in group %d: %w", name, other.shard.id, graven.ErrBusy)
+				return fmt.Errorf("vault %q is still in group %d: %w", name, other.shard.id, base.ErrBusy)
 			}
 			if n.lent[id] != nil {
-				return fmt.Errorf("vault %q is between groups and was opened for reading again: %w", name, graven.ErrBusy)
+				return fmt.Errorf("vault %q is between groups and was opened for reading again: %w", name, base.ErrBusy)
 			}
 			n.moves[id] = moves
 		}

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/testkit/tally"
 )
 
@@ -32,7 +32,7 @@ func (l *lab) move(to groups.GroupID) {
 func TestMoveVault(t *testing.T) {
 	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 6, func(o *Options, _ *graven.Options) { o.Tick = 20 * time.Millisecond }, "", "", "")
+		l := begin(t, 6, func(o *Options, _ *base.Options) { o.Tick = 20 * time.Millisecond }, "", "", "")
 		from, _ := l.node(0).directory.place("main")
 		var keys [6][]string // of each writer
 		for _, to := range []groups.GroupID{3 - from.Shard, from.Shard, 3 - from.Shard, from.Shard} {

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
 	"graven/internal/testkit/simnet"
 )
 
@@ -250,7 +250,7 @@ func (p *life) serve(from groups.NodeID, w http.ResponseWriter, r *http.Request,
 	}()
 	n := p.node.Load()
 	if n == nil || !n.loop.running.Load() && r.URL.Path != beganPath {
-		refuse(w, fmt.Errorf("this node is starting: %w", graven.ErrBusy))
+		refuse(w, fmt.Errorf("this node is starting: %w", base.ErrBusy))
 		return nil
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))

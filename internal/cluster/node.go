@@ -13,11 +13,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/cosigner"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
@@ -80,7 +82,7 @@ type Options struct {
 	// 0 means 100 ticks. If it is negative, the node neither asks for groups nor gives any away on request.
 	SpreadAfter time.Duration
 	// Evicts says that the caller evicts blocks from this node's replicas. A replica that is copied from a peer then takes
-	// the stubs of the blocks that the peer has evicted, and reads them through [graven.Host.Archive].
+	// the stubs of the blocks that the peer has evicted, and reads them through [base.Host.Archive].
 	Evicts bool
 	// Waiting is called during [Open] if this node's first start must wait for other nodes, and again when their names
 	// change. It may be nil.
@@ -90,10 +92,10 @@ type Options struct {
 // Node is this machine's part of a cluster. It is safe for concurrent use.
 type Node struct {
 	opts   Options
-	vaults graven.Options // of the store
-	host   graven.Host    // without Share
-	dir    fsx.Dir        // cluster/ of the store
-	store  *graven.Store
+	vaults base.Options // of the store
+	host   base.Host    // without Share
+	dir    fsx.Dir      // cluster/ of the store
+	store  *store.Store
 
 	loop      *loop
 	directory *directory
@@ -127,7 +129,7 @@ type Node struct {
 }
 
 // rules of the folder cluster/.
-func rules() fsx.Rules {
+func folderRules() fsx.Rules {
 	return fsx.Rules{
 		{Pattern: "node.json", Verbs: fsx.Publish},
 		{Pattern: beganFile, Verbs: fsx.Publish},
@@ -149,7 +151,7 @@ type identity struct {
 
 // Open starts this machine's part of the cluster over a store, which is made if there is none.
 // The store is the node's: close the node, and not the store.
-func Open(ctx context.Context, host graven.Host, store graven.Options, o Options) (*Node, error) {
+func Open(ctx context.Context, host base.Host, s base.Options, o Options) (*Node, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -162,18 +164,18 @@ func Open(ctx context.Context, host graven.Host, store graven.Options, o Options
 	if o.CutEntries == 0 {
 		o.CutEntries = 10_000
 	}
-	n := &Node{opts: o, vaults: store, host: host, shards: map[groups.GroupID]*shard{}, unwanted: map[string]bool{}, lent: map[record.VaultID]*replica{}, moves: map[record.VaultID]uint64{}, dead: make(chan struct{})}
+	n := &Node{opts: o, vaults: s, host: host, shards: map[groups.GroupID]*shard{}, unwanted: map[string]bool{}, lent: map[record.VaultID]*replica{}, moves: map[record.VaultID]uint64{}, dead: make(chan struct{})}
 	n.ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
 	n.watchdog = newWatchdog(n)
 	n.spreader.node = n
 	n.releases = &releaseWatch{node: n, news: map[groups.NodeID]formatgate.Release{}}
 	n.cosigning = &cosigning{node: n, wake: make(chan struct{}, 1), urgent: map[record.VaultID]bool{}}
 	host.Disk = n.host.Disk
-	n.dir = fsx.NewDir(fsx.Under(host.Disk, "cluster"), rules())
+	n.dir = fsx.NewDir(fsx.Under(host.Disk, "cluster"), folderRules())
 	host.Share = n.share
 	var err error
 	// The store's lock also guards the log of the groups.
-	if n.store, err = graven.OpenForSync(ctx, host, store); err != nil {
+	if n.store, err = store.OpenForSync(ctx, host, s, scrub.New); err != nil {
 		return nil, err
 	}
 	if err := n.start(ctx); err != nil {
@@ -291,7 +293,7 @@ func (n *Node) identify() (id identity, err error) {
 		return id, err
 	}
 	if id.ID != n.opts.Self.ID {
-		return id, fmt.Errorf("%w: this is the folder of node %d, not of node %d", graven.ErrInvalid, id.ID, n.opts.Self.ID)
+		return id, fmt.Errorf("%w: this is the folder of node %d, not of node %d", base.ErrInvalid, id.ID, n.opts.Self.ID)
 	}
 	return id, nil
 }

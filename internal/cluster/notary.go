@@ -9,8 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
@@ -135,7 +136,7 @@ func (t *notary) due(only map[record.VaultID]bool) (list []*sheet) {
 
 // nextSheet returns the sheet that follows last, which may be nil, or last itself. Signatures add up only under one
 // checkpoint, so in a vault with witnesses the nodes sign the checkpoint that has their quorum.
-func (t *notary) nextSheet(v *graven.Vault, last *sheet) *sheet {
+func (t *notary) nextSheet(v *vault.Vault, last *sheet) *sheet {
 	if last == nil {
 		last = &sheet{}
 	}
@@ -163,7 +164,7 @@ func (t *notary) nextSheet(v *graven.Vault, last *sheet) *sheet {
 }
 
 // advance returns the sheet for a view, which is s if that has its checkpoint.
-func (s *sheet) advance(v *graven.Vault, w *graven.View) *sheet {
+func (s *sheet) advance(v *vault.Vault, w *ledger.View) *sheet {
 	if s.head == w.Head() {
 		return s
 	}

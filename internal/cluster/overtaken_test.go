@@ -7,15 +7,17 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestAForwardedWriteInheritsFromTheVersionThatOvertookIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var overtake atomic.Pointer[func()]
-		l := begin(t, 69, func(o *Options, _ *graven.Options) {
+		l := begin(t, 69, func(o *Options, _ *base.Options) {
 			o.Network = filtered{o.Network, func(_ groups.NodeID, r *http.Request) bool {
 				if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/commit") {
 					if first := overtake.Swap(nil); first != nil {
@@ -31,11 +33,11 @@ func TestAForwardedWriteInheritsFromTheVersionThatOvertookIt(t *testing.T) {
 		l.sameKeyrings(l.machines...)
 		follower, first := l.replica(l.others(leader)[0]), func() { l.secret(leader, "cv", "first", "ann") }
 		overtake.Store(&first)
-		tx := &graven.Tx{}
-		tx.Put([]byte("cv"), graven.Bytes([]byte("a correction")), graven.PutOptions{})
+		tx := &vault.Tx{}
+		tx.Put([]byte("cv"), vault.Bytes([]byte("a correction")), vault.PutOptions{})
 		_, err := follower.Commit(t.Context(), tx)
 		l.must(err)
-		report, err := l.replica(leader).Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Change: officer})
+		report, err := retentionadmin.New(l.replica(leader)).Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Change: officer})
 		if l.must(err); overtake.Load() != nil {
 			t.Fatal("the write was not forwarded")
 		}

@@ -14,9 +14,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -38,7 +38,7 @@ import (
 //	POST /groups/{group}/leader                 hand the group over to who asks
 //	POST /vaults/{vault}/commit                 a transaction, to the leader; its record
 //	POST /vaults/{vault}/commit-facts           the same; a node of release 0.5.0 sends documents here
-//	POST /shards/{shard}/vaults                 graven.CreateOptions: found a vault, as the leader
+//	POST /shards/{shard}/vaults                 base.CreateOptions: found a vault, as the leader
 //	POST /shards/{shard}/taken                  takenText: take a vault in, as the leader
 //	GET  /ending?vault=                         an error unless the peer can remove that vault, or any; see end.go
 //	GET  /tombstone?vault=                      retention.End of a removed vault, or null
@@ -199,7 +199,7 @@ func (e *elder) Artifacts(ctx context.Context, ids []record.ID) ([][]byte, error
 			err = fmt.Errorf("a frame of %d bytes is truncated", size)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: artifacts of node %d: %w", graven.ErrDamaged, e.peer, err)
+			return nil, fmt.Errorf("%w: artifacts of node %d: %w", base.ErrDamaged, e.peer, err)
 		}
 		out = append(out, text[n:n+int(size)])
 		text = text[n+int(size)+1:]
@@ -235,7 +235,7 @@ func (s *stream) Close() error         { return s.body.Close() }
 
 func (s *stream) ReadAt(p []byte, off int64) (int, error) {
 	if off != s.at {
-		return 0, fmt.Errorf("%w: a block in transfer was read at offset %d, but the stream is at offset %d", graven.ErrInvalid, off, s.at)
+		return 0, fmt.Errorf("%w: a block in transfer was read at offset %d, but the stream is at offset %d", base.ErrInvalid, off, s.at)
 	}
 	n, err := io.ReadFull(s.body, p)
 	s.at += int64(n)

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 )
 
 // loopView is the state of the groups as the loop last showed it. It can be read while the loop hangs.
@@ -149,5 +149,5 @@ func (r *replica) inRepair() bool {
 		return true
 	}
 	v := r.vault.Load()
-	return v != nil && errors.Is(engine(v).Writable(), graven.ErrPoisoned)
+	return v != nil && errors.Is(engine(v).Writable(), base.ErrPoisoned)
 }

@@ -8,8 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -21,19 +23,19 @@ func TestPrunedBytesReturnOnAllNodes(t *testing.T) {
 		leader := l.leader()
 		follower, down := l.others(leader)[0], l.others(leader)[1]
 		class := retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}
-		_, err := l.replica(follower).Retention().SetClass(t.Context(), class, officer)
+		_, err := retentionadmin.New(l.replica(follower)).SetClass(t.Context(), class, officer)
 		l.must(err)
 		values := map[string]string{"short": "an old value", "large": strings.Repeat("v", 300<<10)}
 		write := func(remove bool) {
-			v, tx := l.replica(follower), &graven.Tx{}
+			v, tx := l.replica(follower), &vault.Tx{}
 			for key, value := range values {
 				if remove {
-					tx.Delete([]byte(key), graven.DeleteOptions{})
+					tx.Delete([]byte(key), vault.DeleteOptions{})
 					continue
 				}
 				c, err := v.StageBytes(t.Context(), []byte(value), "")
 				l.must(err)
-				tx.Put([]byte(key), c, graven.PutOptions{})
+				tx.Put([]byte(key), c, vault.PutOptions{})
 			}
 			_, err := v.Commit(t.Context(), tx)
 			l.must(err)
@@ -42,7 +44,7 @@ func TestPrunedBytesReturnOnAllNodes(t *testing.T) {
 		write(true)
 		l.stop(down)
 		time.Sleep(2 * time.Second)
-		r, err := l.replica(follower).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		r, err := disposal.RetentionOf(l.replica(follower)).Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 		if l.must(err); len(r.Disposed) != 2 {
 			t.Fatalf("the report is %+v, expected two blocks", r)
 		}
@@ -51,7 +53,7 @@ func TestPrunedBytesReturnOnAllNodes(t *testing.T) {
 		l.replica(down)
 		l.rebuild(follower)
 		for _, m := range l.machines {
-			l.with(m, "reading the copies", func(_ context.Context, v *graven.Vault) error {
+			l.with(m, "reading the copies", func(_ context.Context, v *vault.Vault) error {
 				for key, want := range values {
 					if got, err := retentiontest.Get(v.View(), key); string(got) != want {
 						return fmt.Errorf("%s gives %d bytes and %v", key, len(got), err)
@@ -72,17 +74,17 @@ func TestSurvivorsMoveOnAllNodes(t *testing.T) {
 		others := l.others(l.leader())
 		v, down := l.replica(others[0]), others[1]
 		class := retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}
-		_, err := v.Retention().SetClass(t.Context(), class, officer)
+		_, err := retentionadmin.New(v).SetClass(t.Context(), class, officer)
 		l.must(err)
 		for _, value := range []string{strings.Repeat("v", 50<<10), "survivor"} {
-			tx := &graven.Tx{}
-			tx.Put([]byte("key"), graven.Bytes([]byte(value)), graven.PutOptions{})
+			tx := &vault.Tx{}
+			tx.Put([]byte("key"), vault.Bytes([]byte(value)), vault.PutOptions{})
 			_, err := v.Commit(t.Context(), tx)
 			l.must(err)
 		}
 		l.stop(down)
 		time.Sleep(2 * time.Second)
-		r, err := v.Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		r, err := disposal.RetentionOf(v).Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 		l.must(err)
 		if len(r.Disposed) != 1 || r.Disposed[0].Moved != 1 {
 			t.Fatalf("the report is %+v, expected one block with one survivor", r)
@@ -91,7 +93,7 @@ func TestSurvivorsMoveOnAllNodes(t *testing.T) {
 		l.replica(down)
 		l.rebuild(others[0])
 		for _, m := range l.machines {
-			l.with(m, "reading the survivor", func(_ context.Context, v *graven.Vault) error {
+			l.with(m, "reading the survivor", func(_ context.Context, v *vault.Vault) error {
 				if got, err := retentiontest.Get(v.View(), "key"); string(got) != "survivor" {
 					return fmt.Errorf("it gives %d bytes and %v", len(got), err)
 				}

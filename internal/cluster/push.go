@@ -10,9 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/layout"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 )
 
@@ -32,43 +33,43 @@ func (n *Node) MirrorNode(ctx context.Context, mirror string) (node string, unti
 			return m.Name, now.ctx, nil
 		}
 	}
-	return "", nil, fmt.Errorf("mirror %q has no leader now: %w", mirror, graven.ErrBusy)
+	return "", nil, fmt.Errorf("mirror %q has no leader now: %w", mirror, base.ErrBusy)
 }
 
-// Mirror returns a mirror in this node's region, like [graven.Store.Mirror]. It works only on the node that
+// Mirror returns a mirror in this node's region, like [delta.NewMirror]. It works only on the node that
 // [Node.MirrorNode] names. ReadDelta succeeds when a majority has verified and stored the delta, and a [Node.Barrier] on
 // any node shows it from then on.
 //
-// [graven.ErrBusy] says that the sync should be repeated, perhaps on another node.
-func (n *Node) Mirror(name string, o graven.SyncOptions) graven.Target { return pushTarget{n, name, o} }
+// [base.ErrBusy] says that the sync should be repeated, perhaps on another node.
+func (n *Node) Mirror(name string, o delta.Options) delta.Target { return pushTarget{n, name, o} }
 
 type pushTarget struct {
 	node    *Node
 	name    string
-	options graven.SyncOptions
+	options delta.Options
 }
 
-// Position implements [graven.Target].
-func (t pushTarget) Position(ctx context.Context) (graven.Position, error) {
-	if err := graven.CheckName(t.name); err != nil {
-		return graven.Position{}, err
+// Position implements [delta.Target].
+func (t pushTarget) Position(ctx context.Context) (delta.Position, error) {
+	if err := base.CheckName(t.name); err != nil {
+		return delta.Position{}, err
 	}
 	if _, _, err := t.node.copyOf(t.name).lead(ctx); err != nil {
-		return graven.Position{}, pushError(err)
+		return delta.Position{}, pushError(err)
 	}
-	at, err := t.node.store.Mirror(t.name, t.options).Position(ctx)
+	at, err := delta.NewMirror(t.node.store, t.name, t.options).Position(ctx)
 	return at, pushError(err)
 }
 
-// ReadDelta implements [graven.Target].
-func (t pushTarget) ReadDelta(ctx context.Context, r io.Reader) (report graven.SyncReport, err error) {
-	if err := graven.CheckName(t.name); err != nil {
+// ReadDelta implements [delta.Target].
+func (t pushTarget) ReadDelta(ctx context.Context, r io.Reader) (report delta.Report, err error) {
+	if err := base.CheckName(t.name); err != nil {
 		return report, err
 	}
 	m := t.node.copyOf(t.name)
 	s, _, err := m.lead(ctx)
 	if err != nil {
-		return graven.SyncReport{Vault: t.name}, pushError(err)
+		return delta.Report{Vault: t.name}, pushError(err)
 	}
 	leading, end := s.during(ctx, t.node.ID())
 	defer end()
@@ -93,32 +94,32 @@ func (t pushTarget) ReadDelta(ctx context.Context, r io.Reader) (report graven.S
 }
 
 // receive applies a delta to this node's copy, and returns the checkpoint that the copy has then.
-func (t pushTarget) receive(ctx context.Context, m *mirrorCopy, r io.Reader) (graven.SyncReport, mirrorHead, error) {
+func (t pushTarget) receive(ctx context.Context, m *mirrorCopy, r io.Reader) (delta.Report, mirrorHead, error) {
 	unlock, err := m.lock(ctx)
 	if err != nil {
-		return graven.SyncReport{Vault: t.name}, mirrorHead{}, err
+		return delta.Report{Vault: t.name}, mirrorHead{}, err
 	}
 	defer unlock()
-	report, err := t.node.store.Mirror(t.name, t.options).ReadDelta(ctx, r)
+	report, err := delta.NewMirror(t.node.store, t.name, t.options).ReadDelta(ctx, r)
 	own, openErr := m.open()
 	if err = errors.Join(err, openErr); err != nil {
 		return report, mirrorHead{}, err
 	} else if own == nil {
-		return report, mirrorHead{}, fmt.Errorf("%w: the delta did not complete a checkpoint", graven.ErrInterrupted)
+		return report, mirrorHead{}, fmt.Errorf("%w: the delta did not complete a checkpoint", base.ErrInterrupted)
 	}
 	return report, m.headOf(own), nil
 }
 
 // pushError makes a change of leaders an error after which an edge tries again. A push is always safe to repeat.
 func pushError(err error) error {
-	if errors.Is(err, graven.ErrNotLeader) || errors.Is(err, graven.ErrUnknown) || errors.Is(err, graven.ErrClosed) || errors.Is(err, groups.ErrBusy) {
-		return fmt.Errorf("%w: %v", graven.ErrBusy, err) //nolint:errorlint // a client does not repeat those kinds
+	if errors.Is(err, base.ErrNotLeader) || errors.Is(err, base.ErrUnknown) || errors.Is(err, base.ErrClosed) || errors.Is(err, groups.ErrBusy) {
+		return fmt.Errorf("%w: %v", base.ErrBusy, err) //nolint:errorlint // a client does not repeat those kinds
 	}
 	return err
 }
 
 func errNoMirror(name string) error {
-	return fmt.Errorf("%w: the cluster has a vault %q that is not a mirror; it was not changed", graven.ErrVaultExists, name)
+	return fmt.Errorf("%w: the cluster has a vault %q that is not a mirror; it was not changed", base.ErrVaultExists, name)
 }
 
 // lead returns the mirror's shard and the term in which this node leads it, once the copy has all that was decided.
@@ -127,7 +128,7 @@ func (m *mirrorCopy) lead(ctx context.Context) (s *shard, term uint64, err error
 		return nil, 0, err
 	}
 	if term = s.leads.Load(); term == 0 {
-		return nil, 0, fmt.Errorf("mirror %q: %w", m.name, graven.ErrNotLeader)
+		return nil, 0, fmt.Errorf("mirror %q: %w", m.name, base.ErrNotLeader)
 	}
 	return s, term, m.catchUp(ctx)
 }
@@ -136,7 +137,7 @@ func (m *mirrorCopy) lead(ctx context.Context) (s *shard, term uint64, err error
 // decided. A name enters the directory only when its first push is complete. Until then its hash picks the shard, so
 // that every node finds what has arrived.
 func (n *Node) pushShard(ctx context.Context, name string) (*shard, error) {
-	if err := graven.CheckName(name); err != nil {
+	if err := base.CheckName(name); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderWithin)
@@ -147,7 +148,7 @@ func (n *Node) pushShard(ctx context.Context, name string) (*shard, error) {
 			err = await(ctx, index)
 		}
 		if err != nil {
-			return fmt.Errorf("mirror %q: %w: this node has not caught up: %v", name, graven.ErrBusy, err) //nolint:errorlint // the deadline is not the caller's
+			return fmt.Errorf("mirror %q: %w: this node has not caught up: %v", name, base.ErrBusy, err) //nolint:errorlint // the deadline is not the caller's
 		}
 		return nil
 	}
@@ -172,7 +173,7 @@ func (n *Node) pushShard(ctx context.Context, name string) (*shard, error) {
 		return nil, err
 	}
 	if n.isRemoved(name) {
-		return nil, errreason.NameRetired.Errorf("%w: a vault named %q was removed from this cluster, and its name cannot be used again", graven.ErrVaultExists, name)
+		return nil, errreason.NameRetired.Errorf("%w: a vault named %q was removed from this cluster, and its name cannot be used again", base.ErrVaultExists, name)
 	}
 	if p.Moves > 0 || s.carries(name) {
 		return nil, errNoMirror(name)

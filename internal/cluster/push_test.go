@@ -15,10 +15,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/simnet"
 	"graven/internal/testkit/tally"
@@ -29,20 +34,20 @@ const edgeName = "sensor"
 
 // edge is a device with a vault of its own, which it pushes as edgeName.
 type edge struct {
-	*graven.Vault
+	*vault.Vault
 	lab   *lab
-	store *graven.Store
+	store *store.Store
 	disk  *fsx.Mem
 	vkey  string // its first one
 }
 
 func (l *lab) edgeOn(disk *fsx.Mem) *edge {
-	s, err := graven.OpenForSync(l.t.Context(), graven.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}, graven.Options{ScrubPeriod: -1, SnapshotEvery: -1, Queue: 16})
+	s, err := store.OpenForSync(l.t.Context(), base.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}, base.Options{ScrubPeriod: -1, SnapshotEvery: -1, Queue: 16}, scrub.New)
 	l.must(err)
 	l.t.Cleanup(func() { _ = s.Close() })
 	v, err := s.Vault(l.t.Context(), "main")
-	if errors.Is(err, graven.ErrNoVault) {
-		v, err = s.CreateVault(l.t.Context(), graven.CreateOptions{})
+	if errors.Is(err, base.ErrNoVault) {
+		v, err = s.CreateVault(l.t.Context(), base.CreateOptions{})
 	}
 	l.must(err)
 	return &edge{v, l, s, disk, v.VKeys()[0]}
@@ -61,8 +66,8 @@ func (e *edge) twin() *edge {
 func (e *edge) put(key, value string) {
 	content, err := e.Stage(e.lab.t.Context(), strings.NewReader(value))
 	e.lab.must(err)
-	tx := &graven.Tx{Actor: "sensor"}
-	tx.Put([]byte(key), content, graven.PutOptions{})
+	tx := &vault.Tx{Actor: "sensor"}
+	tx.Put([]byte(key), content, vault.PutOptions{})
 	_, err = e.Commit(e.lab.t.Context(), tx)
 	e.lab.must(err)
 }
@@ -80,7 +85,7 @@ func (l *lab) receiver() (at *machine) {
 		if at.now() == nil {
 			return errNotHere
 		}
-		_, err = nodeOf(at).Mirror(edgeName, graven.SyncOptions{}).Position(ctx)
+		_, err = nodeOf(at).Mirror(edgeName, delta.Options{}).Position(ctx)
 		return err
 	})
 	return at
@@ -88,20 +93,20 @@ func (l *lab) receiver() (at *machine) {
 
 func nodeOf(m *machine) *Node { return m.now().node.Load() }
 
-func (e *edge) target(m *machine) graven.Target {
-	return nodeOf(m).Mirror(edgeName, graven.SyncOptions{VKey: e.vkey})
+func (e *edge) target(m *machine) delta.Target {
+	return nodeOf(m).Mirror(edgeName, delta.Options{VKey: e.vkey})
 }
 
 // try pushes once.
-func (e *edge) try() (graven.SyncReport, error) {
-	return graven.Sync(e.lab.t.Context(), e.Vault, e.target(e.lab.receiver()))
+func (e *edge) try() (delta.Report, error) {
+	return delta.Sync(e.lab.t.Context(), delta.SourceOf(e.Vault), e.target(e.lab.receiver()))
 }
 
 func (e *edge) push() {
 	e.lab.t.Helper()
 	e.lab.until("pushing", func(context.Context) error {
 		_, err := e.try()
-		if err != nil && !errors.Is(err, graven.ErrBusy) {
+		if err != nil && !errors.Is(err, base.ErrBusy) {
 			e.lab.t.Fatalf("a push: %v\n%s", err, e.lab.tail(30))
 		}
 		return err
@@ -109,17 +114,17 @@ func (e *edge) push() {
 }
 
 // delta returns what a machine's copy lacks, and its position.
-func (e *edge) delta(m *machine) ([]byte, graven.Position) {
+func (e *edge) delta(m *machine) ([]byte, delta.Position) {
 	at, err := e.target(m).Position(e.lab.t.Context())
 	e.lab.must(err)
 	var b bytes.Buffer
-	e.lab.must(e.WriteDelta(e.lab.t.Context(), &b, at))
+	e.lab.must(delta.Write(e.lab.t.Context(), e.Vault, &b, at))
 	return b.Bytes(), at
 }
 
 // leaveUndecided gives a machine's copy all records, like a push whose leader fails before any peer has them.
 func (e *edge) leaveUndecided(m *machine) {
-	_, err := graven.Sync(e.lab.t.Context(), e.Vault, nodeOf(m).store.Mirror(edgeName, graven.SyncOptions{}))
+	_, err := delta.Sync(e.lab.t.Context(), delta.SourceOf(e.Vault), delta.NewMirror(nodeOf(m).store, edgeName, delta.Options{}))
 	e.lab.must(err)
 }
 
@@ -163,15 +168,15 @@ func TestPush(t *testing.T) {
 		e.put("large", large)
 
 		// Nothing is left of a first push that is refused.
-		_, err := graven.Sync(t.Context(), l.newEdge().Vault, e.target(l.receiver()))
-		if _, placed := nodeOf(l.receiver()).directory.place(edgeName); !errors.Is(err, graven.ErrOtherKey) || placed || nodeOf(l.receiver()).storesMirror(edgeName) {
+		_, err := delta.Sync(t.Context(), delta.SourceOf(l.newEdge().Vault), e.target(l.receiver()))
+		if _, placed := nodeOf(l.receiver()).directory.place(edgeName); !errors.Is(err, base.ErrOtherKey) || placed || nodeOf(l.receiver()).storesMirror(edgeName) {
 			t.Fatalf("another key: %v; the name is taken: %t", err, placed)
 		}
 
 		at := l.receiver()
 		whole, _ := e.delta(at)
 		_, err = e.target(at).ReadDelta(t.Context(), bytes.NewReader(whole[:len(whole)/2]))
-		if rest, position := e.delta(at); !errors.Is(err, graven.ErrInterrupted) || position.Kept == 0 || len(rest) > len(whole)/2+100 {
+		if rest, position := e.delta(at); !errors.Is(err, base.ErrInterrupted) || position.Kept == 0 || len(rest) > len(whole)/2+100 {
 			t.Fatalf("after half of %d bytes: %v, and %d remain", len(whole), err, len(rest))
 		}
 		e.push()
@@ -188,20 +193,20 @@ func TestPush(t *testing.T) {
 		for _, m := range region {
 			v, err := nodeOf(m).Vault(t.Context(), edgeName)
 			l.must(err)
-			if err := putPlain("k", "v")(t.Context(), v); !errors.Is(err, graven.ErrReadOnly) {
+			if err := putPlain("k", "v")(t.Context(), v); !errors.Is(err, base.ErrReadOnly) {
 				t.Errorf("a write: %v", err)
 			}
 			if names, _ := nodeOf(m).Vaults(t.Context()); !slices.Contains(names, edgeName) || nodeOf(m).Incomplete() {
 				t.Errorf("%s lists %q", m.member.Name, names)
 			}
 		}
-		if err := l.node(0).CreateVault(t.Context(), graven.CreateOptions{Vault: edgeName}); !errors.Is(err, graven.ErrVaultExists) {
+		if err := l.node(0).CreateVault(t.Context(), base.CreateOptions{Vault: edgeName}); !errors.Is(err, base.ErrVaultExists) {
 			t.Errorf("a vault of the same name: %v", err)
 		}
-		if err := l.node(0).MoveVault(t.Context(), edgeName, 1); !errors.Is(err, graven.ErrInvalid) {
+		if err := l.node(0).MoveVault(t.Context(), edgeName, 1); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("a move: %v", err)
 		}
-		if _, _, err := l.node(0).MirrorNode(t.Context(), "main"); !errors.Is(err, graven.ErrVaultExists) {
+		if _, _, err := l.node(0).MirrorNode(t.Context(), "main"); !errors.Is(err, base.ErrVaultExists) {
 			t.Errorf("a push to a vault that is no mirror: %v", err)
 		}
 		if _, _, err := l.node(3).MirrorNode(t.Context(), edgeName); !errors.Is(err, errkind.ErrElsewhere) || l.node(3).storesMirror(edgeName) {
@@ -240,7 +245,7 @@ func TestPushFailover(t *testing.T) {
 		e.push()
 		e.shownBy("key", "2", l.machines...)
 		to.Close()
-		if err := <-ended; !errors.Is(err, graven.ErrBusy) {
+		if err := <-ended; !errors.Is(err, base.ErrBusy) {
 			t.Errorf("the push to the former leader: %v", err)
 		}
 
@@ -274,7 +279,7 @@ func TestPushFailover(t *testing.T) {
 		l.must(errors.Join(err, to.Close()))
 		err = <-ended
 		v, _ := nodeOf(old).Vault(t.Context(), edgeName)
-		if stored := nodeOf(old).copyOf(edgeName).opened().View().Size(); !errors.Is(err, graven.ErrBusy) || v.View().Size() != shown || stored <= shown {
+		if stored := nodeOf(old).copyOf(edgeName).opened().View().Size(); !errors.Is(err, base.ErrBusy) || v.View().Size() != shown || stored <= shown {
 			t.Fatalf("alone: %v; it shows %d of %d records, expected %d", err, v.View().Size(), stored, shown)
 		}
 		old.crash(false)
@@ -294,14 +299,14 @@ func TestPushesAmidCrashes(t *testing.T) {
 	}
 	for seed := range tally.Seeds(seeds) {
 		synctest.Test(t, func(t *testing.T) {
-			l := begin(t, 210+seed, func(o *Options, _ *graven.Options) { o.CutEntries = 4 }, "", "", "")
+			l := begin(t, 210+seed, func(o *Options, _ *base.Options) { o.CutEntries = 4 }, "", "", "")
 			l.net.be(simnet.Link{Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond})
 			e, least := l.newEdge(), uint64(0)
 			for i := range 12 {
 				e.put("key", fmt.Sprint(i))
 				pushed, to := make(chan error), e.target(l.receiver())
 				go func() {
-					_, err := graven.Sync(t.Context(), e.Vault, to)
+					_, err := delta.Sync(t.Context(), delta.SourceOf(e.Vault), to)
 					pushed <- err
 				}()
 				time.Sleep(time.Duration(l.draw(50)) * time.Millisecond)
@@ -337,14 +342,14 @@ func TestPushesAmidCrashes(t *testing.T) {
 // A checkpoint counts only when a majority has its records, even if the log could decide it.
 func TestPushWaitsForTheCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 203, func(o *Options, _ *graven.Options) {
+		l := begin(t, 203, func(o *Options, _ *base.Options) {
 			o.Shards, o.Network = 1, altered{o.Network, func(_ groups.NodeID, path string, resp *http.Response) {
 				if path == "/mirrors/delta" {
 					resp.Body = io.NopCloser(strings.NewReader(""))
 				}
 			}}
 		}, "", "", "")
-		if _, err := l.newEdge().try(); !errors.Is(err, graven.ErrBusy) || nodeOf(l.receiver()).isMirror(edgeName) {
+		if _, err := l.newEdge().try(); !errors.Is(err, base.ErrBusy) || nodeOf(l.receiver()).isMirror(edgeName) {
 			t.Errorf("the push ends with %v", err)
 		}
 
@@ -363,7 +368,7 @@ func TestPushOfAFork(t *testing.T) {
 		twin := e.twin()
 		e.put("key", "1")
 		e.push()
-		for i, want := range []error{graven.ErrLost, graven.ErrFork} {
+		for i, want := range []error{base.ErrLost, base.ErrFork} {
 			l.give(1, groups.NodeID(i+1))
 			if _, err := twin.try(); !errors.Is(err, want) {
 				t.Errorf("the twin's push: %v, expected %v", err, want)
@@ -400,17 +405,17 @@ func TestPushOfAFork(t *testing.T) {
 // New nodes get the mirror after the log was compacted, with the stubs of disposed blocks, and replace all old ones.
 func TestPushedMirrorOutlivesItsNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 205, func(o *Options, _ *graven.Options) { o.Shards, o.CutEntries = 1, 3 }, "")
+		l := begin(t, 205, func(o *Options, _ *base.Options) { o.Shards, o.CutEntries = 1, 3 }, "")
 		e := l.newEdge()
 		l.must(setClass(t.Context(), e.Vault, "people", "none"))
-		tx := &graven.Tx{Actor: "sensor", Class: "people", DataSubject: "someone"}
-		tx.Put([]byte("secret"), graven.Bytes([]byte("secret")), graven.PutOptions{})
+		tx := &vault.Tx{Actor: "sensor", Class: "people", DataSubject: "someone"}
+		tx.Put([]byte("secret"), vault.Bytes([]byte("secret")), vault.PutOptions{})
 		_, err := e.Commit(t.Context(), tx)
 		l.must(err)
 		e.push()
 		var report *retention.Report
 		l.must(shredOf("someone", &report)(t.Context(), e.Vault))
-		disposed, err := e.Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		disposed, err := disposal.RetentionOf(e.Vault).Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 		if err != nil || len(disposed.Disposed) != 1 {
 			t.Fatalf("%+v, %v", disposed, err)
 		}
@@ -432,7 +437,7 @@ func TestPushedMirrorOutlivesItsNodes(t *testing.T) {
 
 		// It has no say while it cannot copy the mirror.
 		first := l.machines[0]
-		l.tune = func(o *Options, _ *graven.Options) {
+		l.tune = func(o *Options, _ *base.Options) {
 			o.Network = altered{o.Network, func(_ groups.NodeID, path string, resp *http.Response) {
 				if path == "/mirrors/delta" {
 					resp.Body = io.NopCloser(strings.NewReader(""))
@@ -501,11 +506,11 @@ func TestMirrorJoinsAndLeavesACluster(t *testing.T) {
 		l.tune = oneShard
 		e := l.newEdge()
 		e.put("key", "value")
-		host := func(m *machine) graven.Host { return graven.Host{Disk: m.disk, Now: time.Now, Rand: rand.Reader} }
-		sync := func(m *machine) graven.SyncReport {
-			s, err := graven.OpenForSync(t.Context(), host(m), graven.Options{})
+		host := func(m *machine) base.Host { return base.Host{Disk: m.disk, Now: time.Now, Rand: rand.Reader} }
+		sync := func(m *machine) delta.Report {
+			s, err := store.OpenForSync(t.Context(), host(m), base.Options{}, scrub.New)
 			l.must(err)
-			report, err := graven.Sync(t.Context(), e.Vault, s.Mirror(edgeName, graven.SyncOptions{}))
+			report, err := delta.Sync(t.Context(), delta.SourceOf(e.Vault), delta.NewMirror(s, edgeName, delta.Options{}))
 			l.must(errors.Join(err, s.Close()))
 			return report
 		}
@@ -513,7 +518,7 @@ func TestMirrorJoinsAndLeavesACluster(t *testing.T) {
 		l.start()
 		e.awaitShown(l.machines...)
 		l.stop()
-		if remains, err := Recover(t.Context(), host(l.machines[1]), graven.Options{}); err != nil || len(remains) > 0 {
+		if remains, err := Recover(t.Context(), host(l.machines[1]), base.Options{}); err != nil || len(remains) > 0 {
 			t.Fatalf("%+v: %v", remains, err)
 		}
 		if report := sync(l.machines[1]); report.From != e.View().Size() {

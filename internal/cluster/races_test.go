@@ -11,8 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/testkit/tally"
 )
 
@@ -93,7 +94,7 @@ func TestPowerCutBehindMoves(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var late atomic.Uint64 // the group that has more to do after a restart than the other one
-				l := begin(t, 150+seed, func(o *Options, _ *graven.Options) {
+				l := begin(t, 150+seed, func(o *Options, _ *base.Options) {
 					bind := o.Bind
 					o.Bind = func(n *Node) {
 						bind(n)
@@ -169,8 +170,8 @@ func TestHeldAfterARestart(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			tx := &graven.Tx{Actor: "lab"}
-			tx.Put([]byte("new"), graven.Bytes([]byte("v")), graven.PutOptions{})
+			tx := &vault.Tx{Actor: "lab"}
+			tx.Put([]byte("new"), vault.Bytes([]byte("v")), vault.PutOptions{})
 			_, err = v.Commit(ctx, tx)
 			return err
 		}
@@ -203,8 +204,8 @@ func TestMoveBehindAFailedWrite(t *testing.T) {
 		}
 		p.disk.slow.Store(int64(200 * time.Millisecond))
 		go func() {
-			tx := &graven.Tx{Actor: "lab", ID: "last"}
-			tx.Put([]byte("last"), graven.Bytes([]byte("v")), graven.PutOptions{})
+			tx := &vault.Tx{Actor: "lab", ID: "last"}
+			tx.Put([]byte("last"), vault.Bytes([]byte("v")), vault.PutOptions{})
 			_, _ = v.Commit(context.Background(), tx)
 		}()
 		time.Sleep(50 * time.Millisecond) // it is on its way to the others
@@ -226,7 +227,7 @@ func TestMoveByAnOldPlan(t *testing.T) {
 		var armed, caught atomic.Bool
 		free := make(chan bool)
 		var l *lab
-		l = begin(t, 34, func(o *Options, _ *graven.Options) {
+		l = begin(t, 34, func(o *Options, _ *base.Options) {
 			if o.Self.ID == 3 {
 				o.Network = slowSteward{o.Network, func() {
 					if !armed.Load() {
@@ -263,7 +264,7 @@ func TestBarrierWhileItMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var armed atomic.Bool
 		directory := make(chan bool)
-		l := begin(t, 33, func(o *Options, _ *graven.Options) {
+		l := begin(t, 33, func(o *Options, _ *base.Options) {
 			if o.Self.ID == 3 {
 				o.Network = slowSteward{o.Network, func() {
 					if armed.Load() {
@@ -321,8 +322,8 @@ func TestRecoverBesideDamage(t *testing.T) {
 		}
 		l.work.Wait()
 		l.machines[2].flip(rand.New(rand.NewPCG(1, 2)), func(name string) bool { return strings.HasPrefix(name, "vaults/main/log/log-") })
-		host := graven.Host{Disk: l.machines[2].disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
-		if _, err := Recover(t.Context(), host, graven.Options{}); err != nil {
+		host := base.Host{Disk: l.machines[2].disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
+		if _, err := Recover(t.Context(), host, base.Options{}); err != nil {
 			t.Errorf("vault second is not recovered because of vault main: %v", err)
 		}
 	})
@@ -335,8 +336,8 @@ func TestRecoverBetweenGroups(t *testing.T) {
 		at, _ := l.node(0).directory.place("main")
 		l.sent(at.Shard)
 		l.stop()
-		host := graven.Host{Disk: l.machines[2].disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
-		if remains, err := Recover(t.Context(), host, graven.Options{}); err != nil || len(remains) != 1 {
+		host := base.Host{Disk: l.machines[2].disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
+		if remains, err := Recover(t.Context(), host, base.Options{}); err != nil || len(remains) != 1 {
 			t.Errorf("recovered: %+v, %v; wanted vault main", remains, err)
 		}
 	})
@@ -355,7 +356,7 @@ func TestMoveOfAName(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		_ = n.MoveVault(ctx, "new", uint64(3-at.Shard))
-		if err := n.CreateVault(t.Context(), graven.CreateOptions{Vault: "new"}); err != nil {
+		if err := n.CreateVault(t.Context(), base.CreateOptions{Vault: "new"}); err != nil {
 			_, other := n.Vault(t.Context(), "new")
 			t.Errorf("create: %v; use: %v", err, other)
 		}

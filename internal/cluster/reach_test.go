@@ -9,9 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/layout"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // TestReadyMeansServing asks once after each fault, as a balancer does.
@@ -38,7 +39,7 @@ func TestReadyMeansServing(t *testing.T) {
 }
 
 func TestNotReadyWhileTheOnlyVaultIsImported(t *testing.T) {
-	n := &Node{shards: map[groups.GroupID]*shard{}, host: graven.Host{After: time.After}}
+	n := &Node{shards: map[groups.GroupID]*shard{}, host: base.Host{After: time.After}}
 	n.watchdog = &watchdog{node: n}
 	n.watchdog.listing.Stop()
 	n.watchdog.loose.Store(&listing{})
@@ -63,7 +64,7 @@ func TestCatchUpFindsNewVaults(t *testing.T) {
 		l.found("far", "us")
 		short, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		if _, err := late.CatchUpAll(short); !errors.Is(err, graven.ErrBusy) {
+		if _, err := late.CatchUpAll(short); !errors.Is(err, base.ErrBusy) {
 			t.Errorf("a node that is cut off: %v", err)
 		}
 		l.net.heal()
@@ -83,13 +84,13 @@ func TestBroughtBlocksAreForgotten(t *testing.T) {
 		for i := range 4 {
 			value := fmt.Sprint(i, strings.Repeat("v", 300<<10))
 			v, err := leader.now().node.Load().Barrier(t.Context(), "main")
-			var content graven.Content
+			var content vault.Content
 			if err == nil {
 				content, err = v.Stage(t.Context(), strings.NewReader(value))
 			}
 			if err == nil {
-				tx := &graven.Tx{Actor: "lab"}
-				tx.Put([]byte("key"), content, graven.PutOptions{})
+				tx := &vault.Tx{Actor: "lab"}
+				tx.Put([]byte("key"), content, vault.PutOptions{})
 				_, err = v.Commit(t.Context(), tx)
 			}
 			if err != nil {

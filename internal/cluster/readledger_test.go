@@ -9,7 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	recorded "graven/internal/server/reads"
 )
 
@@ -19,8 +20,8 @@ func (l *lab) readLedger(m *machine) *recorded.Ledger {
 	n := m.now().node.Load()
 	ledger, err := recorded.OpenOnNode(context.Background(), "main", recorded.Node{
 		Name: m.member.Name, Vault: n.Vault, Barrier: n.Barrier, Now: time.Now, After: time.After, Run: rand.Text(),
-		Create: func(ctx context.Context, name string) (*graven.Vault, error) {
-			if err := n.CreateVault(ctx, graven.CreateOptions{Vault: name}); err != nil {
+		Create: func(ctx context.Context, name string) (*vault.Vault, error) {
+			if err := n.CreateVault(ctx, base.CreateOptions{Vault: name}); err != nil {
 				return nil, err
 			}
 			return n.Barrier(ctx, name)
@@ -33,12 +34,12 @@ func (l *lab) readLedger(m *machine) *recorded.Ledger {
 // The reads of surviving nodes are recorded exactly once when the leader dies. Only the dead node leaves a gap, and only
 // in bounded mode.
 func TestReadLedgerAcrossAnElection(t *testing.T) {
-	for mode, write := range map[string]func(*recorded.Ledger, context.Context, string, *recorded.Event) (*graven.Receipt, error){
+	for mode, write := range map[string]func(*recorded.Ledger, context.Context, string, *recorded.Event) (*vault.Receipt, error){
 		"strict": (*recorded.Ledger).Record, "bounded": (*recorded.Ledger).RecordAhead,
 	} {
 		t.Run(mode, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := begin(t, 93, func(o *Options, _ *graven.Options) { o.Shards = 1 }, "", "", "")
+				l := begin(t, 93, func(o *Options, _ *base.Options) { o.Shards = 1 }, "", "", "")
 				ledgers := map[*machine]*recorded.Ledger{}
 				for _, m := range l.machines {
 					ledgers[m] = l.readLedger(m)
@@ -102,7 +103,7 @@ func TestReadLedgerAcrossAnElection(t *testing.T) {
 				if mode == "strict" && len(gaps) != 0 || mode == "bounded" && (len(gaps) != 1 || gaps[0].Open || gaps[0].Node != leader.member.Name) {
 					t.Errorf("after the death of %s the gaps are %v", leader.member.Name, gaps)
 				}
-				found, _, err := recorded.CheckReplicas(l.replica(leader), own, func(v *graven.Vault) error {
+				found, _, err := recorded.CheckReplicas(l.replica(leader), own, func(v *vault.Vault) error {
 					_, err := n.Barrier(t.Context(), v.Name())
 					return err
 				})

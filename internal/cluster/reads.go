@@ -6,14 +6,15 @@ import (
 	"fmt"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // Vault returns this node's replica of a vault, for reading: what it has applied so far, which may
-// be behind. [graven.ErrNoVault]: no vault has that name, or it belongs to another region.
-// [graven.ErrBusy]: the replica is on its way.
-func (n *Node) Vault(_ context.Context, name string) (*graven.Vault, error) {
+// be behind. [base.ErrNoVault]: no vault has that name, or it belongs to another region.
+// [base.ErrBusy]: the replica is on its way.
+func (n *Node) Vault(_ context.Context, name string) (*vault.Vault, error) {
 	if n.isMirror(name) {
 		return n.copyOf(name).vault()
 	}
@@ -28,7 +29,7 @@ func (n *Node) Vault(_ context.Context, name string) (*graven.Vault, error) {
 func (n *Node) named(name string) (*replica, error) {
 	p, ok := n.directory.place(name)
 	if !ok {
-		return nil, fmt.Errorf("vault %q: %w", name, graven.ErrNoVault)
+		return nil, fmt.Errorf("vault %q: %w", name, base.ErrNoVault)
 	}
 	s := n.shard(p.Shard)
 	if s == nil {
@@ -36,7 +37,7 @@ func (n *Node) named(name string) (*replica, error) {
 	}
 	r := s.named(name)
 	if (r == nil || r.vault.Load() == nil) && n.isRemoved(name) {
-		return nil, fmt.Errorf("vault %q: %w", name, graven.ErrRemoved)
+		return nil, fmt.Errorf("vault %q: %w", name, base.ErrRemoved)
 	}
 	if r != nil {
 		return r, nil
@@ -49,7 +50,7 @@ func (n *Node) named(name string) (*replica, error) {
 
 // Barrier returns when this node's replica of a vault shows everything that was acknowledged,
 // anywhere, before Barrier was called. A read after it is linearizable.
-func (n *Node) Barrier(ctx context.Context, name string) (v *graven.Vault, err error) {
+func (n *Node) Barrier(ctx context.Context, name string) (v *vault.Vault, err error) {
 	err = n.watchdog.guard(ctx, func(ctx context.Context) error {
 		v, err = n.barrier(ctx, name)
 		return err
@@ -57,7 +58,7 @@ func (n *Node) Barrier(ctx context.Context, name string) (v *graven.Vault, err e
 	return v, err
 }
 
-func (n *Node) barrier(ctx context.Context, name string) (*graven.Vault, error) {
+func (n *Node) barrier(ctx context.Context, name string) (*vault.Vault, error) {
 	asked := n.host.Now()
 	p, ok := n.directory.place(name)
 	if !ok { // it may be so new that the directory has not come here yet
@@ -77,7 +78,7 @@ func (n *Node) barrier(ctx context.Context, name string) (*graven.Vault, error) 
 			return nil, fmt.Errorf("vault %q: %w", name, err)
 		}
 		if err := s.await(ctx, read); err != nil {
-			return nil, fmt.Errorf("vault %q: %w: this node has not caught up: %w", name, graven.ErrBusy, err)
+			return nil, fmt.Errorf("vault %q: %w: this node has not caught up: %w", name, base.ErrBusy, err)
 		}
 	}
 	var r *replica
@@ -101,7 +102,7 @@ func (n *Node) barrier(ctx context.Context, name string) (*graven.Vault, error) 
 // Recent returns this node's replica of a vault if it is known to show everything that was
 // acknowledged until so long ago, and otherwise does what Barrier does. Age is measured by the clock
 // of this node alone.
-func (n *Node) Recent(ctx context.Context, name string, age time.Duration) (*graven.Vault, error) {
+func (n *Node) Recent(ctx context.Context, name string, age time.Duration) (*vault.Vault, error) {
 	if v := n.recentMirror(name, age); v != nil {
 		return v, nil
 	}
@@ -123,13 +124,13 @@ func (n *Node) readIndex(ctx context.Context, g groups.GroupID) (uint64, error) 
 		}
 		// No leader, or a new one.
 		if err := n.pause(ctx, n.opts.Tick); err != nil {
-			return 0, fmt.Errorf("%w: the group has no leader: %w", graven.ErrBusy, err)
+			return 0, fmt.Errorf("%w: the group has no leader: %w", base.ErrBusy, err)
 		}
 	}
 }
 
 // filed returns the vault when it has filed all groups that count as applied.
-func (r *replica) filed(ctx context.Context) (*graven.Vault, error) {
+func (r *replica) filed(ctx context.Context) (*vault.Vault, error) {
 	v, err := r.signed()
 	if err != nil {
 		return nil, err
@@ -148,7 +149,7 @@ func (r *replica) filed(ctx context.Context) (*graven.Vault, error) {
 func (n *Node) Leader(name string) (Member, error) {
 	p, ok := n.directory.place(name)
 	if !ok {
-		return Member{}, fmt.Errorf("vault %q: %w", name, graven.ErrNoVault)
+		return Member{}, fmt.Errorf("vault %q: %w", name, base.ErrNoVault)
 	}
 	now, err := n.watchdog.groups()
 	if err != nil {

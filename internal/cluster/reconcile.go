@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strconv"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -136,7 +136,7 @@ func (n *Node) serveHeld(_ http.ResponseWriter, r *http.Request) error {
 	}
 	var all holding
 	if err := json.NewDecoder(io.LimitReader(r.Body, 64<<20)).Decode(&all); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	_, err = n.held(r.Context(), g, all)
 	return err
@@ -215,7 +215,7 @@ func (n *Node) serveTakeOver(peer groups.NodeID, r *http.Request) error {
 func groupNamed(r *http.Request) (groups.GroupID, error) {
 	g, err := strconv.ParseUint(r.PathValue("group"), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("group %q: %w", r.PathValue("group"), graven.ErrInvalid)
+		return 0, fmt.Errorf("group %q: %w", r.PathValue("group"), base.ErrInvalid)
 	}
 	return groups.GroupID(g), nil
 }

@@ -13,10 +13,11 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/wal"
 )
@@ -39,11 +40,11 @@ type Remains struct {
 // vaults, and the store is one machine's again. Others may have had more, also what was
 // acknowledged; nothing here can tell. So the vaults are read-only until each is adopted, with
 // the newest checkpoint that anybody has, and that begins a new epoch. The node must not run.
-func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Remains, err error) {
+func Recover(ctx context.Context, host base.Host, o base.Options) (list []Remains, err error) {
 	n := &Node{opts: Options{Logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}, vaults: o, host: host, shards: map[groups.GroupID]*shard{}}
-	n.dir = fsx.NewDir(fsx.Under(host.Disk, "cluster"), rules())
+	n.dir = fsx.NewDir(fsx.Under(host.Disk, "cluster"), folderRules())
 	host.Share, host.Close = n.bequeath, nil // the disk is needed once more
-	if n.store, err = graven.OpenForSync(ctx, host, o); err != nil {
+	if n.store, err = store.OpenForSync(ctx, host, o, scrub.New); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -53,7 +54,7 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 	}()
 	b, err := n.dir.ReadFile("node.json", 4096)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cluster/node.json: %w: this store does not belong to a cluster node", graven.ErrNotFound)
+		return nil, fmt.Errorf("cluster/node.json: %w: this store does not belong to a cluster node", base.ErrNotFound)
 	}
 	var id identity
 	if err == nil {
@@ -119,8 +120,8 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 }
 
 // leave lets the store be one machine's.
-func leave(ctx context.Context, host graven.Host, o graven.Options, alone bool) error {
-	s, err := graven.Open(ctx, host, o)
+func leave(ctx context.Context, host base.Host, o base.Options, alone bool) error {
+	s, err := store.Open(ctx, host, o, scrub.New)
 	if err != nil {
 		return err
 	}
@@ -165,7 +166,7 @@ func (n *Node) inherit(id groups.GroupID, status groups.Status, doubtful map[rec
 // heir lets a vault have all of its groups that the log holds.
 type heir struct{ *replica }
 
-// bequeath implements [graven.Host.Share].
+// bequeath implements [base.Host.Share].
 func (n *Node) bequeath(g *record.Genesis, synced uint64) (base.Shared, error) {
 	shared, err := n.share(g, synced)
 	if err != nil {

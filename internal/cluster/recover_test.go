@@ -11,7 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
@@ -29,18 +32,18 @@ func TestRecover(t *testing.T) {
 		l.until("the last node has it all", func(ctx context.Context) error {
 			value, err := get(ctx, l.node(2), "main", "k29")
 			if err == nil && value == "" {
-				err = graven.ErrBusy
+				err = base.ErrBusy
 			}
 			return err
 		})
 		l.stop()
 
-		host := graven.Host{Disk: l.machines[2].disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
-		remains, err := Recover(t.Context(), host, graven.Options{})
+		host := base.Host{Disk: l.machines[2].disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
+		remains, err := Recover(t.Context(), host, base.Options{})
 		if err != nil || len(remains) != 1 || remains[0].Err != nil || remains[0].Size < 62 {
 			t.Fatalf("%+v, %v", remains, err)
 		}
-		s, err := graven.Open(t.Context(), host, graven.Options{})
+		s, err := store.Open(t.Context(), host, base.Options{}, scrub.New)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,12 +51,12 @@ func TestRecover(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &graven.Tx{Actor: "test"}
-		tx.Put([]byte("k"), graven.Bytes([]byte("too early")), graven.PutOptions{})
-		if _, err := v.Commit(t.Context(), tx); !errors.Is(err, graven.ErrReadOnly) {
+		tx := &vault.Tx{Actor: "test"}
+		tx.Put([]byte("k"), vault.Bytes([]byte("too early")), vault.PutOptions{})
+		if _, err := v.Commit(t.Context(), tx); !errors.Is(err, base.ErrReadOnly) {
 			t.Errorf("before its adoption the vault takes a write: %v", err)
 		}
-		report, err := s.Adopt(t.Context(), "main", graven.AdoptOptions{NothingNewer: true})
+		report, err := s.Adopt(t.Context(), "main", vault.AdoptOptions{NothingNewer: true})
 		if err != nil || report.Epoch != 1 {
 			t.Fatalf("%+v, %v", report, err)
 		}
@@ -82,7 +85,7 @@ func TestRecover(t *testing.T) {
 func TestRecoverWithABlankLog(t *testing.T) {
 	disk := fsx.NewMem()
 	fill(t, disk, "ledger", 10)
-	host := graven.Host{Now: time.Now, After: time.After, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
+	host := base.Host{Now: time.Now, After: time.After, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
 	host.Disk = fsx.Fault(disk, func(c fsx.Call) error {
 		if c.Mutates() && strings.HasSuffix(c.Name, beganFile) {
 			return fsx.ErrIO
@@ -90,11 +93,11 @@ func TestRecoverWithABlankLog(t *testing.T) {
 		return nil
 	})
 	self := Member{ID: 1, Name: "n1"}
-	if _, err := Open(t.Context(), host, graven.Options{}, Options{Self: self, Founders: []Member{self}, Bind: func(*Node) {}, LogBytes: 1 << 15}); !errors.Is(err, fsx.ErrIO) {
+	if _, err := Open(t.Context(), host, base.Options{}, Options{Self: self, Founders: []Member{self}, Bind: func(*Node) {}, LogBytes: 1 << 15}); !errors.Is(err, fsx.ErrIO) {
 		t.Fatal(err)
 	}
 	host.Disk = disk
-	if remains, err := Recover(t.Context(), host, graven.Options{}); err != nil || len(remains) != 1 || !remains[0].Alone {
+	if remains, err := Recover(t.Context(), host, base.Options{}); err != nil || len(remains) != 1 || !remains[0].Alone {
 		t.Errorf("%+v, %v", remains, err)
 	}
 }
@@ -110,12 +113,12 @@ func TestRecoverBeforeTheBeginning(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		m.crash(false)
 		l.work.Wait()
-		host := graven.Host{Disk: m.disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
-		remains, err := Recover(t.Context(), host, graven.Options{})
+		host := base.Host{Disk: m.disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
+		remains, err := Recover(t.Context(), host, base.Options{})
 		if err != nil || len(remains) != 1 || !remains[0].Alone || remains[0].Err != nil {
 			t.Fatalf("%+v, %v", remains, err)
 		}
-		s, err := graven.Open(t.Context(), host, graven.Options{})
+		s, err := store.Open(t.Context(), host, base.Options{}, scrub.New)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,8 +126,8 @@ func TestRecoverBeforeTheBeginning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &graven.Tx{Actor: "test"}
-		tx.Put([]byte("k"), graven.Bytes([]byte("v")), graven.PutOptions{})
+		tx := &vault.Tx{Actor: "test"}
+		tx.Put([]byte("k"), vault.Bytes([]byte("v")), vault.PutOptions{})
 		if _, err := v.Commit(t.Context(), tx); err != nil {
 			t.Error(err)
 		}
@@ -155,8 +158,8 @@ func TestRecoverWhileMoving(t *testing.T) {
 			clients.Go(func() {
 				for i := 0; ctx.Err() == nil; i++ {
 					key := fmt.Sprint("k", i)
-					tx := &graven.Tx{Actor: "lab"}
-					tx.Put([]byte(key), graven.Bytes([]byte("v")), graven.PutOptions{})
+					tx := &vault.Tx{Actor: "lab"}
+					tx.Put([]byte(key), vault.Bytes([]byte("v")), vault.PutOptions{})
 					if _, err := v.Commit(ctx, tx); err == nil {
 						keys, acked = append(keys, key), append(acked, time.Now())
 					} else if v, err = first.Vault(ctx, "main"); err != nil {
@@ -175,12 +178,12 @@ func TestRecoverWhileMoving(t *testing.T) {
 			cancel()
 			clients.Wait()
 			l.work.Wait()
-			host := graven.Host{Disk: l.machines[2].disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
-			remains, err := Recover(t.Context(), host, graven.Options{})
+			host := base.Host{Disk: l.machines[2].disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{9}), Owner: "a test"}
+			remains, err := Recover(t.Context(), host, base.Options{})
 			if err != nil || len(remains) != 1 || remains[0].Err != nil {
 				t.Fatalf("killed after %v: %+v, %v", after, remains, err)
 			}
-			s, err := graven.Open(t.Context(), host, graven.Options{})
+			s, err := store.Open(t.Context(), host, base.Options{}, scrub.New)
 			if err == nil {
 				v, err = s.Vault(t.Context(), "main")
 			}

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 
-	"graven"
 	"graven/internal/engine/vault"
 	"graven/internal/wire/errkind"
 )
@@ -24,14 +23,14 @@ func (n *Node) Peers(service string) map[string]http.RoundTripper {
 	return peers
 }
 
-// ExportStaged writes a result of [graven.Vault.StageFor] for another node. The output includes the value's key, so send
+// ExportStaged writes a result of [vault.Vault.StageFor] for another node. The output includes the value's key, so send
 // it only through [Node.Service].
-func (*Node) ExportStaged(w io.Writer, c graven.Content) error { return vault.Content(c).Export(w) }
+func (*Node) ExportStaged(w io.Writer, c vault.Content) error { return vault.Content(c).Export(w) }
 
 // ImportStaged stages in this node's replica what [Node.ExportStaged] has written.
-func (*Node) ImportStaged(ctx context.Context, v *graven.Vault, r io.Reader) (graven.Content, error) {
+func (*Node) ImportStaged(ctx context.Context, v *vault.Vault, r io.Reader) (vault.Content, error) {
 	c, err := engine(v).ImportStaged(ctx, r)
-	return graven.Content(c), err
+	return vault.Content(c), err
 }
 
 // Incomplete reports whether this node may lack a vault of its region, as it does while it copies one.

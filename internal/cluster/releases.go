@@ -20,8 +20,8 @@ import (
 	"slices"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/formatgate"
 )
 
@@ -93,7 +93,7 @@ func (w *releaseWatch) ask(ctx context.Context, peer groups.NodeID) (release for
 	case errors.Is(err, errUnknownRoute):
 		return "", nil
 	case err == nil && !release.Valid():
-		return "", fmt.Errorf("%w: node %d calls its release %.40q", graven.ErrInvalid, peer, release)
+		return "", fmt.Errorf("%w: node %d calls its release %.40q", base.ErrInvalid, peer, release)
 	}
 	return release, err
 }

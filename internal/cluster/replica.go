@@ -13,9 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/wal"
@@ -27,9 +28,9 @@ type replica struct {
 	shard  *shard
 	name   string
 	id     record.VaultID
-	vault  atomic.Pointer[graven.Vault] // nil while it is not served; stored by the shard's goroutine
-	open   atomic.Pointer[graven.Vault] // the same, or what there is of it; nil: nothing that can be read
-	broken error                        // why it is not served; owned by the shard's goroutine
+	vault  atomic.Pointer[vault.Vault] // nil while it is not served; stored by the shard's goroutine
+	open   atomic.Pointer[vault.Vault] // the same, or what there is of it; nil: nothing that can be read
+	broken error                       // why it is not served; owned by the shard's goroutine
 	// closed is the last entry that may have been proposed by this vault before it was closed and
 	// opened again, or made again: it does not have them yet. Owned by the shard's goroutine.
 	closed uint64
@@ -165,7 +166,7 @@ func (r *replica) propose() error {
 	for {
 		if r.ahead != nil { // values went ahead of it: those who decide now may be others, and lack them
 			if now, err := r.shard.members(); err != nil || !slices.Equal(now.Voters, r.ahead.Voters) {
-				return graven.ErrNotLeader // it is tried again
+				return base.ErrNotLeader // it is tried again
 			}
 		}
 		// Not in a later term: others may have decided something in between.
@@ -175,7 +176,7 @@ func (r *replica) propose() error {
 			if err := n.pause(n.ctx, n.opts.Tick); err != nil {
 				return errLost
 			}
-		case errors.Is(err, graven.ErrClosed):
+		case errors.Is(err, base.ErrClosed):
 			return errLost // the vault must not take it for a broken disk
 		default:
 			return hallError(err)
@@ -207,7 +208,7 @@ func (r *replica) release(g pendingGroup) {
 }
 
 // apply gives the vault a group that was decided.
-func (r *replica) apply(v *graven.Vault, e groups.Entry) error {
+func (r *replica) apply(v *vault.Vault, e groups.Entry) error {
 	_, term, g, err := wal.Unpack(e.Data)
 	if err != nil {
 		return err
@@ -275,7 +276,7 @@ func (r *replica) Confirm() error {
 		})
 	}
 	if err != nil || !leads {
-		return fmt.Errorf("vault %q: %w", r.name, graven.ErrNotLeader)
+		return fmt.Errorf("vault %q: %w", r.name, base.ErrNotLeader)
 	}
 	return nil
 }
@@ -293,8 +294,8 @@ func (r *replica) Spread(b record.Block, open func() (fsx.File, error)) error {
 	if err != nil {
 		r.ahead = nil
 	}
-	if errors.Is(err, graven.ErrFull) { // as ErrBusy it would be sent again and again
-		return fmt.Errorf("%w on too many nodes; nothing was written; free some space and try again", graven.ErrFull)
+	if errors.Is(err, base.ErrFull) { // as ErrBusy it would be sent again and again
+		return fmt.Errorf("%w on too many nodes; nothing was written; free some space and try again", base.ErrFull)
 	}
 	return err
 }
@@ -314,7 +315,7 @@ func (r *replica) Fetch(b record.Block) (fsx.File, error) {
 			return f, nil
 		}
 		if r.removedMeanwhile() {
-			return nil, graven.ErrRemoved
+			return nil, base.ErrRemoved
 		}
 		n.opts.Logger.Warn("no peer has a required chunk block; will retry", "vault", r.name, "block", b.ID, "err", err)
 		if err := n.pause(n.ctx, time.Second); err != nil {
@@ -332,7 +333,7 @@ func (r *replica) Heal(id record.ID) ([]byte, error) {
 			r.shard.node.opts.Logger.Warn("a damaged artifact was repaired from a peer", "vault", r.name, "artifact", id, "peer", p)
 			return got[0], nil
 		}
-		if errors.Is(askErr, graven.ErrDamaged) {
+		if errors.Is(askErr, base.ErrDamaged) {
 			askErr = fmt.Errorf("node %d: %v", p, askErr) //nolint:errorlint // the ledger would not report its own damage then
 		}
 		err = errors.Join(err, askErr)
@@ -358,7 +359,7 @@ func (r *replica) Damaged(what error) {
 // Forward implements [base.Shared].
 func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block, open func(record.Block) (fsx.File, error)) (seq uint64, err error) {
 	n := r.shard.node
-	left := fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, graven.ErrClosed)
+	left := fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, base.ErrClosed)
 	// A node with a fault could not apply the record, and so could not give a receipt for it.
 	refusal := n.watchdog.refusal()
 	if refusal != nil {
@@ -397,8 +398,8 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 			// The leader spreads it under his own term. Until then it may take one more election.
 			err := r.bring(limited, peer, b, term+1, func() (fsx.File, error) { return open(b) })
 			switch {
-			case errors.Is(err, graven.ErrFull) && n.watchdog.stepsAside(ctx, peer):
-				return fmt.Errorf("node %d: %w: its disk is full", peer, graven.ErrNotLeader)
+			case errors.Is(err, base.ErrFull) && n.watchdog.stepsAside(ctx, peer):
+				return fmt.Errorf("node %d: %w: its disk is full", peer, base.ErrNotLeader)
 			case errors.As(err, new(*url.Error)) && ctx.Err() == nil: // a block alone writes nothing
 				return repeatable(err)
 			case err != nil:
@@ -408,7 +409,7 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 		e := elder{peer: peer, vault: r.id}
 		body, _, err := n.request(limited, peer, http.MethodPost, e.path("commit"), nil, bytes.NewReader(tx))
 		var said *peerError
-		var conflict *graven.ConflictError
+		var conflict *base.ConflictError
 		switch {
 		case err == nil:
 			defer body.Close()
@@ -416,11 +417,11 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 		case errors.As(err, &said), errors.As(err, &conflict):
 			return err
 		case errors.Is(err, mesh.ErrUnsent):
-			return fmt.Errorf("%w: %w", graven.ErrBusy, err)
+			return fmt.Errorf("%w: %w", base.ErrBusy, err)
 		}
 		if err != nil { // it may have come, and the answer got lost
 			_ = n.pause(ctx, n.opts.Tick) // who has an id asks again at once
-			return fmt.Errorf("%w: %w", graven.ErrUnknown, err)
+			return fmt.Errorf("%w: %w", base.ErrUnknown, err)
 		}
 		return nil
 	})

@@ -9,8 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/block"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/wal"
@@ -86,7 +89,7 @@ func TestDiverged(t *testing.T) {
 		odd := l.others(l.leader())[0]
 		l.shows(odd, "key", "one")
 		l.stop(odd)
-		store, err := graven.Open(t.Context(), graven.Host{Disk: odd.disk, Now: time.Now, Rand: strings.NewReader(strings.Repeat("r", 999))}, graven.Options{ScrubPeriod: -1})
+		store, err := store.Open(t.Context(), base.Host{Disk: odd.disk, Now: time.Now, Rand: strings.NewReader(strings.Repeat("r", 999))}, base.Options{ScrubPeriod: -1}, scrub.New)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,8 +97,8 @@ func TestDiverged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &graven.Tx{Actor: "an operator"}
-		tx.Put([]byte("key"), graven.Bytes([]byte("two")), graven.PutOptions{})
+		tx := &vault.Tx{Actor: "an operator"}
+		tx.Put([]byte("key"), vault.Bytes([]byte("two")), vault.PutOptions{})
 		if _, err := v.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
@@ -115,12 +118,12 @@ func TestDiverged(t *testing.T) {
 // TestFounderDies lets the node that founds a vault die with it. The others have its keys.
 func TestFounderDies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 9, func(o *Options, _ *graven.Options) { o.Shards = 1 }, "", "", "")
+		l := begin(t, 9, func(o *Options, _ *base.Options) { o.Shards = 1 }, "", "", "")
 		founder := l.leader()
 		for _, m := range l.others(founder) {
 			l.net.keepFrom(m.member.ID, true) // nobody gives them keys that they ask for
 		}
-		if err := founder.now().node.Load().CreateVault(t.Context(), graven.CreateOptions{Vault: "second"}); err != nil {
+		if err := founder.now().node.Load().CreateVault(t.Context(), base.CreateOptions{Vault: "second"}); err != nil {
 			t.Fatal(err)
 		}
 		founder.crash(true)
@@ -156,8 +159,8 @@ func TestLongValueSurvives(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			tx := &graven.Tx{Actor: "lab", ID: key}
-			tx.Put([]byte(key), c, graven.PutOptions{})
+			tx := &vault.Tx{Actor: "lab", ID: key}
+			tx.Put([]byte(key), c, vault.PutOptions{})
 			if _, err := v.Commit(t.Context(), tx); err != nil {
 				t.Fatal(err)
 			}
@@ -283,15 +286,15 @@ func TestDeposedRefuses(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			tx := &graven.Tx{Actor: "lab", ID: "delete"}
-			tx.Delete([]byte("key"), graven.DeleteOptions{AllowAbsent: true})
+			tx := &vault.Tx{Actor: "lab", ID: "delete"}
+			tx.Delete([]byte("key"), vault.DeleteOptions{AllowAbsent: true})
 			_, err = v.Commit(ctx, tx)
 			return err
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		tx := &graven.Tx{Actor: "lab", ID: "new"}
-		tx.Put([]byte("key"), graven.Bytes([]byte("new")), graven.PutOptions{If: &record.Cond{Kind: record.Absent}})
+		tx := &vault.Tx{Actor: "lab", ID: "new"}
+		tx.Put([]byte("key"), vault.Bytes([]byte("new")), vault.PutOptions{If: &record.Cond{Kind: record.Absent}})
 		// The request arrives before the node can hear of the new leader. Otherwise the scheduler
 		// would decide whether the stale state is consulted at all.
 		answer := make(chan error, 1)
@@ -337,7 +340,7 @@ func TestOldTerm(t *testing.T) {
 // acknowledged is in the log or in the vaults.
 func TestCutBlackout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 15, func(o *Options, _ *graven.Options) { o.CutEntries = 1 }, "", "", "")
+		l := begin(t, 15, func(o *Options, _ *base.Options) { o.CutEntries = 1 }, "", "", "")
 		for round := range 5 {
 			for i := range 10 {
 				l.put(l.node(i%3), "main", fmt.Sprint(round, "-", i), "v")

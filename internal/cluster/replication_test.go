@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/vault"
 )
 
 // An isolated leader still believes that it leads, and can sync its own log. That must not be enough for a receipt.
@@ -47,7 +47,7 @@ func TestFollowersApplyEveryGroup(t *testing.T) {
 }
 
 // eachLeader hands the vault main to each node in turn, and calls do with the leader's replica.
-func (l *lab) eachLeader(do func(m *machine, v *graven.Vault)) {
+func (l *lab) eachLeader(do func(m *machine, v *vault.Vault)) {
 	at, _ := l.node(0).directory.place("main")
 	for _, m := range l.all() {
 		l.give(at.Shard, m.member.ID)
@@ -64,7 +64,7 @@ func TestNewLeaderEnforcesWriteOnceKeys(t *testing.T) {
 		_, err := v.SetPolicy(t.Context(), doc, number)
 		l.must(err)
 		l.put(l.node(0), "main", "evidence/1", "first")
-		l.eachLeader(func(m *machine, v *graven.Vault) {
+		l.eachLeader(func(m *machine, v *vault.Vault) {
 			if err := putPlain("evidence/1", "second")(t.Context(), v); err == nil || !strings.Contains(err.Error(), "once") {
 				t.Fatalf("node %d answered %v, expected a refusal of the write-once key", m.member.ID, err)
 			}
@@ -76,15 +76,15 @@ func TestNewLeaderEnforcesWriteOnceKeys(t *testing.T) {
 func TestNewLeaderRecognizesARetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 38, nil, "", "", "")
-		commit := func(v *graven.Vault) *graven.Receipt {
-			tx := &graven.Tx{Actor: "lab", ID: "order 1"}
-			tx.Append(graven.Bytes([]byte("one effect")), "")
+		commit := func(v *vault.Vault) *vault.Receipt {
+			tx := &vault.Tx{Actor: "lab", ID: "order 1"}
+			tx.Append(vault.Bytes([]byte("one effect")), "")
 			receipt, err := v.Commit(t.Context(), tx)
 			l.must(err)
 			return receipt
 		}
 		first := commit(l.machines[0].current("main"))
-		l.eachLeader(func(m *machine, v *graven.Vault) {
+		l.eachLeader(func(m *machine, v *vault.Vault) {
 			if again := commit(v); again.Seq != first.Seq {
 				t.Fatalf("node %d answered the retry with record %d, expected %d", m.member.ID, again.Seq, first.Seq)
 			}

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/storage/health"
 )
 
@@ -122,7 +122,7 @@ func (w *watchdog) exchange(ctx context.Context, peer groups.NodeID, readiness b
 func (w *watchdog) serveHealth(peer groups.NodeID, answer http.ResponseWriter, r *http.Request) error {
 	var theirs report
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxReport)).Decode(&theirs); err != nil {
-		return fmt.Errorf("a node's health report: %w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("a node's health report: %w: %w", base.ErrInvalid, err)
 	}
 	if theirs.Grade != fit || w.grade() != fit { // a node that falls sick later must ask anew who is fit
 		w.peers.note(peer, &theirs, w.looks.Load())

@@ -8,18 +8,20 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 var officer = retention.Change{Actor: "officer", Reason: "a test", Future: true}
 
-func oneShard(o *Options, _ *graven.Options) { o.Shards = 1 }
+func oneShard(o *Options, _ *base.Options) { o.Shards = 1 }
 
 // with calls do on a machine's replica of the vault main, behind a barrier, until it works.
-func (l *lab) with(m *machine, what string, do func(ctx context.Context, v *graven.Vault) error) {
+func (l *lab) with(m *machine, what string, do func(ctx context.Context, v *vault.Vault) error) {
 	l.t.Helper()
 	l.until(fmt.Sprintf("%s at node %d", what, m.member.ID), func(ctx context.Context) error {
 		v, err := m.now().node.Load().Barrier(ctx, "main")
@@ -31,13 +33,13 @@ func (l *lab) with(m *machine, what string, do func(ctx context.Context, v *grav
 }
 
 // replica returns a machine's replica of the vault main once it has caught up.
-func (l *lab) replica(m *machine) (vault *graven.Vault) {
+func (l *lab) replica(m *machine) (opened *vault.Vault) {
 	l.t.Helper()
-	l.with(m, "catching up", func(_ context.Context, v *graven.Vault) error {
-		vault = v
+	l.with(m, "catching up", func(_ context.Context, v *vault.Vault) error {
+		opened = v
 		return nil
 	})
-	return vault
+	return opened
 }
 
 func (l *lab) must(err error) {
@@ -47,10 +49,10 @@ func (l *lab) must(err error) {
 	}
 }
 
-func setClass(ctx context.Context, v *graven.Vault, name, keep string) error {
+func setClass(ctx context.Context, v *vault.Vault, name, keep string) error {
 	period, err := retention.ParsePeriod(keep)
 	if err == nil {
-		_, err = v.Retention().SetClass(ctx, retention.Class{Name: name, Keep: period, Mode: retention.Compliance, Encrypt: true}, officer)
+		_, err = retentionadmin.New(v).SetClass(ctx, retention.Class{Name: name, Keep: period, Mode: retention.Compliance, Encrypt: true}, officer)
 	}
 	return err
 }
@@ -58,25 +60,25 @@ func setClass(ctx context.Context, v *graven.Vault, name, keep string) error {
 // encrypting gives the vault main the encrypted class "people", through a follower.
 func (l *lab) encrypting(keep string) {
 	l.t.Helper()
-	l.with(l.others(l.leader())[0], "setting a class", func(ctx context.Context, v *graven.Vault) error { return setClass(ctx, v, "people", keep) })
+	l.with(l.others(l.leader())[0], "setting a class", func(ctx context.Context, v *vault.Vault) error { return setClass(ctx, v, "people", keep) })
 }
 
 // putSecret writes a value of the class "people". The key is also the idempotency id.
-func putSecret(ctx context.Context, v *graven.Vault, key, value, subject string) (*graven.Receipt, error) {
+func putSecret(ctx context.Context, v *vault.Vault, key, value, subject string) (*vault.Receipt, error) {
 	c, err := v.StageBytes(ctx, []byte(value), "people")
 	if err != nil {
 		return nil, err
 	}
 	defer c.Discard()
-	tx := &graven.Tx{Actor: "lab", ID: key, Class: "people", DataSubject: subject}
-	tx.Put([]byte(key), c, graven.PutOptions{})
+	tx := &vault.Tx{Actor: "lab", ID: key, Class: "people", DataSubject: subject}
+	tx.Put([]byte(key), c, vault.PutOptions{})
 	return v.Commit(ctx, tx)
 }
 
 // secret is putSecret at a machine, until it works.
-func (l *lab) secret(m *machine, key, value, subject string) (receipt *graven.Receipt) {
+func (l *lab) secret(m *machine, key, value, subject string) (receipt *vault.Receipt) {
 	l.t.Helper()
-	l.with(m, "writing "+key, func(ctx context.Context, v *graven.Vault) (err error) {
+	l.with(m, "writing "+key, func(ctx context.Context, v *vault.Vault) (err error) {
 		receipt, err = putSecret(ctx, v, key, value, subject)
 		return err
 	})
@@ -85,8 +87,8 @@ func (l *lab) secret(m *machine, key, value, subject string) (receipt *graven.Re
 
 func (l *lab) shred(m *machine, subject string) (report *retention.Report) {
 	l.t.Helper()
-	l.with(m, "shredding", func(ctx context.Context, v *graven.Vault) (err error) {
-		report, err = v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, Expired: subject == "", Change: officer})
+	l.with(m, "shredding", func(ctx context.Context, v *vault.Vault) (err error) {
+		report, err = retentionadmin.New(v).Shred(ctx, retention.ShredRequest{DataSubject: subject, Expired: subject == "", Change: officer})
 		return err
 	})
 	return report
@@ -127,7 +129,7 @@ func (m *machine) keyLines(id string) (lines []string) {
 
 func (l *lab) dataKey(m *machine, key string) string {
 	l.t.Helper()
-	versions, err := l.replica(m).Retention().Show(l.t.Context(), []byte(key))
+	versions, err := retentionadmin.New(l.replica(m)).Show(l.t.Context(), []byte(key))
 	l.must(err)
 	return versions[0].DataKey
 }
@@ -154,8 +156,8 @@ func (l *lab) sameKeyrings(machines ...*machine) {
 func (l *lab) rebuild(m *machine) {
 	l.t.Helper()
 	old := l.replica(m)
-	m.now().node.Load().shard(1).named("main").Damaged(graven.ErrDamaged)
-	l.with(m, "rebuilding", func(_ context.Context, v *graven.Vault) error {
+	m.now().node.Load().shard(1).named("main").Damaged(base.ErrDamaged)
+	l.with(m, "rebuilding", func(_ context.Context, v *vault.Vault) error {
 		if v == old {
 			return errNotHere
 		}

@@ -13,9 +13,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
@@ -40,7 +44,7 @@ func (l *lab) role(vault string) (leader, follower *machine) {
 }
 
 // current returns a machine's replica once it shows all that was acknowledged.
-func (m *machine) current(vault string) (v *graven.Vault) {
+func (m *machine) current(vault string) (v *vault.Vault) {
 	m.lab.t.Helper()
 	m.lab.until("reading "+vault, func(ctx context.Context) (err error) {
 		v, err = m.now().node.Load().Barrier(ctx, vault)
@@ -152,7 +156,7 @@ func TestRotationWithoutAMajorityChangesNothing(t *testing.T) {
 				m.crash(false)
 			}
 		}
-		if _, err := v.Rotate(t.Context()); !errors.Is(err, graven.ErrBusy) {
+		if _, err := v.Rotate(t.Context()); !errors.Is(err, base.ErrBusy) {
 			t.Errorf("rotating alone: %v", err)
 		}
 		l.start()
@@ -166,7 +170,7 @@ func TestRotationWithoutAMajorityChangesNothing(t *testing.T) {
 
 func TestRotationKeepsKeysEncrypted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 24, func(o *Options, v *graven.Options) { // each node has its own passphrase
+		l := begin(t, 24, func(o *Options, v *base.Options) { // each node has its own passphrase
 			head := fmt.Sprintf("-----BEGIN AGE ENCRYPTED FILE-----\n%d ", o.Self.ID)
 			v.SealKey = func(text []byte) ([]byte, error) { return fmt.Appendf(nil, "%s%x", head, text), nil }
 			v.OpenKey = func(_ string, file []byte) ([]byte, error) {
@@ -194,11 +198,11 @@ func TestCompetingProposals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 25, nil, "", "", "")
 		leader, follower := l.role("main")
-		first, err := follower.current("main").ProposeAuthority(graven.AuthorityChange{NewKeys: true})
+		first, err := follower.current("main").ProposeAuthority(rules.AuthorityChange{NewKeys: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		second, err := leader.current("main").ProposeAuthority(graven.AuthorityChange{NewKeys: true})
+		second, err := leader.current("main").ProposeAuthority(rules.AuthorityChange{NewKeys: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -208,7 +212,7 @@ func TestCompetingProposals(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, p := range []*proof.Proposal{first, second} {
-			if _, err := follower.current("main").Enact(t.Context(), p); !errors.Is(err, graven.ErrConflict) {
+			if _, err := follower.current("main").Enact(t.Context(), p); !errors.Is(err, base.ErrConflict) {
 				t.Errorf("a second authority 1: %v", err)
 			}
 		}
@@ -233,13 +237,13 @@ func TestPolicyThroughAFollower(t *testing.T) {
 		if err != nil || v.View().Size() <= receipt.Seq {
 			t.Fatalf("setting the policy: %+v, %v", receipt, err)
 		}
-		if _, err := v.SetPolicy(t.Context(), doc, number); !errors.Is(err, graven.ErrConflict) {
+		if _, err := v.SetPolicy(t.Context(), doc, number); !errors.Is(err, base.ErrConflict) {
 			t.Errorf("setting it after the same number again: %v", err)
 		}
 		l.put(l.node(0), "main", "evidence/1", "first")
 		for _, m := range l.all() {
-			tx := &graven.Tx{Actor: "lab"}
-			tx.Put([]byte("evidence/1"), graven.Bytes([]byte("second")), graven.PutOptions{})
+			tx := &vault.Tx{Actor: "lab"}
+			tx.Put([]byte("evidence/1"), vault.Bytes([]byte("second")), vault.PutOptions{})
 			if _, err := m.current("main").Commit(t.Context(), tx); err == nil {
 				t.Errorf("node %d has overwritten a write-once key", m.member.ID)
 			}
@@ -280,19 +284,19 @@ func TestProposedKeysAreEncryptedWithTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const head = "-----BEGIN AGE ENCRYPTED FILE-----\n"
 		l := begin(t, 29, nil, "", "", "")
-		p, err := l.machines[0].current("main").ProposeAuthority(graven.AuthorityChange{NewKeys: true})
+		p, err := l.machines[0].current("main").ProposeAuthority(rules.AuthorityChange{NewKeys: true})
 		l.must(err)
 		l.stop()
-		l.tune = func(_ *Options, v *graven.Options) {
+		l.tune = func(_ *Options, v *base.Options) {
 			v.SealKey = func(text []byte) ([]byte, error) { return fmt.Appendf(nil, "%s%x", head, text), nil }
 			v.OpenKey = func(_ string, file []byte) ([]byte, error) {
 				return hex.DecodeString(string(bytes.TrimSpace(bytes.TrimPrefix(file, []byte(head)))))
 			}
 		}
 		for _, m := range l.all() {
-			var o graven.Options
+			var o base.Options
 			l.tune(nil, &o)
-			store, err := graven.Open(t.Context(), graven.Host{Disk: m.disk, Now: time.Now, Rand: rand.Reader}, o)
+			store, err := store.Open(t.Context(), base.Host{Disk: m.disk, Now: time.Now, Rand: rand.Reader}, o, scrub.New)
 			l.must(err)
 			_, err = store.RewriteKeys(t.Context(), "main")
 			l.must(errors.Join(err, store.Close()))

@@ -11,14 +11,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/testkit/tally"
 )
 
 // begin lets a lab with a machine for each region found a vault in the first one.
 // It waits until every node of that region has the vault, since CreateVault waits only for a majority.
-func begin(t *testing.T, seed uint64, tune func(*Options, *graven.Options), regions ...string) *lab {
+func begin(t *testing.T, seed uint64, tune func(*Options, *base.Options), regions ...string) *lab {
 	l := newLab(t, seed, regions...)
 	l.tune = tune
 	l.start()
@@ -70,7 +71,7 @@ func TestTwoInstalls(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		t.Run(fmt.Sprint("crash ", crash), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := begin(t, 3, func(o *Options, _ *graven.Options) { o.CutEntries = 10 }, "", "", "")
+				l := begin(t, 3, func(o *Options, _ *base.Options) { o.CutEntries = 10 }, "", "", "")
 				late := l.machines[2]
 				begins := func(m *machine) (at uint64) {
 					if err := m.now().node.Load().loop.ask(func(h *groups.Host) error {
@@ -163,8 +164,8 @@ func TestBlackout(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				v, err := p.node.Load().Vault(ctx, "main")
 				if err == nil {
-					tx := &graven.Tx{Actor: "lab", ID: key}
-					tx.Put([]byte(key), graven.Bytes([]byte(key)), graven.PutOptions{})
+					tx := &vault.Tx{Actor: "lab", ID: key}
+					tx.Put([]byte(key), vault.Bytes([]byte(key)), vault.PutOptions{})
 					_, err = v.Commit(ctx, tx)
 				}
 				cancel()
@@ -196,7 +197,7 @@ func TestRottenReplicas(t *testing.T) {
 		for _, scrub := range []bool{false, true} {
 			t.Run(fmt.Sprint(rotten, " scrub ", scrub), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := begin(t, 5, func(_ *Options, v *graven.Options) {
+					l := begin(t, 5, func(_ *Options, v *base.Options) {
 						if scrub {
 							v.ScrubPeriod = scrubPeriod
 						}
@@ -218,7 +219,7 @@ func TestRottenReplicas(t *testing.T) {
 							if err == nil && got != secret || err == nil && rotten == 3 {
 								t.Fatalf("node %d reads %q", m.member.ID, got)
 							}
-							if err != nil && rotten < 3 && !errors.Is(err, graven.ErrBusy) {
+							if err != nil && rotten < 3 && !errors.Is(err, base.ErrBusy) {
 								t.Errorf("node %d: %v", m.member.ID, err)
 							}
 						}
@@ -271,8 +272,8 @@ func TestResidency(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			tx := &graven.Tx{Actor: marker, ID: "long"}
-			tx.Put([]byte(marker), c, graven.PutOptions{})
+			tx := &vault.Tx{Actor: marker, ID: "long"}
+			tx.Put([]byte(marker), c, vault.PutOptions{})
 			_, err = v.Commit(ctx, tx)
 			return err
 		})
@@ -293,13 +294,13 @@ func TestResidency(t *testing.T) {
 		for i := 3; i < 6; i++ {
 			n := l.node(i)
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			if _, err := n.Vault(ctx, "main"); !errors.Is(err, graven.ErrNoVault) {
+			if _, err := n.Vault(ctx, "main"); !errors.Is(err, base.ErrNoVault) {
 				t.Errorf("node %d has the vault: %v", i+1, err)
 			}
-			if _, err := n.Barrier(ctx, "main"); !errors.Is(err, graven.ErrNoVault) {
+			if _, err := n.Barrier(ctx, "main"); !errors.Is(err, base.ErrNoVault) {
 				t.Errorf("node %d has the vault: %v", i+1, err)
 			}
-			if err := n.CreateVault(ctx, graven.CreateOptions{Vault: "main", Region: "us"}); !errors.Is(err, graven.ErrVaultExists) {
+			if err := n.CreateVault(ctx, base.CreateOptions{Vault: "main", Region: "us"}); !errors.Is(err, base.ErrVaultExists) {
 				t.Errorf("node %d founds a vault of the same name: %v", i+1, err)
 			}
 			for _, ask := range []struct{ method, path, body string }{
@@ -321,7 +322,7 @@ func TestResidency(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := readError(resp); resp.StatusCode < 300 || !errors.Is(err, graven.ErrDenied) {
+				if err := readError(resp); resp.StatusCode < 300 || !errors.Is(err, base.ErrDenied) {
 					t.Errorf("node %d: %s %s: %s, %v", i+1, ask.method, ask.path, resp.Status, err)
 				}
 			}

@@ -11,8 +11,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/storage/block"
 )
@@ -24,7 +25,7 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	handle := func(pattern string, serve func(w http.ResponseWriter, r *http.Request) error) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if err := n.releases.refusal(who(r)); err != nil && r.URL.Path != releasePath {
-				refuse(w, fmt.Errorf("%w: %w", graven.ErrBusy, err))
+				refuse(w, fmt.Errorf("%w: %w", base.ErrBusy, err))
 			} else if err := serve(w, r); err != nil {
 				refuse(w, err)
 			}
@@ -39,7 +40,7 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 			return serve(w, r)
 		})
 	}
-	vault := func(pattern string, serve func(v *graven.Vault, w http.ResponseWriter, r *http.Request) error) {
+	opened := func(pattern string, serve func(v *vault.Vault, w http.ResponseWriter, r *http.Request) error) {
 		inRegion(pattern, func(w http.ResponseWriter, r *http.Request) error {
 			rep, v, err := n.replicaOf(r.PathValue("vault"))
 			if rep != nil && v == nil && r.Method != http.MethodPut { // who lacks more can have what there is
@@ -71,33 +72,33 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	inRegion("POST /mirrors/{what}", func(w http.ResponseWriter, r *http.Request) error { return n.serveMirror(who(r), w, r) })
 	inRegion("POST /cosign", n.cosigning.serveCosign)
 	n.cosigning.routeWitnesses(inRegion)
-	vault("POST /vaults/{vault}/commit", func(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+	opened("POST /vaults/{vault}/commit", func(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 		n.loop.awaited.Store(true)
 		return serveCommit(v, w, r)
 	})
-	vault("POST /vaults/{vault}/commit-facts", serveCommit)
-	vault("GET /vaults/{vault}/founding", serveFounding)
-	vault("GET /vaults/{vault}/head", serveHead)
-	vault("GET /vaults/{vault}/size", serveSize)
-	vault("GET /vaults/{vault}/listing", serveListing)
-	vault("POST /vaults/{vault}/file", serveFile)
-	vault("GET /vaults/{vault}/lines", serveLines)
-	vault("POST /vaults/{vault}/artifacts", serveArtifacts)
-	vault("GET /vaults/{vault}/ended", serveEnded)
-	vault("GET /vaults/{vault}/blocks/{id}", serveBlock)
+	opened("POST /vaults/{vault}/commit-facts", serveCommit)
+	opened("GET /vaults/{vault}/founding", serveFounding)
+	opened("GET /vaults/{vault}/head", serveHead)
+	opened("GET /vaults/{vault}/size", serveSize)
+	opened("GET /vaults/{vault}/listing", serveListing)
+	opened("POST /vaults/{vault}/file", serveFile)
+	opened("GET /vaults/{vault}/lines", serveLines)
+	opened("POST /vaults/{vault}/artifacts", serveArtifacts)
+	opened("GET /vaults/{vault}/ended", serveEnded)
+	opened("GET /vaults/{vault}/blocks/{id}", serveBlock)
 	inRegion("PUT /vaults/{vault}/blocks/{id}", n.serveBrought)
-	vault("GET /vaults/{vault}/keyring", n.serveBatches)
-	vault("GET /vaults/{vault}/keyring/{batch}", serveBatch)
-	vault("PUT /vaults/{vault}/keyring/{batch}", serveTakeBatch)
-	vault("GET /vaults/{vault}/shredded", n.serveShredded)
-	vault("GET /vaults/{vault}/drafts", serveDrafts)
-	vault("POST /vaults/{vault}/snapshots", serveMakeSnapshot)
-	vault("PUT /vaults/{vault}/snapshots", serveKeepSnapshot)
-	vault("DELETE /vaults/{vault}/snapshots", serveDropSnapshot)
-	vault("GET /vaults/{vault}/manifest", serveManifest)
-	vault("GET /vaults/{vault}/clock", serveClock)
-	vault("GET /vaults/{vault}/signing-keys", n.serveMayRotate)
-	vault("POST /vaults/{vault}/signer", servePrepareSigner)
+	opened("GET /vaults/{vault}/keyring", n.serveBatches)
+	opened("GET /vaults/{vault}/keyring/{batch}", serveBatch)
+	opened("PUT /vaults/{vault}/keyring/{batch}", serveTakeBatch)
+	opened("GET /vaults/{vault}/shredded", n.serveShredded)
+	opened("GET /vaults/{vault}/drafts", serveDrafts)
+	opened("POST /vaults/{vault}/snapshots", serveMakeSnapshot)
+	opened("PUT /vaults/{vault}/snapshots", serveKeepSnapshot)
+	opened("DELETE /vaults/{vault}/snapshots", serveDropSnapshot)
+	opened("GET /vaults/{vault}/manifest", serveManifest)
+	opened("GET /vaults/{vault}/clock", serveClock)
+	opened("GET /vaults/{vault}/signing-keys", n.serveMayRotate)
+	opened("POST /vaults/{vault}/signer", servePrepareSigner)
 	inRegion("GET /signer/first-keys", n.serveFirstKeys)
 	inRegion("POST /signer/begin", n.serveBegin)
 	inRegion("GET /vaults/{vault}/signing-keys/{set}", func(w http.ResponseWriter, r *http.Request) error { return n.serveSigningKeys(who(r), w, r) })
@@ -107,10 +108,10 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 
 // replicaOf finds a replica of this node, and its vault, which the replica may lose at any moment. With
 // an error the vault is nil, and the replica, if there is one, lacks something.
-func (n *Node) replicaOf(id string) (*replica, *graven.Vault, error) {
+func (n *Node) replicaOf(id string) (*replica, *vault.Vault, error) {
 	vault, err := record.ParseVaultID(id)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return nil, nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -132,9 +133,9 @@ func (n *Node) replicaOf(id string) (*replica, *graven.Vault, error) {
 }
 
 // maxForwarded bounds a transaction of another replica: its values and op lines.
-const maxForwarded = 2*graven.MaxInline + 64<<20
+const maxForwarded = 2*vault.MaxInline + 64<<20
 
-func serveCommit(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveCommit(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	text, err := io.ReadAll(io.LimitReader(r.Body, maxForwarded))
 	if err != nil {
 		return err
@@ -142,7 +143,7 @@ func serveCommit(v *graven.Vault, w http.ResponseWriter, r *http.Request) error 
 	return answerForwarded(r.Context(), w, v, text)
 }
 
-func serveFounding(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
+func serveFounding(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
 	f, err := engine(v).Founding()
 	if err != nil {
 		return err
@@ -150,7 +151,7 @@ func serveFounding(v *graven.Vault, w http.ResponseWriter, _ *http.Request) erro
 	return json.NewEncoder(w).Encode(foundingText{*f, f.Keys.Log, f.Keys.Cosigner})
 }
 
-func serveHead(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
+func serveHead(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
 	head := engine(v).Head()
 	if len(head) == 0 {
 		return fmt.Errorf("vault %q: %w: it has not caught up with its signer", v.Name(), errNotHere)
@@ -159,10 +160,10 @@ func serveHead(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
 	return err
 }
 
-func serveLines(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveLines(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	from, err := strconv.ParseUint(r.URL.Query().Get("from"), 10, 64)
 	if err != nil {
-		return fmt.Errorf("from=%q: %w", r.URL.Query().Get("from"), graven.ErrInvalid)
+		return fmt.Errorf("from=%q: %w", r.URL.Query().Get("from"), base.ErrInvalid)
 	}
 	lines, err := engine(v).Lines(from)
 	if err != nil {
@@ -185,7 +186,7 @@ func compressed(w io.Writer, text []byte) error {
 // maxIDs bounds how many artifacts one request asks for.
 const maxIDs = 1 << 20
 
-func serveArtifacts(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveArtifacts(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	var ids []record.ID
 	asked := map[record.ID]bool{}
 	for lines := bufio.NewScanner(r.Body); lines.Scan(); {
@@ -194,7 +195,7 @@ func serveArtifacts(v *graven.Vault, w http.ResponseWriter, r *http.Request) err
 			err = errors.New("the artifact is listed twice")
 		}
 		if err != nil || len(ids) == maxIDs {
-			return fmt.Errorf("artifact %q, number %d of at most %d: %w", lines.Text(), len(ids)+1, maxIDs, errors.Join(graven.ErrInvalid, err))
+			return fmt.Errorf("artifact %q, number %d of at most %d: %w", lines.Text(), len(ids)+1, maxIDs, errors.Join(base.ErrInvalid, err))
 		}
 		ids = append(ids, id)
 	}
@@ -209,21 +210,21 @@ func serveArtifacts(v *graven.Vault, w http.ResponseWriter, r *http.Request) err
 	return compressed(w, frames)
 }
 
-func serveEnded(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveEnded(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	number, err := strconv.ParseUint(q.Get("number"), 10, 64)
 	if err != nil {
-		return fmt.Errorf("number=%q: %w", q.Get("number"), graven.ErrInvalid)
+		return fmt.Errorf("number=%q: %w", q.Get("number"), base.ErrInvalid)
 	}
 	var e ended
 	e.Count, e.Ended = engine(v).Ended(q.Get("class"), number)
 	return json.NewEncoder(w).Encode(e)
 }
 
-func serveBlock(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveBlock(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	id, err := record.ParseID("sha256:" + r.PathValue("id"))
 	if err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	f, err := engine(v).OpenBlock(record.Block{ID: id})
 	if err != nil {
@@ -259,7 +260,7 @@ func (n *Node) serveBrought(w http.ResponseWriter, r *http.Request) error {
 	errs = append(errs, err)
 	term, err := strconv.ParseUint(q.Get("term"), 10, 64)
 	if err = errors.Join(append(errs, err)...); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	body, end := rep.arriving.watch(b.ID, r.Body)
 	defer end()

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -34,13 +34,13 @@ func TestPeersAskTooMuch(t *testing.T) {
 			t.Fatal(err)
 		}
 		twice := []record.ID{{1}, {1}}
-		if _, err := (&elder{l.node(1), 1, v.ID()}).Artifacts(t.Context(), twice); !errors.Is(err, graven.ErrInvalid) {
+		if _, err := (&elder{l.node(1), 1, v.ID()}).Artifacts(t.Context(), twice); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("one artifact is asked for twice: %v", err)
 		}
 		for i := range maxKeys + 1 {
 			var id record.VaultID
 			binary.BigEndian.PutUint32(id[:], uint32(i))
-			if err := l.node(0).keepKeys(id, []byte("keys")); (err != nil) != (i == maxKeys) || err != nil && !errors.Is(err, graven.ErrBusy) {
+			if err := l.node(0).keepKeys(id, []byte("keys")); (err != nil) != (i == maxKeys) || err != nil && !errors.Is(err, base.ErrBusy) {
 				t.Fatalf("keys of vault %d that is not there: %v", i, err)
 			}
 		}

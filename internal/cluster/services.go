@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"net/url"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 )
 
 // Services let a layer above the cluster send a request to the node that owns its state, such as an upload or a lock
@@ -32,7 +32,7 @@ func (n *Node) RegisterService(name string, h http.Handler) { n.services.Store(n
 // when the handler first flushes.
 //
 // Every response is the handler's own. Errors name the node, and may wrap
-// [graven/internal/cluster/mesh.ErrUnsent], or [graven.ErrBusy] if the name is not registered there.
+// [graven/internal/cluster/mesh.ErrUnsent], or [base.ErrBusy] if the name is not registered there.
 func (n *Node) Service(name string, to groups.NodeID) http.RoundTripper {
 	return serviceTransport{n, name, to}
 }
@@ -76,12 +76,12 @@ func (t serviceTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (n *Node) serveService(w http.ResponseWriter, r *http.Request) error {
 	h, ok := n.services.Load(r.PathValue("service"))
 	if !ok {
-		return fmt.Errorf("it does not serve %s, or not yet: %w", r.PathValue("service"), graven.ErrBusy)
+		return fmt.Errorf("it does not serve %s, or not yet: %w", r.PathValue("service"), base.ErrBusy)
 	}
 	target := r.Header.Get(targetHeader)
 	u, err := url.ParseRequestURI(target)
 	if err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()

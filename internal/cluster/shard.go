@@ -12,9 +12,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/storage/wal"
 )
@@ -183,28 +183,28 @@ func (s *shard) add(r *replica) {
 }
 
 // open opens the vault of a replica, which does not serve it yet.
-func (s *shard) open(ctx context.Context, r *replica) (*graven.Vault, error) {
+func (s *shard) open(ctx context.Context, r *replica) (*vault.Vault, error) {
 	if s.node.storesMirror(r.name) { // a first push that was never decided; reopen moves it aside
-		return nil, fmt.Errorf("vault %q: %w: this node has a mirror of that name", r.name, graven.ErrNoVault)
+		return nil, fmt.Errorf("vault %q: %w: this node has a mirror of that name", r.name, base.ErrNoVault)
 	}
 	v, err := s.node.store.Vault(ctx, r.name)
 	if err != nil {
 		return nil, err
 	}
 	if v.ID() != r.id {
-		return nil, fmt.Errorf("vault %q: %w: the vault with that name on this node is %v, but the shard has %v", r.name, graven.ErrConflict, v.ID(), r.id)
+		return nil, fmt.Errorf("vault %q: %w: the vault with that name on this node is %v, but the shard has %v", r.name, base.ErrConflict, v.ID(), r.id)
 	}
 	r.open.Store(v)
 	return v, nil
 }
 
-// share implements [graven.Host.Share].
+// share implements [base.Host.Share].
 func (n *Node) share(g *record.Genesis, synced uint64) (base.Shared, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	r := cmp.Or(n.carried(g.Vault), n.lent[g.Vault])
 	if r == nil {
-		return nil, fmt.Errorf("vault %q: %w: it is not in any shard on this node", g.Name, graven.ErrNoVault)
+		return nil, fmt.Errorf("vault %q: %w: it is not in any shard on this node", g.Name, base.ErrNoVault)
 	}
 	r.synced = synced
 	return r, nil
@@ -296,7 +296,7 @@ func (s *shard) apply(e groups.Entry, own bool) {
 		}
 		s.insist("apply a group that is waiting for disk space or the signer", func() error {
 			err := r.apply(r.vault.Load(), e)
-			if waitsForArchive(err) || errors.Is(err, graven.ErrFull) || errors.Is(err, graven.ErrNoSigner) && !errors.Is(err, graven.ErrPoisoned) {
+			if waitsForArchive(err) || errors.Is(err, base.ErrFull) || errors.Is(err, base.ErrNoSigner) && !errors.Is(err, base.ErrPoisoned) {
 				return err
 			}
 			if r.isOutdated() {
@@ -385,7 +385,7 @@ func (s *shard) cutLog() {
 	if err == nil {
 		err = s.node.loop.ask(func(h *groups.Host) error { return h.Cut(s.id, upTo, data) })
 	}
-	if err != nil && !errors.Is(err, graven.ErrClosed) {
+	if err != nil && !errors.Is(err, base.ErrClosed) {
 		s.node.opts.Logger.Error("cannot compact the log of a shard", "shard", s.id, "err", err)
 		return
 	}

@@ -14,9 +14,10 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
@@ -99,15 +100,15 @@ func pendingAside(node string, folders []string) (pending []notice.Notice) {
 	return pending
 }
 
-func (n *Node) serveShredded(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func (n *Node) serveShredded(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	seq, err := strconv.ParseUint(r.URL.Query().Get("seq"), 10, 64)
 	if err != nil {
-		return fmt.Errorf("seq=%q: %w", r.URL.Query().Get("seq"), graven.ErrInvalid)
+		return fmt.Errorf("seq=%q: %w", r.URL.Query().Get("seq"), base.ErrInvalid)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), 10*n.opts.Tick)
 	defer cancel()
 	if _, err := v.Await(ctx, seq); err != nil {
-		return fmt.Errorf("%w: it does not have record %d yet", graven.ErrBusy, seq)
+		return fmt.Errorf("%w: it does not have record %d yet", base.ErrBusy, seq)
 	}
 	keys := engine(v).Ledger().DataKeys
 	if err := keys.FinishShreds(); err != nil { // the committer may still be at it
@@ -122,7 +123,7 @@ func (n *Node) serveShredded(v *graven.Vault, w http.ResponseWriter, r *http.Req
 
 // salvage moves the data keys of a vault's replicas under aside/ into its keyring. One of them may be the last copy of
 // a key, and no shred would reach them there. It returns the folders that still have a keyring.
-func (n *Node) salvage(v *graven.Vault) (remaining []string) {
+func (n *Node) salvage(v *vault.Vault) (remaining []string) {
 	folders, err := fsx.NewDir(n.host.Disk, nil).ReadDir(vaultdir.AsideName)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		n.complain("cannot look for keyrings of replicas that were set aside", err)
@@ -162,7 +163,7 @@ func otherNodes(h *groups.Host, self groups.NodeID) []Member {
 }
 
 // leaveKeyrings prepares the keyring of a vault for the end of its cluster, after which no shred reaches the others.
-func (n *Node) leaveKeyrings(v *graven.Vault, others []Member) error {
+func (n *Node) leaveKeyrings(v *vault.Vault, others []Member) error {
 	if !retains(v) {
 		return nil
 	}

@@ -8,14 +8,14 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 )
 
 // A follower also destroys shredded keys when it is asked about the shred, and when it restarts. Here neither happens.
 func TestFollowersShredUnasked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 67, func(o *Options, _ *graven.Options) {
+		l := begin(t, 67, func(o *Options, _ *base.Options) {
 			o.Network = filtered{o.Network, func(_ groups.NodeID, r *http.Request) bool { return !strings.HasSuffix(r.URL.Path, "/shredded") }}
 		}, "", "", "")
 		l.encrypting("none")

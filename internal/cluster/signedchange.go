@@ -10,8 +10,8 @@ import (
 	"io"
 	"net/http"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -19,7 +19,7 @@ import (
 const maxMembership = 1 << 20
 
 // errUnsigned refuses a change that the authority has not signed.
-var errUnsigned = fmt.Errorf("%w: this cluster's membership changes must be signed by its authority; repeat the command with --authority DIR", graven.ErrDenied)
+var errUnsigned = fmt.Errorf("%w: this cluster's membership changes must be signed by its authority; repeat the command with --authority DIR", base.ErrDenied)
 
 // Membership returns the newest signed membership, or nil if the cluster's changes are not signed.
 func (n *Node) Membership() *SignedMembership {
@@ -37,7 +37,7 @@ func (n *Node) Gone() []Member {
 // of [Node.Add], [Node.SetAddress] and [Node.Remove]. The first signed membership lists the nodes as
 // they are. From then on the cluster accepts only signed changes, for good.
 //
-// [graven.ErrConflict] says that the membership has changed since the signature was made.
+// [base.ErrConflict] says that the membership has changed since the signature was made.
 func (n *Node) ChangeMembership(ctx context.Context, signed *SignedMembership) error {
 	next, err := n.guard.verify(signed)
 	if err != nil {
@@ -75,7 +75,7 @@ func (n *Node) ChangeMembership(ctx context.Context, signed *SignedMembership) e
 	}
 	if p, _, _ = n.directory.snapshot(); p.Signed.digest() != signed.digest() {
 		if now, err := n.guard.verify(cmp.Or(p.Signed, &SignedMembership{})); err != nil || now.Previous != signed.digest() {
-			return fmt.Errorf("%w: the membership was changed at the same time; see %w, and run the command again", graven.ErrConflict, notice.Run("graven cluster members"))
+			return fmt.Errorf("%w: the membership was changed at the same time; see %w, and run the command again", base.ErrConflict, notice.Run("graven cluster members"))
 		}
 	}
 	if c.Leave != nil {
@@ -92,7 +92,7 @@ func (n *Node) allVerify(ctx context.Context, p *plan, signed *SignedMembership)
 		return err
 	}
 	if leaving := n.stillCounted(p); len(leaving) > 0 {
-		return fmt.Errorf("%w: node %q is still being removed; try again when graven cluster status no longer lists it", graven.ErrBusy, leaving[0].Name)
+		return fmt.Errorf("%w: node %q is still being removed; try again when graven cluster status no longer lists it", base.ErrBusy, leaving[0].Name)
 	}
 	errs := n.askEach(ctx, p.Nodes, func(ctx context.Context, _ int, m Member) error {
 		if m.ID == n.opts.Self.ID {
@@ -106,10 +106,10 @@ func (n *Node) allVerify(ctx context.Context, p *plan, signed *SignedMembership)
 	})
 	for i, err := range errs {
 		switch name := p.Nodes[i].Name; {
-		case errors.Is(err, graven.ErrDenied):
+		case errors.Is(err, base.ErrDenied):
 			return fmt.Errorf("node %q has another authority in its ticket: %w", name, err)
 		case err != nil:
-			return fmt.Errorf("%w: node %q does not answer, so it cannot verify the change (%s); start it or remove it first", graven.ErrInvalid, name, err.Error())
+			return fmt.Errorf("%w: node %q does not answer, so it cannot verify the change (%s); start it or remove it first", base.ErrInvalid, name, err.Error())
 		}
 	}
 	return nil
@@ -127,7 +127,7 @@ func (n *Node) memberRoutes(handle func(string, func(http.ResponseWriter, *http.
 	handle("POST "+membershipPath, func(_ http.ResponseWriter, r *http.Request) error {
 		var s SignedMembership
 		if err := json.NewDecoder(io.LimitReader(r.Body, maxMembership)).Decode(&s); err != nil {
-			return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+			return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 		}
 		_, err := n.guard.verify(&s)
 		return err

@@ -10,8 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -31,7 +32,7 @@ func (s *labSigner) Ready() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.away {
-		return graven.ErrNoSigner
+		return base.ErrNoSigner
 	}
 	return nil
 }
@@ -61,7 +62,7 @@ func (s *labSigner) SignCheckpoint(_ proof.VKey, head proof.Checkpoint, _ uint64
 	if head != s.last {
 		path, _ := prove(small.Size, great.Size) // without it the verification fails
 		if err := merkle.VerifyConsistency(small.Size, great.Size, small.Root, great.Root, path); err != nil {
-			return nil, fmt.Errorf("%w: %v", graven.ErrRefused, err)
+			return nil, fmt.Errorf("%w: %v", base.ErrRefused, err)
 		}
 	}
 	s.last = great
@@ -76,7 +77,7 @@ func (s *labSigner) SignCheckpoint(_ proof.VKey, head proof.Checkpoint, _ uint64
 // withSigners starts three nodes, and moves the keys of the vault main to a signer for each, one node at a time.
 func withSigners(t *testing.T, seed uint64) (*lab, map[groups.NodeID]*labSigner) {
 	signers := map[groups.NodeID]*labSigner{}
-	l := begin(t, seed, func(o *Options, v *graven.Options) {
+	l := begin(t, seed, func(o *Options, v *base.Options) {
 		if s := signers[o.Self.ID]; s != nil {
 			v.Signer = s
 		}
@@ -158,7 +159,7 @@ func TestReplicaWithASignerIsRebuilt(t *testing.T) {
 		_, follower := l.role("main")
 		l.put(l.node(0), "main", "key", "before")
 		l.rebuild(follower)
-		l.with(follower, "setting a policy", func(ctx context.Context, v *graven.Vault) error {
+		l.with(follower, "setting a policy", func(ctx context.Context, v *vault.Vault) error {
 			doc, number := v.Policy()
 			doc.Once = []string{"evidence/"}
 			_, err := v.SetPolicy(ctx, doc, number)
@@ -166,7 +167,7 @@ func TestReplicaWithASignerIsRebuilt(t *testing.T) {
 		})
 		l.put(follower.now().node.Load(), "main", "key", "after")
 		l.allSign(signers[1], "key", "after")
-		if _, err := follower.current("main").Rotate(t.Context()); !errors.Is(err, graven.ErrInvalid) {
+		if _, err := follower.current("main").Rotate(t.Context()); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("rotating keys that signers hold: %v", err)
 		}
 		l.stop()

@@ -11,8 +11,8 @@ import (
 	"net/url"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
@@ -36,7 +36,7 @@ func (s *shard) onEveryPeer(ctx context.Context, ask func(context.Context, group
 	}
 	asked.Wait()
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("%w: every node must be running, with a signer that has the same new keys: %v", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: every node must be running, with a signer that has the same new keys: %v", base.ErrInvalid, err)
 	}
 	return nil
 }
@@ -60,10 +60,10 @@ func (r *replica) PrepareSigners(ctx context.Context, vkeys []string) error {
 	return r.shard.postToEveryPeer(ctx, "/vaults/"+r.id.String()+"/signer", vkeys)
 }
 
-func servePrepareSigner(v *graven.Vault, _ http.ResponseWriter, r *http.Request) error {
+func servePrepareSigner(v *vault.Vault, _ http.ResponseWriter, r *http.Request) error {
 	var vkeys []string
 	if json.NewDecoder(io.LimitReader(r.Body, 64<<10)).Decode(&vkeys) != nil || len(vkeys) == 0 {
-		return fmt.Errorf("%w: expected a list of verifier keys", graven.ErrInvalid)
+		return fmt.Errorf("%w: expected a list of verifier keys", base.ErrInvalid)
 	}
 	return engine(v).PrepareSigner(vkeys)
 }
@@ -113,7 +113,7 @@ func (n *Node) serveBegin(_ http.ResponseWriter, r *http.Request) error {
 	err := json.NewDecoder(io.LimitReader(r.Body, 64<<10)).Decode(&first)
 	head, parseErr := proof.ParseCheckpointText([]byte(first.Text))
 	if err != nil || parseErr != nil {
-		return fmt.Errorf("%w: expected a verifier key and a checkpoint", graven.ErrInvalid)
+		return fmt.Errorf("%w: expected a verifier key and a checkpoint", base.ErrInvalid)
 	}
 	if err := signingkeys.Listed(n.vaults.Signer, first.VKey); err != nil {
 		return err

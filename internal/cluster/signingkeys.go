@@ -17,9 +17,10 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/signingkeys"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
@@ -34,7 +35,7 @@ import (
 var _ signingkeys.Peers = (*replica)(nil)
 
 // errKeysGone says that a replica has missed two rotations. It is then copied from a peer.
-var errKeysGone = fmt.Errorf("%w: a later rotation has destroyed these signing keys", graven.ErrDiverged)
+var errKeysGone = fmt.Errorf("%w: a later rotation has destroyed these signing keys", base.ErrDiverged)
 
 // keySet names the keys of one proposed authority: its number, and a hash of its verifier keys.
 type keySet string
@@ -65,7 +66,7 @@ func (k keySet) holds(keys proof.Keys) bool {
 }
 
 func errSignerHolds(node string) error {
-	return fmt.Errorf("%w: a signer holds the signing keys of node %q; give the new keys to the signer of every node, and name them with %w", graven.ErrInvalid, node, notice.Run("graven authority propose --key VKEY --out FILE"))
+	return fmt.Errorf("%w: a signer holds the signing keys of node %q; give the new keys to the signer of every node, and name them with %w", base.ErrInvalid, node, notice.Run("graven authority propose --key VKEY --out FILE"))
 }
 
 // SpreadSigningKeys implements [signingkeys.Peers].
@@ -90,7 +91,7 @@ func (r *replica) SpreadSigningKeys(ctx context.Context, authority uint64, keys 
 			return nil
 		}
 		if r.gone.Load() || n.pause(sending, n.opts.Tick) != nil {
-			return fmt.Errorf("vault %q: %w: the new signing keys have not reached a majority of the nodes, so the old keys stay in force: %v", r.name, graven.ErrBusy, err)
+			return fmt.Errorf("vault %q: %w: the new signing keys have not reached a majority of the nodes, so the old keys stay in force: %v", r.name, base.ErrBusy, err)
 		}
 	}
 }
@@ -108,7 +109,7 @@ func (r *replica) mayRotate(ctx context.Context) error {
 	var asked sync.WaitGroup
 	for i, peer := range peers {
 		asked.Go(func() {
-			if err := n.getJSON(ctx, peer, r.at(peer).path("signing-keys"), nil, new(struct{})); errors.Is(err, graven.ErrInvalid) {
+			if err := n.getJSON(ctx, peer, r.at(peer).path("signing-keys"), nil, new(struct{})); errors.Is(err, base.ErrInvalid) {
 				refusals[i] = err
 			}
 		})
@@ -136,14 +137,14 @@ func (r *replica) SigningKeys(authority uint64, vkeys []string, decided bool) (p
 		case !decided && n.vaults.Signer != nil:
 			return keys, fmt.Errorf("node %q: %w; and no node that answers has the keys of the proposed authority %d in files", n.opts.Self.Name, unlisted, authority)
 		case !decided:
-			return keys, fmt.Errorf("%w: no node that answers has the signing keys of the proposed authority %d; start the nodes that are down, or create the proposal again, which generates the keys: %v", graven.ErrInvalid, authority, err)
-		case errors.Is(unlisted, graven.ErrNoSigner): // it may have them
+			return keys, fmt.Errorf("%w: no node that answers has the signing keys of the proposed authority %d; start the nodes that are down, or create the proposal again, which generates the keys: %v", base.ErrInvalid, authority, err)
+		case errors.Is(unlisted, base.ErrNoSigner): // it may have them
 			err = unlisted
-		case errors.Is(err, graven.ErrConflict):
+		case errors.Is(err, base.ErrConflict):
 			return keys, errKeysGone
 		}
 		if r.removedMeanwhile() {
-			return keys, graven.ErrRemoved
+			return keys, base.ErrRemoved
 		}
 		n.opts.Logger.Warn("no peer has the new signing keys of a vault; will retry", "vault", r.name, "authority", authority, "err", err)
 		if err := n.pause(n.ctx, time.Second); err != nil {
@@ -193,7 +194,7 @@ func (n *Node) waitingKeys(vault record.VaultID, set keySet) (keys proof.Keys, e
 		return keys, err
 	}
 	if json.Unmarshal(text, &keys) != nil || !set.holds(keys) {
-		return proof.Keys{}, fmt.Errorf("%w: cluster/keys/%s does not hold the keys that it is named for", graven.ErrDamaged, set.file(vault))
+		return proof.Keys{}, fmt.Errorf("%w: cluster/keys/%s does not hold the keys that it is named for", base.ErrDamaged, set.file(vault))
 	}
 	return keys, nil
 }
@@ -203,15 +204,15 @@ func (n *Node) keyRequest(from groups.NodeID, r *http.Request) (record.VaultID, 
 	set := keySet(r.PathValue("set"))
 	id, err := record.ParseVaultID(r.PathValue("vault"))
 	if err != nil || set.authority() == 0 {
-		return id, set, fmt.Errorf("the signing keys %q of vault %q: %w", set, r.PathValue("vault"), graven.ErrInvalid)
+		return id, set, fmt.Errorf("the signing keys %q of vault %q: %w", set, r.PathValue("vault"), base.ErrInvalid)
 	}
 	if p, _, _ := n.directory.snapshot(); p.hasLeft(from) {
-		return id, set, fmt.Errorf("%w: node %d was removed", graven.ErrDenied, from)
+		return id, set, fmt.Errorf("%w: node %d was removed", base.ErrDenied, from)
 	}
 	return id, set, nil
 }
 
-func (n *Node) serveMayRotate(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
+func (n *Node) serveMayRotate(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
 	if signingkeys.IsBorrowed(engine(v).View().Authority().Hands.Signer) {
 		return errSignerHolds(n.opts.Self.Name)
 	}
@@ -229,12 +230,12 @@ func (n *Node) serveTakeSigningKeys(from groups.NodeID, r *http.Request) error {
 	}
 	var keys proof.Keys
 	if json.Unmarshal(text, &keys) != nil || !set.holds(keys) {
-		return fmt.Errorf("%w: these are not the signing keys %s", graven.ErrInvalid, set)
+		return fmt.Errorf("%w: these are not the signing keys %s", base.ErrInvalid, set)
 	}
 	return n.keepWaitingKeys(set.file(id), text)
 }
 
-// serveSigningKeys answers [graven.ErrConflict] if the keys will never be here again.
+// serveSigningKeys answers [base.ErrConflict] if the keys will never be here again.
 func (n *Node) serveSigningKeys(from groups.NodeID, w http.ResponseWriter, r *http.Request) error {
 	id, set, err := n.keyRequest(from, r)
 	if err != nil {
@@ -259,14 +260,14 @@ func (n *Node) installedKeys(id record.VaultID, set keySet) (proof.Keys, error) 
 		return proof.Keys{}, err
 	}
 	if engine(v).View().Authority().Number < set.authority() {
-		return proof.Keys{}, fmt.Errorf("the signing keys %s: %w", set, graven.ErrNotFound)
+		return proof.Keys{}, fmt.Errorf("the signing keys %s: %w", set, base.ErrNotFound)
 	}
 	f, err := engine(v).Founding()
 	if err != nil {
 		return proof.Keys{}, err
 	}
 	if !set.holds(f.Keys) {
-		return proof.Keys{}, fmt.Errorf("%w: the signing keys %s were replaced, or moved to a signer", graven.ErrConflict, set)
+		return proof.Keys{}, fmt.Errorf("%w: the signing keys %s were replaced, or moved to a signer", base.ErrConflict, set)
 	}
 	return f.Keys, nil
 }
@@ -348,7 +349,7 @@ func (n *Node) isSpent(name string) bool {
 }
 
 // signed returns the replica's vault if it may be served: it must be open, and its signer must have signed what it shows.
-func (r *replica) signed() (*graven.Vault, error) {
+func (r *replica) signed() (*vault.Vault, error) {
 	v := r.vault.Load()
 	switch {
 	case v == nil:

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 )
 
@@ -27,7 +30,7 @@ type administrator struct {
 	once      []string // keys under a write-once prefix that have their first value
 	rotations int
 	oldKeys   []string // verifier keys that were rotated away
-	snapshots []graven.SnapshotInfo
+	snapshots []vault.SnapshotInfo
 	hasClass  bool
 	held      []string // data subjects, which are also keys, values and matters
 	secrets   secretDiary
@@ -57,11 +60,11 @@ func (a *administrator) live(stop func() bool) {
 }
 
 // step calls do at one node, after a barrier. The answer of a process that has ended meanwhile is lost.
-func (a *administrator) step(do func(ctx context.Context, v *graven.Vault) error) error {
+func (a *administrator) step(do func(ctx context.Context, v *vault.Vault) error) error {
 	machines := a.lab.all()
 	p := machines[a.random.IntN(len(machines))].now()
 	if p == nil || !p.ice.pass(p.over) {
-		return graven.ErrBusy
+		return base.ErrBusy
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second)
 	defer cancel()
@@ -70,13 +73,13 @@ func (a *administrator) step(do func(ctx context.Context, v *graven.Vault) error
 		err = do(ctx, v)
 	}
 	if p.ended.Load() {
-		return graven.ErrUnknown
+		return base.ErrUnknown
 	}
 	return err
 }
 
 // steps does one step after the other, and tries each at up to three nodes.
-func (a *administrator) steps(list ...func(ctx context.Context, v *graven.Vault) error) (err error) {
+func (a *administrator) steps(list ...func(ctx context.Context, v *vault.Vault) error) (err error) {
 	for _, do := range list {
 		for range 3 {
 			if err = a.step(do); err == nil {
@@ -90,10 +93,10 @@ func (a *administrator) steps(list ...func(ctx context.Context, v *graven.Vault)
 	return nil
 }
 
-func putPlain(key, value string) func(ctx context.Context, v *graven.Vault) error {
-	return func(ctx context.Context, v *graven.Vault) error {
-		tx := &graven.Tx{Actor: "administrator", ID: key + value}
-		tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+func putPlain(key, value string) func(ctx context.Context, v *vault.Vault) error {
+	return func(ctx context.Context, v *vault.Vault) error {
+		tx := &vault.Tx{Actor: "administrator", ID: key + value}
+		tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 		_, err := v.Commit(ctx, tx)
 		return err
 	}
@@ -101,7 +104,7 @@ func putPlain(key, value string) func(ctx context.Context, v *graven.Vault) erro
 
 func (a *administrator) makeWriteOnce(name string) error {
 	key := name + "/key"
-	if err := a.steps(func(ctx context.Context, v *graven.Vault) error {
+	if err := a.steps(func(ctx context.Context, v *vault.Vault) error {
 		doc, number := v.Policy()
 		doc.Once = slices.Compact(slices.Sorted(slices.Values(append(doc.Once, name+"/"))))
 		_, err := v.SetPolicy(ctx, doc, number)
@@ -118,7 +121,7 @@ func (a *administrator) makeWriteOnce(name string) error {
 
 func (a *administrator) rotate(string) error {
 	var old string
-	err := a.step(func(ctx context.Context, v *graven.Vault) error {
+	err := a.step(func(ctx context.Context, v *vault.Vault) error {
 		old = v.VKeys()[0]
 		_, err := v.Rotate(ctx)
 		return err
@@ -130,8 +133,8 @@ func (a *administrator) rotate(string) error {
 }
 
 func (a *administrator) snapshot(string) error {
-	var made graven.SnapshotInfo
-	err := a.step(func(ctx context.Context, v *graven.Vault) (err error) {
+	var made vault.SnapshotInfo
+	err := a.step(func(ctx context.Context, v *vault.Vault) (err error) {
 		made, err = v.Snapshot(ctx)
 		return err
 	})
@@ -143,21 +146,21 @@ func (a *administrator) snapshot(string) error {
 
 // secret writes an encrypted value.
 func (a *administrator) secret(subject string) error {
-	return a.steps(func(ctx context.Context, v *graven.Vault) (err error) {
+	return a.steps(func(ctx context.Context, v *vault.Vault) (err error) {
 		if !a.hasClass {
 			err = setClass(ctx, v, "people", "none")
 		}
 		return err
-	}, func(ctx context.Context, v *graven.Vault) error {
+	}, func(ctx context.Context, v *vault.Vault) error {
 		a.hasClass = true
 		_, err := putSecret(ctx, v, subject, subject, subject)
 		return err
 	})
 }
 
-func shredOf(subject string, report **retention.Report) func(ctx context.Context, v *graven.Vault) error {
-	return func(ctx context.Context, v *graven.Vault) (err error) {
-		*report, err = v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, Change: officer})
+func shredOf(subject string, report **retention.Report) func(ctx context.Context, v *vault.Vault) error {
+	return func(ctx context.Context, v *vault.Vault) (err error) {
+		*report, err = retentionadmin.New(v).Shred(ctx, retention.ShredRequest{DataSubject: subject, Change: officer})
 		return err
 	}
 }
@@ -167,8 +170,8 @@ func (a *administrator) hold(subject string) error {
 	if err := a.secret(subject); err != nil {
 		return err
 	}
-	if err := a.step(func(ctx context.Context, v *graven.Vault) error {
-		_, err := v.Retention().PlaceHold(ctx, subject, retention.Scope{Kind: retention.OfDataSubject, Value: subject}, officer)
+	if err := a.step(func(ctx context.Context, v *vault.Vault) error {
+		_, err := retentionadmin.New(v).PlaceHold(ctx, subject, retention.Scope{Kind: retention.OfDataSubject, Value: subject}, officer)
 		return err
 	}); err != nil {
 		return err
@@ -223,7 +226,7 @@ func (a *administrator) verify() error {
 	return nil
 }
 
-func (a *administrator) verifyRules(v *graven.Vault) (err error) {
+func (a *administrator) verifyRules(v *vault.Vault) (err error) {
 	doc, _ := v.Policy()
 	for _, key := range a.once {
 		if got, readErr := read(v.View(), key); got != "first" || !slices.Contains(doc.Once, strings.TrimSuffix(key, "key")) {
@@ -239,7 +242,7 @@ func (a *administrator) verifyRules(v *graven.Vault) (err error) {
 }
 
 // verifyKeys looks for keys that should have been destroyed, in all folders of a node that may hold keys.
-func (a *administrator) verifyKeys(m *machine, v *graven.Vault) error {
+func (a *administrator) verifyKeys(m *machine, v *vault.Vault) error {
 	if _, number := v.Authority(); number < uint64(a.rotations) {
 		return fmt.Errorf("authority %d is in force after %d rotations", number, a.rotations)
 	}
@@ -276,17 +279,17 @@ func keyFiles(d fsx.Disk, folder string) map[string]string {
 }
 
 // verifySnapshots finds each snapshot, and verifies the newest.
-func (a *administrator) verifySnapshots(ctx context.Context, v *graven.Vault) error {
+func (a *administrator) verifySnapshots(ctx context.Context, v *vault.Vault) error {
 	list, err := v.Snapshots()
 	if err != nil || len(a.snapshots) == 0 {
 		return err
 	}
 	for _, made := range a.snapshots {
-		if !slices.ContainsFunc(list, func(s graven.SnapshotInfo) bool { return s.Number == made.Number && s.Manifest == made.Manifest }) {
+		if !slices.ContainsFunc(list, func(s vault.SnapshotInfo) bool { return s.Number == made.Number && s.Manifest == made.Manifest }) {
 			return fmt.Errorf("snapshot %d is not listed with its manifest", made.Number)
 		}
 	}
-	report, err := v.VerifySnapshot(ctx, a.snapshots[len(a.snapshots)-1].Number, graven.SnapshotOptions{})
+	report, err := check.VerifySnapshot(ctx, v, a.snapshots[len(a.snapshots)-1].Number, check.SnapshotOptions{})
 	if err == nil && len(report.Findings) > 0 {
 		err = fmt.Errorf("snapshot %d: %+v", report.Number, report.Findings)
 	}
@@ -294,7 +297,7 @@ func (a *administrator) verifySnapshots(ctx context.Context, v *graven.Vault) er
 }
 
 // signedInTime requires that no checkpoint was signed with a key after the record that replaced that key.
-func signedInTime(v *graven.Vault, notes map[string]uint64) error {
+func signedInTime(v *vault.Vault, notes map[string]uint64) error {
 	for note, size := range notes {
 		var keys []proof.VKey
 		for a := engine(v).View().Authority(); ; a = a.Before {

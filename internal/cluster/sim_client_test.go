@@ -10,7 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/record"
 )
@@ -183,7 +184,7 @@ func (c *client) do(a *act) {
 			}
 			continue // the answer did not come
 		}
-		var conflict *graven.ConflictError
+		var conflict *base.ConflictError
 		switch {
 		case err == nil:
 			a.result = done
@@ -191,7 +192,7 @@ func (c *client) do(a *act) {
 			if a.result = refused; conflict.ID != "" || a.cond == nil {
 				c.lab.fail("%v: %v", a, err)
 			}
-		case errors.Is(err, graven.ErrInvalid), errors.Is(err, graven.ErrDenied), errors.Is(err, graven.ErrLimit), errors.Is(err, graven.ErrNotFound):
+		case errors.Is(err, base.ErrInvalid), errors.Is(err, base.ErrDenied), errors.Is(err, base.ErrLimit), errors.Is(err, base.ErrNotFound):
 			c.lab.fail("%v at node %d: %v", a, m.member.ID, err)
 		default:
 			if talk {
@@ -228,12 +229,12 @@ func (c *client) try(ctx context.Context, p *life, a *act) (err error) {
 	if err != nil {
 		return err
 	}
-	tx := &graven.Tx{Actor: "client", ID: a.id}
+	tx := &vault.Tx{Actor: "client", ID: a.id}
 	switch a.kind {
 	case puts:
-		tx.Put([]byte(a.key), value, graven.PutOptions{If: a.cond})
+		tx.Put([]byte(a.key), value, vault.PutOptions{If: a.cond})
 	case deletes:
-		tx.Delete([]byte(a.key), graven.DeleteOptions{AllowAbsent: true})
+		tx.Delete([]byte(a.key), vault.DeleteOptions{AllowAbsent: true})
 	case appends:
 		tx.Append(value, "text/plain")
 	}

@@ -14,10 +14,13 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/merkle"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
@@ -49,10 +52,10 @@ func (d *diary) judge(vaults []string) error {
 }
 
 // alone opens the disk of a closed node as a store of its own.
-func alone(disk fsx.Disk) (*graven.Store, error) {
-	return graven.Open(context.Background(), graven.Host{
+func alone(disk fsx.Disk) (*store.Store, error) {
+	return store.Open(context.Background(), base.Host{
 		Disk: disk, Now: time.Now, Owner: "a judge", Rand: rand.NewChaCha8([32]byte{}),
-	}, graven.Options{ReadOnly: true, ScrubPeriod: -1, CacheBytes: 1 << 20})
+	}, base.Options{ReadOnly: true, ScrubPeriod: -1, CacheBytes: 1 << 20}, scrub.New)
 }
 
 // whole checks a replica like the command check.
@@ -61,7 +64,7 @@ func (d *diary) whole(disk fsx.Disk, vault string) error {
 	if err != nil {
 		return err
 	}
-	report, err := store.Check(context.Background(), vault, graven.CheckOptions{})
+	report, err := check.Run(context.Background(), store, vault, check.Options{})
 	if err = errors.Join(err, store.Close()); err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/testkit/tally"
 )
@@ -68,7 +68,7 @@ func newOperator(t *testing.T, seed uint64, nodes int, signs bool) *operator {
 	l := newLab(t, seed, make([]string, nodes)...)
 	op := &operator{labMesh: newLabMesh(l), random: rand.New(rand.NewPCG(seed, 2)), counts: map[string]int{}, signs: signs}
 	cut := uint64(10 + op.random.IntN(200))
-	l.tune = func(o *Options, _ *graven.Options) {
+	l.tune = func(o *Options, _ *base.Options) {
 		o.CutEntries, o.Shards = cut, 1
 		op.plug(o)
 	}

@@ -15,7 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/testkit/tally"
 )
@@ -101,7 +102,7 @@ func (s *simulation) run(t *testing.T) {
 	random := rand.New(rand.NewPCG(s.seed, 1))
 	l := newLab(t, s.seed, make([]string, 3+2*random.IntN(2))...)
 	cut, snapshots := uint64(20+random.IntN(200)), 50+random.IntN(300)
-	l.tune = func(o *Options, v *graven.Options) {
+	l.tune = func(o *Options, v *base.Options) {
 		o.CutEntries, v.SnapshotCommits = cut, snapshots
 		o.SpreadAfter = 3 * time.Second
 		v.ScrubPeriod, v.SnapshotEvery = scrubPeriod, 5*time.Minute
@@ -180,7 +181,7 @@ func (s *simulation) end() {
 			l.whereabouts(vault)
 		}
 	}
-	if text := strings.ReplaceAll(l.tail(1<<20), errKeysGone.Error(), ""); !s.rotten && strings.Contains(text, graven.ErrDiverged.Error()) {
+	if text := strings.ReplaceAll(l.tail(1<<20), errKeysGone.Error(), ""); !s.rotten && strings.Contains(text, base.ErrDiverged.Error()) {
 		l.fail("a replica has become another one by itself")
 	}
 	if l.wrong() != nil {
@@ -200,7 +201,7 @@ func (s *simulation) agree() error {
 		// It is found by the second scrub at the latest, the first of which begins after a minute.
 		time.Sleep(time.Minute + 3*scrubPeriod)
 	}
-	for _, vault := range s.vaults {
+	for _, name := range s.vaults {
 		for i, m := range s.lab.all() {
 			if err := s.lab.insist(time.Minute, func(ctx context.Context) error {
 				p := m.now()
@@ -208,22 +209,22 @@ func (s *simulation) agree() error {
 					return fmt.Errorf("node %d is off", m.member.ID)
 				}
 				n, text := p.node.Load(), fmt.Sprint("again", i)
-				v, err := n.Vault(ctx, vault)
+				v, err := n.Vault(ctx, name)
 				if err != nil {
 					return err
 				}
-				tx := &graven.Tx{Actor: "the end", ID: text}
-				tx.Put([]byte("last"), graven.Bytes([]byte(text)), graven.PutOptions{})
+				tx := &vault.Tx{Actor: "the end", ID: text}
+				tx.Put([]byte("last"), vault.Bytes([]byte(text)), vault.PutOptions{})
 				if _, err := v.Commit(ctx, tx); err != nil {
 					return err
 				}
-				got, err := get(ctx, n, vault, "last")
+				got, err := get(ctx, n, name, "last")
 				if err == nil && got != text {
 					err = fmt.Errorf("it reads %q behind writing %q", got, text)
 				}
 				return err
 			}); err != nil {
-				return fmt.Errorf("vault %s at node %d: %w", vault, m.member.ID, err)
+				return fmt.Errorf("vault %s at node %d: %w", name, m.member.ID, err)
 			}
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/simnet"
 )
@@ -162,7 +162,7 @@ func (t *trouble) foundVault(m *machine) string {
 	t.founded = append(t.founded, name)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
-	return fmt.Sprintf("founds vault %s: %v", name, p.node.Load().CreateVault(ctx, graven.CreateOptions{Vault: name}))
+	return fmt.Sprintf("founds vault %s: %v", name, p.node.Load().CreateVault(ctx, base.CreateOptions{Vault: name}))
 }
 
 // move lets a vault go to another group. Whoever goes away meanwhile, it arrives.
@@ -412,7 +412,7 @@ func (t *trouble) cure() error {
 		if err := t.insist(time.Minute, func(ctx context.Context) error {
 			p := t.all()[t.draw(len(t.all()))].now()
 			if p == nil {
-				return graven.ErrBusy
+				return base.ErrBusy
 			}
 			err := p.node.Load().Remove(ctx, name)
 			if _, gone := p.node.Load().member(name); gone != nil {

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 )
 
 // writeSlowly writes a long value at node 1, which leads, while some nodes receive 40 kB a second. The value fits the
@@ -78,7 +78,7 @@ func TestLongValueReachesASlowFollowerOnce(t *testing.T) {
 		op := newOperator(t, 1, 3, false)
 		l, tune := op.lab, op.lab.tune
 		var fetches atomic.Int64
-		l.tune = func(o *Options, v *graven.Options) {
+		l.tune = func(o *Options, v *base.Options) {
 			tune(o, v)
 			o.Network = fetchCounter{o.Network.(*Mesh), &fetches}
 		}

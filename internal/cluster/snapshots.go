@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
@@ -32,7 +32,7 @@ const maxManifest = 1 << 20
 // serving returns the vault of a replica that is in service.
 func (r *replica) serving() (*vault.Vault, error) {
 	if r.gone.Load() {
-		return nil, fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, graven.ErrClosed)
+		return nil, fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, base.ErrClosed)
 	}
 	if v := r.vault.Load(); v != nil {
 		return engine(v), nil
@@ -86,10 +86,10 @@ func (r *replica) snapshotAt(ctx context.Context, leader groups.NodeID) (seq uin
 	case errors.As(err, new(*peerError)):
 		return 0, err
 	case errors.Is(err, mesh.ErrUnsent):
-		return 0, fmt.Errorf("%w: %w", graven.ErrBusy, err)
+		return 0, fmt.Errorf("%w: %w", base.ErrBusy, err)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w; %w shows whether it was made", graven.ErrUnknown, err, notice.Run("graven snapshot list"))
+		return 0, fmt.Errorf("%w: %w; %w shows whether it was made", base.ErrUnknown, err, notice.Run("graven snapshot list"))
 	}
 	return seq, nil
 }
@@ -141,14 +141,14 @@ func (r *replica) FetchManifest(ctx context.Context, number uint64, hash record.
 		if err == nil && record.IDOf(text) == hash {
 			return text, nil
 		}
-		if err != nil && !errors.Is(err, graven.ErrNotFound) {
+		if err != nil && !errors.Is(err, base.ErrNotFound) {
 			unanswered = err
 		}
 	}
 	if unanswered != nil {
 		return nil, unanswered
 	}
-	return nil, fmt.Errorf("the manifest of snapshot %d: %w", number, graven.ErrNotFound)
+	return nil, fmt.Errorf("the manifest of snapshot %d: %w", number, base.ErrNotFound)
 }
 
 func (e *elder) manifest(ctx context.Context, number uint64) ([]byte, error) {
@@ -167,12 +167,12 @@ func numberIn(r *http.Request, name string) (uint64, error) {
 	text := r.URL.Query().Get(name)
 	n, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		return 0, fmt.Errorf("%s=%q: %w", name, text, graven.ErrInvalid)
+		return 0, fmt.Errorf("%s=%q: %w", name, text, base.ErrInvalid)
 	}
 	return n, nil
 }
 
-func serveMakeSnapshot(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveMakeSnapshot(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	info, err := engine(v).ReplicaSnapshots().Make(r.Context())
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func serveMakeSnapshot(v *graven.Vault, w http.ResponseWriter, r *http.Request) 
 	return json.NewEncoder(w).Encode(info.Seq)
 }
 
-func serveKeepSnapshot(v *graven.Vault, _ http.ResponseWriter, r *http.Request) error {
+func serveKeepSnapshot(v *vault.Vault, _ http.ResponseWriter, r *http.Request) error {
 	seq, err := numberIn(r, "seq")
 	if err == nil {
 		_, err = engine(v).ReplicaSnapshots().Keep(r.Context(), seq)
@@ -188,7 +188,7 @@ func serveKeepSnapshot(v *graven.Vault, _ http.ResponseWriter, r *http.Request) 
 	return err
 }
 
-func serveDropSnapshot(v *graven.Vault, _ http.ResponseWriter, r *http.Request) error {
+func serveDropSnapshot(v *vault.Vault, _ http.ResponseWriter, r *http.Request) error {
 	number, numberErr := numberIn(r, "number")
 	seq, seqErr := numberIn(r, "seq")
 	if err := errors.Join(numberErr, seqErr); err != nil {
@@ -200,14 +200,14 @@ func serveDropSnapshot(v *graven.Vault, _ http.ResponseWriter, r *http.Request) 
 	return engine(v).ReplicaSnapshots().Drop(number)
 }
 
-func serveManifest(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
+func serveManifest(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	number, err := numberIn(r, "number")
 	if err != nil {
 		return err
 	}
 	text, err := engine(v).Ledger().Dir.ReadFile(snapshot.ManifestFile(number), maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("the manifest of snapshot %d: %w", number, graven.ErrNotFound)
+		err = fmt.Errorf("the manifest of snapshot %d: %w", number, base.ErrNotFound)
 	}
 	if err == nil {
 		_, err = w.Write(text)

@@ -9,16 +9,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/snapshot"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 )
 
 // hasSnapshot waits until a replica verifies a snapshot, and keeps its pages or not.
 func (l *lab) hasSnapshot(m *machine, number uint64, kept bool) {
 	l.t.Helper()
-	l.with(m, fmt.Sprint("verifying snapshot ", number), func(ctx context.Context, v *graven.Vault) error {
-		r, err := v.VerifySnapshot(ctx, number, graven.SnapshotOptions{Replay: true})
+	l.with(m, fmt.Sprint("verifying snapshot ", number), func(ctx context.Context, v *vault.Vault) error {
+		r, err := check.VerifySnapshot(ctx, v, number, check.SnapshotOptions{Replay: true})
 		if err == nil && (r.Damaged() || r.Pages != kept || kept && !r.Paged) {
 			err = fmt.Errorf("the report is %+v", r)
 		}
@@ -26,7 +28,7 @@ func (l *lab) hasSnapshot(m *machine, number uint64, kept bool) {
 	})
 }
 
-func (l *lab) makeSnapshot(m *machine) graven.SnapshotInfo {
+func (l *lab) makeSnapshot(m *machine) vault.SnapshotInfo {
 	l.t.Helper()
 	info, err := l.replica(m).Snapshot(l.t.Context())
 	l.must(err)
@@ -45,7 +47,7 @@ func TestSnapshotAtAnyNode(t *testing.T) {
 		l.makeSnapshot(l.machines[0]) // with no open block
 		follower := l.others(l.leader())[0]
 		l.must(l.replica(follower).DropSnapshot(t.Context(), 2))
-		if err := l.replica(follower).DropSnapshot(t.Context(), 5); !errors.Is(err, graven.ErrNotFound) {
+		if err := l.replica(follower).DropSnapshot(t.Context(), 5); !errors.Is(err, base.ErrNotFound) {
 			t.Errorf("dropping an unknown snapshot: %v", err)
 		}
 		for _, m := range l.machines {
@@ -62,7 +64,7 @@ func TestSnapshotAtAnyNode(t *testing.T) {
 // The leader counts commits and minutes. Its successor continues from the same snapshot.
 func TestAutomaticSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 92, func(o *Options, v *graven.Options) {
+		l := begin(t, 92, func(o *Options, v *base.Options) {
 			o.Shards, v.SnapshotCommits, v.SnapshotEvery = 1, 10, 5*time.Minute
 		}, "", "", "")
 		write := func(prefix string, commits, expected int) {

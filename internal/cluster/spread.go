@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 )
 
 // A healthy node that leads fewer groups than a peer asks that peer for one. The node that asks knows whether it can
@@ -139,7 +139,7 @@ func (sp *spreader) serveYield(peer groups.NodeID, r *http.Request) error {
 		return err
 	}
 	if sp.yielding.Swap(true) {
-		return fmt.Errorf("%w: this node is handing over another group", graven.ErrBusy)
+		return fmt.Errorf("%w: this node is handing over another group", base.ErrBusy)
 	}
 	defer sp.yielding.Store(false)
 	now, err := n.watchdog.groups()
@@ -147,7 +147,7 @@ func (sp *spreader) serveYield(peer groups.NodeID, r *http.Request) error {
 		return err
 	}
 	if n.opts.SpreadAfter < 0 || !slices.ContainsFunc(surplus(now.groups, n.carriesVaults, peer), func(s groups.Status) bool { return s.Group == g && s.Leading }) {
-		return fmt.Errorf("%w: this node keeps group %d", graven.ErrConflict, g)
+		return fmt.Errorf("%w: this node keeps group %d", base.ErrConflict, g)
 	}
 	s := n.shard(g)
 	if s != nil {
@@ -155,7 +155,7 @@ func (sp *spreader) serveYield(peer groups.NodeID, r *http.Request) error {
 		defer cancel()
 		resume, err := s.pauseLocks(ctx)
 		if err != nil {
-			return fmt.Errorf("%w: %w", graven.ErrBusy, err)
+			return fmt.Errorf("%w: %w", base.ErrBusy, err)
 		}
 		defer resume()
 	}
@@ -168,5 +168,5 @@ func (sp *spreader) serveYield(peer groups.NodeID, r *http.Request) error {
 			return err
 		}
 	}
-	return fmt.Errorf("%w: node %d has not taken over group %d", graven.ErrBusy, peer, g)
+	return fmt.Errorf("%w: node %d has not taken over group %d", base.ErrBusy, peer, g)
 }

@@ -13,14 +13,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/testkit/tally"
 )
 
 // lopsided returns three nodes with three vaults, in which node 1 leads all nine groups.
 func lopsided(t *testing.T, seed uint64) *lab {
-	l := begin(t, seed, func(o *Options, _ *graven.Options) { o.Shards, o.SpreadAfter = 8, 15*time.Second }, "", "", "")
+	l := begin(t, seed, func(o *Options, _ *base.Options) { o.Shards, o.SpreadAfter = 8, 15*time.Second }, "", "", "")
 	l.found("second", "")
 	l.found("third", "")
 	l.giveAllToFirst()
@@ -74,8 +75,8 @@ func TestLeadersSpread(t *testing.T) {
 				writers.Go(func() { // without an id, so nothing but the node can repeat a write
 					v, err := l.node(at).Barrier(t.Context(), name)
 					for k := 0; err == nil && !stop.Load(); k++ {
-						tx := &graven.Tx{Actor: "lab"}
-						tx.Put(fmt.Append(nil, at, "-", k), graven.Bytes([]byte("value")), graven.PutOptions{})
+						tx := &vault.Tx{Actor: "lab"}
+						tx.Put(fmt.Append(nil, at, "-", k), vault.Bytes([]byte("value")), vault.PutOptions{})
 						_, err = v.Commit(t.Context(), tx)
 						time.Sleep(time.Duration(150+i) * time.Millisecond)
 					}
@@ -116,7 +117,7 @@ func TestLocksKeepALeader(t *testing.T) {
 				if held.Load() {
 					return nil, errors.New("a lock is held")
 				}
-				if _, _, err := l.node(0).HostLocks(name, locks); !errors.Is(err, graven.ErrBusy) {
+				if _, _, err := l.node(0).HostLocks(name, locks); !errors.Is(err, base.ErrBusy) {
 					t.Errorf("a new stream of locks during the handover: %v", err)
 				}
 				paused.Add(1)

@@ -11,9 +11,9 @@ import (
 	"net/http"
 	"slices"
 
-	"graven"
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/layout"
+	"graven/internal/engine/base"
 )
 
 // tend brings about what the directory says: who is known, which groups run here, and, for
@@ -143,7 +143,7 @@ func (n *Node) stillCounted(p *plan) (nodes []Member) {
 }
 
 func (n *Node) complain(what string, err error) {
-	if !errors.Is(err, graven.ErrClosed) && !errors.Is(err, groups.ErrBusy) && !errors.Is(err, groups.ErrNotLeader) {
+	if !errors.Is(err, base.ErrClosed) && !errors.Is(err, groups.ErrBusy) && !errors.Is(err, groups.ErrNotLeader) {
 		n.opts.Logger.Warn(what+"; will retry", "err", err)
 	}
 }
@@ -237,7 +237,7 @@ func (n *Node) tell(ctx context.Context, c directoryCommand) error {
 func (n *Node) decree(text []byte) (index uint64, err error) {
 	_, _, term := n.directory.snapshot()
 	if term == 0 {
-		return 0, fmt.Errorf("directory: %w", graven.ErrNotLeader)
+		return 0, fmt.Errorf("directory: %w", base.ErrNotLeader)
 	}
 	index, err = n.loop.propose(directoryGroup, term, text)
 	return index, hallError(err)
@@ -250,7 +250,7 @@ func (n *Node) serveDirectory(peer groups.NodeID, w http.ResponseWriter, r *http
 	}
 	var c directoryCommand
 	if err := json.Unmarshal(text, &c); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	if err := c.mayTell(peer); err != nil {
 		return err
@@ -278,7 +278,7 @@ func (n *Node) atLeader(ctx context.Context, g groups.GroupID, here func() error
 			p, _, _ := n.directory.snapshot()
 			candidates = p.members(g)
 		}
-		err := fmt.Errorf("group %d has no leader now: %w", g, graven.ErrBusy)
+		err := fmt.Errorf("group %d has no leader now: %w", g, base.ErrBusy)
 		for _, id := range candidates {
 			switch id {
 			case 0:
@@ -304,7 +304,7 @@ func repeatable(err error) error {
 	if said := (*peerError)(nil); errors.As(err, &said) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", graven.ErrBusy, err)
+	return fmt.Errorf("%w: %w", base.ErrBusy, err)
 }
 
 // tryAgain reports whether an error says that somebody else should have been asked, or that it
@@ -313,5 +313,5 @@ func tryAgain(err error) bool {
 	if breaches(err) {
 		return false
 	}
-	return errors.Is(err, graven.ErrNotLeader) || errors.Is(err, graven.ErrBusy) || errors.Is(err, groups.ErrBusy)
+	return errors.Is(err, base.ErrNotLeader) || errors.Is(err, base.ErrBusy) || errors.Is(err, groups.ErrBusy)
 }

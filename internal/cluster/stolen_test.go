@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -39,7 +39,7 @@ func TestStolenNode(t *testing.T) {
 		t.Errorf("the key of a node that left is forgotten: %+v", p.Gone)
 	}
 	for _, c := range []directoryCommand{{Cosigns: &cosigns{Node: 1}}, {Began: &began{Node: 1}}} {
-		if err := c.mayTell(2); !errors.Is(err, graven.ErrDenied) {
+		if err := c.mayTell(2); !errors.Is(err, base.ErrDenied) {
 			t.Errorf("node 2 speaks for node 1: %v", err)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"slices"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 )
@@ -52,7 +52,7 @@ func (n *Node) looseVaults(ctx context.Context) (loose []string, err error) {
 func (n *Node) takeIn(names []string) {
 	for _, name := range names {
 		err := n.offer(n.ctx, name)
-		if err == nil || n.ctx.Err() != nil || tryAgain(err) || errors.Is(err, graven.ErrUnknown) {
+		if err == nil || n.ctx.Err() != nil || tryAgain(err) || errors.Is(err, base.ErrUnknown) {
 			continue // the steward comes again
 		}
 		n.opts.Logger.Error("a vault in this store could not be added to the cluster and is not served", "vault", name, "err", err)
@@ -76,10 +76,10 @@ func (n *Node) offer(ctx context.Context, name string) error {
 	}
 	s := n.shard(p.Shard)
 	if ok && s == nil && p.Region == n.opts.Self.Region {
-		return fmt.Errorf("shard %d has not started yet: %w", p.Shard, graven.ErrBusy)
+		return fmt.Errorf("shard %d has not started yet: %w", p.Shard, base.ErrBusy)
 	}
 	if s == nil {
-		return fmt.Errorf("%w: the cluster has a vault of that name, in region %q", graven.ErrConflict, p.Region)
+		return fmt.Errorf("%w: the cluster has a vault of that name, in region %q", base.ErrConflict, p.Region)
 	}
 	if err := n.upToDate(ctx, s.id, s.await); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (n *Node) offer(ctx context.Context, name string) error {
 		return nil
 	}
 	if d, left := s.departure(name); left && d.Moves == p.Moves {
-		return fmt.Errorf("vault %q is being moved to group %d: %w", name, p.To, graven.ErrBusy)
+		return fmt.Errorf("vault %q is being moved to group %d: %w", name, p.To, base.ErrBusy)
 	}
 	f, size, err := storeEngine(n.store).FoundedIf(ctx, name, func(v *vault.Vault) error {
 		if p.Moves > 0 { // the members have it already
@@ -101,7 +101,7 @@ func (n *Node) offer(ctx context.Context, name string) error {
 	}
 	if p.Moves > 0 && size != p.Size { // it lacks some, or it was elsewhere meanwhile
 		s.lend(ctx, name)
-		return fmt.Errorf("vault %q has %d records here, but had %d when it left its last group: %w", name, size, p.Size, graven.ErrBusy)
+		return fmt.Errorf("vault %q has %d records here, but had %d when it left its last group: %w", name, size, p.Size, base.ErrBusy)
 	}
 	text, err := json.Marshal(takenText{foundingText{*f, f.Keys.Log, f.Keys.Cosigner}, size, p.Moves})
 	if err != nil {
@@ -123,7 +123,7 @@ func (n *Node) upToDate(ctx context.Context, g groups.GroupID, await func(ctx co
 		return err
 	}
 	if read.Lost {
-		return fmt.Errorf("group %d has no leader: %w", g, graven.ErrBusy)
+		return fmt.Errorf("group %d has no leader: %w", g, base.ErrBusy)
 	}
 	return await(ctx, read.Index)
 }
@@ -135,7 +135,7 @@ func (n *Node) serveTaken(_ http.ResponseWriter, r *http.Request) error {
 	}
 	var t takenText
 	if err := json.NewDecoder(io.LimitReader(r.Body, 1<<20)).Decode(&t); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	t.Keys = proof.Keys{Log: t.Log, Cosigner: t.Cosigner}
 	return s.decide(r.Context(), &t.Founding, t.Size, t.Moves)
@@ -146,7 +146,7 @@ func (e *elder) sizeOf(ctx context.Context) (size uint64, err error) {
 	return size, e.node.getJSON(ctx, e.peer, e.path("size"), nil, &size)
 }
 
-func serveSize(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
+func serveSize(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
 	return json.NewEncoder(w).Encode(v.View().Size())
 }
 
@@ -178,7 +178,7 @@ func (s *shard) takeIn(r *replica, read func(r *replica) error) {
 
 // finishTakeIn applies the groups that were decided while a vault was copied or opened, and serves it. The log comes
 // before the peers, because after a crash of all nodes every peer has passed over the same groups.
-func (s *shard) finishTakeIn(r *replica, v *graven.Vault) {
+func (s *shard) finishTakeIn(r *replica, v *vault.Vault) {
 	r.coming, r.skipped = false, 0
 	r.open.Store(v)
 	newest := r.newest.Load()
@@ -195,7 +195,7 @@ func (s *shard) finishTakeIn(r *replica, v *graven.Vault) {
 			r.serve(v)
 			return nil
 		}
-		if errors.Is(err, graven.ErrPoisoned) { // it must be opened again before the next try
+		if errors.Is(err, base.ErrPoisoned) { // it must be opened again before the next try
 			return errors.Join(err, s.release(r))
 		}
 		// The log may begin after the end of this copy.

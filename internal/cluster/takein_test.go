@@ -9,27 +9,30 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
 
 // fill makes a store as one machine has it, and leaves it closed.
-func fill(t *testing.T, disk *fsx.Mem, vault string, keys int) {
+func fill(t *testing.T, disk *fsx.Mem, name string, keys int) {
 	t.Helper()
-	host := graven.Host{Disk: disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{byte(keys)}), Owner: "a test"}
-	s, err := graven.Create(t.Context(), host, graven.CreateOptions{Vault: vault}, graven.Options{})
+	host := base.Host{Disk: disk, Now: time.Now, Rand: rand.NewChaCha8([32]byte{byte(keys)}), Owner: "a test"}
+	s, err := store.Create(t.Context(), host, base.CreateOptions{Vault: name}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := s.Vault(t.Context(), vault)
+	v, err := s.Vault(t.Context(), name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range keys {
-		tx := &graven.Tx{Actor: "alone"}
-		tx.Put(fmt.Append(nil, "old", i), graven.Bytes([]byte("from before")), graven.PutOptions{})
+		tx := &vault.Tx{Actor: "alone"}
+		tx.Put(fmt.Append(nil, "old", i), vault.Bytes([]byte("from before")), vault.PutOptions{})
 		if _, err := v.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +80,7 @@ func TestTakeIn(t *testing.T) {
 // long to get to the others: think of 5 GiB.
 func bringing(t *testing.T, seed uint64) *lab {
 	l := newLab(t, seed, "", "", "")
-	l.tune = func(o *Options, _ *graven.Options) { o.Shards, o.CutEntries = 1, 10 }
+	l.tune = func(o *Options, _ *base.Options) { o.Shards, o.CutEntries = 1, 10 }
 	fill(t, l.machines[1].disk, "ledger", 40)
 	l.start()
 	l.net.keepFrom(1, true)
@@ -92,7 +95,7 @@ func bringing(t *testing.T, seed uint64) *lab {
 	})
 	l.give(1, 2)
 	l.until("founding", func(ctx context.Context) error {
-		return l.node(1).CreateVault(ctx, graven.CreateOptions{Vault: "main"})
+		return l.node(1).CreateVault(ctx, base.CreateOptions{Vault: "main"})
 	})
 	return l
 }
@@ -143,7 +146,7 @@ func TestGroupCommitsWhileImportedVaultOpens(t *testing.T) {
 	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 44, "", "", "")
-		l.tune = func(o *Options, _ *graven.Options) { o.Shards, o.CutEntries = 1, 30 }
+		l.tune = func(o *Options, _ *base.Options) { o.Shards, o.CutEntries = 1, 30 }
 		fill(t, l.machines[0].disk, "ledger", 3)
 		l.start()
 		l.found("main", "")
@@ -157,8 +160,8 @@ func TestGroupCommitsWhileImportedVaultOpens(t *testing.T) {
 		l.net.cut(2, 1) // the followers get the next entry, but the leader never hears that
 		l.net.cut(3, 1)
 		l.work.Go(func() {
-			tx := &graven.Tx{Actor: "lab"}
-			tx.Put([]byte("in the log"), graven.Bytes([]byte("v")), graven.PutOptions{})
+			tx := &vault.Tx{Actor: "lab"}
+			tx.Put([]byte("in the log"), vault.Bytes([]byte("v")), vault.PutOptions{})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			if _, err := v.Commit(ctx, tx); err == nil {

@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // Locks is the table of locks that a leader keeps for one vault. [graven/internal/sql.DB] implements it.
@@ -21,7 +22,7 @@ type Locks interface {
 
 // tenure is the time in which one open vault on this node decides the writes, within one term.
 type tenure struct {
-	vault *graven.Vault
+	vault *vault.Vault
 	term  uint64
 	ctx   context.Context
 	end   context.CancelFunc
@@ -29,7 +30,7 @@ type tenure struct {
 }
 
 // setTenure ends the present tenure if it is over, and begins the next one if this replica leads.
-func (r *replica) setTenure(v *graven.Vault, term uint64) {
+func (r *replica) setTenure(v *vault.Vault, term uint64) {
 	leads := v != nil && term != 0 && !r.leaving
 	if old := r.tenure.Load(); old != nil && old.ctx.Err() == nil {
 		if leads && old.vault == v && old.term == term {
@@ -45,19 +46,19 @@ func (r *replica) setTenure(v *graven.Vault, term uint64) {
 }
 
 // HostLocks lets the caller grant locks for a vault that this node leads, until the returned context ends. On another
-// node the error is [graven.ErrNotLeader], and during a handover [graven.ErrBusy].
-func (n *Node) HostLocks(vault string, locks Locks) (context.Context, *graven.Vault, error) {
+// node the error is [base.ErrNotLeader], and during a handover [base.ErrBusy].
+func (n *Node) HostLocks(vault string, locks Locks) (context.Context, *vault.Vault, error) {
 	r, err := n.named(vault)
 	if err != nil {
 		return nil, nil, err
 	}
 	t := r.tenure.Load()
 	if t == nil || t.ctx.Err() != nil {
-		return nil, nil, fmt.Errorf("vault %q: %w", vault, graven.ErrNotLeader)
+		return nil, nil, fmt.Errorf("vault %q: %w", vault, base.ErrNotLeader)
 	}
 	// In this order, either pauseLocks finds the table, or this call finds the pause.
 	if t.locks.Store(&locks); n.spreader.pausing.Load() == r.shard {
-		return nil, nil, fmt.Errorf("vault %q: %w: its leader is handing over", vault, graven.ErrBusy)
+		return nil, nil, fmt.Errorf("vault %q: %w: its leader is handing over", vault, base.ErrBusy)
 	}
 	return t.ctx, t.vault, nil
 }
@@ -96,7 +97,7 @@ func (r *replica) Pin(token string) (unpin func()) {
 }
 
 // WatchLeader returns the leader of a vault, and a context that ends when this node no longer regards it as the
-// leader. The error is [graven.ErrBusy] if there is none.
+// leader. The error is [base.ErrBusy] if there is none.
 func (n *Node) WatchLeader(vault string) (context.Context, groups.NodeID, error) {
 	r, err := n.named(vault)
 	if err != nil {
@@ -104,7 +105,7 @@ func (n *Node) WatchLeader(vault string) (context.Context, groups.NodeID, error)
 	}
 	now := r.shard.reign.Load()
 	if now == nil || now.leader == 0 {
-		return nil, 0, fmt.Errorf("vault %q has no leader now: %w", vault, graven.ErrBusy)
+		return nil, 0, fmt.Errorf("vault %q has no leader now: %w", vault, base.ErrBusy)
 	}
 	return now.ctx, now.leader, nil
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/util/fence"
 )
 
@@ -27,14 +27,14 @@ func TestFencedCommits(t *testing.T) {
 		commit := func(n *Node, token, id string) error {
 			v, err := n.Barrier(t.Context(), "main")
 			if err == nil {
-				tx := &graven.Tx{Actor: "lab", ID: id}
-				tx.Put([]byte("key"), graven.Bytes([]byte(id)), graven.PutOptions{})
+				tx := &vault.Tx{Actor: "lab", ID: id}
+				tx.Put([]byte("key"), vault.Bytes([]byte(id)), vault.PutOptions{})
 				_, err = v.Commit(fence.With(t.Context(), token), tx)
 			}
 			return err
 		}
 		atUnpin := make(chan string, 1)
-		var v *graven.Vault
+		var v *vault.Vault
 		tenure, v, err := leader.HostLocks("main", fakeLocks{pin: func(token string) func() {
 			if token != "held" {
 				return nil

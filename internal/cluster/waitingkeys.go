@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"slices"
 
-	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
@@ -19,7 +18,7 @@ import (
 func (n *Node) serveTakeKeys(_ http.ResponseWriter, r *http.Request) error {
 	id, err := record.ParseVaultID(r.PathValue("vault"))
 	if err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	text, err := io.ReadAll(io.LimitReader(r.Body, 64<<10))
 	if err != nil {
@@ -46,7 +45,7 @@ func (n *Node) keepWaitingKeys(name string, text []byte) error {
 		return n.dir.Sync("keys/" + name) // whoever wrote it may not have synced it yet
 	}
 	if len(there) >= maxKeys {
-		return fmt.Errorf("%w: this node already holds keys for %d vaults that have not arrived yet", graven.ErrBusy, len(there))
+		return fmt.Errorf("%w: this node already holds keys for %d vaults that have not arrived yet", base.ErrBusy, len(there))
 	}
 	if n.vaults.SealKey != nil { // as in the vault's own folder
 		if text, err = n.vaults.SealKey(text); err != nil {
@@ -73,7 +72,7 @@ func (n *Node) readWaitingKeys(name string) ([]byte, error) {
 func (n *Node) serveKeys(w http.ResponseWriter, r *http.Request) error {
 	id, err := record.ParseVaultID(r.PathValue("vault"))
 	if err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	text, err := n.keysOf(id)
 	if err != nil {

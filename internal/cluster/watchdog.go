@@ -10,8 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/health"
 )
@@ -238,9 +238,9 @@ func (w *watchdog) refusal() error {
 	case w.frees(fsx.HalfClaim): // the vault refuses new data
 		return nil
 	case faults&health.Full != 0:
-		return fmt.Errorf("node %s: %w, and no other node is able to take writes; free some space and try again", w.node.opts.Self.Name, graven.ErrFull)
+		return fmt.Errorf("node %s: %w, and no other node is able to take writes; free some space and try again", w.node.opts.Self.Name, base.ErrFull)
 	case faults&health.NoSigner != 0:
-		return fmt.Errorf("node %s: %w", w.node.opts.Self.Name, graven.ErrNoSigner)
+		return fmt.Errorf("node %s: %w", w.node.opts.Self.Name, base.ErrNoSigner)
 	}
 	return w.unavailable()
 }
@@ -253,23 +253,23 @@ func (w *watchdog) frees(least fsx.Claim) bool {
 // elsewhere is the error for a write that another node can take.
 func (w *watchdog) elsewhere() error {
 	text := fmt.Sprintf("node %s has stepped aside because %s; send the request to another node", w.node.opts.Self.Name, w.reason())
-	return &peerError{text, errors.Join(graven.ErrNotLeader, graven.ErrBusy)}
+	return &peerError{text, errors.Join(base.ErrNotLeader, base.ErrBusy)}
 }
 
 func (w *watchdog) unavailable() error {
 	text := fmt.Sprintf("node %s is unavailable because %s; try again, or send the request to another node", w.node.opts.Self.Name, w.reason())
-	return &peerError{text, graven.ErrBusy}
+	return &peerError{text, base.ErrBusy}
 }
 
 // Fit is called by the vault before a write starts, with nil, and when a write was refused for lack of space or of a
-// signer. It returns the error for the writer: [graven.ErrNotLeader] if another node will take the write.
+// signer. It returns the error for the writer: [base.ErrNotLeader] if another node will take the write.
 func (r *replica) Fit(refusal error) error {
 	w := r.shard.node.watchdog
 	if refusal == nil {
 		if err := w.refusal(); err != nil || !r.shard.starved.Load() {
 			return err
 		}
-		return fmt.Errorf("vault %q: %w on too many nodes; nothing was written; free some space and try again", r.name, graven.ErrFull)
+		return fmt.Errorf("vault %q: %w on too many nodes; nothing was written; free some space and try again", r.name, base.ErrFull)
 	}
 	if w.monitor.Recheck(); w.consult() {
 		return w.elsewhere()
@@ -300,8 +300,8 @@ func (w *watchdog) guard(ctx context.Context, do func(context.Context) error) er
 	switch {
 	case err == nil || limited.Err() == nil || ctx.Err() != nil || !errors.Is(err, context.Canceled):
 		return err
-	case errors.Is(err, graven.ErrUnknown):
-		return fmt.Errorf("%w: %v", graven.ErrUnknown, w.unavailable()) //nolint:errorlint // ErrBusy would say that nothing was written
+	case errors.Is(err, base.ErrUnknown):
+		return fmt.Errorf("%w: %v", base.ErrUnknown, w.unavailable()) //nolint:errorlint // ErrBusy would say that nothing was written
 	}
 	return w.unavailable()
 }
@@ -313,7 +313,7 @@ func (r *replica) Guard(ctx context.Context, commit func(context.Context) error)
 		return err
 	}
 	err := w.guard(ctx, commit)
-	if errors.Is(err, graven.ErrFull) && !errors.Is(err, graven.ErrUnknown) && w.monitor.Short() { // for example in its keyring
+	if errors.Is(err, base.ErrFull) && !errors.Is(err, base.ErrUnknown) && w.monitor.Short() { // for example in its keyring
 		return r.Fit(err)
 	}
 	return err

@@ -12,8 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
@@ -36,7 +37,7 @@ type sickDisk struct {
 
 // sickSigner holds no keys, and can be away.
 type sickSigner struct {
-	graven.Signer
+	base.Signer
 	away atomic.Bool
 }
 
@@ -44,7 +45,7 @@ func (*sickSigner) VKeys() ([]string, error) { return nil, nil }
 
 func (s *sickSigner) Ready() error {
 	if s.away.Load() {
-		return graven.ErrNoSigner
+		return base.ErrNoSigner
 	}
 	return nil
 }
@@ -137,7 +138,7 @@ type ward struct {
 
 func newWard(t *testing.T, seed uint64, tick time.Duration) *ward {
 	w := &ward{disks: map[*machine]*sickDisk{}}
-	w.lab = begin(t, seed, func(o *Options, vaults *graven.Options) {
+	w.lab = begin(t, seed, func(o *Options, vaults *base.Options) {
 		p := o.Network.(wire).from
 		d := &sickDisk{Disk: p.disk.Disk, life: p}
 		p.disk.Disk, vaults.Signer, w.disks[p.machine] = d, &d.signer, d
@@ -166,8 +167,8 @@ func (w *ward) write(m *machine, size int) error {
 		return err
 	}
 	defer content.Discard()
-	tx := &graven.Tx{Actor: "lab"}
-	tx.Put(key, content, graven.PutOptions{})
+	tx := &vault.Tx{Actor: "lab"}
+	tx.Put(key, content, vault.PutOptions{})
 	_, err = v.Commit(ctx, tx)
 	return err
 }
@@ -223,7 +224,7 @@ func TestFullLeader(t *testing.T) {
 				w.writes(well, size, time.Second)
 			}
 			w.becomes(sick, false, "the disk is full")
-			if err := w.write(sick, size); !errors.Is(err, graven.ErrBusy) || errors.Is(err, graven.ErrFull) {
+			if err := w.write(sick, size); !errors.Is(err, base.ErrBusy) || errors.Is(err, base.ErrFull) {
 				t.Errorf("a write at the full node: %v", err)
 			}
 			if said := well.now().node.Load().Survey(t.Context())[sick.member.ID]; said == nil || said.Ready {
@@ -290,7 +291,7 @@ func TestFullNodeKeepsTheMajority(t *testing.T) {
 			written++
 			time.Sleep(100 * time.Millisecond)
 		}
-		if written < 10 || !errors.Is(err, graven.ErrFull) {
+		if written < 10 || !errors.Is(err, base.ErrFull) {
 			t.Fatalf("after %d writes: %v\n%s", written, err, w.tail(40))
 		}
 		w.shows(well, "first", "v")
@@ -312,7 +313,7 @@ func TestAllFull(t *testing.T) {
 		}
 		for i := range 12 {
 			m := w.all()[i%3]
-			if err := w.write(m, []int{staged, inline}[i%2]); !errors.Is(err, graven.ErrFull) {
+			if err := w.write(m, []int{staged, inline}[i%2]); !errors.Is(err, base.ErrFull) {
 				t.Fatalf("write %d: %v\n%s", i, err, w.tail(40))
 			}
 			w.shows(m, "first", "v")
@@ -340,14 +341,14 @@ func TestStalledLeader(t *testing.T) {
 			w.disks[sick].hang(calls)
 			began := time.Now()
 			size := map[bool]int{true: staged}[calls == "sync vaults/"]
-			if err := w.write(well, size); err != nil && !errors.Is(err, graven.ErrUnknown) {
+			if err := w.write(well, size); err != nil && !errors.Is(err, base.ErrUnknown) {
 				t.Errorf("%s: %v", calls, err)
 			}
 			w.writes(well, size, 4*time.Second-time.Since(began))
 			w.becomes(sick, false, "the disk is stalled")
 			began = time.Now()
 			w.becomes(sick, false, "the disk is stalled")
-			if err := w.write(sick, 1); !errors.Is(err, graven.ErrBusy) || time.Since(began) > time.Second {
+			if err := w.write(sick, 1); !errors.Is(err, base.ErrBusy) || time.Since(began) > time.Second {
 				t.Errorf("%s: the stalled node took %v to answer: %v", calls, time.Since(began), err)
 			}
 			time.Sleep(time.Second)
@@ -391,7 +392,7 @@ func TestStalledWrite(t *testing.T) {
 	w := newWard(t, 66, 30*time.Millisecond)
 	sick := w.leader()
 	w.disks[sick].hang("write vaults/")
-	if err := w.write(sick, 1); !errors.Is(err, graven.ErrUnknown) && !errors.Is(err, graven.ErrBusy) || errors.Is(err, context.DeadlineExceeded) {
+	if err := w.write(sick, 1); !errors.Is(err, base.ErrUnknown) && !errors.Is(err, base.ErrBusy) || errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a write at the stalled node: %v", err)
 	}
 	w.put(w.others(sick)[0].now().node.Load(), "main", "second", "v")

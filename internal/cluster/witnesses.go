@@ -13,8 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/cluster/cosigner"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/oversight/cosign"
@@ -81,10 +83,10 @@ func (n *Node) CollectCosignatures(o cosign.Options) *cosign.Collector {
 	return c
 }
 
-var errNoCollector = fmt.Errorf("%w: the leader does not contact witnesses yet", graven.ErrBusy)
+var errNoCollector = fmt.Errorf("%w: the leader does not contact witnesses yet", base.ErrBusy)
 
 // wantsQuorum reports whether a view's checkpoint requires cosignatures of witnesses.
-func wantsQuorum(w *graven.View) bool {
+func wantsQuorum(w *ledger.View) bool {
 	if !w.Witnesses().Any() {
 		return false
 	}
@@ -93,7 +95,7 @@ func wantsQuorum(w *graven.View) bool {
 }
 
 // witnessSignatures returns the valid cosignatures in a note by the witnesses of w, and whether they have the quorum.
-func witnessSignatures(w *graven.View, head proof.Checkpoint, note []byte) (sigs []proof.NoteSignature, quorum bool) {
+func witnessSignatures(w *ledger.View, head proof.Checkpoint, note []byte) (sigs []proof.NoteSignature, quorum bool) {
 	if !w.Witnesses().Any() {
 		return nil, true
 	}
@@ -113,10 +115,10 @@ func (q cosignRequest) query() url.Values {
 	return url.Values{"size": {strconv.FormatUint(q.size, 10)}, "nodes": {strconv.FormatBool(q.nodes)}, "within": {q.within.String()}}
 }
 
-// leadCosigning answers a request as the vault's leader. Errors that are worth another try are [graven.ErrBusy].
-func (c *cosigning) leadCosigning(ctx context.Context, r *replica, v *graven.Vault, q cosignRequest) (note []byte, err error) {
+// leadCosigning answers a request as the vault's leader. Errors that are worth another try are [base.ErrBusy].
+func (c *cosigning) leadCosigning(ctx context.Context, r *replica, v *vault.Vault, q cosignRequest) (note []byte, err error) {
 	if r.shard.leads.Load() == 0 {
-		return nil, fmt.Errorf("vault %q: %w", r.name, graven.ErrNotLeader)
+		return nil, fmt.Errorf("vault %q: %w", r.name, base.ErrNotLeader)
 	}
 	ctx, cancel := context.WithTimeout(ctx, q.within)
 	defer cancel()
@@ -130,7 +132,7 @@ func (c *cosigning) leadCosigning(ctx context.Context, r *replica, v *graven.Vau
 	}
 	if err != nil {
 		missing := strings.TrimSuffix(err.Error(), ": "+context.DeadlineExceeded.Error()) // the caller's time is not up
-		return nil, &peerError{missing, graven.ErrBusy}
+		return nil, &peerError{missing, base.ErrBusy}
 	}
 	if !q.nodes {
 		return w.Checkpoint(), nil
@@ -147,7 +149,7 @@ func (c *cosigning) leadCosigning(ctx context.Context, r *replica, v *graven.Vau
 				}
 			}
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: the nodes have not cosigned the checkpoint yet", graven.ErrBusy)
+			return nil, fmt.Errorf("%w: the nodes have not cosigned the checkpoint yet", base.ErrBusy)
 		}
 	}
 	return w.Checkpoint(), nil // the reader's policy decides whether that is enough
@@ -178,7 +180,7 @@ func (c *cosigning) serveCosignatures(w http.ResponseWriter, r *http.Request) er
 	size, badSize := strconv.ParseUint(query.Get("size"), 10, 63)
 	within, badWithin := time.ParseDuration(query.Get("within"))
 	if badSize != nil || badWithin != nil || size == 0 {
-		return fmt.Errorf("%q: %w: expected a size above 0 and a duration", r.URL.RawQuery, errors.Join(graven.ErrInvalid, badSize, badWithin))
+		return fmt.Errorf("%q: %w: expected a size above 0 and a duration", r.URL.RawQuery, errors.Join(base.ErrInvalid, badSize, badWithin))
 	}
 	note, err := c.leadCosigning(r.Context(), rep, v, cosignRequest{size, query.Get("nodes") == "true", min(within, time.Minute)})
 	if err != nil {
@@ -188,10 +190,10 @@ func (c *cosigning) serveCosignatures(w http.ResponseWriter, r *http.Request) er
 }
 
 // leadStatus is the status of a vault's witnesses, if this node leads the vault.
-func (c *cosigning) leadStatus(r *replica, v *graven.Vault) (cosign.Status, error) {
+func (c *cosigning) leadStatus(r *replica, v *vault.Vault) (cosign.Status, error) {
 	collector := c.collector.Load()
 	if r.shard.leads.Load() == 0 {
-		return cosign.Status{}, fmt.Errorf("vault %q: %w", r.name, graven.ErrNotLeader)
+		return cosign.Status{}, fmt.Errorf("vault %q: %w", r.name, base.ErrNotLeader)
 	} else if collector == nil {
 		return cosign.Status{}, errNoCollector
 	}
@@ -202,7 +204,7 @@ func (c *cosigning) leadStatus(r *replica, v *graven.Vault) (cosign.Status, erro
 
 // askLeader calls here or there with the vault's present replica and leader, and again until that succeeds or ctx
 // ends. A call ends when its node stops leading. Both must be safe to repeat.
-func (n *Node) askLeader(ctx context.Context, vault string, here func(context.Context, *replica, *graven.Vault) error, there func(context.Context, *elder) error) error {
+func (n *Node) askLeader(ctx context.Context, vault string, here func(context.Context, *replica, *vault.Vault) error, there func(context.Context, *elder) error) error {
 	once := func() error {
 		r, err := n.named(vault)
 		if err != nil {
@@ -212,7 +214,7 @@ func (n *Node) askLeader(ctx context.Context, vault string, here func(context.Co
 		if v == nil {
 			return fmt.Errorf("vault %q: %w", vault, errNotHere)
 		} else if now == nil || now.leader == 0 {
-			return fmt.Errorf("vault %q has no leader now: %w", vault, graven.ErrBusy)
+			return fmt.Errorf("vault %q has no leader now: %w", vault, base.ErrBusy)
 		}
 		ctx, cancel := r.shard.during(ctx, now.leader)
 		defer cancel()

@@ -14,7 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/oversight/cosign"
 	"graven/internal/oversight/witness"
@@ -56,7 +58,7 @@ func (o *outsider) learn(vkey string) {
 		o.l.must(old.Close())
 	}
 	o.logs = append(o.logs, proof.PolicyLog{Key: key})
-	w, err := witness.Open(graven.Host{Disk: o.disk, Now: time.Now, Rand: rand.Reader}, witness.Options{Logs: o.logs, Name: "witness.example/w"})
+	w, err := witness.Open(base.Host{Disk: o.disk, Now: time.Now, Rand: rand.Reader}, witness.Options{Logs: o.logs, Name: "witness.example/w"})
 	o.l.must(err)
 	o.witness.Store(w)
 }
@@ -113,8 +115,8 @@ func (o *outsider) write(m *machine, key string, receipts, proofs *proof.Verifie
 		return err
 	}
 	o.collectors[m].Follow(v) // as the server does for each request
-	tx := &graven.Tx{Actor: "lab", ID: key}
-	tx.Put([]byte(key), graven.Bytes([]byte("v")), graven.PutOptions{})
+	tx := &vault.Tx{Actor: "lab", ID: key}
+	tx.Put([]byte(key), vault.Bytes([]byte("v")), vault.PutOptions{})
 	receipt, err := v.Commit(ctx, tx)
 	if err != nil {
 		return err
@@ -133,7 +135,7 @@ func (o *outsider) write(m *machine, key string, receipts, proofs *proof.Verifie
 	if w, err = o.collectors[m].Await(ctx, v, receipt.Size); err != nil {
 		return err
 	}
-	if file, err = w.ProveKey([]byte(key)); err == nil {
+	if file, err = prove.Key(w, []byte(key)); err == nil {
 		_, err = proofs.Verify(file)
 	}
 	return err

@@ -6,8 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -17,11 +18,11 @@ import (
 // relay lets all clients of a node that wait for one vault's witnesses share one request to the leader.
 type relay struct {
 	mu        sync.Mutex    // guards what follows
-	vault     *graven.Vault // the replica that witnessed is a view of
-	witnessed *graven.View  // the newest with a quorum
+	vault     *vault.Vault  // the replica that witnessed is a view of
+	witnessed *ledger.View  // the newest with a quorum
 	wanted    uint64        // the greatest size that a client has waited for
 	asking    chan struct{} // closed when the request under way ends; nil: there is none
-	recalled  *graven.Vault // the last replica for which recall succeeded; not guarded by mu
+	recalled  *vault.Vault  // the last replica for which recall succeeded; not guarded by mu
 	notarized *notarized    // at the leader: the notary's next result; nil: nobody waits for it
 }
 
@@ -51,15 +52,15 @@ func (r *relay) setNotarized(note []byte) {
 }
 
 // WitnessStatus implements [cosign.Cluster].
-func (c *cosigning) WitnessStatus(ctx context.Context, vault string) (st cosign.Status, err error) {
-	if c.node.isMirror(vault) { // its source contacts the witnesses
-		v, err := c.node.Vault(ctx, vault)
+func (c *cosigning) WitnessStatus(ctx context.Context, name string) (st cosign.Status, err error) {
+	if c.node.isMirror(name) { // its source contacts the witnesses
+		v, err := c.node.Vault(ctx, name)
 		if err != nil {
 			return st, err
 		}
 		return cosign.StatusOf(v), nil
 	}
-	err = c.node.askLeader(ctx, vault, func(_ context.Context, r *replica, v *graven.Vault) (err error) {
+	err = c.node.askLeader(ctx, name, func(_ context.Context, r *replica, v *vault.Vault) (err error) {
 		st, err = c.leadStatus(r, v)
 		return err
 	}, func(ctx context.Context, e *elder) error {
@@ -69,7 +70,7 @@ func (c *cosigning) WitnessStatus(ctx context.Context, vault string) (st cosign.
 }
 
 // AwaitWitnessed implements [cosign.Cluster]. A node with a fault gives up early, so that the client asks another one.
-func (c *cosigning) AwaitWitnessed(ctx context.Context, vault string, size uint64) (w *graven.View, err error) {
+func (c *cosigning) AwaitWitnessed(ctx context.Context, vault string, size uint64) (w *ledger.View, err error) {
 	err = c.node.watchdog.guard(ctx, func(ctx context.Context) error {
 		w, err = c.awaitWitnessed(ctx, vault, size)
 		return err
@@ -78,7 +79,7 @@ func (c *cosigning) AwaitWitnessed(ctx context.Context, vault string, size uint6
 }
 
 // AwaitCosigned implements [cosign.Cluster].
-func (c *cosigning) AwaitCosigned(ctx context.Context, vault string, size uint64) (w *graven.View, err error) {
+func (c *cosigning) AwaitCosigned(ctx context.Context, vault string, size uint64) (w *ledger.View, err error) {
 	if c.node.isMirror(vault) { // its checkpoint has the cosignatures that its source collected
 		return nil, errMirror(vault)
 	}
@@ -89,7 +90,7 @@ func (c *cosigning) AwaitCosigned(ctx context.Context, vault string, size uint64
 	return w, err
 }
 
-func (c *cosigning) awaitWitnessed(ctx context.Context, vault string, size uint64) (*graven.View, error) {
+func (c *cosigning) awaitWitnessed(ctx context.Context, vault string, size uint64) (*ledger.View, error) {
 	for {
 		v, w, err := c.node.replicaWith(ctx, vault, size)
 		if err != nil || !wantsQuorum(w) {
@@ -127,7 +128,7 @@ func (c *cosigning) awaitWitnessed(ctx context.Context, vault string, size uint6
 	}
 }
 
-func (c *cosigning) awaitCosigned(ctx context.Context, vault string, size uint64) (*graven.View, error) {
+func (c *cosigning) awaitCosigned(ctx context.Context, vault string, size uint64) (*ledger.View, error) {
 	v, w, err := c.node.replicaWith(ctx, vault, size)
 	if err != nil {
 		return nil, err
@@ -148,11 +149,11 @@ func (c *cosigning) awaitCosigned(ctx context.Context, vault string, size uint64
 }
 
 // replicaWith waits until this node's replica of a vault has a size. It outlasts the replacement of the replica.
-func (n *Node) replicaWith(ctx context.Context, vault string, size uint64) (*graven.Vault, *graven.View, error) {
+func (n *Node) replicaWith(ctx context.Context, vault string, size uint64) (*vault.Vault, *ledger.View, error) {
 	for {
 		v, err := n.Vault(ctx, vault)
 		if err == nil {
-			var w *graven.View
+			var w *ledger.View
 			if w, err = v.Await(ctx, max(size, 1)-1); err == nil {
 				return v, w, nil
 			}
@@ -167,7 +168,7 @@ func (n *Node) replicaWith(ctx context.Context, vault string, size uint64) (*gra
 
 // fetchCosigned gets a cosigned checkpoint from the leader, and returns this node's view of it. With q.nodes that view
 // has the state at the checkpoint; otherwise it may only serve proofs of records.
-func (c *cosigning) fetchCosigned(ctx context.Context, vault string, q cosignRequest) (*graven.Vault, *graven.View, error) {
+func (c *cosigning) fetchCosigned(ctx context.Context, vault string, q cosignRequest) (*vault.Vault, *ledger.View, error) {
 	for {
 		v, _, err := c.node.replicaWith(ctx, vault, q.size)
 		if err != nil {
@@ -185,9 +186,9 @@ func (c *cosigning) fetchCosigned(ctx context.Context, vault string, q cosignReq
 }
 
 // fetchOnce is one attempt of fetchCosigned. If it returns neither a view nor an error, a newer checkpoint is needed.
-func (c *cosigning) fetchOnce(ctx context.Context, v *graven.Vault, q cosignRequest) (*graven.View, error) {
+func (c *cosigning) fetchOnce(ctx context.Context, v *vault.Vault, q cosignRequest) (*ledger.View, error) {
 	first := v.View()
-	views := func() map[uint64]*graven.View { return map[uint64]*graven.View{first.Size(): first} }
+	views := func() map[uint64]*ledger.View { return map[uint64]*ledger.View{first.Size(): first} }
 	if q.nodes {
 		q.size, views = first.Size(), watchViews(ctx, v, first)
 		defer views()
@@ -224,7 +225,7 @@ func (c *cosigning) fetchOnce(ctx context.Context, v *graven.Vault, q cosignRequ
 		}
 	}
 	if w.Head() != head {
-		return nil, fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but the leader sent %v", v.Name(), graven.ErrDiverged, head.Size, w.Head().Root, head.Root)
+		return nil, fmt.Errorf("vault %q: %w: at size %d this replica has root %v, but the leader sent %v", v.Name(), base.ErrDiverged, head.Size, w.Head().Root, head.Root)
 	}
 	if q.nodes {
 		sigs = proof.JoinSignatures(c.nodeSignatures(head, note), sigs)
@@ -233,7 +234,7 @@ func (c *cosigning) fetchOnce(ctx context.Context, v *graven.Vault, q cosignRequ
 }
 
 // askCosigned sends a request to whichever node leads the vault.
-func (c *cosigning) askCosigned(ctx context.Context, vault string, q cosignRequest) (note []byte, err error) {
+func (c *cosigning) askCosigned(ctx context.Context, name string, q cosignRequest) (note []byte, err error) {
 	limited := func(ctx context.Context) cosignRequest {
 		q.within = 20 * c.node.opts.Tick
 		if end, ok := ctx.Deadline(); ok { // leave time for an answer that names the missing witnesses
@@ -241,7 +242,7 @@ func (c *cosigning) askCosigned(ctx context.Context, vault string, q cosignReque
 		}
 		return q
 	}
-	err = c.node.askLeader(ctx, vault, func(ctx context.Context, r *replica, v *graven.Vault) (err error) {
+	err = c.node.askLeader(ctx, name, func(ctx context.Context, r *replica, v *vault.Vault) (err error) {
 		note, err = c.leadCosigning(ctx, r, v, limited(ctx))
 		return err
 	}, func(ctx context.Context, e *elder) error {
@@ -266,17 +267,17 @@ func (c *cosigning) nodeSignatures(head proof.Checkpoint, note []byte) (sigs []p
 }
 
 // signedAt returns a view for proofs of records under an earlier checkpoint.
-func signedAt(w *graven.View, size uint64) (*graven.View, error) {
+func signedAt(w *ledger.View, size uint64) (*ledger.View, error) {
 	line, err := w.Record(size - 1)
 	if err != nil {
 		return nil, err
 	}
 	f, err := record.ParseFrame(line)
 	if err != nil || f.Kind != record.KindCommit {
-		return nil, fmt.Errorf("%w: the leader sent a checkpoint of size %d, where this replica has no commit", graven.ErrDiverged, size)
+		return nil, fmt.Errorf("%w: the leader sent a checkpoint of size %d, where this replica has no commit", base.ErrDiverged, size)
 	}
 	then, err := (*ledger.View)(w).SignedAt(f, line)
-	return (*graven.View)(then), err
+	return (*ledger.View)(then), err
 }
 
 // maxWatched bounds the views that one waiting client keeps in memory.
@@ -284,9 +285,9 @@ const maxWatched = 4096
 
 // watchViews keeps the views that a vault publishes from first on, because the state of a commit cannot be had later.
 // It may miss one that is replaced at once. stop ends that, and returns the views by size; it may be called again.
-func watchViews(ctx context.Context, v *graven.Vault, first *graven.View) (stop func() map[uint64]*graven.View) {
+func watchViews(ctx context.Context, v *vault.Vault, first *ledger.View) (stop func() map[uint64]*ledger.View) {
 	ctx, cancel := context.WithCancel(ctx)
-	views := map[uint64]*graven.View{}
+	views := map[uint64]*ledger.View{}
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for w, err := first, error(nil); err == nil && len(views) < maxWatched; w, err = v.Await(ctx, w.Size()) {
@@ -295,7 +296,7 @@ func watchViews(ctx context.Context, v *graven.Vault, first *graven.View) (stop 
 			}
 		}
 	})
-	return func() map[uint64]*graven.View {
+	return func() map[uint64]*ledger.View {
 		cancel()
 		watching.Wait()
 		return views
@@ -322,7 +323,7 @@ func (c *cosigning) recallCosignatures() {
 	})
 }
 
-func (c *cosigning) recall(v *graven.Vault) {
+func (c *cosigning) recall(v *vault.Vault) {
 	r := c.of(v.ID())
 	if r.recalled == v { // only the one goroutine of recallCosignatures uses the field
 		return

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 )
 
@@ -19,7 +19,7 @@ func (r *replica) GatherKeys(ctx context.Context) error {
 		return errNotHere
 	}
 	if aside := n.salvage(v); len(aside) > 0 {
-		return fmt.Errorf("%w: %w", graven.ErrBusy, pendingAside(n.opts.Self.Name, aside)[0])
+		return fmt.Errorf("%w: %w", base.ErrBusy, pendingAside(n.opts.Self.Name, aside)[0])
 	}
 	peers, err := r.shard.peers()
 	if err != nil {
@@ -35,7 +35,7 @@ func (r *replica) GatherKeys(ctx context.Context) error {
 			err = errors.New("its keyring is damaged or still being built")
 		}
 		if err != nil {
-			return fmt.Errorf("%w: node %q may have the keys (%v); start it or remove it from the cluster, and try again", graven.ErrBusy, m.Name, err)
+			return fmt.Errorf("%w: node %q may have the keys (%v); start it or remove it from the cluster, and try again", base.ErrBusy, m.Name, err)
 		}
 	}
 	return nil

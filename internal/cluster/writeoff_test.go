@@ -7,8 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 )
 
@@ -33,14 +35,14 @@ func TestWriteOffAsksEveryNode(t *testing.T) {
 			}
 		}
 		writeOff := func() (r *retention.WriteOffReport) {
-			l.with(l.others(l.leader())[0], "writing off", func(ctx context.Context, v *graven.Vault) (err error) {
-				r, err = v.Retention().WriteOff(ctx, request)
+			l.with(l.others(l.leader())[0], "writing off", func(ctx context.Context, v *vault.Vault) (err error) {
+				r, err = retentionadmin.New(v).WriteOff(ctx, request)
 				return err
 			})
 			return r
 		}
 		lose(l.machines[:2])
-		if _, err := l.replica(l.machines[0]).Retention().WriteOff(t.Context(), request); !errors.Is(err, graven.ErrBusy) || !strings.Contains(err.Error(), l.machines[2].member.Name) {
+		if _, err := retentionadmin.New(l.replica(l.machines[0])).WriteOff(t.Context(), request); !errors.Is(err, base.ErrBusy) || !strings.Contains(err.Error(), l.machines[2].member.Name) {
 			t.Errorf("with the last copy on a node that is down, the write-off gives %v", err)
 		}
 		if l.start(l.machines[2]); len(writeOff().Records) != 0 {
@@ -49,7 +51,7 @@ func TestWriteOffAsksEveryNode(t *testing.T) {
 		lose(l.machines)
 		writeOff()
 		for _, m := range l.machines {
-			if _, err := read(l.replica(m).View(), "a"); !errors.Is(err, graven.ErrWrittenOff) {
+			if _, err := read(l.replica(m).View(), "a"); !errors.Is(err, retention.ErrWrittenOff) {
 				t.Errorf("node %d reads the value with %v", m.member.ID, err)
 			}
 			l.secret(m, m.member.Name, "new", "ann")

@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/console/verifier"
+	"graven/internal/engine/base"
 	"graven/internal/util/proxy"
 	"graven/internal/wire/tlog"
 )
@@ -124,7 +124,7 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, tenant string) {
 	}
 	p := pages[i]
 	p.Tenant, p.SignIn = tenant, c.provider != nil
-	if p.Vault = r.URL.Query().Get("vault"); (p.OfVault || p.Vault != "") && graven.CheckName(p.Vault) != nil {
+	if p.Vault = r.URL.Query().Get("vault"); (p.OfVault || p.Vault != "") && base.CheckName(p.Vault) != nil {
 		http.Error(w, fmt.Sprintf("invalid vault name %+.70q; choose a vault at %s", p.Vault, start), http.StatusBadRequest)
 		return
 	}

@@ -13,7 +13,7 @@ import (
 	"os"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/image"
 	"graven/internal/envelope/link"
 	"graven/internal/envelope/logsigner"
@@ -54,7 +54,7 @@ func (f Folder) IsAppliance() bool {
 // Of the options it uses Timeout and Log.
 func Attach(ctx context.Context, socket string, o Options) (*Guest, error) {
 	if info, err := os.Stat(socket); err == nil && info.Mode().Type() != fs.ModeSocket {
-		return nil, fmt.Errorf("%w: %s is not a socket; name the channel.sock of a running appliance", graven.ErrInvalid, socket)
+		return nil, fmt.Errorf("%w: %s is not a socket; name the channel.sock of a running appliance", base.ErrInvalid, socket)
 	}
 	start := func(ctx context.Context, o Options) (session, error) { return connect(ctx, socket, o.Timeout) }
 	g := newGuest(start, slog.String("appliance", socket), o)

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/guest"
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/image"
@@ -19,6 +19,7 @@ import (
 	"graven/internal/envelope/port"
 	"graven/internal/envelope/wire"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 )
 
@@ -38,7 +39,7 @@ func Export(source, target string, warn func(error)) error {
 		return exportImage(folder.path(imageName), target, warn)
 	}
 	if folder.Exists() && !folder.hasImage() {
-		return fmt.Errorf("%w: %s has no image; %s is already an ordinary store", graven.ErrInvalid, source, folder.path(storeName))
+		return fmt.Errorf("%w: %s has no image; %s is already an ordinary store", base.ErrInvalid, source, folder.path(storeName))
 	}
 	t, err := folder.Open()
 	if err != nil {
@@ -59,11 +60,11 @@ func exportImage(name, target string, warn func(error)) error {
 		return err
 	}
 	if _, err := disk.Stat(logsigner.KeyDiskFolder); err == nil {
-		return errors.Join(fmt.Errorf("%w: %s is the key disk of an appliance; export its %s", graven.ErrInvalid, name, imageName), disk.Close())
+		return errors.Join(fmt.Errorf("%w: %s is the key disk of an appliance; export its %s", base.ErrInvalid, name, imageName), disk.Close())
 	}
 	appliance := Folder(filepath.Dir(name)).IsAppliance()
 	if _, err := disk.Stat(vaultPath); appliance && errors.Is(err, os.ErrNotExist) {
-		return errors.Join(fmt.Errorf("%w: %s has no vault; an appliance creates it at its first boot", graven.ErrNotFound, name), disk.Close())
+		return errors.Join(fmt.Errorf("%w: %s has no vault; an appliance creates it at its first boot", base.ErrNotFound, name), disk.Close())
 	}
 	if crashed(disk) {
 		advice := "export the envelope's folder to recover them"
@@ -76,12 +77,12 @@ func exportImage(name, target string, warn func(error)) error {
 }
 
 // CheckExport verifies an exported store as graven check does, and changes nothing in it.
-func CheckExport(ctx context.Context, folder string) (*graven.Report, error) {
-	store, err := local.Open(ctx, folder, graven.Options{ReadOnly: true})
+func CheckExport(ctx context.Context, folder string) (*check.Report, error) {
+	store, err := local.Open(ctx, folder, base.Options{ReadOnly: true})
 	if err != nil {
 		return nil, err
 	}
-	report, err := store.Check(ctx, Vault, graven.CheckOptions{})
+	report, err := check.Run(ctx, store, Vault, check.Options{})
 	return report, errors.Join(err, store.Close())
 }
 

@@ -13,9 +13,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/envelope/image"
 	"graven/internal/envelope/logsigner"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/durable"
@@ -56,13 +58,13 @@ func (f Folder) Exists() bool {
 func (f Folder) Missing() error {
 	if f.IsAppliance() {
 		return fmt.Errorf("%w: %s has the disks of a seL4 appliance; boot it, read the verifier key from its console, "+
-			"and give its socket to graven-envelope serve --appliance", graven.ErrInvalid, f)
+			"and give its socket to graven-envelope serve --appliance", base.ErrInvalid, f)
 	}
 	_, unfinished := os.Stat(f.path(newKeysName))
 	if _, err := os.Stat(f.path(storeName)); unfinished != nil && (err == nil || f.hasImage()) {
-		return fmt.Errorf("%w: %s has a store, but %s is missing; restore it from your backup", graven.ErrNotFound, f, f.path(keysName))
+		return fmt.Errorf("%w: %s has a store, but %s is missing; restore it from your backup", base.ErrNotFound, f, f.path(keysName))
 	}
-	return fmt.Errorf("%w: there is no envelope in %s; create one with graven-envelope init", graven.ErrNotFound, f)
+	return fmt.Errorf("%w: there is no envelope in %s; create one with graven-envelope init", base.ErrNotFound, f)
 }
 
 // VKey returns the log's verifier key, as [Folder.Init] did. It takes no lock, so the folder may be served meanwhile.
@@ -97,7 +99,7 @@ func (f Folder) openStore() (closingDisk, error) {
 		return image.OpenFile(f.path(imageName), image.Options{})
 	}
 	if _, err := os.Stat(f.path(storeName)); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: it has neither %s nor %s; see \"Restoring a store\" in \"graven manual envelope\"", graven.ErrNotFound, storeName, imageName)
+		return nil, fmt.Errorf("%w: it has neither %s nor %s; see \"Restoring a store\" in \"graven manual envelope\"", base.ErrNotFound, storeName, imageName)
 	}
 	return osfs.Open(f.path(storeName))
 }
@@ -116,7 +118,7 @@ type InitOptions struct {
 // Init creates an envelope in a folder that is missing or empty, and returns the log's verifier key.
 // The vault is founded in memory, so its signing keys never touch the store's disk.
 func (f Folder) Init(ctx context.Context, o InitOptions) (vkey string, err error) {
-	founded := graven.Host{Disk: fsx.NewMem(), Now: o.Now, Rand: o.Rand}
+	founded := base.Host{Disk: fsx.NewMem(), Now: o.Now, Rand: o.Rand}
 	if o.Now == nil {
 		founded.Now = time.Now
 	}
@@ -148,7 +150,7 @@ func (f Folder) Init(ctx context.Context, o InitOptions) (vkey string, err error
 // makeEmpty creates the folder if it is missing, and refuses it if it holds anything.
 func (f Folder) makeEmpty() error {
 	if entries, err := os.ReadDir(string(f)); len(entries) > 0 {
-		return fmt.Errorf("%s: %w: it holds %q", f, graven.ErrNotEmpty, entries[0].Name())
+		return fmt.Errorf("%s: %w: it holds %q", f, base.ErrNotEmpty, entries[0].Name())
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -156,8 +158,8 @@ func (f Folder) makeEmpty() error {
 }
 
 // found creates a store, and returns its log's key.
-func found(ctx context.Context, h graven.Host, origin string) (vkey string, err error) {
-	store, err := graven.Create(ctx, h, graven.CreateOptions{Vault: Vault, Origin: origin}, graven.Options{})
+func found(ctx context.Context, h base.Host, origin string) (vkey string, err error) {
+	store, err := store.Create(ctx, h, base.CreateOptions{Vault: Vault, Origin: origin}, base.Options{}, scrub.New)
 	if err != nil {
 		return "", err
 	}

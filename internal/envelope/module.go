@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/guestbuild"
 )
 
@@ -32,7 +32,7 @@ func FindGuest(ctx context.Context, log io.Writer) ([]byte, error) {
 		return wasm, err
 	}
 	wasm, err := BuildGuest(ctx, log)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		err = fmt.Errorf("there is no %s in %s, and %w; get the module from a release or from make envelope, and name it with --guest", GuestFile, bin, err)
 	}
 	return wasm, err
@@ -50,14 +50,14 @@ func BuildGuest(ctx context.Context, log io.Writer) ([]byte, error) {
 			return guestbuild.Build(ctx, source)
 		}
 	}
-	return nil, fmt.Errorf("the source of Graven was %w", graven.ErrNotFound)
+	return nil, fmt.Errorf("the source of Graven was %w", base.ErrNotFound)
 }
 
 // ReadGuest reads a module from a file.
 func ReadGuest(name string) ([]byte, error) {
 	wasm, err := os.ReadFile(name)
 	if err == nil && !bytes.HasPrefix(wasm, []byte("\x00asm")) {
-		err = fmt.Errorf("%w: %s is not a WebAssembly module", graven.ErrInvalid, name)
+		err = fmt.Errorf("%w: %s is not a WebAssembly module", base.ErrInvalid, name)
 	}
 	return wasm, err
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 )
 
@@ -47,7 +47,7 @@ func (p *pending) add(batch []byte, r *request, now time.Time) []byte {
 	p.last = max(p.last+1, 1) // 0 is the worker's own
 	longer := wire.Append(batch, p.last, r.message)
 	if r.size, r.sent = len(longer)-len(batch), now; r.size > wire.MaxFrame {
-		r.reply <- result{err: &graven.LimitError{Field: "request", Value: uint64(r.size), Limit: wire.MaxFrame}}
+		r.reply <- result{err: &base.LimitError{Field: "request", Value: uint64(r.size), Limit: wire.MaxFrame}}
 		return batch
 	}
 	p.requests[p.last] = r
@@ -73,7 +73,7 @@ func (p *pending) answer(id uint32, m wire.Message) error {
 		r.reply <- result{message: m}
 		return nil
 	}
-	if r.reply <- (result{err: failure}); errors.Is(failure, graven.ErrPoisoned) {
+	if r.reply <- (result{err: failure}); errors.Is(failure, base.ErrPoisoned) {
 		return failure // only a new start recovers
 	}
 	return nil

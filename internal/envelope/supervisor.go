@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 )
 
@@ -73,7 +73,7 @@ func Start(ctx context.Context, folder Folder, o Options) (*Guest, error) {
 
 func (g *Guest) open(ctx context.Context) (*Guest, error) {
 	w, err := g.start(ctx, g.options)
-	for end := time.Now().Add(lockWait); errors.Is(err, graven.ErrLocked) && time.Now().Before(end); {
+	for end := time.Now().Add(lockWait); errors.Is(err, base.ErrLocked) && time.Now().Before(end); {
 		time.Sleep(lockWait / 20)
 		w, err = g.start(ctx, g.options)
 	}
@@ -123,16 +123,16 @@ func (g *Guest) Close() error {
 }
 
 // Do sends a request and returns its reply. The errors match those of package graven. If the guest
-// fails, or ctx ends, while a commit is on its way, the error is [graven.ErrUnknown]. The caller must
+// fails, or ctx ends, while a commit is on its way, the error is [base.ErrUnknown]. The caller must
 // then not change the request, which may still be sent.
 func (g *Guest) Do(ctx context.Context, m wire.Message) (wire.Message, error) {
 	r := &request{message: m, reply: make(chan result, 1)}
 	select {
 	case g.queue <- r:
 	case <-g.done:
-		return nil, graven.ErrClosed
+		return nil, base.ErrClosed
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", graven.ErrBusy, ctx.Err())
+		return nil, fmt.Errorf("%w: %w", base.ErrBusy, ctx.Err())
 	}
 	select {
 	case got := <-r.reply:
@@ -141,7 +141,7 @@ func (g *Guest) Do(ctx context.Context, m wire.Message) (wire.Message, error) {
 		return nil, r.lost(ctx.Err())
 	case <-g.done:
 		if len(r.reply) == 0 {
-			return nil, graven.ErrClosed
+			return nil, base.ErrClosed
 		}
 		got := <-r.reply
 		return got.message, got.err
@@ -151,9 +151,9 @@ func (g *Guest) Do(ctx context.Context, m wire.Message) (wire.Message, error) {
 // lost returns the error for a request whose reply will not be seen.
 func (r *request) lost(why error) error {
 	if _, writes := r.message.(*wire.Commit); writes {
-		return fmt.Errorf("%w: %s; send the transaction again with the same idempotency id", graven.ErrUnknown, why.Error())
+		return fmt.Errorf("%w: %s; send the transaction again with the same idempotency id", base.ErrUnknown, why.Error())
 	}
-	return fmt.Errorf("%w: %s", graven.ErrBusy, why.Error())
+	return fmt.Errorf("%w: %s", base.ErrBusy, why.Error())
 }
 
 // supervise keeps a worker running until ctx ends. w is the first one, or nil.
@@ -193,7 +193,7 @@ func (g *Guest) refuseFor(ctx context.Context, d time.Duration, why error) bool 
 	for over := time.After(d); ; {
 		select {
 		case r := <-g.queue:
-			r.reply <- result{err: fmt.Errorf("%w: the guest is not running: %s", graven.ErrBusy, why.Error())}
+			r.reply <- result{err: fmt.Errorf("%w: the guest is not running: %s", base.ErrBusy, why.Error())}
 		case <-over:
 			return true
 		case <-ctx.Done():

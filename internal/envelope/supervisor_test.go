@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 	"graven/internal/testkit/tally"
 )
@@ -80,7 +80,7 @@ func TestFailingGuestIsRestarted(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer g.Close()
-			if _, err = g.Do(t.Context(), &wire.Commit{}); !errors.Is(err, graven.ErrUnknown) || !strings.Contains(err.Error(), c.want) {
+			if _, err = g.Do(t.Context(), &wire.Commit{}); !errors.Is(err, base.ErrUnknown) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, expected an unknown outcome with %q", err, c.want)
 			}
 			// With a short timeout, a busy machine can make the new guest look hung too.
@@ -110,7 +110,7 @@ func TestPendingRequestsAreBounded(t *testing.T) {
 		if p.answer(2, &wire.Receipt{}) == nil {
 			t.Errorf("%s: a second reply was accepted", name)
 		}
-		if p.abandon(errors.New("gone")); !errors.Is((<-sent[0].reply).err, graven.ErrUnknown) {
+		if p.abandon(errors.New("gone")); !errors.Is((<-sent[0].reply).err, base.ErrUnknown) {
 			t.Errorf("%s: a lost commit is not reported as unknown", name)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
@@ -66,7 +66,7 @@ func TestHostSignsOneHistory(t *testing.T) {
 		}
 	}
 	// The store lacks what was just signed, as if it had been rolled back.
-	if err := tenant.recover(); !errors.Is(err, graven.ErrRefused) {
+	if err := tenant.recover(); !errors.Is(err, base.ErrRefused) {
 		t.Errorf("a store that is behind its signer opened with %v", err)
 	}
 }
@@ -91,7 +91,7 @@ func TestInitKeepsKeysOutOfTheStore(t *testing.T) {
 		if err != nil || len(holders) != 1 {
 			t.Errorf("the key is in %q (%v)", holders, err)
 		}
-		if _, err := folder.Init(t.Context(), o); !errors.Is(err, graven.ErrNotEmpty) || !folder.Exists() {
+		if _, err := folder.Init(t.Context(), o); !errors.Is(err, base.ErrNotEmpty) || !folder.Exists() {
 			t.Errorf("a second init: %v", err)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/sql/sqlstate"
@@ -139,13 +139,13 @@ func TooLarge(err error) bool {
 	if code == sqlstate.LimitExceeded && errors.Is(err, errreason.KeyTooLong) { // one row is at fault
 		return false
 	}
-	return errors.Is(err, graven.ErrLimit) || code == sqlstate.LimitExceeded || code == sqlstate.TooComplex || code == sqlstate.OutOfMemory
+	return errors.Is(err, base.ErrLimit) || code == sqlstate.LimitExceeded || code == sqlstate.TooComplex || code == sqlstate.OutOfMemory
 }
 
 // Temporary reports whether an error of a [DB] may go away by itself. Read the cursor again before the next attempt.
 func Temporary(err error) bool {
 	code := sqlstate.Of(err)
-	return errors.Is(err, graven.ErrBusy) || code == sqlstate.SerializationFailure || code == sqlstate.Unknown ||
+	return errors.Is(err, base.ErrBusy) || code == sqlstate.SerializationFailure || code == sqlstate.Unknown ||
 		code == sqlstate.Shutdown || code == "57P03" || code == "40P01"
 }
 

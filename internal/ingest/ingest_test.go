@@ -10,7 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/sql"
 )
@@ -21,9 +22,9 @@ type refusing struct {
 	countdown atomic.Int64
 }
 
-func (r *refusing) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (r *refusing) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if r.countdown.Add(-1) == 0 {
-		return nil, graven.ErrFull
+		return nil, base.ErrFull
 	}
 	return r.Vault.Commit(ctx, tx)
 }
@@ -36,7 +37,7 @@ func must(t *testing.T, err error) {
 }
 
 func newDB(t *testing.T) (*DB, *refusing) {
-	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), t.TempDir(), base.CreateOptions{}, base.Options{})
 	must(t, err)
 	t.Cleanup(func() { must(t, store.Close()) })
 	v, err := store.Vault(t.Context(), "main")
@@ -97,7 +98,7 @@ func TestSeriesEqualsSingleCommits(t *testing.T) {
 }
 
 func TestNothingCommitsAfterAFailure(t *testing.T) {
-	for _, cause := range []error{graven.ErrFull, ErrNoRow} {
+	for _, cause := range []error{base.ErrFull, ErrNoRow} {
 		db, ledger := newDB(t)
 		var list []Transaction
 		for i := range 10 {

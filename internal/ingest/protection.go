@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -63,7 +64,7 @@ func (db *DB) Bindings(ctx context.Context) (rules filing.Rules, err error) {
 	err = db.read(ctx, func() error {
 		w, found := db.session.ledger.View().In(record.SpaceSystem), &retention.Overview{}
 		for _, prefix := range []string{retain.ClassPrefix, retain.BindPrefix} {
-			for e, err := range w.List(graven.Query{Prefix: []byte(prefix)}) {
+			for e, err := range w.List(ledger.Query{Prefix: []byte(prefix)}) {
 				var text []byte
 				if err == nil {
 					text, err = w.Bytes(e)
@@ -94,7 +95,7 @@ func CheckState(all filing.Rules, tables ...string) error {
 		if c := all.Class(b.Class); b.NeedsSubject() || b.Encrypted && !c.Keep.IsZero() && !c.Keep.Unlimited {
 			hint := notice.Of("Run: ", notice.Run("graven retention set ingest --encrypt --keep unlimited"), "; for t in "+strings.Join(tables, " ")+
 				"; do ", notice.Run("graven retention bind ingest --table $t --override --reason 'state of the ingest'"), "; done")
-			return Errorf(graven.ErrDenied, hint, "table %s would get class %q, but it has the state of the ingest, which has no data subject and must not expire", name, b.Class)
+			return Errorf(base.ErrDenied, hint, "table %s would get class %q, but it has the state of the ingest, which has no data subject and must not expire", name, b.Class)
 		}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"graven/internal/sql"
 )
 
-// Server is a vault on a server. If that cannot be reached, the error of its functions is [graven.ErrBusy].
+// Server is a vault on a server. If that cannot be reached, the error of its functions is [base.ErrBusy].
 type Server struct {
 	// Proven is what queries read. They run in this process.
 	Proven sql.Ledger

@@ -3,7 +3,7 @@ package ingest
 import (
 	"context"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
@@ -12,7 +12,7 @@ import (
 func (db *DB) RowKeysAfter(ctx context.Context, key string, limit int) (keys []string, err error) {
 	const idLength = 37 // a UUID and a space
 	prefix := key[:max(0, len(key)-idLength)]
-	after := graven.Query{From: []byte(key + "!"), To: []byte(prefix + "~"), Limit: limit}
+	after := ledger.Query{From: []byte(key + "!"), To: []byte(prefix + "~"), Limit: limit}
 	err = db.read(ctx, func() error {
 		for e, err := range db.session.ledger.View().In(record.SpaceSQL).List(after) {
 			if err != nil {

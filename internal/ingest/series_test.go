@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql"
 )
 
@@ -15,7 +15,7 @@ type gathering struct {
 	submitted sync.WaitGroup
 }
 
-func (g *gathering) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (g *gathering) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	g.submitted.Done()
 	defer g.submitted.Wait()
 	return g.Vault.Commit(ctx, tx)

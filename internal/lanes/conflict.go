@@ -8,7 +8,8 @@ import (
 	"io"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 )
@@ -20,7 +21,7 @@ func (m *merger) recordConflict(ctx context.Context, since Reader, c *change) er
 		return err
 	}
 	if e, err := newest(w.History(keyFor(receiptsFolder, m.ID(), c.seq))); err != nil || e.Seq != 0 {
-		return cmp.Or(err, graven.ErrConflict)
+		return cmp.Or(err, base.ErrConflict)
 	}
 	conflict := &Conflict{
 		V: version, Name: m.Name, Reason: c.refusal.Error(), Actor: c.actor, Class: c.class, Partial: c.partial,
@@ -34,7 +35,7 @@ func (m *merger) recordConflict(ctx context.Context, since Reader, c *change) er
 		}
 		conflict.Ops = append(conflict.Ops, d)
 	}
-	if errors.Is(c.refusal, graven.ErrConflict) {
+	if errors.Is(c.refusal, base.ErrConflict) {
 		i := slices.IndexFunc(conflict.Ops, func(d Disputed) bool { return d.Stale })
 		if i < 0 {
 			return c.refusal // it was the cursor's condition that failed
@@ -83,7 +84,7 @@ const keepOps, keepBytes = 1024, 8 << 20
 // may be why home refused it.
 func (m *merger) keepValues(ctx context.Context, w Reader, c *change, conflict *Conflict) error {
 	kept := map[string]bool{}
-	for e, err := range w.List(graven.Query{Prefix: keyFor(valuesFolder, conflict.Lane, c.seq)}) {
+	for e, err := range w.List(ledger.Query{Prefix: keyFor(valuesFolder, conflict.Lane, c.seq)}) {
 		if err != nil {
 			return err
 		}
@@ -135,7 +136,7 @@ func (m *merger) keep(ctx context.Context, conflict *Conflict, k keeping, ops []
 		if isRefusal(err) && k.class != "" { // the class may be what home refuses
 			_, err = m.home.Commit(ctx, &Batch{Ops: ops[:n]})
 		}
-		if errors.Is(err, graven.ErrInvalid) { // home can never store one of them, which must not block the lane
+		if errors.Is(err, base.ErrInvalid) { // home can never store one of them, which must not block the lane
 			conflict.Partial = true
 		} else if err != nil {
 			return fmt.Errorf("keeping the values of a conflict: %w", err)
@@ -146,15 +147,15 @@ func (m *merger) keep(ctx context.Context, conflict *Conflict, k keeping, ops []
 }
 
 // eachOpen calls fn for each conflict that is not resolved, with only its numbers filled in.
-func eachOpen(w Reader, fn func(*Conflict, graven.Entry) error) error {
+func eachOpen(w Reader, fn func(*Conflict, ledger.Entry) error) error {
 	resolved := map[string]bool{}
-	for e, err := range w.List(graven.Query{Prefix: []byte(resolvedFolder)}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte(resolvedFolder)}) {
 		if err != nil {
 			return err
 		}
 		resolved[string(e.Key)] = true
 	}
-	for e, err := range w.List(graven.Query{Prefix: []byte(conflictsFolder)}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte(conflictsFolder)}) {
 		if lane, seq, ok := parseKey(conflictsFolder, e.Key); ok && !resolved[string(keyFor(resolvedFolder, lane, seq))] {
 			err = fn(&Conflict{Lane: lane, LaneSeq: seq, Seq: e.Seq}, e)
 		}
@@ -167,7 +168,7 @@ func eachOpen(w Reader, fn func(*Conflict, graven.Entry) error) error {
 
 // Conflicts returns the conflicts that are not resolved, in the order in which home recorded them.
 func Conflicts(w Reader) (open []*Conflict, err error) {
-	if err := eachOpen(w, func(c *Conflict, e graven.Entry) error {
+	if err := eachOpen(w, func(c *Conflict, e ledger.Entry) error {
 		open = append(open, c)
 		err := load(w, e, c)
 		if isGone(err) {
@@ -184,7 +185,7 @@ func Conflicts(w Reader) (open []*Conflict, err error) {
 // CountConflicts returns the number of open conflicts by the id of their lane. It reads no values.
 func CountConflicts(w Reader) (map[string]int, error) {
 	counts := map[string]int{}
-	return counts, eachOpen(w, func(c *Conflict, _ graven.Entry) error {
+	return counts, eachOpen(w, func(c *Conflict, _ ledger.Entry) error {
 		counts[c.Lane]++
 		return nil
 	})
@@ -201,7 +202,7 @@ const (
 )
 
 // ErrChanged means that [TakeLane] would replace a version that the conflict does not show.
-var ErrChanged = fmt.Errorf("%w: home has changed since the conflict was recorded", graven.ErrConflict)
+var ErrChanged = fmt.Errorf("%w: home has changed since the conflict was recorded", base.ErrConflict)
 
 // Resolve closes the conflict that home's record seq holds, and returns the record of the resolution.
 func Resolve(ctx context.Context, home Home, seq uint64, choice Choice) (uint64, error) {
@@ -210,7 +211,7 @@ func Resolve(ctx context.Context, home Home, seq uint64, choice Choice) (uint64,
 		return 0, err
 	}
 	var c *Conflict
-	if err := eachOpen(w, func(open *Conflict, e graven.Entry) error {
+	if err := eachOpen(w, func(open *Conflict, e ledger.Entry) error {
 		if open.Seq != seq {
 			return nil
 		}
@@ -222,7 +223,7 @@ func Resolve(ctx context.Context, home Home, seq uint64, choice Choice) (uint64,
 		return 0, err
 	}
 	if c == nil {
-		return 0, fmt.Errorf("conflict %d: %w: there is no open conflict with that number", seq, graven.ErrNotFound)
+		return 0, fmt.Errorf("conflict %d: %w: there is no open conflict with that number", seq, base.ErrNotFound)
 	}
 	b, take := &Batch{}, "home"
 	if choice != TakeHome {
@@ -242,7 +243,7 @@ func Resolve(ctx context.Context, home Home, seq uint64, choice Choice) (uint64,
 // laneWrites returns the transaction that applies the lane's side.
 func (c *Conflict) laneWrites(w Reader, force bool) (*Batch, error) {
 	if c.Partial {
-		return nil, fmt.Errorf("%w: the lane's side cannot be applied, because %s", graven.ErrInvalid, c.Reason)
+		return nil, fmt.Errorf("%w: the lane's side cannot be applied, because %s", base.ErrInvalid, c.Reason)
 	}
 	b := &Batch{}
 	for _, d := range c.Ops {

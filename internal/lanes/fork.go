@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/format/proof"
 )
 
 // Fork is evidence that a lane's key has signed two histories. Anyone who has that key can check it with
-// [proof.ShowsFork]. It matches [graven.ErrFork].
+// [proof.ShowsFork]. It matches [base.ErrFork].
 type Fork struct {
 	Name, Key  string // of the lane
 	Checkpoint []byte // a signed checkpoint of one history
@@ -20,11 +22,11 @@ func (f *Fork) Error() string {
 	return fmt.Sprintf("lane %s has two histories, so its store was copied or restored and then written to", f.Name)
 }
 
-// Is reports whether target is [graven.ErrFork].
-func (f *Fork) Is(target error) bool { return target == graven.ErrFork }
+// Is reports whether target is [base.ErrFork].
+func (f *Fork) Is(target error) bool { return target == base.ErrFork }
 
 // forkAtCursor returns the evidence against a lane that is long enough to have the cursor's checkpoint, but lacks it.
-func forkAtCursor(w Reader, lane *graven.View, id string, at cursor) error {
+func forkAtCursor(w Reader, lane *ledger.View, id string, at cursor) error {
 	r, err := readReceipt(w, id, at.seq)
 	if err != nil {
 		return withoutEvidence(err)
@@ -33,7 +35,7 @@ func forkAtCursor(w Reader, lane *graven.View, id string, at cursor) error {
 	if err != nil {
 		return withoutEvidence(err)
 	}
-	file, err := lane.ProveConsistency(at.size)
+	file, err := prove.Consistency(lane, at.size)
 	if err != nil {
 		return withoutEvidence(err)
 	}
@@ -42,7 +44,7 @@ func forkAtCursor(w Reader, lane *graven.View, id string, at cursor) error {
 
 // ExplainFork turns the error of a sync into a [*Fork]. mirror is home's mirror of the lane, and saved is the content of
 // the file that refused names.
-func ExplainFork(mirror *graven.View, refused *graven.ForkError, saved []byte) error {
+func ExplainFork(mirror *ledger.View, refused *base.ForkError, saved []byte) error {
 	id, err := Identify(mirror)
 	if err != nil {
 		return refused
@@ -53,7 +55,7 @@ func ExplainFork(mirror *graven.View, refused *graven.ForkError, saved []byte) e
 	}
 	// Only the longer history can prove what it had at the size of the shorter one.
 	if source.Size <= mirror.Size() {
-		file, err := mirror.ProveConsistency(source.Size)
+		file, err := prove.Consistency(mirror, source.Size)
 		if err != nil {
 			return withoutEvidence(err)
 		}
@@ -73,5 +75,5 @@ func checked(f *Fork) error {
 }
 
 func withoutEvidence(why error) error {
-	return fmt.Errorf("%w: the lane differs from what home has received of it, but there is no proof for others: %v", graven.ErrFork, why)
+	return fmt.Errorf("%w: the lane differs from what home has received of it, but there is no proof for others: %v", base.ErrFork, why)
 }

@@ -10,7 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -88,7 +89,7 @@ func (i *Identity) check() error {
 	if len(i.Home) != 32 || strings.Trim(i.Home, "0123456789abcdef") != "" {
 		return fmt.Errorf("home %.80q: expected the id of a vault", i.Home)
 	}
-	return graven.CheckName(i.Name)
+	return base.CheckName(i.Name)
 }
 
 // note is the last op of a lane transaction. A base is the number of the record that wrote the version which the device
@@ -127,7 +128,7 @@ type receipt struct {
 	Ops     string `json:"ops,omitempty"` // the op lines of a wide transaction
 }
 
-func (r *receipt) check() error { return graven.CheckName(r.Name) }
+func (r *receipt) check() error { return base.CheckName(r.Name) }
 
 // receiptType is the media type of a receipt. It names the lane's checkpoint, so that the cursor is in home's log and
 // outlives values that are encrypted or disposed of.
@@ -142,13 +143,13 @@ type cursor struct {
 	root merkle.Hash
 }
 
-func parseCursor(e graven.Entry) (c cursor, err error) {
+func parseCursor(e ledger.Entry) (c cursor, err error) {
 	_, seq, ok := parseKey(receiptsFolder, e.Key)
 	_, params, _ := mime.ParseMediaType(e.Type) // an error leaves the parameters empty
 	size, badSize := strconv.ParseUint(params["lane-size"], 10, 53)
 	root, badRoot := merkle.ParseHash(params["lane-root"])
 	if !ok || badSize != nil || badRoot != nil || size <= seq {
-		return c, fmt.Errorf("%w: key %q, which record %d of home wrote, is not a receipt; delete it, or put its earlier version back", graven.ErrDamaged, e.Key, e.Seq)
+		return c, fmt.Errorf("%w: key %q, which record %d of home wrote, is not a receipt; delete it, or put its earlier version back", base.ErrDamaged, e.Key, e.Seq)
 	}
 	return cursor{seq, size, root}, nil
 }
@@ -200,7 +201,7 @@ func (c *Conflict) check() error {
 			return fmt.Errorf("op %d is not one that a lane can write", i)
 		}
 	}
-	return graven.CheckName(c.Name)
+	return base.CheckName(c.Name)
 }
 
 // ValueKey returns the key under which home keeps a value of the lane's side.
@@ -227,14 +228,14 @@ func encode(doc any) []byte {
 
 type document interface{ check() error }
 
-// decode reads a document. The error is [graven.ErrUnsupported] for a later version, and otherwise [graven.ErrInvalid].
+// decode reads a document. The error is [base.ErrUnsupported] for a later version, and otherwise [base.ErrInvalid].
 func decode(text []byte, doc document) error {
 	var head struct{ V int }
 	err := json.Unmarshal(text, &head)
 	switch {
 	case err != nil:
 	case head.V > version:
-		return fmt.Errorf("%w: a lane document of version %d", graven.ErrUnsupported, head.V)
+		return fmt.Errorf("%w: a lane document of version %d", base.ErrUnsupported, head.V)
 	case head.V != version:
 		err = fmt.Errorf("version %d", head.V)
 	default:
@@ -245,7 +246,7 @@ func decode(text []byte, doc document) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w: a malformed lane document: %v", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: a malformed lane document: %v", base.ErrInvalid, err)
 	}
 	return nil
 }

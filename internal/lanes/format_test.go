@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
@@ -31,7 +32,7 @@ func TestVectors(t *testing.T) {
 	must(Resolve(t.Context(), h, h.mustMerge(d, 1, 1).Conflicts[0].Seq, TakeHome))
 	lane, id := d.vault.View(), d.lane.ID()
 	var keys bytes.Buffer
-	for e, err := range h.reader().List(graven.Query{Prefix: []byte(Prefix)}) {
+	for e, err := range h.reader().List(ledger.Query{Prefix: []byte(Prefix)}) {
 		keys.WriteString(string(must(e, err).Key) + "\t" + e.Type + "\n")
 	}
 	for name, text := range map[string]string{
@@ -52,7 +53,7 @@ func TestVectors(t *testing.T) {
 	}
 	later := must(os.ReadFile(filepath.Join(vectors, "version2.json")))
 	for name, doc := range documents() {
-		if err := decode(later, doc); !errors.Is(err, graven.ErrUnsupported) {
+		if err := decode(later, doc); !errors.Is(err, base.ErrUnsupported) {
 			t.Errorf("version 2 as %s: %v", name, err)
 		}
 	}
@@ -64,7 +65,7 @@ func FuzzDecode(f *testing.F) {
 		f.Add(must(os.ReadFile(filepath.Join(vectors, name))))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		_, _ = parseCursor(graven.Entry{Key: text, Type: string(text)})
+		_, _ = parseCursor(ledger.Entry{Key: text, Type: string(text)})
 		for name, doc := range documents() {
 			if decode(text, doc) != nil {
 				continue

@@ -10,8 +10,10 @@ import (
 	"iter"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/filing"
 )
 
@@ -19,21 +21,21 @@ import (
 type Home interface {
 	// View returns the newest position, including what others have written.
 	View(ctx context.Context) (Reader, error)
-	// Commit commits a transaction. Its errors are those of [graven.Vault.Commit].
+	// Commit commits a transaction. Its errors are those of [vault.Vault.Commit].
 	Commit(ctx context.Context, b *Batch) (seq uint64, err error)
 	// Rules returns the present classes and bindings.
 	Rules(ctx context.Context) (filing.Rules, error)
 }
 
-// Reader is home at one position. Its methods are those of [graven.View].
+// Reader is home at one position. Its methods are those of [ledger.View].
 type Reader interface {
 	Seq() uint64
-	Get(key []byte) (graven.Entry, error)
-	List(q graven.Query) iter.Seq2[graven.Entry, error]
-	History(key []byte) iter.Seq2[graven.Entry, error]
+	Get(key []byte) (ledger.Entry, error)
+	List(q ledger.Query) iter.Seq2[ledger.Entry, error]
+	History(key []byte) iter.Seq2[ledger.Entry, error]
 	Record(seq uint64) ([]byte, error)
 	Ops(seq uint64) ([]record.Op, error)
-	Open(e graven.Entry) (Value, error)
+	Open(e ledger.Entry) (Value, error)
 }
 
 // Value is a stored value.
@@ -43,10 +45,10 @@ type Value interface {
 }
 
 // Stored is the [Reader] of a vault or mirror in this process.
-type Stored struct{ *graven.View }
+type Stored struct{ *ledger.View }
 
 // Open implements [Reader].
-func (s Stored) Open(e graven.Entry) (Value, error) { return s.Value(e) }
+func (s Stored) Open(e ledger.Entry) (Value, error) { return s.Value(e) }
 
 // Batch is a transaction for home. Its deletes may meet absent keys.
 type Batch struct {
@@ -81,9 +83,9 @@ func stream(v Value, err error) (io.Reader, error) {
 // maxDocument is more than the receipt or the conflict of the largest transaction takes, in bytes.
 const maxDocument = 256 << 20
 
-func load(w Reader, e graven.Entry, doc document) error {
+func load(w Reader, e ledger.Entry, doc document) error {
 	if e.Size > maxDocument {
-		return fmt.Errorf("%w: key %q has %d bytes, which is too many for a lane document", graven.ErrInvalid, e.Key, e.Size)
+		return fmt.Errorf("%w: key %q has %d bytes, which is too many for a lane document", base.ErrInvalid, e.Key, e.Size)
 	}
 	r, err := stream(w.Open(e))
 	if err != nil {
@@ -101,32 +103,32 @@ func load(w Reader, e graven.Entry, doc document) error {
 
 // isGone reports whether a value is erased, or needs a data key that this machine lacks.
 func isGone(err error) bool {
-	return errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey)
+	return errors.Is(err, retention.ErrErased) || errors.Is(err, retention.ErrNoKey)
 }
 
 // lookUp returns the zero entry for an absent key.
-func lookUp(w Reader, key []byte) (graven.Entry, error) {
+func lookUp(w Reader, key []byte) (ledger.Entry, error) {
 	e, err := w.Get(key)
-	if errors.Is(err, graven.ErrNotFound) {
-		return graven.Entry{}, nil
+	if errors.Is(err, base.ErrNotFound) {
+		return ledger.Entry{}, nil
 	}
 	return e, err
 }
 
 // newest returns the first version of a history, which may be a delete, or the zero entry.
-func newest(history iter.Seq2[graven.Entry, error]) (graven.Entry, error) {
+func newest(history iter.Seq2[ledger.Entry, error]) (ledger.Entry, error) {
 	for e, err := range history {
-		if !errors.Is(err, graven.ErrNotFound) {
+		if !errors.Is(err, base.ErrNotFound) {
 			return e, err
 		}
 	}
-	return graven.Entry{}, nil
+	return ledger.Entry{}, nil
 }
 
 func receiptsOf(lane string) []byte { return []byte(receiptsFolder + lane + "/") }
 
 func readCursor(w Reader, lane string) (cursor, error) {
-	for e, err := range w.List(graven.Query{Prefix: receiptsOf(lane), Reverse: true, Limit: 1}) {
+	for e, err := range w.List(ledger.Query{Prefix: receiptsOf(lane), Reverse: true, Limit: 1}) {
 		if err != nil {
 			return cursor{}, err
 		}
@@ -136,12 +138,12 @@ func readCursor(w Reader, lane string) (cursor, error) {
 }
 
 // in reports whether a lane has the checkpoint that the cursor names.
-func (c cursor) in(lane *graven.View) (bool, error) {
+func (c cursor) in(lane *ledger.View) (bool, error) {
 	if c.size == 0 {
 		return true, nil
 	}
 	head, err := lane.HeadAt(c.size)
-	if errors.Is(err, graven.ErrFuture) || errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrFuture) || errors.Is(err, base.ErrNotFound) {
 		return false, nil
 	}
 	return head.Root == c.root, err
@@ -153,11 +155,11 @@ func AsksForReserved(prefix []byte) bool {
 }
 
 // ListData lists a query without the keys under [Prefix], unless it asks for those. It skips them without reading them.
-func ListData(list func(graven.Query) iter.Seq2[graven.Entry, error], q graven.Query) iter.Seq2[graven.Entry, error] {
+func ListData(list func(ledger.Query) iter.Seq2[ledger.Entry, error], q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	if AsksForReserved(q.Prefix) {
 		return list(q)
 	}
-	return func(yield func(graven.Entry, error) bool) {
+	return func(yield func(ledger.Entry, error) bool) {
 		rest, reached := q, false
 		for e, err := range list(q) {
 			if reached = err == nil && Reserved(e.Key); reached {
@@ -193,7 +195,7 @@ func VaultID(w Reader) (string, error) {
 	}
 	genesis, ok := rec.Body.(*record.Genesis)
 	if !ok {
-		return "", fmt.Errorf("%w: the first record of home", graven.ErrUnsupported)
+		return "", fmt.Errorf("%w: the first record of home", base.ErrUnsupported)
 	}
 	return genesis.Vault.String(), nil
 }
@@ -207,7 +209,7 @@ type Registered struct {
 
 // Registrations returns the lanes that were merged into home, by id.
 func Registrations(w Reader) (list []Registered, err error) {
-	for e, err := range w.List(graven.Query{Prefix: []byte(lanesFolder)}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte(lanesFolder)}) {
 		r := Registered{Lane: strings.TrimPrefix(string(e.Key), lanesFolder)}
 		if err == nil {
 			err = load(w, e, &r.Identity)

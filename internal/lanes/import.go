@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Imported says what one call of [Lane.Import] has done, also if it failed.
@@ -24,7 +26,7 @@ type Imported struct {
 // Import copies the transactions of old, another lane of the same home, for which this lane's copy of home has no
 // receipt. Each keeps its actor, its class and its bases, so it becomes a conflict if home has changed one of its keys
 // since the other device saw it. A repeated call copies only what is missing.
-func (l *Lane) Import(ctx context.Context, old *graven.View) (*Imported, error) {
+func (l *Lane) Import(ctx context.Context, old *ledger.View) (*Imported, error) {
 	l.commit.Lock()
 	defer l.commit.Unlock()
 	im := &importer{lane: l, home: Stored{l.Mirror.View()}, old: old, copies: map[uint64]uint64{}}
@@ -46,7 +48,7 @@ type importer struct {
 	Imported
 	lane   *Lane
 	home   Stored
-	old    *graven.View
+	old    *ledger.View
 	oldID  string
 	merged uint64            // home has merged the records of old up to this one
 	copies map[uint64]uint64 // the lane's record for each later one
@@ -59,7 +61,7 @@ func (im *importer) begin() error {
 		return err
 	}
 	if im.From, im.oldID = id.Name, id.ID(); im.oldID == im.lane.ID() {
-		return fmt.Errorf("%w: both are copies of lane %s; import into a new lane", graven.ErrInvalid, id.Name)
+		return fmt.Errorf("%w: both are copies of lane %s; import into a new lane", base.ErrInvalid, id.Name)
 	}
 	if err := id.CheckHome(im.home); err != nil {
 		return err
@@ -91,7 +93,7 @@ func (im *importer) begin() error {
 // hasReceipt reports whether home's receipt for a record number proves the same record as the old lane has.
 func (im *importer) hasReceipt(seq uint64) (bool, error) {
 	r, err := readReceipt(im.home, im.oldID, seq)
-	if errors.Is(err, graven.ErrNotFound) || errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey) {
+	if errors.Is(err, base.ErrNotFound) || errors.Is(err, retention.ErrErased) || errors.Is(err, retention.ErrNoKey) {
 		return false, nil // a second merge of its puts and deletes is a conflict
 	} else if err != nil {
 		return false, err
@@ -132,7 +134,7 @@ func (im *importer) copyRecord(ctx context.Context, seq uint64) error {
 		return err
 	}
 	n, err := readNote(im.old, ops)
-	if ops = ops[:len(ops)-1]; errors.Is(err, graven.ErrInvalid) || slices.ContainsFunc(ops, isForeign) {
+	if ops = ops[:len(ops)-1]; errors.Is(err, base.ErrInvalid) || slices.ContainsFunc(ops, isForeign) {
 		im.Unusable = append(im.Unusable, seq)
 		return nil
 	} else if err != nil {

@@ -10,9 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/filing"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
@@ -32,8 +38,8 @@ type machine struct {
 	t      testing.TB
 	disk   *fsx.Mem
 	random io.Reader
-	store  *graven.Store
-	vault  *graven.Vault
+	store  *store.Store
+	vault  *vault.Vault
 }
 
 // seeded is a random source for several goroutines.
@@ -56,11 +62,11 @@ func newMachine(t testing.TB, name string) *machine {
 }
 
 func (m *machine) open(disk *fsx.Mem) {
-	host := graven.Host{Disk: disk, Now: func() time.Time { return time.Unix(1_900_000_000, 0) }, Rand: m.random}
-	m.disk, m.store = disk, must(graven.OpenForSync(m.t.Context(), host, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1}))
+	host := base.Host{Disk: disk, Now: func() time.Time { return time.Unix(1_900_000_000, 0) }, Rand: m.random}
+	m.disk, m.store = disk, must(store.OpenForSync(m.t.Context(), host, base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1}, scrub.New))
 	v, err := m.store.Vault(m.t.Context(), "main")
-	if errors.Is(err, graven.ErrNoVault) {
-		v, err = m.store.CreateVault(m.t.Context(), graven.CreateOptions{})
+	if errors.Is(err, base.ErrNoVault) {
+		v, err = m.store.CreateVault(m.t.Context(), base.CreateOptions{})
 	}
 	m.vault = must(v, err)
 }
@@ -84,15 +90,15 @@ func newHome(t testing.TB) *testHome { return &testHome{machine: newMachine(t, "
 func (h *testHome) View(context.Context) (Reader, error) { return h.reader(), nil }
 
 func (h *testHome) Rules(ctx context.Context) (filing.Rules, error) {
-	return filing.Read(ctx, h.vault.Retention())
+	return filing.Read(ctx, disposal.RetentionOf(h.vault))
 }
 
 func (h *testHome) reader() Reader { return Stored{h.vault.View()} }
 
 func (h *testHome) Commit(ctx context.Context, b *Batch) (uint64, error) {
-	tx := &graven.Tx{Class: b.Class, DataSubject: b.DataSubject}
+	tx := &vault.Tx{Class: b.Class, DataSubject: b.DataSubject}
 	for _, op := range b.Ops {
-		var value graven.Content
+		var value vault.Content
 		if op.HasValue() {
 			var err error
 			if value, err = h.vault.StageFor(ctx, must(op.Open()), b.Class); err != nil {
@@ -102,11 +108,11 @@ func (h *testHome) Commit(ctx context.Context, b *Batch) (uint64, error) {
 		}
 		switch {
 		case op.Kind == record.OpPut:
-			tx.Put(op.Key, value, graven.PutOptions{Type: op.Type, If: op.If})
+			tx.Put(op.Key, value, vault.PutOptions{Type: op.Type, If: op.If})
 		case op.Kind == record.OpAppend:
 			tx.Append(value, op.Type)
 		case op.Kind == record.OpDelete:
-			tx.Delete(op.Key, graven.DeleteOptions{AllowAbsent: true, If: op.If})
+			tx.Delete(op.Key, vault.DeleteOptions{AllowAbsent: true, If: op.If})
 		case op.If != nil:
 			tx.Require(op.Key, *op.If)
 		default:
@@ -129,8 +135,8 @@ func (h *testHome) Commit(ctx context.Context, b *Batch) (uint64, error) {
 }
 
 func (h *testHome) put(key, value string) {
-	tx := &graven.Tx{}
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 	must(h.vault.Commit(h.t.Context(), tx))
 }
 
@@ -138,15 +144,15 @@ func (h *testHome) put(key, value string) {
 func (h *testHome) get(key string) string {
 	w := h.vault.View()
 	e, err := w.Get([]byte(key))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return "absent"
 	}
 	return string(must(must(w.Value(must(e, err))).Bytes()))
 }
 
 // receive syncs a device into a mirror of home's store.
-func (h *testHome) receive(d *device, mirror string) (*graven.View, error) {
-	if _, err := graven.Sync(h.t.Context(), d.vault, h.store.Mirror(mirror, graven.SyncOptions{})); err != nil {
+func (h *testHome) receive(d *device, mirror string) (*ledger.View, error) {
+	if _, err := delta.Sync(h.t.Context(), delta.SourceOf(d.vault), delta.NewMirror(h.store, mirror, delta.Options{})); err != nil {
 		return nil, err
 	}
 	return must(h.store.Vault(h.t.Context(), mirror)).View(), nil
@@ -178,11 +184,13 @@ func newDevice(h *testHome, name string) *device {
 	return d
 }
 
-func (d *device) mirror() *graven.Mirror {
-	return d.store.Mirror(HomeName("main"), graven.SyncOptions{})
+func (d *device) mirror() *delta.Mirror {
+	return delta.NewMirror(d.store, HomeName("main"), delta.Options{})
 }
 
-func (d *device) refresh(h *testHome) { must(graven.Sync(d.t.Context(), h.vault, d.mirror())) }
+func (d *device) refresh(h *testHome) {
+	must(delta.Sync(d.t.Context(), delta.SourceOf(h.vault), d.mirror()))
+}
 
 func (d *device) crash() {
 	d.restart(d.disk.Clone())
@@ -203,7 +211,7 @@ func (d *device) commit(ops ...Op) uint64 {
 }
 
 func put(key, value string) Op {
-	return Op{Kind: record.OpPut, Key: []byte(key), Value: graven.Bytes([]byte(value))}
+	return Op{Kind: record.OpPut, Key: []byte(key), Value: vault.Bytes([]byte(value))}
 }
 
 func del(key string) Op { return Op{Kind: record.OpDelete, Key: []byte(key), AllowAbsent: true} }
@@ -213,14 +221,14 @@ func (d *device) contents() map[string]string {
 	d.t.Helper()
 	w, all := must(d.lane.View()), map[string]string{}
 	var keys [][]byte
-	for e, err := range ListData(w.List, graven.Query{}) {
+	for e, err := range ListData(w.List, ledger.Query{}) {
 		if got := must(w.Get(must(e, err).Key)); got.Seq != e.Seq || len(keys) > 0 && bytes.Compare(keys[len(keys)-1], e.Key) >= 0 {
 			d.t.Fatalf("the list has %q at record %d after %q, and Get has it at %d", e.Key, e.Seq, keys, got.Seq)
 		}
 		all[string(e.Key)], keys = string(must(must(w.Value(e)).Bytes())), append(keys, bytes.Clone(e.Key))
 	}
 	n := 0
-	for e, err := range ListData(w.List, graven.Query{Reverse: true, Limit: 3}) {
+	for e, err := range ListData(w.List, ledger.Query{Reverse: true, Limit: 3}) {
 		if n++; n > len(keys) || !bytes.Equal(must(e, err).Key, keys[len(keys)-n]) {
 			d.t.Fatalf("key %d of the reverse list is %q, but the list is %q", n, e.Key, keys)
 		}

@@ -8,7 +8,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -28,7 +31,7 @@ var copyName = regexp.MustCompile(`\.home$|^lane-[0-9a-f]{32}\.[0-9a-f]{8}$`)
 func IsCopy(name string) bool { return copyName.MatchString(name) }
 
 // Identify returns the identity of a lane, or of a mirror of one. For any other vault the error is [ErrNoLane].
-func Identify(w *graven.View) (*Identity, error) {
+func Identify(w *ledger.View) (*Identity, error) {
 	system := Stored{w.In(record.SpaceSystem)}
 	e, err := lookUp(system, []byte(identityKey))
 	if err != nil {
@@ -42,22 +45,22 @@ func Identify(w *graven.View) (*Identity, error) {
 		return nil, err
 	}
 	if e.N != 1 || e.Seq != foundingSize {
-		return nil, fmt.Errorf("%w: record %d has the lane's identity, which only its first transaction may write", graven.ErrInvalid, e.Seq)
+		return nil, fmt.Errorf("%w: record %d has the lane's identity, which only its first transaction may write", base.ErrInvalid, e.Seq)
 	}
 	return id, nil
 }
 
 // IsLane reports whether a vault is a device's lane. A mirror of a lane is not.
-func IsLane(v *graven.Vault) bool {
+func IsLane(v *vault.Vault) bool {
 	_, err := Identify(v.View())
-	return (err == nil || errors.Is(err, graven.ErrUnsupported)) && v.Status().Mirror == ""
+	return (err == nil || errors.Is(err, base.ErrUnsupported)) && v.Status().Mirror == ""
 }
 
-// RefuseDirectWrite returns [graven.ErrReadOnly] if v is a lane. Only [Lane.Commit] records the versions that a write is
+// RefuseDirectWrite returns [base.ErrReadOnly] if v is a lane. Only [Lane.Commit] records the versions that a write is
 // based on, and home needs them for the merge.
-func RefuseDirectWrite(v *graven.Vault) error {
+func RefuseDirectWrite(v *vault.Vault) error {
 	if IsLane(v) {
-		return fmt.Errorf("vault %q: %w: it is a lane, and home could not merge this change", v.Name(), graven.ErrReadOnly)
+		return fmt.Errorf("vault %q: %w: it is a lane, and home could not merge this change", v.Name(), base.ErrReadOnly)
 	}
 	return nil
 }
@@ -65,24 +68,24 @@ func RefuseDirectWrite(v *graven.Vault) error {
 // foundingSize is the number of records in a new vault.
 const foundingSize = 2
 
-// CheckEmpty returns [graven.ErrVaultExists] unless a vault is new enough to become a lane.
-func CheckEmpty(v *graven.Vault) error {
+// CheckEmpty returns [base.ErrVaultExists] unless a vault is new enough to become a lane.
+func CheckEmpty(v *vault.Vault) error {
 	if v.View().Size() != foundingSize {
-		return fmt.Errorf("%w: vault %q has been written to, and only an empty vault can become a lane", graven.ErrVaultExists, v.Name())
+		return fmt.Errorf("%w: vault %q has been written to, and only an empty vault can become a lane", base.ErrVaultExists, v.Name())
 	}
 	return nil
 }
 
-// CheckCanBeHome returns [graven.ErrInvalid] for a lane, or a mirror of one.
-func CheckCanBeHome(v *graven.Vault) error {
+// CheckCanBeHome returns [base.ErrInvalid] for a lane, or a mirror of one.
+func CheckCanBeHome(v *vault.Vault) error {
 	if _, err := Identify(v.View()); !errors.Is(err, ErrNoLane) {
-		return fmt.Errorf("%w: home is itself a lane; use that lane's home", graven.ErrInvalid)
+		return fmt.Errorf("%w: home is itself a lane; use that lane's home", base.ErrInvalid)
 	}
 	return nil
 }
 
 // Create makes a new vault a lane of the vault that home mirrors. It takes Name, Where and HomeVault from id.
-func Create(ctx context.Context, v, home *graven.Vault, id Identity) (*Lane, error) {
+func Create(ctx context.Context, v, home *vault.Vault, id Identity) (*Lane, error) {
 	if err := CheckEmpty(v); err != nil {
 		return nil, err
 	}
@@ -93,9 +96,9 @@ func Create(ctx context.Context, v, home *graven.Vault, id Identity) (*Lane, err
 	if err := id.check(); err != nil {
 		return nil, err
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(identityKey), graven.Bytes(encode(&id)), graven.PutOptions{Type: jsonType})
+	tx.Put([]byte(identityKey), vault.Bytes(encode(&id)), vault.PutOptions{Type: jsonType})
 	if _, err := v.Commit(ctx, tx); err != nil {
 		return nil, err
 	}
@@ -105,14 +108,14 @@ func Create(ctx context.Context, v, home *graven.Vault, id Identity) (*Lane, err
 // Lane is a device's vault with its mirror of home. It is safe for concurrent use.
 type Lane struct {
 	Identity
-	Vault, Mirror *graven.Vault
+	Vault, Mirror *vault.Vault
 
 	commit sync.Mutex // keeps the bases of a transaction current until it is committed
 	rules  atomic.Pointer[homeRules]
 }
 
 // Open returns the lane that a vault of s is.
-func Open(ctx context.Context, s *graven.Store, v *graven.Vault) (*Lane, error) {
+func Open(ctx context.Context, s *store.Store, v *vault.Vault) (*Lane, error) {
 	id, err := Identify(v.View())
 	if err != nil {
 		return nil, err
@@ -122,7 +125,7 @@ func Open(ctx context.Context, s *graven.Store, v *graven.Vault) (*Lane, error) 
 		return nil, fmt.Errorf("the lane's copy of home: %w", err)
 	}
 	if home.ID().String() != id.Home {
-		return nil, fmt.Errorf("%w: %q is vault %v, but the lane's home is vault %s", graven.ErrConflict, home.Name(), home.ID(), id.Home)
+		return nil, fmt.Errorf("%w: %q is vault %v, but the lane's home is vault %s", base.ErrConflict, home.Name(), home.ID(), id.Home)
 	}
 	return &Lane{Identity: *id, Vault: v, Mirror: home}, nil
 }

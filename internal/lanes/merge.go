@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"io"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/filing"
 )
 
@@ -22,9 +25,9 @@ type Report struct {
 // Merge merges the records of a lane that home has not merged yet. Several calls may run at once, and after any error
 // the next call resumes. lane must be a view of a mirror, because only a sync verifies another machine's log.
 //
-// The error is a [*Fork] if the lane contradicts what home has merged, [graven.ErrLost] if home has merged a longer copy
-// of it, and [graven.ErrConflict] if it belongs to another home.
-func Merge(ctx context.Context, home Home, lane *graven.View) (*Report, error) {
+// The error is a [*Fork] if the lane contradicts what home has merged, [base.ErrLost] if home has merged a longer copy
+// of it, and [base.ErrConflict] if it belongs to another home.
+func Merge(ctx context.Context, home Home, lane *ledger.View) (*Report, error) {
 	m := &merger{home: home, lane: lane}
 	if err := m.register(ctx); err != nil {
 		return &m.Report, err
@@ -40,9 +43,9 @@ func Merge(ctx context.Context, home Home, lane *graven.View) (*Report, error) {
 			return &m.Report, err
 		}
 		if failed != nil && *failed == at {
-			return &m.Report, fmt.Errorf("%w: the receipt %s was written before and is gone; put its earlier version back", graven.ErrDamaged, keyFor(receiptsFolder, m.ID(), seq))
+			return &m.Report, fmt.Errorf("%w: the receipt %s was written before and is gone; put its earlier version back", base.ErrDamaged, keyFor(receiptsFolder, m.ID(), seq))
 		}
-		if err = m.mergeRecord(ctx, w, seq); errors.Is(err, graven.ErrConflict) {
+		if err = m.mergeRecord(ctx, w, seq); errors.Is(err, base.ErrConflict) {
 			failed = &at // usually another merge was faster
 		} else if err != nil {
 			return &m.Report, fmt.Errorf("record %d of the lane: %w", seq, err)
@@ -53,15 +56,15 @@ func Merge(ctx context.Context, home Home, lane *graven.View) (*Report, error) {
 type merger struct {
 	Report
 	home  Home
-	lane  *graven.View
+	lane  *ledger.View
 	rules *filing.Rules // home's, as of the first record that needed them
 }
 
-// CheckHome returns [graven.ErrConflict] if the lane was made for another vault than home.
+// CheckHome returns [base.ErrConflict] if the lane was made for another vault than home.
 func (i *Identity) CheckHome(home Reader) error {
 	id, err := VaultID(home)
 	if err == nil && id != i.Home {
-		err = fmt.Errorf("%w: lane %s belongs to another home: it was made for vault %s, and this is vault %s", graven.ErrConflict, i.Name, i.Home, id)
+		err = fmt.Errorf("%w: lane %s belongs to another home: it was made for vault %s, and this is vault %s", base.ErrConflict, i.Name, i.Home, id)
 	}
 	return err
 }
@@ -80,12 +83,12 @@ func (m *merger) register(ctx context.Context) error {
 	}
 	m.Identity = *id
 	if id.Key != m.lane.LogKey() {
-		return fmt.Errorf("%w: the lane signs with %s, but its identity has the key %s", graven.ErrOtherKey, m.lane.LogKey(), id.Key)
+		return fmt.Errorf("%w: the lane signs with %s, but its identity has the key %s", base.ErrOtherKey, m.lane.LogKey(), id.Key)
 	}
 	if ops, err := m.lane.Ops(foundingSize); err != nil {
 		return err
 	} else if len(ops) != 1 {
-		return fmt.Errorf("%w: the lane's first transaction writes more than its identity", graven.ErrInvalid)
+		return fmt.Errorf("%w: the lane's first transaction writes more than its identity", base.ErrInvalid)
 	}
 	w, err := m.home.View(ctx)
 	if err == nil {
@@ -99,7 +102,7 @@ func (m *merger) register(ctx context.Context) error {
 	}
 	b := &Batch{}
 	b.putOnce([]byte(lanesFolder+id.ID()), jsonType, id)
-	if _, err = m.home.Commit(ctx, b); errors.Is(err, graven.ErrConflict) {
+	if _, err = m.home.Commit(ctx, b); errors.Is(err, base.ErrConflict) {
 		return nil // another merge has registered it
 	}
 	m.Registered = err == nil
@@ -112,7 +115,7 @@ func (m *merger) next(w Reader) (at cursor, seq uint64, err error) {
 		return at, 0, err
 	}
 	if at.size > m.lane.Size() {
-		return at, 0, fmt.Errorf("%w: this copy of the lane has %d records, but home has already merged one with %d", graven.ErrLost, m.lane.Size(), at.size)
+		return at, 0, fmt.Errorf("%w: this copy of the lane has %d records, but home has already merged one with %d", base.ErrLost, m.lane.Size(), at.size)
 	}
 	if ours, err := at.in(m.lane); err != nil {
 		return at, 0, err
@@ -124,7 +127,7 @@ func (m *merger) next(w Reader) (at cursor, seq uint64, err error) {
 }
 
 // nextToMerge returns the first record after seq that a user wrote, or 0.
-func nextToMerge(lane *graven.View, seq uint64) (uint64, error) {
+func nextToMerge(lane *ledger.View, seq uint64) (uint64, error) {
 	for seq++; seq <= lane.Seq(); seq++ {
 		line, err := lane.Record(seq)
 		if err != nil {
@@ -160,7 +163,7 @@ type basedOp struct {
 	base uint64
 }
 
-// mergeRecord commits a record of the lane, or its conflict. [graven.ErrConflict] means that the receipts have changed.
+// mergeRecord commits a record of the lane, or its conflict. [base.ErrConflict] means that the receipts have changed.
 func (m *merger) mergeRecord(ctx context.Context, w Reader, seq uint64) error {
 	c, err := m.prepare(w, seq)
 	if err != nil {
@@ -180,13 +183,13 @@ func (m *merger) mergeRecord(ctx context.Context, w Reader, seq uint64) error {
 			m.Applied++
 			return nil
 		}
-		if !errors.Is(err, graven.ErrConflict) && !isRefusal(err) {
+		if !errors.Is(err, base.ErrConflict) && !isRefusal(err) {
 			return err
 		}
 		c.receipt.Applied, c.refusal = false, fmt.Errorf("home refused it: %w", err)
 	}
 	err = m.recordConflict(ctx, w, c)
-	if errors.Is(err, graven.ErrDenied) && errors.Is(c.refusal, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) && errors.Is(c.refusal, base.ErrDenied) {
 		return c.refusal // the caller may not write at all, so this is no conflict
 	}
 	return err
@@ -194,7 +197,7 @@ func (m *merger) mergeRecord(ctx context.Context, w Reader, seq uint64) error {
 
 // isRefusal reports whether home would refuse the same transaction again.
 func isRefusal(err error) bool {
-	return errors.Is(err, graven.ErrDenied) && !errors.Is(err, graven.ErrClock) || errors.Is(err, graven.ErrInvalid) || errors.Is(err, graven.ErrLimit)
+	return errors.Is(err, base.ErrDenied) && !errors.Is(err, retention.ErrClock) || errors.Is(err, base.ErrInvalid) || errors.Is(err, base.ErrLimit)
 }
 
 // advance adds the receipt to a transaction, on the condition that no receipt of the lane was written after w.
@@ -207,7 +210,7 @@ func (m *merger) advance(b *Batch, w Reader, c *change) *Batch {
 
 func (m *merger) prepare(w Reader, seq uint64) (*change, error) {
 	c := &change{seq: seq, receipt: receipt{V: version, Name: m.Name, Key: m.Key}}
-	file, err := m.lane.ProveRecord(seq)
+	file, err := prove.Record(m.lane, seq)
 	if err != nil {
 		return nil, err
 	}
@@ -232,7 +235,7 @@ func (m *merger) prepare(w Reader, seq uint64) (*change, error) {
 	}
 	n, err := readNote(m.lane, ops)
 	switch {
-	case errors.Is(err, graven.ErrInvalid):
+	case errors.Is(err, base.ErrInvalid):
 		c.refusal, n = err, &note{Class: tx.Class, Bases: make([]uint64, len(ops))}
 	case err != nil:
 		return nil, err

@@ -10,10 +10,13 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
 
@@ -50,17 +53,17 @@ func TestForkedLane(t *testing.T) {
 
 		// Home's mirror refuses it.
 		_, err := h.receive(twin, "laptop")
-		refused, ok := errors.AsType[*graven.ForkError](err)
+		refused, ok := errors.AsType[*base.ForkError](err)
 		if !ok {
 			t.Fatalf("the sync of a fork: %v", err)
 		}
-		file := must(h.disk.Open("vaults/laptop/"+refused.File, graven.OpenRead))
+		file := must(h.disk.Open("vaults/laptop/"+refused.File, fsx.Read))
 		saved := must(io.ReadAll(io.NewSectionReader(file, 0, must(file.Size()))))
 		expectEvidence(t, ExplainFork(must(h.store.Vault(t.Context(), "laptop")).View(), refused, saved), d)
 
 		// So does the cursor, if the merge runs on a machine without that mirror.
 		if _, err = Merge(t.Context(), h, must(h.receive(twin, "fresh"))); writes == 1 {
-			expectError(t, err, graven.ErrLost)
+			expectError(t, err, base.ErrLost)
 		} else {
 			expectEvidence(t, err, d)
 		}
@@ -74,7 +77,7 @@ func TestForkedLane(t *testing.T) {
 			t.Errorf("the copy reads %v", got)
 		}
 		_, err = twin.lane.Commit(t.Context(), &Tx{Ops: []Op{put("x", "1")}})
-		expectError(t, err, graven.ErrFork)
+		expectError(t, err, base.ErrFork)
 		d.commit(put("a", "3"))
 		h.mustMerge(d, 1, 0)
 	}
@@ -129,7 +132,7 @@ func TestConcurrentMerges(t *testing.T) {
 func TestResolve(t *testing.T) {
 	h := newHome(t)
 	d := newDevice(h, "laptop")
-	d.commit(put("a", "lane 1"), Op{Kind: record.OpAppend, Value: graven.Bytes([]byte("appended"))})
+	d.commit(put("a", "lane 1"), Op{Kind: record.OpAppend, Value: vault.Bytes([]byte("appended"))})
 	d.commit(put("a", "lane 2"))
 	d.commit(del("a"))
 	h.put("a", "home")
@@ -142,7 +145,7 @@ func TestResolve(t *testing.T) {
 		return err
 	}
 	check(resolve(c[0], TakeLane))
-	expectError(t, resolve(c[0], TakeLane), graven.ErrNotFound)
+	expectError(t, resolve(c[0], TakeLane), base.ErrNotFound)
 	if ops := must(h.reader().Ops(h.reader().Seq() - 1)); ops[1].Kind != record.OpAppend || ops[1].Value != record.IDOf([]byte("appended")) {
 		t.Errorf("the resolution lacks the append: %v", ops)
 	}
@@ -173,11 +176,11 @@ func TestWriteOnceHome(t *testing.T) {
 		t.Errorf("the conflict is %s", encode(c))
 	}
 	_, err := Resolve(t.Context(), h, c.Seq, TakeLane)
-	expectError(t, err, graven.ErrDenied)
+	expectError(t, err, base.ErrDenied)
 	must(Resolve(t.Context(), h, c.Seq, TakeHome))
 	d.refresh(h)
 	_, err = d.lane.Commit(t.Context(), &Tx{Ops: []Op{put("a", "4")}})
-	expectError(t, err, graven.ErrDenied)
+	expectError(t, err, base.ErrDenied)
 }
 
 // TestClasses closes one class and encrypts another while the device is offline.
@@ -185,7 +188,7 @@ func TestClasses(t *testing.T) {
 	h := newHome(t)
 	setClass := func(c retention.Class) {
 		c.Mode = "governance"
-		must(h.vault.Retention().SetClass(t.Context(), c, retention.Change{}))
+		must(retentionadmin.New(h.vault).SetClass(t.Context(), c, retention.Change{}))
 	}
 	setClass(retention.Class{Name: "closed"})
 	setClass(retention.Class{Name: "secret"})
@@ -195,7 +198,7 @@ func TestClasses(t *testing.T) {
 		return err
 	}
 	check(errors.Join(write("closed"), write("secret")))
-	expectError(t, write("unknown"), graven.ErrInvalid)
+	expectError(t, write("unknown"), base.ErrInvalid)
 	setClass(retention.Class{Name: "closed", Closed: true})
 	setClass(retention.Class{Name: "secret", Encrypt: true})
 	c := h.mustMerge(d, 1, 1).Conflicts[0]
@@ -210,8 +213,8 @@ func TestClasses(t *testing.T) {
 	if n := must(must(d.lane.View()).Unmerged()); n != 0 {
 		t.Errorf("%d transactions are unmerged after a receipt that the device cannot decrypt", n)
 	}
-	expectError(t, write("closed"), graven.ErrDenied)
-	expectError(t, write("secret"), graven.ErrInvalid)
+	expectError(t, write("closed"), base.ErrDenied)
+	expectError(t, write("secret"), base.ErrInvalid)
 }
 
 // TestDirectWrites writes to a lane's vault as a program that ignores the rules would.
@@ -219,12 +222,12 @@ func TestDirectWrites(t *testing.T) {
 	h := newHome(t)
 	d := newDevice(h, "laptop")
 	direct := func(space byte, key string, noted bool) {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		tx.In(space)
-		tx.Put([]byte(key), graven.Bytes([]byte("direct")), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes([]byte("direct")), vault.PutOptions{})
 		if tx.In(record.SpaceSystem); noted {
 			n := note{V: version, HomeSeq: 1, HomeLine: record.IDOf(must(h.reader().Record(1))), Bases: []uint64{0}}
-			tx.Put([]byte(noteKey), graven.Bytes(encode(n)), graven.PutOptions{})
+			tx.Put([]byte(noteKey), vault.Bytes(encode(n)), vault.PutOptions{})
 		}
 		must(d.vault.Commit(t.Context(), tx))
 	}
@@ -240,18 +243,18 @@ func TestDirectWrites(t *testing.T) {
 	conflicts := h.mustMerge(d, 1, 5).Conflicts
 	for _, c := range conflicts[1:] {
 		_, err := Resolve(t.Context(), h, c.Seq, ForceLane)
-		expectError(t, err, graven.ErrInvalid)
+		expectError(t, err, base.ErrInvalid)
 	}
 	must(Resolve(t.Context(), h, conflicts[0].Seq, TakeLane))
 	if got := h.get("plain") + h.get(forged) + h.get("row") + h.get("grant/me"); got != "directabsentabsentabsent" {
 		t.Errorf("home has %q", got)
 	}
 	_, err := d.lane.Commit(t.Context(), &Tx{Ops: []Op{put(forged, "")}})
-	expectError(t, err, graven.ErrDenied)
+	expectError(t, err, base.ErrDenied)
 
 	must(d.vault.Rotate(t.Context()))
 	_, err = h.merge(d)
-	expectError(t, err, graven.ErrOtherKey)
+	expectError(t, err, base.ErrOtherKey)
 }
 
 func TestOtherHome(t *testing.T) {
@@ -259,7 +262,7 @@ func TestOtherHome(t *testing.T) {
 	d.commit(put("a", "1"))
 	other := &testHome{machine: newMachine(t, "other")}
 	_, err := other.merge(d)
-	if expectError(t, err, graven.ErrConflict); other.vault.View().Size() != foundingSize {
+	if expectError(t, err, base.ErrConflict); other.vault.View().Size() != foundingSize {
 		t.Error("the other home was written to")
 	}
 }
@@ -279,14 +282,14 @@ func TestRestoredHome(t *testing.T) {
 func TestDeletedReceipt(t *testing.T) {
 	h := newHome(t)
 	d := newDevice(h, "laptop")
-	key := keyFor(receiptsFolder, d.lane.ID(), d.commit(Op{Kind: record.OpAppend, Value: graven.Bytes(nil)}))
+	key := keyFor(receiptsFolder, d.lane.ID(), d.commit(Op{Kind: record.OpAppend, Value: vault.Bytes(nil)}))
 	h.mustMerge(d, 1, 0)
 	e, text := must(h.reader().Get(key)), h.get(string(key))
 	must(h.Commit(t.Context(), &Batch{Ops: []HomeOp{{Op: record.Op{Kind: record.OpDelete, Key: key}}}}))
 	_, err := h.merge(d)
-	expectError(t, err, graven.ErrDamaged)
-	tx := &graven.Tx{}
-	tx.Put(key, graven.Bytes([]byte(text)), graven.PutOptions{Type: e.Type})
+	expectError(t, err, base.ErrDamaged)
+	tx := &vault.Tx{}
+	tx.Put(key, vault.Bytes([]byte(text)), vault.PutOptions{Type: e.Type})
 	must(h.vault.Commit(t.Context(), tx))
 	h.mustMerge(d, 0, 0)
 }
@@ -314,14 +317,14 @@ func TestLargeTransactions(t *testing.T) {
 		}
 	}
 	_, err := d.lane.Commit(t.Context(), &Tx{Ops: make([]Op, MaxOps+1)})
-	expectError(t, err, graven.ErrLimit)
-	full := Op{Kind: record.OpAppend, Value: graven.Bytes(large[:256<<10])}
+	expectError(t, err, base.ErrLimit)
+	full := Op{Kind: record.OpAppend, Value: vault.Bytes(large[:256<<10])}
 	tx := &Tx{}
 	for range MaxInline/(256<<10) + 1 {
 		tx.Ops = append(tx.Ops, full)
 	}
 	_, err = d.lane.Commit(t.Context(), tx)
-	expectError(t, err, graven.ErrLimit)
+	expectError(t, err, base.ErrLimit)
 }
 
 // TestFalseOrigin lets a writer at home attribute its own value to a lane.
@@ -332,10 +335,10 @@ func TestFalseOrigin(t *testing.T) {
 	h.mustMerge(d, 1, 0)
 	h.put("a", "home")
 	_, err := OriginOf(h.reader(), []byte("a"))
-	expectError(t, err, graven.ErrNotFound)
-	tx := &graven.Tx{}
-	tx.Put([]byte("a"), graven.Bytes([]byte("forged")), graven.PutOptions{})
-	tx.Put(keyFor(resolvedFolder, d.lane.ID(), seq), graven.Bytes(nil), graven.PutOptions{})
+	expectError(t, err, base.ErrNotFound)
+	tx := &vault.Tx{}
+	tx.Put([]byte("a"), vault.Bytes([]byte("forged")), vault.PutOptions{})
+	tx.Put(keyFor(resolvedFolder, d.lane.ID(), seq), vault.Bytes(nil), vault.PutOptions{})
 	must(h.vault.Commit(t.Context(), tx))
 	_, err = OriginOf(h.reader(), []byte("a"))
 	expectError(t, err, proof.ErrValue)
@@ -345,7 +348,7 @@ func TestConditionsAndRetries(t *testing.T) {
 	h := newHome(t)
 	h.put("a", "home")
 	d := newDevice(h, "laptop")
-	write := func(id, value string, c record.Cond) (*graven.Receipt, error) {
+	write := func(id, value string, c record.Cond) (*vault.Receipt, error) {
 		op := put("a", value)
 		op.If = &c
 		return d.lane.Commit(t.Context(), &Tx{ID: id, Ops: []Op{op}})
@@ -353,7 +356,7 @@ func TestConditionsAndRetries(t *testing.T) {
 	first := must(write("once", "lane", record.Cond{Kind: record.AtSeq, Seq: 2}))
 	for _, c := range []record.Cond{{Kind: record.Absent}, {Kind: record.AtSeq, Seq: first.Seq}, {Kind: record.HasValue, Value: record.IDOf([]byte("home"))}} {
 		_, err := write("", "wrong", c)
-		expectError(t, err, graven.ErrConflict)
+		expectError(t, err, base.ErrConflict)
 	}
 	must(write("", "later", record.Cond{Kind: record.AtSeq, Seq: Provisional + first.Seq}))
 	h.mustMerge(d, 2, 0)
@@ -362,9 +365,9 @@ func TestConditionsAndRetries(t *testing.T) {
 		t.Errorf("the retry is record %d, the original was %d", again.Seq, first.Seq)
 	}
 	_, err := write("once", "other", record.Cond{Kind: record.Present})
-	expectError(t, err, graven.ErrConflict)
+	expectError(t, err, base.ErrConflict)
 	_, err = d.lane.Commit(t.Context(), &Tx{Ops: []Op{{Kind: record.OpDelete, Key: []byte("none")}}})
-	expectError(t, err, graven.ErrNotFound)
+	expectError(t, err, base.ErrNotFound)
 	then := must(must(d.lane.View()).At(Provisional + first.Seq))
 	if e := must(then.Get([]byte("a"))); e.Seq != Provisional+first.Seq || !maps.Equal(d.contents(), map[string]string{"a": "later"}) {
 		t.Errorf("key a was at record %d, and the device reads %v", e.Seq, d.contents())

@@ -9,7 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
@@ -213,11 +214,11 @@ func (w *world) refresh(d *modelDevice) {
 
 // partition breaks off the transfer of a lane. A later transfer resumes it.
 func (w *world) partition(d *modelDevice) {
-	from, to := d.vault, w.home.store.Mirror(d.lane.Name, graven.SyncOptions{})
-	var delta bytes.Buffer
-	check(from.WriteDelta(w.t.Context(), &delta, must(to.Position(w.t.Context()))))
-	delta.Truncate(delta.Len() * w.r.IntN(100) / 100)
-	if _, err := to.ReadDelta(w.t.Context(), &delta); err != nil && !errors.Is(err, graven.ErrInterrupted) {
+	from, to := d.vault, delta.NewMirror(w.home.store, d.lane.Name, delta.Options{})
+	var sent bytes.Buffer
+	check(delta.Write(w.t.Context(), from, &sent, must(to.Position(w.t.Context()))))
+	sent.Truncate(sent.Len() * w.r.IntN(100) / 100)
+	if _, err := to.ReadDelta(w.t.Context(), &sent); err != nil && !errors.Is(err, base.ErrInterrupted) {
 		w.t.Fatal(err)
 	}
 	w.seen["partition"]++

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -34,7 +35,7 @@ func readReceipt(w Reader, lane string, seq uint64) (*receipt, error) {
 		return nil, err
 	}
 	if IDOf(r.Key) != lane {
-		return nil, fmt.Errorf("%w: the receipt %s has the key of another lane", graven.ErrDamaged, e.Key)
+		return nil, fmt.Errorf("%w: the receipt %s has the key of another lane", base.ErrDamaged, e.Key)
 	}
 	return r, nil
 }
@@ -60,23 +61,23 @@ func verifyAs[C proof.Claim](vkey string, file []byte) (result *proof.Result, cl
 }
 
 // OriginOf returns the verified origin of a key's newest version, which may be a delete. If no lane wrote that version,
-// the error is [graven.ErrNotFound].
+// the error is [base.ErrNotFound].
 func OriginOf(w Reader, key []byte) (*Origin, error) {
 	e, err := newest(w.History(key))
 	if err != nil {
 		return nil, err
 	}
 	if e.Seq == 0 {
-		return nil, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
+		return nil, fmt.Errorf("key %q: %w", key, base.ErrNotFound)
 	}
 	if e.Seq >= Provisional {
-		return nil, fmt.Errorf("the merge of key %q: %w: its newest version is provisional", key, graven.ErrNotFound)
+		return nil, fmt.Errorf("the merge of key %q: %w: its newest version is provisional", key, base.ErrNotFound)
 	}
 	return OriginOfVersion(w, e)
 }
 
 // OriginOfVersion is [OriginOf] for any version in home's log.
-func OriginOfVersion(w Reader, e graven.Entry) (*Origin, error) {
+func OriginOfVersion(w Reader, e ledger.Entry) (*Origin, error) {
 	key := e.Key
 	ops, err := w.Ops(e.Seq)
 	if err != nil {
@@ -89,7 +90,7 @@ func OriginOfVersion(w Reader, e graven.Entry) (*Origin, error) {
 		lane, seq, resolved = parseKey(resolvedFolder, last)
 	}
 	if !merged && !resolved || Reserved(key) {
-		return nil, fmt.Errorf("the lane of key %q: %w: record %d was written at home", key, graven.ErrNotFound, e.Seq)
+		return nil, fmt.Errorf("the lane of key %q: %w: record %d was written at home", key, base.ErrNotFound, e.Seq)
 	}
 	r, err := readReceipt(w, lane, seq)
 	if err != nil {
@@ -111,7 +112,7 @@ func OriginOfVersion(w Reader, e graven.Entry) (*Origin, error) {
 }
 
 // wrote reports whether a version of home is what an op of a lane wrote.
-func wrote(w Reader, op *record.Op, e graven.Entry) (bool, error) {
+func wrote(w Reader, op *record.Op, e ledger.Entry) (bool, error) {
 	if !e.Live || !op.HasValue() || e.Value == op.Value {
 		return e.Live == op.HasValue(), nil
 	}
@@ -135,7 +136,7 @@ func (r *receipt) proveWrite(key []byte) ([]byte, error) {
 		lines, err = record.WideOps([]byte(r.Ops))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: the ops in a lane's receipt: %w", graven.ErrDamaged, err)
+		return nil, fmt.Errorf("%w: the ops in a lane's receipt: %w", base.ErrDamaged, err)
 	}
 	i := slices.IndexFunc(lines, func(line []byte) bool {
 		op, err := record.ParseOp(line)

@@ -10,9 +10,12 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/filing"
 )
 
@@ -27,7 +30,7 @@ func (l *Lane) homeRules(ctx context.Context) (filing.Rules, error) {
 	if known := l.rules.Load(); known != nil && known.seq == seq {
 		return known.Rules, nil
 	}
-	rules, err := filing.Read(ctx, l.Mirror.Retention())
+	rules, err := filing.Read(ctx, disposal.RetentionOf(l.Mirror))
 	if err == nil {
 		l.rules.Store(&homeRules{rules, seq})
 	}
@@ -44,20 +47,20 @@ func (l *Lane) CheckValue(ctx context.Context, class string, key []byte) error {
 	b := rules.Binding(key)
 	switch {
 	case b.Encrypted:
-		return errreason.HomeOnly.Errorf("%w: at home, %v; that class is encrypted, and a lane does not have home's data keys; make this write at home", graven.ErrDenied, b.Binding)
+		return errreason.HomeOnly.Errorf("%w: at home, %v; that class is encrypted, and a lane does not have home's data keys; make this write at home", base.ErrDenied, b.Binding)
 	case b.Class != "" && class != "" && class != b.Class && class != record.DefaultGenesis().Class:
-		return errreason.Binding.Errorf("%w: at home, %v, so the write cannot have class %q; name no class", graven.ErrDenied, b.Binding, class)
+		return errreason.Binding.Errorf("%w: at home, %v, so the write cannot have class %q; name no class", base.ErrDenied, b.Binding, class)
 	}
 	if err := l.CheckClass(ctx, cmp.Or(b.Class, class)); err != nil || class != "" || len(key) == 0 || !rules.HasClasses() {
 		return err
 	}
-	unnamed := &graven.Tx{}
-	unnamed.Put(key, graven.Content{}, graven.PutOptions{})
+	unnamed := &vault.Tx{}
+	unnamed.Put(key, vault.Content{}, vault.PutOptions{})
 	switch encrypted, err := l.Mirror.CheckFiling(unnamed); {
 	case errors.Is(err, errreason.NeedsClass):
 		return fmt.Errorf("at home: %w", err)
 	case encrypted:
-		return errreason.HomeOnly.Errorf("%w: at home, key %.200q is encrypted, and a lane does not have home's data keys; make this write at home", graven.ErrDenied, key)
+		return errreason.HomeOnly.Errorf("%w: at home, key %.200q is encrypted, and a lane does not have home's data keys; make this write at home", base.ErrDenied, key)
 	}
 	return nil
 }
@@ -77,7 +80,7 @@ func (l *Lane) checkFiling(ctx context.Context, tx *Tx) error {
 			unbound = true
 		case op.Kind != record.OpDelete || explained && b.Encrypted:
 			if err := l.CheckValue(ctx, tx.Class, op.Key); err != nil {
-				return &graven.OpError{Op: i, Err: err}
+				return &base.OpError{Op: i, Err: err}
 			}
 		}
 	}
@@ -88,7 +91,7 @@ func (l *Lane) checkFiling(ctx context.Context, tx *Tx) error {
 }
 
 // Exposed counts the values that a lane has in clear text, although home binds them to an encrypted class.
-func Exposed(lane *graven.View, rules filing.Rules) (values int, err error) {
+func Exposed(lane *ledger.View, rules filing.Rules) (values int, err error) {
 	if !rules.EncryptsUnder("") {
 		return 0, nil
 	}
@@ -97,7 +100,7 @@ func Exposed(lane *graven.View, rules filing.Rules) (values int, err error) {
 			return values, err
 		}
 		ops, err := lane.Ops(seq)
-		if err != nil && !errors.Is(err, graven.ErrNotFound) { // it may be no transaction
+		if err != nil && !errors.Is(err, base.ErrNotFound) { // it may be no transaction
 			return values, err
 		}
 		secret := false

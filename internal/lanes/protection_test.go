@@ -3,8 +3,10 @@ package lanes
 import (
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestLateBindings(t *testing.T) {
@@ -12,7 +14,7 @@ func TestLateBindings(t *testing.T) {
 	h := newHome(t)
 	setClass := func(c retention.Class) {
 		c.Mode = retention.Governance
-		must(h.vault.Retention().SetClass(t.Context(), c, retention.Change{}))
+		must(retentionadmin.New(h.vault).SetClass(t.Context(), c, retention.Change{}))
 	}
 	setClass(retention.Class{Name: "named"})
 	d := newDevice(h, "laptop")
@@ -20,7 +22,7 @@ func TestLateBindings(t *testing.T) {
 	must(d.lane.Commit(t.Context(), &Tx{Class: "named", Ops: []Op{put("p/1", "secret")}}))
 	for class, prefix := range map[string]string{"people": "p/", "closed": "p/closed/"} {
 		setClass(retention.Class{Name: class, Encrypt: true})
-		must(h.vault.Retention().Bind(t.Context(), retention.Binding{Class: class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}}, retention.Change{}))
+		must(retentionadmin.New(h.vault).Bind(t.Context(), retention.Binding{Class: class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}}, retention.Change{}))
 	}
 	for _, key := range []string{"", "p", "p/1", "p/closed/1", Prefix + "x"} {
 		if got, want := must(h.Rules(t.Context())).Binding([]byte(key)), must(h.vault.View().KeyBinding([]byte(key))); got != want {
@@ -33,19 +35,19 @@ func TestLateBindings(t *testing.T) {
 		t.Error("home has kept a value that it cannot encrypt")
 	}
 	must(Resolve(t.Context(), h, conflicts[1].Seq, TakeLane))
-	if v := must(h.vault.Retention().Show(t.Context(), []byte("p/1")))[0]; v.Class != "people" {
+	if v := must(retentionadmin.New(h.vault).Show(t.Context(), []byte("p/1")))[0]; v.Class != "people" {
 		t.Errorf("the resolved value has class %q", v.Class)
 	}
 	d.refresh(h)
 	_, err := d.lane.Commit(t.Context(), &Tx{Ops: []Op{put("p/2", "secret")}})
-	expectError(t, err, graven.ErrDenied)
+	expectError(t, err, base.ErrDenied)
 	d.commit(del("p/1"))
 }
 
 // erasedValues is a home whose values are all erased.
 type erasedValues struct{ Reader }
 
-func (erasedValues) Open(graven.Entry) (Value, error) { return nil, graven.ErrErased }
+func (erasedValues) Open(ledger.Entry) (Value, error) { return nil, retention.ErrErased }
 
 func TestErasedDocumentsAreListed(t *testing.T) {
 	t.Parallel()

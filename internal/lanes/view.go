@@ -7,13 +7,14 @@ import (
 	"iter"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
 // View is a lane's copy of home with the lane's unmerged writes on top. The Seq of such a write has [Provisional] added.
 type View struct {
-	home, lane *graven.View
+	home, lane *ledger.View
 	id         string
 	merged     uint64 // the lane's records up to this one have receipts in home
 	forked     bool
@@ -22,10 +23,10 @@ type View struct {
 // View returns the newest position.
 func (l *Lane) View() (*View, error) { return newView(l.ID(), l.Mirror.View(), l.Vault.View()) }
 
-func newView(id string, home, lane *graven.View) (*View, error) {
+func newView(id string, home, lane *ledger.View) (*View, error) {
 	w := &View{home: home, lane: lane, id: id}
 	// Receipts for another history of this lane must not hide the writes of this one.
-	for e, err := range home.List(graven.Query{Prefix: receiptsOf(id), Reverse: true}) {
+	for e, err := range home.List(ledger.Query{Prefix: receiptsOf(id), Reverse: true}) {
 		if err != nil {
 			return nil, err
 		}
@@ -43,14 +44,14 @@ func newView(id string, home, lane *graven.View) (*View, error) {
 }
 
 // Home returns the copy of home alone.
-func (w *View) Home() *graven.View { return w.home }
+func (w *View) Home() *ledger.View { return w.home }
 
 // Forked returns an error if home has merged records of this lane that this copy of the lane does not have.
 func (w *View) Forked() error {
 	if !w.forked {
 		return nil
 	}
-	return fmt.Errorf("%w: home has merged another copy of this lane, so this copy cannot be merged", graven.ErrFork)
+	return fmt.Errorf("%w: home has merged another copy of this lane, so this copy cannot be merged", base.ErrFork)
 }
 
 // Seq returns the provisional number of the lane's newest record.
@@ -83,7 +84,7 @@ func (w *View) AtTime(t time.Time) (*View, error) {
 		return nil, err
 	}
 	lane, err := w.lane.AtTime(t)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		lane, err = w.lane.At(0)
 	}
 	if err != nil {
@@ -93,7 +94,7 @@ func (w *View) AtTime(t time.Time) (*View, error) {
 }
 
 // Source returns the log that has a record of this view, and the record's number there.
-func (w *View) Source(seq uint64) (*graven.View, uint64) {
+func (w *View) Source(seq uint64) (*ledger.View, uint64) {
 	if seq >= Provisional {
 		return w.lane, seq - Provisional
 	}
@@ -101,18 +102,18 @@ func (w *View) Source(seq uint64) (*graven.View, uint64) {
 }
 
 // Value opens the value of an entry.
-func (w *View) Value(e graven.Entry) (*graven.Value, error) {
+func (w *View) Value(e ledger.Entry) (*ledger.Value, error) {
 	log, seq := w.Source(e.Seq)
 	e.Seq = seq
 	return log.Value(e)
 }
 
 // History yields the unmerged versions of a key and then those of home, from the newest to the oldest.
-func (w *View) History(key []byte) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (w *View) History(key []byte) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		found := false
 		for e, err := range w.lane.History(key) {
-			if errors.Is(err, graven.ErrNotFound) || err == nil && e.Seq <= w.merged {
+			if errors.Is(err, base.ErrNotFound) || err == nil && e.Seq <= w.merged {
 				break
 			}
 			e.Seq, found = e.Seq+Provisional, true
@@ -121,15 +122,15 @@ func (w *View) History(key []byte) iter.Seq2[graven.Entry, error] {
 			}
 		}
 		for e, err := range w.home.History(key) {
-			if found && errors.Is(err, graven.ErrNotFound) || !yield(e, err) {
+			if found && errors.Is(err, base.ErrNotFound) || !yield(e, err) {
 				return
 			}
 		}
 	}
 }
 
-// Get is as [graven.View.Get].
-func (w *View) Get(key []byte) (graven.Entry, error) {
+// Get is as [ledger.View.Get].
+func (w *View) Get(key []byte) (ledger.Entry, error) {
 	e, err := newest(w.lane.History(key))
 	switch {
 	case err != nil:
@@ -137,15 +138,15 @@ func (w *View) Get(key []byte) (graven.Entry, error) {
 	case e.Seq <= w.merged:
 		return w.home.Get(key)
 	case !e.Live:
-		return graven.Entry{}, fmt.Errorf("key %q: %w: record %d of the lane deletes it", key, graven.ErrNotFound, e.Seq)
+		return ledger.Entry{}, fmt.Errorf("key %q: %w: record %d of the lane deletes it", key, base.ErrNotFound, e.Seq)
 	}
 	e.Seq += Provisional
 	return e, nil
 }
 
-// List is as [graven.View.List] for live keys.
-func (w *View) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+// List is as [ledger.View.List] for live keys.
+func (w *View) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		all, count := q, 0
 		all.Limit, all.Deleted = 0, true
 		for e, err := range overlay(w.home.List(all), w.unmerged(all), q.Reverse) {
@@ -159,8 +160,8 @@ func (w *View) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 	}
 }
 
-func (w *View) unmerged(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (w *View) unmerged(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		for e, err := range w.lane.List(q) {
 			if err == nil && e.Seq <= w.merged {
 				continue
@@ -173,8 +174,8 @@ func (w *View) unmerged(q graven.Query) iter.Seq2[graven.Entry, error] {
 }
 
 // overlay merges two sorted lists. Where both have a key, it yields the entry of upper.
-func overlay(lower, upper iter.Seq2[graven.Entry, error], reverse bool) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func overlay(lower, upper iter.Seq2[ledger.Entry, error], reverse bool) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		next, stop := iter.Pull2(lower)
 		defer stop()
 		low, lowErr, more := next()

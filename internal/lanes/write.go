@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 )
 
-// Tx is a transaction for a lane; see [graven.Tx]. Ops of the kind [record.OpIf] come first.
+// Tx is a transaction for a lane; see [vault.Tx]. Ops of the kind [record.OpIf] come first.
 type Tx struct {
 	Actor, ID string
 	Class     string // the class of the values at home
@@ -23,7 +25,7 @@ type Tx struct {
 type Op struct {
 	Kind        record.OpKind
 	Key         []byte
-	Value       graven.Content // staged in the default class of the lane's vault
+	Value       vault.Content // staged in the default class of the lane's vault
 	Type        string
 	If          *record.Cond
 	AllowAbsent bool
@@ -32,11 +34,11 @@ type Op struct {
 // A lane's limits leave room for what home adds to a transaction.
 const (
 	MaxOps    = record.MaxOps - 8
-	MaxInline = graven.MaxInline - 1<<20
+	MaxInline = vault.MaxInline - 1<<20
 )
 
-// Commit is as [graven.Vault.Commit]. The receipt is one of the lane's own log.
-func (l *Lane) Commit(ctx context.Context, tx *Tx) (*graven.Receipt, error) {
+// Commit is as [vault.Vault.Commit]. The receipt is one of the lane's own log.
+func (l *Lane) Commit(ctx context.Context, tx *Tx) (*vault.Receipt, error) {
 	l.commit.Lock()
 	defer l.commit.Unlock()
 	text, err := l.earlierNote(tx)
@@ -49,7 +51,7 @@ func (l *Lane) Commit(ctx context.Context, tx *Tx) (*graven.Receipt, error) {
 	return l.commitWithNote(ctx, tx, text)
 }
 
-func (l *Lane) commitWithNote(ctx context.Context, tx *Tx, text []byte) (*graven.Receipt, error) {
+func (l *Lane) commitWithNote(ctx context.Context, tx *Tx, text []byte) (*vault.Receipt, error) {
 	noted, err := l.Vault.StageBytes(ctx, text, "")
 	if err != nil {
 		return nil, err
@@ -57,23 +59,23 @@ func (l *Lane) commitWithNote(ctx context.Context, tx *Tx, text []byte) (*graven
 	defer noted.Discard()
 	own, reads := tx.writes()
 	own.In(record.SpaceSystem)
-	own.Put([]byte(noteKey), noted, graven.PutOptions{Type: jsonType})
+	own.Put([]byte(noteKey), noted, vault.PutOptions{Type: jsonType})
 	r, err := l.Vault.Commit(ctx, own)
-	if e, ok := errors.AsType[*graven.OpError](err); ok {
-		err = &graven.OpError{Op: e.Op + reads, Err: e.Err}
+	if e, ok := errors.AsType[*base.OpError](err); ok {
+		err = &base.OpError{Op: e.Op + reads, Err: e.Err}
 	}
 	return r, err
 }
 
 // writes returns the transaction without its conditions, which the lane's own vault cannot test.
-func (tx *Tx) writes() (own *graven.Tx, reads int) {
-	own = &graven.Tx{Actor: tx.Actor, ID: tx.ID}
+func (tx *Tx) writes() (own *vault.Tx, reads int) {
+	own = &vault.Tx{Actor: tx.Actor, ID: tx.ID}
 	for _, op := range tx.Ops {
 		switch op.Kind {
 		case record.OpPut:
-			own.Put(op.Key, op.Value, graven.PutOptions{Type: op.Type})
+			own.Put(op.Key, op.Value, vault.PutOptions{Type: op.Type})
 		case record.OpDelete:
-			own.Delete(op.Key, graven.DeleteOptions{AllowAbsent: true})
+			own.Delete(op.Key, vault.DeleteOptions{AllowAbsent: true})
 		case record.OpAppend:
 			own.Append(op.Value, op.Type)
 		default:
@@ -100,16 +102,16 @@ func (l *Lane) earlierNote(tx *Tx) ([]byte, error) {
 		return nil, err
 	}
 	if n.Class != tx.Class {
-		return nil, &graven.ConflictError{ID: tx.ID, Seq: seq}
+		return nil, &base.ConflictError{ID: tx.ID, Seq: seq}
 	}
 	return encode(n), nil
 }
 
-// readNote returns the note of a lane transaction. If there is no valid one, the error is [graven.ErrInvalid].
-func readNote(lane *graven.View, ops []record.Op) (*note, error) {
+// readNote returns the note of a lane transaction. If there is no valid one, the error is [base.ErrInvalid].
+func readNote(lane *ledger.View, ops []record.Op) (*note, error) {
 	last := &ops[len(ops)-1]
 	if !IsNote(last) || last.Enc != "" || last.Size > maxDocument {
-		return nil, fmt.Errorf("%w: it was written directly to the lane's vault, so its bases are not known", graven.ErrInvalid)
+		return nil, fmt.Errorf("%w: it was written directly to the lane's vault, so its bases are not known", base.ErrInvalid)
 	}
 	v, err := lane.ValueOf(last)
 	if err != nil {
@@ -124,7 +126,7 @@ func readNote(lane *graven.View, ops []record.Op) (*note, error) {
 		return nil, err
 	}
 	if len(n.Bases) != len(ops)-1 {
-		return nil, fmt.Errorf("%w: its note has %d bases for %d ops", graven.ErrInvalid, len(n.Bases), len(ops)-1)
+		return nil, fmt.Errorf("%w: its note has %d bases for %d ops", base.ErrInvalid, len(n.Bases), len(ops)-1)
 	}
 	return n, nil
 }
@@ -147,10 +149,10 @@ func (l *Lane) newNote(ctx context.Context, tx *Tx) ([]byte, error) {
 	for i, op := range tx.Ops {
 		e := versions[i]
 		if wanted := unmet(op.If, e); wanted != "" {
-			return nil, &graven.ConflictError{Key: fmt.Sprintf("%q", op.Key), Op: i, Wanted: wanted, Found: describe(e)}
+			return nil, &base.ConflictError{Key: fmt.Sprintf("%q", op.Key), Op: i, Wanted: wanted, Found: describe(e)}
 		}
 		if op.Kind == record.OpDelete && !e.Live && !op.AllowAbsent {
-			return nil, fmt.Errorf("%w: key %q cannot be deleted, because it is absent", graven.ErrNotFound, op.Key)
+			return nil, fmt.Errorf("%w: key %q cannot be deleted, because it is absent", base.ErrNotFound, op.Key)
 		}
 		if op.Kind == record.OpIf {
 			n.Reads = append(n.Reads, read{op.Key, e.Seq})
@@ -162,7 +164,7 @@ func (l *Lane) newNote(ctx context.Context, tx *Tx) ([]byte, error) {
 }
 
 // unmet says what a condition requires if a version does not meet it, and is otherwise empty.
-func unmet(c *record.Cond, e graven.Entry) string {
+func unmet(c *record.Cond, e ledger.Entry) string {
 	switch {
 	case c == nil:
 	case c.Kind == record.Absent && e.Live:
@@ -177,7 +179,7 @@ func unmet(c *record.Cond, e graven.Entry) string {
 	return ""
 }
 
-func describe(e graven.Entry) string {
+func describe(e ledger.Entry) string {
 	switch {
 	case e.Seq == 0:
 		return "no version"
@@ -187,7 +189,7 @@ func describe(e graven.Entry) string {
 	return fmt.Sprintf("the value %v of record %d", e.Value, e.Seq)
 }
 
-// Admits is as [graven.Vault.Admits]. It knows home's rules as of the last refresh.
+// Admits is as [vault.Vault.Admits]. It knows home's rules as of the last refresh.
 func (l *Lane) Admits(ctx context.Context, tx *Tx) error {
 	if _, used, err := l.Vault.Used(tx.Actor, tx.ID); err != nil || used && tx.ID != "" {
 		return err
@@ -203,12 +205,12 @@ func (l *Lane) Admits(ctx context.Context, tx *Tx) error {
 }
 
 // admit refuses what home is known to refuse, and returns the newest version of each op's key.
-func (l *Lane) admit(ctx context.Context, w *View, tx *Tx) ([]graven.Entry, error) {
+func (l *Lane) admit(ctx context.Context, w *View, tx *Tx) ([]ledger.Entry, error) {
 	if err := cmp.Or(w.Forked(), tx.checkLimits(), l.checkFiling(ctx, tx)); err != nil {
 		return nil, err
 	}
 	policy, _ := l.Mirror.Policy()
-	versions, seen := make([]graven.Entry, len(tx.Ops)), map[string]bool{}
+	versions, seen := make([]ledger.Entry, len(tx.Ops)), map[string]bool{}
 	for i, op := range tx.Ops {
 		if op.Kind == record.OpAppend {
 			continue
@@ -217,24 +219,24 @@ func (l *Lane) admit(ctx context.Context, w *View, tx *Tx) ([]graven.Entry, erro
 		e, err := newest(w.History(op.Key))
 		switch {
 		case len(op.Key) > record.MaxKey:
-			return nil, &graven.LimitError{Field: "key", Value: uint64(len(op.Key)), Limit: record.MaxKey}
+			return nil, &base.LimitError{Field: "key", Value: uint64(len(op.Key)), Limit: record.MaxKey}
 		case len(op.Key) == 0 || seen[string(op.Key)]:
-			err = fmt.Errorf("%w: key %q is empty, or occurs twice in the transaction", graven.ErrInvalid, op.Key)
+			err = fmt.Errorf("%w: key %q is empty, or occurs twice in the transaction", base.ErrInvalid, op.Key)
 		case op.Kind == record.OpIf:
 		case Reserved(op.Key):
 			err = reservedError(op.Key)
 		case once && (op.Kind == record.OpDelete || e.Seq != 0):
-			err = errreason.WriteOnce.Errorf("%w: key %q cannot be changed: the vault policy makes keys with the prefix %q write-once", graven.ErrDenied, op.Key, prefix)
+			err = errreason.WriteOnce.Errorf("%w: key %q cannot be changed: the vault policy makes keys with the prefix %q write-once", base.ErrDenied, op.Key, prefix)
 		}
 		if err != nil {
-			return nil, &graven.OpError{Op: i, Err: err}
+			return nil, &base.OpError{Op: i, Err: err}
 		}
 		versions[i], seen[string(op.Key)] = e, true
 	}
 	return versions, nil
 }
 
-// CheckKey returns [graven.ErrDenied] for a key under [Prefix].
+// CheckKey returns [base.ErrDenied] for a key under [Prefix].
 func CheckKey(key []byte) error {
 	if Reserved(key) {
 		return reservedError(key)
@@ -243,7 +245,7 @@ func CheckKey(key []byte) error {
 }
 
 func reservedError(key []byte) error {
-	return fmt.Errorf("%w: key %q: only a merge writes the keys that begin with %s", graven.ErrDenied, key, Prefix)
+	return fmt.Errorf("%w: key %q: only a merge writes the keys that begin with %s", base.ErrDenied, key, Prefix)
 }
 
 func (tx *Tx) checkLimits() error {
@@ -255,11 +257,11 @@ func (tx *Tx) checkLimits() error {
 	}
 	switch {
 	case len(tx.Ops) == 0:
-		return fmt.Errorf("%w: a transaction needs at least one op", graven.ErrInvalid)
+		return fmt.Errorf("%w: a transaction needs at least one op", base.ErrInvalid)
 	case len(tx.Ops) > MaxOps:
-		return &graven.LimitError{Field: "ops", Value: uint64(len(tx.Ops)), Limit: MaxOps}
+		return &base.LimitError{Field: "ops", Value: uint64(len(tx.Ops)), Limit: MaxOps}
 	case inline > MaxInline:
-		return &graven.LimitError{Field: "values inside a lane's transaction", Value: inline, Limit: MaxInline}
+		return &base.LimitError{Field: "values inside a lane's transaction", Value: inline, Limit: MaxInline}
 	}
 	return nil
 }
@@ -269,7 +271,7 @@ func (tx *Tx) checkLimits() error {
 func (l *Lane) CheckClass(ctx context.Context, name string) error {
 	policy, _ := l.Mirror.Policy()
 	if name != "" && !slices.Contains(policy.Classes, name) {
-		return fmt.Errorf("%w: class %q: home's policy allows only %q", graven.ErrInvalid, name, policy.Classes)
+		return fmt.Errorf("%w: class %q: home's policy allows only %q", base.ErrInvalid, name, policy.Classes)
 	}
 	rules, err := l.homeRules(ctx)
 	if err != nil {
@@ -277,9 +279,9 @@ func (l *Lane) CheckClass(ctx context.Context, name string) error {
 	}
 	switch c := rules.Class(cmp.Or(name, record.DefaultGenesis().Class)); {
 	case c.Closed:
-		return fmt.Errorf("%w: class %q is closed at home, and takes no more values", graven.ErrDenied, c.Name)
+		return fmt.Errorf("%w: class %q is closed at home, and takes no more values", base.ErrDenied, c.Name)
 	case c.Encrypt:
-		return fmt.Errorf("%w: class %q is encrypted, and a lane does not have home's data keys; write this value at home", graven.ErrInvalid, c.Name)
+		return fmt.Errorf("%w: class %q is encrypted, and a lane does not have home's data keys; write this value at home", base.ErrInvalid, c.Name)
 	}
 	return nil
 }

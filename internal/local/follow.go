@@ -12,8 +12,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
 	"graven/internal/format/proof"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/timex"
 )
@@ -25,11 +28,11 @@ const followPause = 100 * time.Millisecond
 // has published more records. It takes no lock, so it never delays a writer. A view is valid until the
 // next iteration. The store is opened read-only, whatever o says.
 //
-// Each view extends the one before it; otherwise the error is [graven.ErrFork]. An error ends the
+// Each view extends the one before it; otherwise the error is [base.ErrFork]. An error ends the
 // sequence, and the end of ctx is such an error.
-func Follow(ctx context.Context, dir, vault string, o graven.Options) iter.Seq2[*graven.View, error] {
+func Follow(ctx context.Context, dir, vault string, o base.Options) iter.Seq2[*ledger.View, error] {
 	o.ReadOnly = true
-	return func(yield func(*graven.View, error) bool) {
+	return func(yield func(*ledger.View, error) bool) {
 		var head proof.Checkpoint
 		for failures := 0; ; {
 			// The file is read before the vault is opened, so that no later checkpoint is missed.
@@ -67,18 +70,18 @@ func Follow(ctx context.Context, dir, vault string, o graven.Options) iter.Seq2[
 type unlockedDisk struct{ *osfs.Disk }
 
 // LockShared always reports that the store is locked.
-func (unlockedDisk) LockShared(string) (io.Closer, error) { return nil, graven.ErrLocked }
+func (unlockedDisk) LockShared(string) (io.Closer, error) { return nil, base.ErrLocked }
 
-func openUnlocked(ctx context.Context, dir, vault string, o graven.Options) (*graven.Store, *graven.View, error) {
+func openUnlocked(ctx context.Context, dir, vault string, o base.Options) (*store.Store, *ledger.View, error) {
 	h, err := host(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = graven.ErrNoStore
+		err = base.ErrNoStore
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	h.Disk = unlockedDisk{h.Disk.(*osfs.Disk)}
-	s, err := graven.Open(ctx, h, o)
+	s, err := store.Open(ctx, h, o, scrub.New)
 	if s, err = opened(dir, h, s, err); err != nil {
 		return nil, nil, err
 	}
@@ -90,13 +93,13 @@ func openUnlocked(ctx context.Context, dir, vault string, o graven.Options) (*gr
 }
 
 // extends checks that the log of w begins with the log that had the checkpoint old, if there was one.
-func extends(w *graven.View, old proof.Checkpoint) error {
+func extends(w *ledger.View, old proof.Checkpoint) error {
 	if old.Size == 0 {
 		return nil
 	}
 	was, err := w.HeadAt(old.Size)
-	if errors.Is(err, graven.ErrFuture) || errors.Is(err, graven.ErrNotFound) || err == nil && was != old {
-		return fmt.Errorf("%w: the log had %d records with root %v, and no longer begins with them", graven.ErrFork, old.Size, old.Root)
+	if errors.Is(err, base.ErrFuture) || errors.Is(err, base.ErrNotFound) || err == nil && was != old {
+		return fmt.Errorf("%w: the log had %d records with root %v, and no longer begins with them", base.ErrFork, old.Size, old.Root)
 	}
 	return err
 }
@@ -115,7 +118,7 @@ func awaitCheckpoint(ctx context.Context, dir, vault string, seen []byte, pause 
 
 // readCheckpoint returns the start of the vault's checkpoint file, which has the log's size and root.
 func readCheckpoint(dir, vault string) ([]byte, error) {
-	if err := graven.CheckName(vault); err != nil {
+	if err := base.CheckName(vault); err != nil {
 		return nil, err
 	}
 	name := filepath.Join(dir, "vaults", vault, "checkpoint")

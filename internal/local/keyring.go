@@ -7,13 +7,13 @@ import (
 	"encoding/hex"
 	"errors"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/textfile"
 )
 
-// RestoreKeyring adds the data keys of a backup in a directory to a vault's keyring; see [graven.Keyring.Restore].
-func RestoreKeyring(ctx context.Context, v *graven.Vault, dir string) (added int, err error) {
+// RestoreKeyring adds the data keys of a backup in a directory to a vault's keyring; see [vault.Keyring.Restore].
+func RestoreKeyring(ctx context.Context, v *vault.Vault, dir string) (added int, err error) {
 	err = readFrom(dir, func(d *osfs.Disk) error {
 		added, err = v.Keyring().Restore(ctx, d, dir)
 		return err
@@ -24,7 +24,7 @@ func RestoreKeyring(ctx context.Context, v *graven.Vault, dir string) (added int
 // ErrMasterKeyFormat means that a file is not a master key.
 var ErrMasterKeyFormat = errors.New("expected 32 random bytes as hex, as base64 or raw; make them with: openssl rand -hex 32")
 
-// ParseMasterKey reads a secret for [graven.Options.MasterKey] from the contents of a file: 32 bytes as hex, as base64
+// ParseMasterKey reads a secret for [base.Options.MasterKey] from the contents of a file: 32 bytes as hex, as base64
 // or raw. Raw bytes that are all printable are refused, because they are a password or a shorter key in hex.
 func ParseMasterKey(file []byte) (key [32]byte, err error) {
 	if len(file) == len(key) {

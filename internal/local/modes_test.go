@@ -10,7 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 )
 
@@ -42,16 +43,16 @@ func TestStoresAndBackupsArePrivateUnlessPreparedForAGroup(t *testing.T) {
 	}
 	must(errors.Join(os.Mkdir(in("empty"), 0o755), os.Mkdir(in("group"), 0o750)))
 	for _, name := range []string{"new", "empty", "group"} {
-		s, err := local.Create(t.Context(), in(name), graven.CreateOptions{}, graven.Options{})
+		s, err := local.Create(t.Context(), in(name), base.CreateOptions{}, base.Options{})
 		must(err)
-		_, err = local.Backup(t.Context(), s, "main", in(name+"-backup"), graven.BackupOptions{LedgerOnly: true})
+		_, err = local.Backup(t.Context(), s, "main", in(name+"-backup"), backup.Options{})
 		must(errors.Join(err, s.Close()))
 	}
-	s, err := local.OpenForRestore(t.Context(), in("restored"), graven.Options{})
+	s, err := local.OpenForRestore(t.Context(), in("restored"), base.Options{})
 	must(err)
-	_, err = local.Restore(t.Context(), s, in("group-backup"), graven.RestoreOptions{})
+	_, err = local.Restore(t.Context(), s, in("group-backup"), backup.RestoreOptions{})
 	must(errors.Join(err, s.Close()))
-	s, err = local.OpenForSync(t.Context(), in("mirror"), graven.Options{})
+	s, err = local.OpenForSync(t.Context(), in("mirror"), base.Options{})
 	must(err)
 	must(s.Close())
 	for _, name := range []string{"new", "empty", "new-backup", "group-backup", "restored", "mirror"} {

@@ -10,11 +10,12 @@ import (
 	"path/filepath"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 )
 
 // OpenOrCreate opens the store in dir, or creates it as [Create] does if dir is missing or empty.
-// On success the vault c.Vault ("main" by default) is open, and [graven.Store.Vault] returns it.
+// On success the vault c.Vault ("main" by default) is open, and [store.Store.Vault] returns it.
 // The other fields of c apply only to a new store. Close the store after use.
 //
 // It never adds a vault to a store that has one, so a lost or misnamed vault is not replaced by an
@@ -24,12 +25,12 @@ import (
 // Several processes may call it at once: one creates the store, and the others open it in turn,
 // each waiting up to o.LockWait.
 //
-// The error is [graven.ErrNotEmpty] if dir holds files but no vault, [graven.ErrNoVault] if the
-// store has only other vaults, and [graven.ErrLocked] if another process owns the store. A damaged
-// vault gives the error of [graven.Store.Vault].
-func OpenOrCreate(ctx context.Context, dir string, c graven.CreateOptions, o graven.Options) (*graven.Store, error) {
+// The error is [base.ErrNotEmpty] if dir holds files but no vault, [base.ErrNoVault] if the
+// store has only other vaults, and [base.ErrLocked] if another process owns the store. A damaged
+// vault gives the error of [store.Store.Vault].
+func OpenOrCreate(ctx context.Context, dir string, c base.CreateOptions, o base.Options) (*store.Store, error) {
 	c.Vault = cmp.Or(c.Vault, "main")
-	if err := graven.CheckName(c.Vault); err != nil {
+	if err := base.CheckName(c.Vault); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	store, err := openPossiblyEmpty(ctx, dir, o)
@@ -52,7 +53,7 @@ func OpenOrCreate(ctx context.Context, dir string, c graven.CreateOptions, o gra
 }
 
 // openPossiblyEmpty opens the store in dir. If there is none, it creates one without vaults.
-func openPossiblyEmpty(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
+func openPossiblyEmpty(ctx context.Context, dir string, o base.Options) (*store.Store, error) {
 	if o.ReadOnly {
 		return Open(ctx, dir, o)
 	}
@@ -60,7 +61,7 @@ func openPossiblyEmpty(ctx context.Context, dir string, o graven.Options) (*grav
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	store, err := OpenForSync(ctx, dir, o)
-	if errors.Is(err, graven.ErrStoreExists) { // another process has just created it
+	if errors.Is(err, base.ErrStoreExists) { // another process has just created it
 		return Open(ctx, dir, o)
 	}
 	return store, err
@@ -86,7 +87,7 @@ func checkStoreOrEmpty(dir string) error {
 				return err
 			}
 			for _, vault := range vaults {
-				if vault.IsDir() && graven.CheckName(vault.Name()) == nil {
+				if vault.IsDir() && base.CheckName(vault.Name()) == nil {
 					return nil
 				}
 				if !strings.HasPrefix(vault.Name(), ".") { // an unfinished vault has a hidden name
@@ -98,7 +99,7 @@ func checkStoreOrEmpty(dir string) error {
 		}
 	}
 	if unexpected != "" {
-		return fmt.Errorf("%w: it holds %q but no vault; choose an empty directory or an existing store", graven.ErrNotEmpty, unexpected)
+		return fmt.Errorf("%w: it holds %q but no vault; choose an empty directory or an existing store", base.ErrNotEmpty, unexpected)
 	}
 	return nil
 }

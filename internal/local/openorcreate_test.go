@@ -14,29 +14,30 @@ import (
 	"testing/fstest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 )
 
 // useVault opens or creates a store, commits a value under key, and returns the verifier key.
-func useVault(t *testing.T, dir string, c graven.CreateOptions, key string) string {
+func useVault(t *testing.T, dir string, c base.CreateOptions, key string) string {
 	t.Helper()
-	store, err := local.OpenOrCreate(t.Context(), dir, c, graven.Options{LockWait: time.Minute})
+	store, err := local.OpenOrCreate(t.Context(), dir, c, base.Options{LockWait: time.Minute})
 	must(t, err)
 	defer func() { must(t, store.Close()) }()
-	vault, err := store.Vault(t.Context(), c.Vault)
+	v, err := store.Vault(t.Context(), c.Vault)
 	must(t, err)
-	tx := &graven.Tx{Actor: "test"}
-	tx.Put([]byte(key), graven.Bytes([]byte("value")), graven.PutOptions{})
-	_, err = vault.Commit(t.Context(), tx)
+	tx := &vault.Tx{Actor: "test"}
+	tx.Put([]byte(key), vault.Bytes([]byte("value")), vault.PutOptions{})
+	_, err = v.Commit(t.Context(), tx)
 	must(t, err)
-	return vault.VKeys()[0]
+	return v.VKeys()[0]
 }
 
 // requireKeys checks, through a read-only open, that the vault "main" holds the keys.
 func requireKeys(t *testing.T, dir string, keys ...string) {
 	t.Helper()
-	store, err := local.OpenOrCreate(t.Context(), dir, graven.CreateOptions{}, graven.Options{ReadOnly: true})
+	store, err := local.OpenOrCreate(t.Context(), dir, base.CreateOptions{}, base.Options{ReadOnly: true})
 	must(t, err)
 	defer func() { must(t, store.Close()) }()
 	vault, err := store.Vault(t.Context(), "main")
@@ -49,7 +50,7 @@ func requireKeys(t *testing.T, dir string, keys ...string) {
 }
 
 // refusal returns the error of a call that must fail without adding or removing a file.
-func refusal(t *testing.T, dir string, c graven.CreateOptions, o graven.Options) error {
+func refusal(t *testing.T, dir string, c base.CreateOptions, o base.Options) error {
 	t.Helper()
 	before := paths(t, dir)
 	store, err := local.OpenOrCreate(t.Context(), dir, c, o)
@@ -103,9 +104,9 @@ func TestOpenOrCreateCreatesOnce(t *testing.T) {
 		"interrupted creation": dirWith(t, "lock", "vaults/.new-0-main/README.txt"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			first := useVault(t, dir, graven.CreateOptions{Vault: "main", Origin: "example.org/first"}, "a")
+			first := useVault(t, dir, base.CreateOptions{Vault: "main", Origin: "example.org/first"}, "a")
 			must(t, os.WriteFile(filepath.Join(dir, "notes.txt"), nil, 0o600))
-			second := useVault(t, dir, graven.CreateOptions{Vault: "main", Origin: "example.org/second"}, "b")
+			second := useVault(t, dir, base.CreateOptions{Vault: "main", Origin: "example.org/second"}, "b")
 			if first != second || !strings.HasPrefix(first, "example.org/first+") {
 				t.Errorf("verifier keys %s and %s, expected one key of example.org/first", first, second)
 			}
@@ -116,21 +117,21 @@ func TestOpenOrCreateCreatesOnce(t *testing.T) {
 
 func TestOpenOrCreateRefuses(t *testing.T) {
 	other := t.TempDir()
-	useVault(t, other, graven.CreateOptions{Vault: "other"}, "a")
+	useVault(t, other, base.CreateOptions{Vault: "other"}, "a")
 	missing := filepath.Join(t.TempDir(), "missing")
 	for name, test := range map[string]struct {
 		dir      string
-		create   graven.CreateOptions
-		options  graven.Options
+		create   base.CreateOptions
+		options  base.Options
 		expected error
 	}{
-		"foreign file":        {dir: dirWith(t, "notes.txt"), expected: graven.ErrNotEmpty},
-		"foreign vaults":      {dir: dirWith(t, "vaults/notes.txt"), expected: graven.ErrNotEmpty},
-		"file named as vault": {dir: dirWith(t, "lock", "vaults/main"), expected: graven.ErrNotEmpty},
-		"node without vaults": {dir: dirWith(t, "lock", "cluster/state"), expected: graven.ErrNotEmpty},
-		"only another vault":  {dir: other, expected: graven.ErrNoVault},
-		"invalid vault name":  {dir: missing, create: graven.CreateOptions{Vault: "../up"}, expected: graven.ErrInvalid},
-		"read-only":           {dir: missing, options: graven.Options{ReadOnly: true}, expected: graven.ErrNoStore},
+		"foreign file":        {dir: dirWith(t, "notes.txt"), expected: base.ErrNotEmpty},
+		"foreign vaults":      {dir: dirWith(t, "vaults/notes.txt"), expected: base.ErrNotEmpty},
+		"file named as vault": {dir: dirWith(t, "lock", "vaults/main"), expected: base.ErrNotEmpty},
+		"node without vaults": {dir: dirWith(t, "lock", "cluster/state"), expected: base.ErrNotEmpty},
+		"only another vault":  {dir: other, expected: base.ErrNoVault},
+		"invalid vault name":  {dir: missing, create: base.CreateOptions{Vault: "../up"}, expected: base.ErrInvalid},
+		"read-only":           {dir: missing, options: base.Options{ReadOnly: true}, expected: base.ErrNoStore},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := refusal(t, test.dir, test.create, test.options); !errors.Is(err, test.expected) {
@@ -138,25 +139,25 @@ func TestOpenOrCreateRefuses(t *testing.T) {
 			}
 		})
 	}
-	useVault(t, other, graven.CreateOptions{Vault: "other"}, "b") // the refusal released the lock
+	useVault(t, other, base.CreateOptions{Vault: "other"}, "b") // the refusal released the lock
 }
 
 func TestOpenOrCreateKeepsDamagedStore(t *testing.T) {
 	dir := t.TempDir()
-	useVault(t, dir, graven.CreateOptions{Vault: "main"}, "a")
+	useVault(t, dir, base.CreateOptions{Vault: "main"}, "a")
 	must(t, os.RemoveAll(filepath.Join(dir, "vaults", "main", "log")))
-	if err := refusal(t, dir, graven.CreateOptions{}, graven.Options{}); !errors.Is(err, graven.ErrDamaged) {
-		t.Errorf("got %v, expected %v", err, graven.ErrDamaged)
+	if err := refusal(t, dir, base.CreateOptions{}, base.Options{}); !errors.Is(err, base.ErrDamaged) {
+		t.Errorf("got %v, expected %v", err, base.ErrDamaged)
 	}
 }
 
 func TestOpenOrCreateLocked(t *testing.T) {
 	dir := t.TempDir()
-	store, err := local.OpenOrCreate(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.OpenOrCreate(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	must(t, err)
 	defer func() { must(t, store.Close()) }()
-	if _, err := local.OpenOrCreate(t.Context(), dir, graven.CreateOptions{}, graven.Options{}); !errors.Is(err, graven.ErrLocked) {
-		t.Errorf("got %v, expected %v", err, graven.ErrLocked)
+	if _, err := local.OpenOrCreate(t.Context(), dir, base.CreateOptions{}, base.Options{}); !errors.Is(err, base.ErrLocked) {
+		t.Errorf("got %v, expected %v", err, base.ErrLocked)
 	}
 }
 
@@ -164,7 +165,7 @@ func TestOpenOrCreateLocked(t *testing.T) {
 // must end up in the same vault.
 func TestOpenOrCreateRace(t *testing.T) {
 	if dir := os.Getenv("RACE_STORE"); dir != "" {
-		useVault(t, dir, graven.CreateOptions{Vault: "main"}, os.Getenv("RACE_KEY"))
+		useVault(t, dir, base.CreateOptions{Vault: "main"}, os.Getenv("RACE_KEY"))
 		return
 	}
 	self, err := os.Executable()

@@ -15,7 +15,7 @@ import (
 // Passphrase encrypts the files of a vault's signing keys, as `age -a -p` does, and opens them:
 //
 //	pass := local.Passphrase(text)
-//	o := graven.Options{OpenKey: pass.OpenKey, SealKey: pass.SealKey}
+//	o := base.Options{OpenKey: pass.OpenKey, SealKey: pass.SealKey}
 type Passphrase string
 
 // workFactor is the logarithm of what a guess costs: 64 MiB and a part of a second, twice at each

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/util/private"
 )
@@ -17,7 +18,7 @@ import (
 // TestStoreOfATrustedGroup writes to a store with the permissions that Kubernetes sets for fsGroup.
 func TestStoreOfATrustedGroup(t *testing.T) {
 	dir := t.TempDir()
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +26,7 @@ func TestStoreOfATrustedGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	write := func() (err error) {
-		store, err := local.Open(t.Context(), dir, graven.Options{})
+		store, err := local.Open(t.Context(), dir, base.Options{})
 		if err != nil {
 			return err
 		}
@@ -34,8 +35,8 @@ func TestStoreOfATrustedGroup(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		tx := &graven.Tx{}
-		tx.Put([]byte("key"), graven.Bytes([]byte("value")), graven.PutOptions{})
+		tx := &vault.Tx{}
+		tx.Put([]byte("key"), vault.Bytes([]byte("value")), vault.PutOptions{})
 		_, err = v.Commit(t.Context(), tx)
 		return err
 	}

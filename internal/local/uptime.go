@@ -11,7 +11,7 @@ var process = struct {
 	start time.Time
 }{rand.Text(), time.Now()}
 
-// uptime implements [graven.Host.Uptime].
+// uptime implements [base.Host.Uptime].
 func uptime() (boot string, since time.Duration) {
 	if boot, since, ok := machineUptime(); ok {
 		return boot, since

@@ -13,7 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/access"
 	"graven/internal/server/reads"
 	"graven/internal/server/storesocket"
@@ -21,7 +22,7 @@ import (
 
 type action = access.Action
 
-const look, write, read, prove, readLog, manage, override = access.Look, access.Write, access.Read, access.Prove, access.ReadLog, access.Manage, access.Override
+const look, write, read, proveRight, readLog, manage, override = access.Look, access.Write, access.Read, access.Prove, access.ReadLog, access.Manage, access.Override
 
 // Roles are what a grant can give. Nobody may do what is not said here:
 //
@@ -78,7 +79,7 @@ func (s *Server) bearer(ctx context.Context, token string) (caller, *lease, erro
 		return caller{root: true}, nil, nil
 	}
 	id, err := s.opts.OIDC.ofToken(ctx, token)
-	if errors.Is(err, graven.ErrBusy) {
+	if errors.Is(err, base.ErrBusy) {
 		return caller{}, nil, err
 	}
 	if err != nil {
@@ -95,7 +96,7 @@ func (s *Server) bearer(ctx context.Context, token string) (caller, *lease, erro
 }
 
 // Credential is what a client has shown that only TLS and the provider of ID tokens can tell: for a
-// gateway, see [Options.Gateway]. Empty: nothing. The error is [graven.ErrBusy] if the provider does
+// gateway, see [Options.Gateway]. Empty: nothing. The error is [base.ErrBusy] if the provider does
 // not answer. With [GatewayCredential] instead, streams also end when the credential expires.
 func Credential(r *http.Request, o *OIDC) (string, error) {
 	id, err := shownIdentity(r, o)
@@ -126,14 +127,14 @@ type shut struct {
 
 // lasts is shorter for a full disk, which can end at any time while shippers wait.
 func (s shut) lasts() time.Duration {
-	if errors.Is(s.err, graven.ErrFull) {
+	if errors.Is(s.err, base.ErrFull) {
 		return 2 * time.Second
 	}
 	return shutFor
 }
 
 // vault opens a vault.
-func (s *Server) vault(ctx context.Context, name string, root bool) (*graven.Vault, error) {
+func (s *Server) vault(ctx context.Context, name string, root bool) (*vault.Vault, error) {
 	if last, ok := s.shut.Load(name); ok && !root && s.now().Sub(last.(shut).at) < last.(shut).lasts() {
 		return nil, last.(shut).err
 	}
@@ -148,7 +149,7 @@ func (s *Server) vault(ctx context.Context, name string, root bool) (*graven.Vau
 			schedule.Follow(v)
 		}
 	case s.opts.Cluster != nil: // the node opens its vaults by itself, and asking costs it nothing
-	case ctx.Err() == nil && !errors.Is(err, graven.ErrNoVault) && !errors.Is(err, graven.ErrUnfinished) && !errors.Is(err, graven.ErrFuture): // who has gone, or is ahead, says nothing about the vault
+	case ctx.Err() == nil && !errors.Is(err, base.ErrNoVault) && !errors.Is(err, base.ErrUnfinished) && !errors.Is(err, base.ErrFuture): // who has gone, or is ahead, says nothing about the vault
 		s.shut.Store(name, shut{err, s.now()})
 	}
 	return v, err
@@ -267,9 +268,9 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 
 // vault returns the vault if the caller may do something to the keys that begin with a
 // prefix; nil: to all of it.
-func (d *desk) vault(a action, prefix []byte) (*graven.Vault, error) {
+func (d *desk) vault(a action, prefix []byte) (*vault.Vault, error) {
 	v, err := d.May(a, prefix)
-	if a != read && a != readLog && a != prove {
+	if a != read && a != readLog && a != proveRight {
 		return v, err
 	}
 	if owing := d.owe(); err == nil && owing != nil {

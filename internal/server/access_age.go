@@ -8,7 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // Values of [Options.MaxGrantAge].
@@ -90,10 +91,10 @@ func (a *grantAge) stricterThan(want demand, who caller) bool {
 }
 
 // errOldGrants is the error of a node that cannot keep the bound.
-var errOldGrants = fmt.Errorf("%w: this node cannot confirm that its grants are recent", graven.ErrBusy)
+var errOldGrants = fmt.Errorf("%w: this node cannot confirm that its grants are recent", base.ErrBusy)
 
 // open returns a vault whose grants are within the bound.
-func (a *grantAge) open(ctx context.Context, name string) (*graven.Vault, error) {
+func (a *grantAge) open(ctx context.Context, name string) (*vault.Vault, error) {
 	wait := freshWithin
 	if _, known := a.cutOff.Load(name); known {
 		wait = 0
@@ -108,14 +109,14 @@ func (a *grantAge) open(ctx context.Context, name string) (*graven.Vault, error)
 }
 
 // check is open for work in progress, which may have no vault yet. It waits for a replica that is being replaced. The
-// only error is [graven.ErrBusy].
+// only error is [base.ErrBusy].
 func (a *grantAge) check(ctx context.Context, name string) error {
 	if a == nil || name == "" {
 		return nil
 	}
 	for began := time.Now(); ctx.Err() == nil; time.Sleep(reviewEvery) {
 		_, err := a.open(ctx, name)
-		if !errors.Is(err, graven.ErrBusy) {
+		if !errors.Is(err, base.ErrBusy) {
 			break
 		}
 		if errors.Is(err, errOldGrants) || time.Since(began) >= freshWithin {

@@ -11,7 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server"
 )
 
@@ -32,7 +33,7 @@ func (n *leaderlessNode) CatchUpAll(ctx context.Context) (map[string]string, err
 	return nil, err
 }
 
-func (n *leaderlessNode) Barrier(ctx context.Context, name string) (*graven.Vault, error) {
+func (n *leaderlessNode) Barrier(ctx context.Context, name string) (*vault.Vault, error) {
 	asked := time.Now()
 	if asked.After(n.from) && asked.Before(n.until) {
 		select {
@@ -45,7 +46,7 @@ func (n *leaderlessNode) Barrier(ctx context.Context, name string) (*graven.Vaul
 	return n.Store.Vault(ctx, name)
 }
 
-func (n *leaderlessNode) Recent(ctx context.Context, name string, age time.Duration) (*graven.Vault, error) {
+func (n *leaderlessNode) Recent(ctx context.Context, name string, age time.Duration) (*vault.Vault, error) {
 	if time.Since(time.Unix(0, n.confirmed.Load())) <= age {
 		return n.Store.Vault(ctx, name)
 	}
@@ -125,7 +126,7 @@ func TestGrantAgeBoundsReads(t *testing.T) {
 			if e.arrivesWhole(t, "GET /values/main/a/large", "", func() { time.Sleep(16 * time.Second) }) {
 				t.Error("a download outlasts the bound")
 			}
-			if !errors.Is(context.Cause(session), graven.ErrBusy) {
+			if !errors.Is(context.Cause(session), base.ErrBusy) {
 				t.Errorf("a session: %v", context.Cause(session))
 			}
 			expect(http.StatusServiceUnavailable)

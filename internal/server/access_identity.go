@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // identity is a credential that a client has proven to hold, and the time at which that proof ends.
@@ -100,7 +100,7 @@ func certificateIdentity(state *tls.ConnectionState) identity {
 }
 
 // shownIdentity returns the identity in a request's ID token or client certificate, or zero. The only
-// error is [graven.ErrBusy].
+// error is [base.ErrBusy].
 func shownIdentity(r *http.Request, o *OIDC) (identity, error) {
 	if token, ok := bearerOf(r); ok {
 		return tokenIdentity(r.Context(), token, o)
@@ -111,7 +111,7 @@ func shownIdentity(r *http.Request, o *OIDC) (identity, error) {
 // tokenIdentity is shownIdentity for a token.
 func tokenIdentity(ctx context.Context, token string, o *OIDC) (identity, error) {
 	id, err := o.ofToken(ctx, token)
-	if !errors.Is(err, graven.ErrBusy) {
+	if !errors.Is(err, base.ErrBusy) {
 		err = nil // the server behind the gateway says that nobody knows this token
 	}
 	return id, err

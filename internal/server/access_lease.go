@@ -9,7 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 )
 
@@ -28,7 +28,7 @@ const (
 //
 //   - the caller's ID token or certificate expires,
 //   - the grant in use expires, is revoked, or no longer covers what the work has used, or
-//   - this node's grants are older than [Options.MaxGrantAge]. Only this error is [graven.ErrBusy].
+//   - this node's grants are older than [Options.MaxGrantAge]. Only this error is [base.ErrBusy].
 //
 // A nil lease never ends. A lease is safe for concurrent use.
 type lease struct {
@@ -145,7 +145,7 @@ func (l *lease) review(now time.Time) error {
 	l.reviewed = now
 	if l.mirror != "" {
 		if _, listed := l.s.edge(l.id.credential, l.mirror); !listed {
-			return fmt.Errorf("%w: your line for the mirror %q was removed from this server's list of edges", graven.ErrDenied, l.mirror)
+			return fmt.Errorf("%w: your line for the mirror %q was removed from this server's list of edges", base.ErrDenied, l.mirror)
 		}
 		return nil
 	}
@@ -155,10 +155,10 @@ func (l *lease) review(now time.Time) error {
 	}
 	switch {
 	case l.expired(now):
-		return errreason.NeedsGrant.Errorf("%w: your grant expired at %s; ask the vault's administrator for a new one", graven.ErrDenied, l.until.Format(time.RFC3339))
+		return errreason.NeedsGrant.Errorf("%w: your grant expired at %s; ask the vault's administrator for a new one", base.ErrDenied, l.until.Format(time.RFC3339))
 	case nothing(err), errors.Is(err, errNobody):
-		return errreason.NeedsGrant.Errorf("%w: your grant was revoked; ask the vault's administrator for a new one", graven.ErrDenied)
-	case errors.Is(err, graven.ErrDenied):
+		return errreason.NeedsGrant.Errorf("%w: your grant was revoked; ask the vault's administrator for a new one", base.ErrDenied)
+	case errors.Is(err, base.ErrDenied):
 		return err
 	case err != nil: // a replica that is being replaced says nothing about the grant
 		return nil

@@ -17,7 +17,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/storage/fsx"
 )
@@ -25,8 +28,8 @@ import (
 // expiring is a server in fake time, and a caller whose access ends in a minute.
 type expiring struct {
 	handler *server.Server
-	store   *graven.Store
-	vault   *graven.Vault
+	store   *store.Store
+	vault   *vault.Vault
 	grant   server.Grant
 	code    string // of the error that ends its requests
 	show    func(*http.Request)
@@ -42,7 +45,7 @@ func forEachExpiry(t *testing.T, test func(*testing.T, *expiring)) {
 }
 
 func newExpiring(t *testing.T, kind string) *expiring {
-	store, err := graven.Create(t.Context(), graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(t.Context(), base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +146,7 @@ func TestExtendedGrantKeepsItsStream(t *testing.T) {
 		if text, lasted := e.follow(t); lasted != 2*time.Minute {
 			t.Errorf("after %v: %s", lasted, text)
 		}
-		if synctest.Wait(); !errors.Is(context.Cause(idle), graven.ErrDenied) {
+		if synctest.Wait(); !errors.Is(context.Cause(idle), base.ErrDenied) {
 			t.Errorf("an idle guest: %v", context.Cause(idle))
 		}
 	})
@@ -184,8 +187,8 @@ func TestTransfersEndAtExpiry(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			tx := &graven.Tx{}
-			tx.Put([]byte("large"), content, graven.PutOptions{})
+			tx := &vault.Tx{}
+			tx.Put([]byte("large"), content, vault.PutOptions{})
 			if _, err := e.vault.Commit(t.Context(), tx); err != nil {
 				t.Fatal(err)
 			}

@@ -7,14 +7,14 @@ import (
 	"errors"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/server/reads"
 )
 
 // errIncomplete replaces a refusal while a replica is behind or missing. Its text is the same for every credential and
 // every vault's name.
-var errIncomplete = errreason.NeedsGrant.Errorf("%w: this node is still copying a vault or catching up, and cannot check your grants; try again, or ask another node", graven.ErrBusy)
+var errIncomplete = errreason.NeedsGrant.Errorf("%w: this node is still copying a vault or catching up, and cannot check your grants; try again, or ask another node", base.ErrBusy)
 
 // Unknown credentials make a node catch up at this rate at most.
 const rechecksPerSecond, recheckBurst = 10, 100
@@ -39,7 +39,7 @@ func (s *Server) recentGrant(ctx context.Context, id identity) (Grant, error) {
 // noGrant returns the error for a caller whose grant was not found because of cause. Only a caller who has one in this
 // node's replica learns the cause.
 func (s *Server) noGrant(ctx context.Context, name string, cause error) error {
-	if s.region != nil && errors.Is(cause, graven.ErrBusy) {
+	if s.region != nil && errors.Is(cause, base.ErrBusy) {
 		if v, err := s.store.Vault(ctx, strings.TrimSuffix(name, reads.Suffix)); err == nil {
 			if g, err := s.grantOf(v, identityOf(ctx)); err == nil && g.live(s.now()) {
 				return cause
@@ -50,5 +50,5 @@ func (s *Server) noGrant(ctx context.Context, name string, cause error) error {
 	if s.region != nil && s.region.Incomplete() {
 		return errIncomplete
 	}
-	return errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
+	return errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q", base.ErrDenied, name)
 }

@@ -16,7 +16,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server"
 )
 
@@ -30,8 +32,8 @@ func (e *expiring) putLarge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tx := &graven.Tx{}
-	tx.Put([]byte("a/large"), content, graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("a/large"), content, vault.PutOptions{})
 	_, err = e.vault.Commit(t.Context(), tx)
 	if err := errors.Join(err, e.vault.Publish()); err != nil {
 		t.Fatal(err)
@@ -163,8 +165,8 @@ func TestPushEndsWithItsLineOfEdges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, edge := newExpiring(t, "lasting grant"), newExpiring(t, "lasting grant")
 		edge.putLarge(t)
-		var delta bytes.Buffer
-		if err := edge.vault.WriteDelta(t.Context(), &delta, graven.Position{}); err != nil {
+		var sent bytes.Buffer
+		if err := delta.Write(t.Context(), edge.vault, &sent, delta.Position{}); err != nil {
 			t.Fatal(err)
 		}
 		edges := []server.Edge{{Mirror: "edge", VKey: edge.vault.VKeys()[0], Credential: e.grant.Credential}}
@@ -172,10 +174,10 @@ func TestPushEndsWithItsLineOfEdges(t *testing.T) {
 		w := httptest.NewRecorder()
 		e.serve(t.Context(), w, "POST", "/sync/edge/delta", readerFunc(func(p []byte) (int, error) {
 			edges = nil
-			return delta.Read(p[:min(len(p), 4096)])
+			return sent.Read(p[:min(len(p), 4096)])
 		}))
-		if delta.Len() == 0 || !strings.Contains(w.Body.String(), "list of edges") {
-			t.Errorf("%d with %d bytes unread: %s", w.Code, delta.Len(), w.Body)
+		if sent.Len() == 0 || !strings.Contains(w.Body.String(), "list of edges") {
+			t.Errorf("%d with %d bytes unread: %s", w.Code, sent.Len(), w.Body)
 		}
 	})
 }
@@ -240,7 +242,7 @@ func TestSessionsFollowTheirGrant(t *testing.T) {
 				}
 				e.regrant(t, c.to)
 				time.Sleep(time.Second)
-				if errors.Is(context.Cause(ctx), graven.ErrDenied) != strings.Contains(c.ends, state) {
+				if errors.Is(context.Cause(ctx), base.ErrDenied) != strings.Contains(c.ends, state) {
 					t.Errorf("from %q to %q, %s: %v", c.from, c.to, state, context.Cause(ctx))
 				}
 			}

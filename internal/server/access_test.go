@@ -14,7 +14,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/wire/ledgerpb"
@@ -69,11 +69,11 @@ func TestGrants(t *testing.T) {
 func TestStrangersOpenNothing(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "store")
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := store.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"})
+	v, err := store.CreateVault(t.Context(), base.CreateOptions{Vault: "other"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestStrangersOpenNothing(t *testing.T) {
 	if err := os.Rename(log, log+"-away"); err != nil {
 		t.Fatal(err)
 	}
-	if store, err = local.Open(t.Context(), dir, graven.Options{}); err != nil {
+	if store, err = local.Open(t.Context(), dir, base.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close()
@@ -213,7 +213,7 @@ func TestRevokedDuringBody(t *testing.T) {
 		_ = to.CloseWithError(err)
 	}()
 	a, text := r.do(t, "PUT", "/values/main/late", from, "Authorization", "Bearer "+writer)
-	if _, err := r.vault.View().Get([]byte("late")); a.StatusCode != 403 || !errors.Is(err, graven.ErrNotFound) {
+	if _, err := r.vault.View().Get([]byte("late")); a.StatusCode != 403 || !errors.Is(err, base.ErrNotFound) {
 		t.Errorf("%s: %s; the key: %v", a.Status, text, err)
 	}
 }
@@ -248,7 +248,7 @@ func TestGrantForms(t *testing.T) {
 // TestGoneBeforeOpen: a stranger who has gone while a vault opens does not shut it for others.
 func TestGoneBeforeOpen(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,7 +260,7 @@ func TestGoneBeforeOpen(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if store, err = local.Open(t.Context(), dir, graven.Options{}); err != nil {
+	if store, err = local.Open(t.Context(), dir, base.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close()
@@ -286,7 +286,7 @@ func TestGoneBeforeOpen(t *testing.T) {
 // TestDamagedGrant: a grant that the disk does not give back is not none.
 func TestDamagedGrant(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -298,7 +298,7 @@ func TestDamagedGrant(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if store, err = local.Open(t.Context(), dir, graven.Options{}); err != nil {
+	if store, err = local.Open(t.Context(), dir, base.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	defer store.Close()

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/access"
 	"graven/internal/server/reads"
 )
@@ -15,7 +16,7 @@ import (
 // usedRights is what a request, or the present transaction of a SQL session, was allowed to do. A grant that replaces
 // the caller's must allow all of it.
 type usedRights struct {
-	vault *graven.Vault // the grant's vault, or its read ledger
+	vault *vault.Vault // the grant's vault, or its read ledger
 	// prefixes has, for each action, prefixes of all keys to which it was allowed. There is at most one for each prefix
 	// that the caller was granted.
 	prefixes [override + 1][][]byte
@@ -26,7 +27,7 @@ type usedRights struct {
 }
 
 // May is [access.Desk.May], and notes in the lease what it allows.
-func (d *desk) May(a action, prefix []byte) (*graven.Vault, error) {
+func (d *desk) May(a action, prefix []byte) (*vault.Vault, error) {
 	v, err := d.Desk.May(a, prefix)
 	if err != nil || d.lease == nil {
 		return v, err
@@ -86,7 +87,7 @@ func (d *desk) widened(prefixes [][]byte, a action, key []byte) [][]byte {
 }
 
 // addSQL notes a statement. Its limits are nil if the roles alone have decided.
-func (u *usedRights) addSQL(v *graven.Vault, limits *TableLimits, writes bool) {
+func (u *usedRights) addSQL(v *vault.Vault, limits *TableLimits, writes bool) {
 	u.vault, u.sql = v, true
 	if limits == nil {
 		return
@@ -114,7 +115,7 @@ func (u *usedRights) coveredBy(g *Grant, now time.Time) error {
 	}
 	for _, used := range u.tables {
 		if !g.tableLimits().cover(used, u.writesTables) {
-			return fmt.Errorf("%w: %q has lost rights on tables during this transaction", graven.ErrDenied, g.Actor)
+			return fmt.Errorf("%w: %q has lost rights on tables during this transaction", base.ErrDenied, g.Actor)
 		}
 	}
 	return nil

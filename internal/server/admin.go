@@ -7,7 +7,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/server/reads"
 	"graven/internal/server/ruleadvice"
@@ -15,10 +16,10 @@ import (
 )
 
 // administration implements [ledgerpbconnect.AdminServiceHandler].
-type administration struct{ ledger }
+type administration struct{ ledgerService }
 
 // desk is a vault with the right to manage it, and who has it.
-func (l *administration) desk(ctx context.Context, name string) (v *graven.Vault, by retention.Change, err error) {
+func (l *administration) desk(ctx context.Context, name string) (v *vault.Vault, by retention.Change, err error) {
 	d, err := l.s.desk(ctx, name)
 	if err != nil {
 		return nil, by, err
@@ -29,12 +30,12 @@ func (l *administration) desk(ctx context.Context, name string) (v *graven.Vault
 
 func (l *administration) CreateVault(ctx context.Context, r *connect.Request[ledgerpb.CreateVaultRequest]) (*connect.Response[ledgerpb.CreateVaultResponse], error) {
 	if !callerOf(ctx).root {
-		return nil, fmt.Errorf("%w: only the server's own token can create vaults", graven.ErrDenied)
+		return nil, fmt.Errorf("%w: only the server's own token can create vaults", base.ErrDenied)
 	}
 	if _, self := reads.Of(r.Msg.Name); self || r.Msg.Name == "" {
 		return nil, invalid("name %q: expected a vault name that is not empty and not that of a read ledger; the server creates read ledgers itself", r.Msg.Name)
 	}
-	v, err := l.s.create(ctx, graven.CreateOptions{Vault: r.Msg.Name, Origin: r.Msg.Origin})
+	v, err := l.s.create(ctx, base.CreateOptions{Vault: r.Msg.Name, Origin: r.Msg.Origin})
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func (l *administration) CreateSnapshot(ctx context.Context, r *connect.Request[
 	if err != nil {
 		return nil, err
 	}
-	made, err := control(ctx, l.s, v, func() (graven.SnapshotInfo, error) { return v.Snapshot(ctx) })
+	made, err := control(ctx, l.s, v, func() (vault.SnapshotInfo, error) { return v.Snapshot(ctx) })
 	if err != nil {
 		return nil, err
 	}

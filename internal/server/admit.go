@@ -16,7 +16,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server/reads"
 )
 
@@ -86,7 +86,7 @@ func (s *Server) limiter(who caller) *rate.Limiter {
 // pace refuses requests that come too fast.
 func (s *Server) pace(who caller) error {
 	if l := s.limiter(who); l != nil && !l.Allow() {
-		return fmt.Errorf("%w: more than %g requests a second", graven.ErrBusy, s.opts.Rate)
+		return fmt.Errorf("%w: more than %g requests a second", base.ErrBusy, s.opts.Rate)
 	}
 	return nil
 }
@@ -114,14 +114,14 @@ func (s *Server) hold(who caller, n int64) error {
 		return nil
 	}
 	s.charge(who, -n)
-	return fmt.Errorf("%w: requests in progress use %d bytes, %d of them yours; the limits are %d in total and %d for each caller", graven.ErrBusy, all, own, s.opts.Memory, s.opts.Memory/share)
+	return fmt.Errorf("%w: requests in progress use %d bytes, %d of them yours; the limits are %d in total and %d for each caller", base.ErrBusy, all, own, s.opts.Memory, s.opts.Memory/share)
 }
 
 // holdMore is hold for a request that has some memory already. If the request alone would exceed a caller's share, a retry
-// cannot help, so the error is a [graven.LimitError].
+// cannot help, so the error is a [base.LimitError].
 func (s *Server) holdMore(who caller, has, n int64) error {
 	if limit := s.opts.Memory / share; has+n > limit {
-		return &graven.LimitError{Field: "memory for the request (send or fetch less at a time)", Value: uint64(has + n), Limit: uint64(limit)}
+		return &base.LimitError{Field: "memory for the request (send or fetch less at a time)", Value: uint64(has + n), Limit: uint64(limit)}
 	}
 	return s.hold(who, n)
 }
@@ -204,7 +204,7 @@ func (b *body) Read(p []byte) (int, error) {
 func (b *body) count(n int64) error {
 	b.read += n
 	if b.limit > 0 && b.read > b.limit+messageHead {
-		return &graven.LimitError{Field: "request", Value: uint64(b.read), Limit: uint64(b.limit)}
+		return &base.LimitError{Field: "request", Value: uint64(b.read), Limit: uint64(b.limit)}
 	}
 	need := min(b.read, b.most) - b.held
 	if need <= 0 {

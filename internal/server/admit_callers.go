@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // callerTable tracks what each caller uses of the server. The zero value is ready, and it is safe
@@ -91,7 +91,7 @@ func enterStream(all *atomic.Int64, allLimit int64, each *callerCounts, who call
 	if own > ownLimit {
 		total = own
 	}
-	return nil, fmt.Errorf("%w: %d streams are open, which is the limit", graven.ErrBusy, total-1)
+	return nil, fmt.Errorf("%w: %d streams are open, which is the limit", base.ErrBusy, total-1)
 }
 
 // watchingAddresses is how many addresses can each have maxWatch health watches at once.

@@ -8,27 +8,28 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/oversight/anchors"
 )
 
 // errNoAnchoring is the error where [Options.Anchors] is nil.
-var errNoAnchoring = fmt.Errorf("%w: %w", graven.ErrUnsupported, noAnchoring)
+var errNoAnchoring = fmt.Errorf("%w: %w", base.ErrUnsupported, noAnchoring)
 
 var noAnchoring = notice.Of("this server does not contact other logs; "+
 	`use "`, notice.Run("graven serve"), `", or run "`, notice.Run("graven anchor"), `" on the store while it is not served`)
 
 // anchorer returns the administration of a vault's anchors. It may ask another log only if [Options.Anchors] is set.
-func (s *Server) anchorer(v *graven.Vault) anchoring.Manager {
+func (s *Server) anchorer(v *vault.Vault) anchoring.Manager {
 	if service := s.opts.Anchors; service != nil {
 		return service.Manager(v)
 	}
 	return anchors.New(v, anchors.Options{Now: s.now})
 }
 
-func (s *Server) anchorStatus(ctx context.Context, v *graven.Vault) (*anchoring.Status, error) {
+func (s *Server) anchorStatus(ctx context.Context, v *vault.Vault) (*anchoring.Status, error) {
 	status, err := s.anchorer(v).Status(ctx)
 	if err == nil && s.opts.Anchors == nil && status.Settings != nil && v.Status().Writable {
 		status.Warnings = append(status.Warnings, notice.Anchors.Of("new records get no anchor: ", noAnchoring))
@@ -36,7 +37,7 @@ func (s *Server) anchorStatus(ctx context.Context, v *graven.Vault) (*anchoring.
 	return status, err
 }
 
-func (s *Server) anchorWarnings(ctx context.Context, v *graven.Vault) []notice.Notice {
+func (s *Server) anchorWarnings(ctx context.Context, v *vault.Vault) []notice.Notice {
 	status, err := s.anchorStatus(ctx, v)
 	if err != nil {
 		return []notice.Notice{notice.Anchors.Of("the anchors cannot be read: " + err.Error())}
@@ -45,12 +46,12 @@ func (s *Server) anchorWarnings(ctx context.Context, v *graven.Vault) []notice.N
 }
 
 // seeAnchors admits a request for the settings or the list. They name no key, so they are not recorded as a read.
-func (s *Server) seeAnchors(r *http.Request) (*graven.Vault, error) {
+func (s *Server) seeAnchors(r *http.Request) (*vault.Vault, error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, err
 	}
-	return d.May(prove, nil)
+	return d.May(proveRight, nil)
 }
 
 func (s *Server) getAnchoring(w http.ResponseWriter, r *http.Request) {
@@ -83,7 +84,7 @@ func (s *Server) putAnchoring(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) setAnchoring(r *http.Request) (uint64, error) {
-	v, by, err := (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault"))
+	v, by, err := (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return 0, err
 	}
@@ -112,7 +113,7 @@ func (s *Server) setAnchoring(r *http.Request) (uint64, error) {
 }
 
 // mayAnchorIn refuses logs that the operator has not chosen. This process sends requests to them, with its access token.
-func (s *Server) mayAnchorIn(ctx context.Context, v *graven.Vault, l anchoring.Log) error {
+func (s *Server) mayAnchorIn(ctx context.Context, v *vault.Vault, l anchoring.Log) error {
 	if s.opts.Anchors == nil {
 		return errNoAnchoring
 	}
@@ -120,7 +121,7 @@ func (s *Server) mayAnchorIn(ctx context.Context, v *graven.Vault, l anchoring.L
 	if err != nil || callerOf(ctx).root || status.Settings != nil && status.Settings.URL == l.URL && status.Settings.Vault == l.Vault {
 		return err
 	}
-	return fmt.Errorf("%w: only the server's own token can name a log for anchors, because the server then sends requests to %.200q", graven.ErrDenied, l.URL)
+	return fmt.Errorf("%w: only the server's own token can name a log for anchors, because the server then sends requests to %.200q", base.ErrDenied, l.URL)
 }
 
 func (s *Server) postAnchor(w http.ResponseWriter, r *http.Request) {
@@ -129,7 +130,7 @@ func (s *Server) postAnchor(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) anchorNow(r *http.Request) (*anchoring.Anchor, error) {
-	v, _, err := (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault"))
+	v, _, err := (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +166,7 @@ var (
 )
 
 // collectAnchors reports nothing while anchoring is off, or for a mirror, whose anchors come from its source.
-func (s *Server) collectAnchors(ctx context.Context, to chan<- prometheus.Metric, v *graven.Vault) {
+func (s *Server) collectAnchors(ctx context.Context, to chan<- prometheus.Metric, v *vault.Vault) {
 	status, err := s.anchorer(v).Status(ctx)
 	if err != nil || status.Settings == nil || v.Status().Mirror != "" { // after an error, the vault's status has a warning
 		return

@@ -8,18 +8,21 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/people"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/access"
 )
 
 func refusedForApprovals(format string, args ...any) error {
-	return &changeError{error: errreason.ApprovalsOn.Errorf("%w: while approvals are on, %s", graven.ErrDenied, fmt.Sprintf(format, args...))}
+	return &changeError{error: errreason.ApprovalsOn.Errorf("%w: while approvals are on, %s", base.ErrDenied, fmt.Sprintf(format, args...))}
 }
 
 // mayEquip decides whether the actor by may give a credential or a key to an actor, with which it writes or only reads.
@@ -35,8 +38,8 @@ func mayEquip(approvers retention.Approvers, by, actor string, writes bool) erro
 }
 
 // mayGrant covers tokens, certificates, OIDC identities and S3 keys.
-func mayGrant(v *graven.Vault, by string, g Grant) error {
-	approvers, err := v.Retention().Approvers()
+func mayGrant(v *vault.Vault, by string, g Grant) error {
+	approvers, err := retentionadmin.New(v).Approvers()
 	if err != nil {
 		return err
 	}
@@ -48,12 +51,12 @@ func mayGrant(v *graven.Vault, by string, g Grant) error {
 
 // refuseSecondName keeps an approver from administering a vault under their name as a member of a group. They could get
 // that name by revoking their own grant while they keep a token, or by signing in without their address.
-func refuseSecondName(v *graven.Vault, id identity, member *Grant) error {
+func refuseSecondName(v *vault.Vault, id identity, member *Grant) error {
 	manages := func(g Grant) bool { return access.Allows(g.Roles, manage) }
 	if !manages(*member) && !slices.ContainsFunc(member.parts, manages) {
 		return nil
 	}
-	approvers, err := v.Retention().Approvers()
+	approvers, err := retentionadmin.New(v).Approvers()
 	if err != nil || approvers.IsZero() {
 		return err
 	}
@@ -75,12 +78,12 @@ func refuseSecondName(v *graven.Vault, id identity, member *Grant) error {
 }
 
 // ownGrantKeys returns the keys at which a person may have had a grant. Without a verified address, any address may be theirs.
-func ownGrantKeys(w *graven.View, id identity) (keys [][]byte, err error) {
+func ownGrantKeys(w *ledger.View, id identity) (keys [][]byte, err error) {
 	keys = append(keys, []byte(grantPrefix+id.credential))
 	if email := id.person.emailCredential(); checkCredential(email) == nil {
 		return append(keys, []byte(grantPrefix+email)), nil
 	}
-	for e, err := range w.List(graven.Query{Prefix: []byte(grantPrefix + people.Email + id.person.issuer + " "), Deleted: true}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte(grantPrefix + people.Email + id.person.issuer + " "), Deleted: true}) {
 		if err != nil {
 			return nil, err
 		}
@@ -90,7 +93,7 @@ func ownGrantKeys(w *graven.View, id identity) (keys [][]byte, err error) {
 }
 
 // formerNames returns the actor of each version of a grant.
-func formerNames(w *graven.View, key []byte) (names []string, err error) {
+func formerNames(w *ledger.View, key []byte) (names []string, err error) {
 	for e, err := range w.History(key) {
 		var g Grant
 		if err == nil && e.Live {
@@ -105,8 +108,8 @@ func formerNames(w *graven.View, key []byte) (names []string, err error) {
 }
 
 // keepsApprovers refuses the server's signature for a document that could give the caller a second name.
-func (s *Server) keepsApprovers(ctx context.Context, v *graven.Vault, p *proof.Proposal) error {
-	approvers, err := v.Retention().Approvers()
+func (s *Server) keepsApprovers(ctx context.Context, v *vault.Vault, p *proof.Proposal) error {
+	approvers, err := retentionadmin.New(v).Approvers()
 	if err != nil || approvers.IsZero() {
 		return err
 	}
@@ -140,7 +143,7 @@ func (s *Server) keepsApprovers(ctx context.Context, v *graven.Vault, p *proof.P
 }
 
 // canApprove refuses an approver who has no way to act, because nobody could give them one afterwards.
-func (s *Server) canApprove(v *graven.Vault, approvers retention.Approvers) error {
+func (s *Server) canApprove(v *vault.Vault, approvers retention.Approvers) error {
 	grants, err := Grants(v)
 	if err != nil {
 		return err

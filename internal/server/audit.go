@@ -19,7 +19,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/server/access"
@@ -58,7 +59,7 @@ func (d *desk) owe() error {
 		return nil
 	}
 	if d.body == nil {
-		return fmt.Errorf("%w: %w", graven.ErrDenied, errUnrecorded)
+		return fmt.Errorf("%w: %w", base.ErrDenied, errUnrecorded)
 	}
 	d.body.checking.Lock()
 	d.body.owes = d
@@ -96,8 +97,8 @@ func (s *Server) readLedger(ctx context.Context, name string) (*reads.Ledger, er
 }
 
 func (s *Server) openReadLedger(ctx context.Context, name string) (*reads.Ledger, error) {
-	create := func(ctx context.Context, name string) (*graven.Vault, error) {
-		return s.create(ctx, graven.CreateOptions{Vault: name})
+	create := func(ctx context.Context, name string) (*vault.Vault, error) {
+		return s.create(ctx, base.CreateOptions{Vault: name})
 	}
 	if c := s.opts.Cluster; c != nil {
 		node := reads.Node{Name: c.Name(), Vault: s.store.Vault, Barrier: c.Barrier, Create: create, Now: s.now, After: time.After, Run: rand.Text()[:16]}
@@ -108,8 +109,8 @@ func (s *Server) openReadLedger(ctx context.Context, name string) (*reads.Ledger
 		return nil, err
 	}
 	return reads.Open(ctx, of, s.now,
-		func(name string) (*graven.Vault, error) { return s.find(ctx, name) },
-		func(name string) (*graven.Vault, error) { return create(ctx, name) })
+		func(name string) (*vault.Vault, error) { return s.find(ctx, name) },
+		func(name string) (*vault.Vault, error) { return create(ctx, name) })
 }
 
 // record makes a read durable that is owed, if one is. The request's headers supply a missing purpose or case.
@@ -140,7 +141,7 @@ func (b *body) addReasons(e *reads.Event) {
 }
 
 // record makes a read durable, or lets its record follow where the policy allows that: then there is no receipt.
-func (s *Server) record(ctx context.Context, d *desk, e reads.Event, items *reads.Items) (*graven.Receipt, error) {
+func (s *Server) record(ctx context.Context, d *desk, e reads.Event, items *reads.Items) (*vault.Receipt, error) {
 	write := (*reads.Ledger).Record
 	if how, _ := d.About().Reads(); how == "bounded" {
 		write = (*reads.Ledger).RecordAhead
@@ -149,9 +150,9 @@ func (s *Server) record(ctx context.Context, d *desk, e reads.Event, items *read
 }
 
 // readWriter is a method of [reads.Ledger] that records an event.
-type readWriter func(*reads.Ledger, context.Context, string, *reads.Event) (*graven.Receipt, error)
+type readWriter func(*reads.Ledger, context.Context, string, *reads.Event) (*vault.Receipt, error)
 
-func (s *Server) recordWith(ctx context.Context, d *desk, e reads.Event, items *reads.Items, write readWriter) (*graven.Receipt, error) {
+func (s *Server) recordWith(ctx context.Context, d *desk, e reads.Event, items *reads.Items, write readWriter) (*vault.Receipt, error) {
 	l, err := s.readLedger(ctx, d.About().Name())
 	if err != nil {
 		return nil, err
@@ -164,7 +165,7 @@ func (s *Server) recordWith(ctx context.Context, d *desk, e reads.Event, items *
 	}
 	e.Show(items)
 	r, err := write(l, ctx, d.reader(), &e)
-	if errors.Is(err, graven.ErrRemoved) || errors.Is(err, graven.ErrClosed) && s.opts.Cluster == nil { // the store may have opened the vault again
+	if errors.Is(err, base.ErrRemoved) || errors.Is(err, base.ErrClosed) && s.opts.Cluster == nil { // the store may have opened the vault again
 		s.ledgers.CompareAndDelete(l.Name(), l)
 		if l, err = s.readLedger(ctx, d.About().Name()); err == nil {
 			r, err = write(l, ctx, d.reader(), &e)
@@ -183,7 +184,7 @@ func (s *Server) anchorSoon(ctx context.Context, l *reads.Ledger) {
 	}
 	time.AfterFunc(reads.AnchorWithin, func() {
 		err := l.Anchor(ctx)
-		if errors.Is(err, graven.ErrClosed) && s.opts.Cluster == nil {
+		if errors.Is(err, base.ErrClosed) && s.opts.Cluster == nil {
 			s.ledgers.CompareAndDelete(l.Name(), l) // the next read finds the vaults anew
 		} else if err != nil && s.drained.Err() == nil {
 			s.anchorSoon(ctx, l) // nobody may read again
@@ -355,7 +356,7 @@ func shown(ask, answer any, items *reads.Items) (e reads.Event, shows bool, err 
 func keysOf(subject string) (key []byte, more bool) {
 	a, prefix := scopeOf(subject)
 	word, _, _ := strings.Cut(subject, ":")
-	if a != prove || prefix == nil {
+	if a != proveRight || prefix == nil {
 		return nil, false
 	}
 	return prefix, word == "list" || word == "count"

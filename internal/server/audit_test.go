@@ -22,9 +22,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/local"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	ledger "graven/internal/server/reads"
 	"graven/internal/storage/fsx"
@@ -32,12 +35,12 @@ import (
 )
 
 // recordReads gives a vault a policy that wants its reads recorded.
-func recordReads(t *testing.T, v *graven.Vault, purpose bool) {
+func recordReads(t *testing.T, v *vault.Vault, purpose bool) {
 	t.Helper()
 	setReads(t, v, "strict", purpose)
 }
 
-func setReads(t *testing.T, v *graven.Vault, how string, purpose bool) {
+func setReads(t *testing.T, v *vault.Vault, how string, purpose bool) {
 	t.Helper()
 	doc, number := v.Policy()
 	doc.Reads, doc.Purpose = how, purpose
@@ -47,10 +50,10 @@ func setReads(t *testing.T, v *graven.Vault, how string, purpose bool) {
 }
 
 // events are all that the read ledger of the vault main has.
-func events(t *testing.T, s *graven.Store) (list []ledger.Read) {
+func events(t *testing.T, s *store.Store) (list []ledger.Read) {
 	t.Helper()
 	v, err := s.Vault(t.Context(), "main.reads")
-	if errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrNoVault) {
 		return nil
 	}
 	if err != nil {
@@ -235,9 +238,9 @@ func TestOddReads(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{})
 	r.put(t, "a", "1")
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
-	tx.Put([]byte("a7 a1 'secret "), graven.Bytes(nil), graven.PutOptions{})
+	tx.Put([]byte("a7 a1 'secret "), vault.Bytes(nil), vault.PutOptions{})
 	if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
@@ -293,14 +296,14 @@ func TestForgedReads(t *testing.T) {
 	if e, err := ledger.Kept(own, seq, note); err != nil || string(e.Key) != "a" {
 		t.Errorf("the receipt: %+v, %v", e, err)
 	}
-	if _, err := ledger.Kept(own, seq+9, note); !errors.Is(err, graven.ErrInvalid) {
+	if _, err := ledger.Kept(own, seq+9, note); !errors.Is(err, base.ErrInvalid) {
 		t.Errorf("a receipt of a record that its checkpoint does not cover: %v", err)
 	}
 	forge := func(what, key, doc string) {
 		t.Helper()
-		tx := &graven.Tx{Actor: "admin"}
+		tx := &vault.Tx{Actor: "admin"}
 		for _, k := range []string{key, "actor/admin"} {
-			tx.Put([]byte(k), graven.Bytes([]byte(doc)), graven.PutOptions{})
+			tx.Put([]byte(k), vault.Bytes([]byte(doc)), vault.PutOptions{})
 		}
 		if _, err := own.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
@@ -410,7 +413,7 @@ func TestBoundedStops(t *testing.T) {
 type failing struct {
 	t       *testing.T
 	disk    *fsx.Mem
-	store   *graven.Store
+	store   *store.Store
 	handler *server.Server
 
 	mu      sync.Mutex
@@ -435,7 +438,7 @@ func newFailing(t *testing.T, how string) *failing {
 		return nil
 	})
 	var err error
-	f.store, err = graven.Create(t.Context(), graven.Host{Disk: disk, Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.CreateOptions{}, graven.Options{})
+	f.store, err = store.Create(t.Context(), base.Host{Disk: disk, Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -443,8 +446,8 @@ func newFailing(t *testing.T, how string) *failing {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tx := &graven.Tx{}
-	tx.Put([]byte("a"), graven.Bytes([]byte("secret")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("a"), vault.Bytes([]byte("secret")), vault.PutOptions{})
 	if _, err := v.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
@@ -483,7 +486,7 @@ func (f *failing) stop() int {
 func (f *failing) restart() (kept, gaps int) {
 	f.t.Helper()
 	_ = f.store.Close() // as it can
-	again, err := graven.Open(context.WithoutCancel(f.t.Context()), graven.Host{Disk: f.disk, Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.Options{})
+	again, err := store.Open(context.WithoutCancel(f.t.Context()), base.Host{Disk: f.disk, Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.Options{}, scrub.New)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -497,10 +500,10 @@ func (f *failing) restart() (kept, gaps int) {
 }
 
 // gapsOf are those that the read ledger of main tells of.
-func gapsOf(t *testing.T, s *graven.Store) []ledger.Gap {
+func gapsOf(t *testing.T, s *store.Store) []ledger.Gap {
 	t.Helper()
 	v, err := s.Vault(t.Context(), "main.reads")
-	if errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrNoVault) {
 		return nil
 	}
 	if err != nil {
@@ -542,7 +545,7 @@ func TestAnchors(t *testing.T) {
 			t.Errorf("%d anchors after %d ends, wanted %d", got, round+1, round+2)
 		}
 	}
-	find := func(name string) (*graven.Vault, error) { return r.store.Vault(t.Context(), name) }
+	find := func(name string) (*vault.Vault, error) { return r.store.Vault(t.Context(), name) }
 	l, err := ledger.Open(t.Context(), r.vault, time.Now, find, find)
 	if err != nil {
 		t.Fatal(err)
@@ -645,7 +648,7 @@ func BenchmarkReads(b *testing.B) {
 		for _, readers := range []int{1, 64} {
 			b.Run(fmt.Sprintf("reads=%s/readers=%d", cmp.Or(how, "off"), readers), func(b *testing.B) {
 				dir := filepath.Join(b.TempDir(), "store")
-				store, err := local.Create(b.Context(), dir, graven.CreateOptions{}, graven.Options{})
+				store, err := local.Create(b.Context(), dir, base.CreateOptions{}, base.Options{})
 				if err != nil {
 					b.Fatal(err)
 				}
@@ -654,9 +657,9 @@ func BenchmarkReads(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				tx := &graven.Tx{}
+				tx := &vault.Tx{}
 				for i := range 1000 {
-					tx.Put(fmt.Appendf(nil, "key/%d", i), graven.Bytes(bytes.Repeat([]byte{'a'}, 1024)), graven.PutOptions{})
+					tx.Put(fmt.Appendf(nil, "key/%d", i), vault.Bytes(bytes.Repeat([]byte{'a'}, 1024)), vault.PutOptions{})
 				}
 				if _, err := v.Commit(b.Context(), tx); err != nil {
 					b.Fatal(err)

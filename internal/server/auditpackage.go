@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
 	"graven/internal/oversight/pack"
@@ -40,7 +40,7 @@ func (e *exports) enter(who caller, what string) (leave func(), err error) {
 	defer e.mu.Unlock()
 	if e.total >= maxExports || e.by[who] >= maxOwnExports {
 		return nil, fmt.Errorf("%w: %d %s are being written, %d of them for you; the limits are %d in total and %d for each caller",
-			graven.ErrBusy, e.total, what, e.by[who], maxExports, maxOwnExports)
+			base.ErrBusy, e.total, what, e.by[who], maxExports, maxOwnExports)
 	}
 	if e.by == nil {
 		e.by = map[caller]int{}
@@ -170,7 +170,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	defer leave()
 	ctx, done := s.untilDrained(r.Context())
 	defer func() { err = done(err) }()
-	if options.View, err = s.cosigned(ctx, v); err != nil && !errors.Is(err, graven.ErrReadOnly) { // a mirror cannot cosign
+	if options.View, err = s.cosigned(ctx, v); err != nil && !errors.Is(err, base.ErrReadOnly) { // a mirror cannot cosign
 		return err
 	}
 	event := reads.Event{How: "AuditPackage", Range: true, Query: asked.RequestURI()}

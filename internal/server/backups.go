@@ -5,8 +5,9 @@ import (
 	"net/http"
 	"sync"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
 	"graven/internal/wire/maintenance"
 )
@@ -24,7 +25,7 @@ func (s *Server) postBackup(w http.ResponseWriter, r *http.Request) {
 	s.streamEvents(body, r, "application/octet-stream", func(ctx context.Context, e *progress) (maintenance.Event, error) {
 		defer request.leave() // before the last event, after which the client may ask for its next vault
 		size := request.vault.View().Size()
-		err := body.finish(request.vault.SendBackup(ctx, e, request.held))
+		err := body.finish(backup.Send(ctx, request.vault, request.held, e))
 		if err == nil {
 			s.assessor.secureKeys(ctx, request.vault, request.held.ReadsAll())
 			_ = recovery.NoteBackup(request.vault, recovery.Sent, size) // on a full disk, the status shows an earlier backup
@@ -39,8 +40,8 @@ func (s *Server) postBackup(w http.ResponseWriter, r *http.Request) {
 // backupRequest is a backup that may begin.
 type backupRequest struct {
 	body  *body
-	vault *graven.Vault
-	held  *graven.BackupRequest
+	vault *vault.Vault
+	held  *backup.Held
 	leave func() // may be called again
 }
 
@@ -55,11 +56,11 @@ func (s *Server) admitBackup(r *http.Request) (*backupRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := readJSON(r, graven.MaxBackupRequest)
+	text, err := readJSON(r, backup.MaxManifest)
 	if err != nil {
 		return nil, err
 	}
-	held, err := graven.ParseBackupRequest(text)
+	held, err := backup.ParseHeld(text)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
 )
@@ -17,7 +18,7 @@ import (
 func startBound(t *testing.T, requireSubject bool) (*running, *retentiontest.Fixture) {
 	r, f := startRetaining(t)
 	b := retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "p/"}, RequireSubject: requireSubject}
-	_, err := f.Vault.Retention().Bind(t.Context(), b, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).Bind(t.Context(), b, retentiontest.By)
 	f.Must(err)
 	return r, f
 }

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server/routes"
 	"graven/internal/util/timex"
 )
@@ -26,7 +26,7 @@ type caughtUp struct {
 }
 
 // reach waits until the node has what its groups acknowledged more than age ago, or everything unless age is positive.
-// It returns the other regions that have vaults. Its error is [graven.ErrBusy].
+// It returns the other regions that have vaults. Its error is [base.ErrBusy].
 func (c *catchUps) reach(ctx context.Context, r Region, age time.Duration) (map[string]string, error) {
 	if last := c.last.Load(); last != nil && time.Since(last.at) < age {
 		return last.elsewhere, nil
@@ -34,7 +34,7 @@ func (c *catchUps) reach(ctx context.Context, r Region, age time.Duration) (map[
 	began := time.Now()
 	elsewhere, err := r.CatchUpAll(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%w: this node has not caught up with its cluster: %v", graven.ErrBusy, err) //nolint:errorlint // the deadline is not the caller's
+		return nil, fmt.Errorf("%w: this node has not caught up with its cluster: %v", base.ErrBusy, err) //nolint:errorlint // the deadline is not the caller's
 	}
 	c.last.Store(&caughtUp{began, elsewhere})
 	return elsewhere, nil
@@ -45,7 +45,7 @@ func (c *catchUps) reach(ctx context.Context, r Region, age time.Duration) (map[
 func awaitReplicas(ctx context.Context, r Region) error {
 	for r.Incomplete() {
 		if timex.Sleep(ctx, 10*time.Millisecond) != nil {
-			return fmt.Errorf("%w: this node is still copying a vault, and cannot list all; try again, or ask another node", graven.ErrBusy)
+			return fmt.Errorf("%w: this node is still copying a vault, and cannot list all; try again, or ask another node", base.ErrBusy)
 		}
 	}
 	return nil

@@ -11,8 +11,10 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/maintenance/check"
 	"graven/internal/server/inspect"
 	"graven/internal/server/reads"
 	"graven/internal/wire/maintenance"
@@ -38,7 +40,7 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 	}
 	list := []maintenance.Vault{}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		var v *graven.Vault
+		var v *vault.Vault
 		d, err := s.desk(ctx, name)
 		if err == nil {
 			d.Public = false
@@ -50,7 +52,7 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 			list = append(list, maintenance.Vault{Name: name, ID: v.ID().String(), Mirror: st.Mirror != "", Reads: how != "", LogBytes: st.LogBytes, BlockBytes: st.BlockBytes})
 		} else if callerOf(ctx).root {
 			list = append(list, maintenance.Vault{Name: name})
-		} else if errors.Is(err, graven.ErrBusy) { // the caller may have a grant there
+		} else if errors.Is(err, base.ErrBusy) { // the caller may have a grant there
 			partial = true
 		}
 	}
@@ -73,18 +75,18 @@ func flagsOf(q url.Values, flags map[string]*bool) error {
 func (s *Server) mayCheck(ctx context.Context, name string) error {
 	if callerOf(ctx).root {
 		v, err := s.store.Vault(ctx, name)
-		if s.Replicated() && errors.Is(err, graven.ErrNoVault) { // the node may not have heard of it yet
+		if s.Replicated() && errors.Is(err, base.ErrNoVault) { // the node may not have heard of it yet
 			v, err = s.find(asRead(ctx), name)
 		}
 		if err == nil {
 			return s.reach(ctx, v)
 		}
-		if _, can := s.store.(inspect.Store); can && errors.Is(err, graven.ErrDamaged) {
+		if _, can := s.store.(check.Store); can && errors.Is(err, base.ErrDamaged) {
 			return nil
 		}
 		return err
 	}
-	_, _, err := (&administration{ledger{s}}).desk(asRead(ctx), strings.TrimSuffix(name, reads.Suffix))
+	_, _, err := (&administration{ledgerService{s}}).desk(asRead(ctx), strings.TrimSuffix(name, reads.Suffix))
 	return err
 }
 
@@ -102,7 +104,7 @@ func (s *Server) staysBehind(ctx context.Context, name string) bool {
 // beginCheck lets one check run at a time, because it reads as fast as the disk allows.
 func (s *Server) beginCheck() (end func(), err error) {
 	if !s.checking.TryLock() {
-		return nil, fmt.Errorf("%w: this server is running another check; try again when it has ended", graven.ErrBusy)
+		return nil, fmt.Errorf("%w: this server is running another check; try again when it has ended", base.ErrBusy)
 	}
 	return s.checking.Unlock, nil
 }
@@ -110,7 +112,7 @@ func (s *Server) beginCheck() (end func(), err error) {
 func (s *Server) postCheck(w http.ResponseWriter, r *http.Request) {
 	s.streamEvents(w, r, jsonLines, func(ctx context.Context, e *progress) (last maintenance.Event, err error) {
 		name := r.PathValue("vault")
-		o := inspect.Options{CatchUp: func(v *graven.Vault) error {
+		o := inspect.Options{CatchUp: func(v *vault.Vault) error {
 			_, err := s.find(newest(ctx), v.Name())
 			return err
 		}}
@@ -149,9 +151,9 @@ type servedVaults struct {
 	e *progress
 }
 
-func (c servedVaults) Vault(ctx context.Context, name string) (*graven.Vault, error) {
+func (c servedVaults) Vault(ctx context.Context, name string) (*vault.Vault, error) {
 	v, err := c.s.store.Vault(ctx, name)
-	if of, self := reads.Of(name); self && errors.Is(err, graven.ErrNoVault) {
+	if of, self := reads.Of(name); self && errors.Is(err, base.ErrNoVault) {
 		if v, err := c.s.store.Vault(ctx, of); err == nil && reads.Known(v.View()) { // a node may not have heard of it yet
 			return c.s.find(newest(ctx), name)
 		}
@@ -159,17 +161,17 @@ func (c servedVaults) Vault(ctx context.Context, name string) (*graven.Vault, er
 	return v, err
 }
 
-func (c servedVaults) Check(ctx context.Context, name string, o graven.CheckOptions) (*graven.Report, error) {
+func (c servedVaults) Check(ctx context.Context, name string, o check.Options) (*check.Report, error) {
 	v, err := c.s.store.Vault(ctx, name)
-	if store, can := c.s.store.(inspect.Store); can && errors.Is(err, graven.ErrDamaged) {
-		return store.Check(ctx, name, o)
+	if store, can := c.s.store.(check.Store); can && errors.Is(err, base.ErrDamaged) {
+		return check.Run(ctx, store, name, o)
 	}
 	if err != nil {
 		return nil, err
 	}
-	report, err := v.Check(ctx, o, func(f graven.Finding) { c.e.say(maintenance.Event{Finding: (*maintenance.Finding)(&f)}) })
-	if errors.Is(err, graven.ErrClosed) {
-		if _, why := c.s.store.Vault(ctx, name); errors.Is(why, graven.ErrRemoved) {
+	report, err := check.Live(ctx, v, o, func(f base.Finding) { c.e.say(maintenance.Event{Finding: new(inspect.EncodeFinding(f))}) })
+	if errors.Is(err, base.ErrClosed) {
+		if _, why := c.s.store.Vault(ctx, name); errors.Is(why, base.ErrRemoved) {
 			return nil, why
 		}
 	}
@@ -179,7 +181,7 @@ func (c servedVaults) Check(ctx context.Context, name string, o graven.CheckOpti
 func (s *Server) postSnapshotCheck(w http.ResponseWriter, r *http.Request) {
 	s.streamEvents(w, r, jsonLines, func(ctx context.Context, _ *progress) (last maintenance.Event, err error) {
 		name := r.PathValue("vault")
-		var o graven.SnapshotOptions
+		var o check.SnapshotOptions
 		if err := s.mayCheck(ctx, name); err != nil {
 			return last, err
 		}
@@ -203,7 +205,7 @@ func (s *Server) postSnapshotCheck(w http.ResponseWriter, r *http.Request) {
 			// Blocks whose seals a replica has only just applied would look missing. A vault that cannot publish is verified as it is.
 			_ = v.Publish()
 		}
-		report, err := v.VerifySnapshot(ctx, number, o)
+		report, err := check.VerifySnapshot(ctx, v, number, o)
 		if err != nil {
 			return last, err
 		}

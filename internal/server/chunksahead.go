@@ -14,7 +14,7 @@ const (
 	maxChunksAhead = 16
 )
 
-// chunkPreparer is the part of [graven.Value] that verifies a chunk without reading it into memory.
+// chunkPreparer is the part of [ledger.Value] that verifies a chunk without reading it into memory.
 type chunkPreparer interface{ Prepare(off int64, ahead int) }
 
 // chunksAhead verifies the next chunks of a download on other cores, while the present one is sent. It only saves

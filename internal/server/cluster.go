@@ -8,14 +8,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
-	"graven/internal/server/optional"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 )
 
-// Store is where a server finds its vaults: a *[graven.Store], or a node of a cluster.
+// Store is where a server finds its vaults: a *[store.Store], or a node of a cluster.
 type Store interface {
 	// Vault returns a vault for reading and writing. It stays the store's.
-	Vault(ctx context.Context, name string) (*graven.Vault, error)
+	Vault(ctx context.Context, name string) (*vault.Vault, error)
 	// Vaults lists the names of those that are here.
 	Vaults(ctx context.Context) ([]string, error)
 }
@@ -26,11 +27,11 @@ type Cluster interface {
 	// Name is that of this node.
 	Name() string
 	// Barrier returns a vault that shows all that was acknowledged, anywhere, before the call.
-	Barrier(ctx context.Context, vault string) (*graven.Vault, error)
+	Barrier(ctx context.Context, vault string) (*vault.Vault, error)
 	// Recent returns one that shows all that was acknowledged until so long ago.
-	Recent(ctx context.Context, vault string, age time.Duration) (*graven.Vault, error)
+	Recent(ctx context.Context, vault string, age time.Duration) (*vault.Vault, error)
 	// CreateVault founds a vault in this node's region.
-	CreateVault(ctx context.Context, o graven.CreateOptions) error
+	CreateVault(ctx context.Context, o base.CreateOptions) error
 	// Health is how this node is now.
 	Health() (Health, error)
 	// Manage answers a request to /cluster/… of somebody who may do everything, with a value that
@@ -64,7 +65,7 @@ type GroupHealth struct {
 }
 
 // create makes a vault, wherever vaults are made.
-func (s *Server) create(ctx context.Context, o graven.CreateOptions) (*graven.Vault, error) {
+func (s *Server) create(ctx context.Context, o base.CreateOptions) (*vault.Vault, error) {
 	if c := s.opts.Cluster; c != nil {
 		ctx, cancel := context.WithTimeout(ctx, createWithin)
 		defer cancel()
@@ -73,9 +74,9 @@ func (s *Server) create(ctx context.Context, o graven.CreateOptions) (*graven.Va
 		}
 		return c.Barrier(ctx, o.Vault)
 	}
-	maker, ok := s.store.(optional.VaultCreator)
+	maker, ok := s.store.(vaultCreator)
 	if !ok {
-		return nil, fmt.Errorf("%w: this server cannot create vaults", graven.ErrReadOnly)
+		return nil, fmt.Errorf("%w: this server cannot create vaults", base.ErrReadOnly)
 	}
 	return maker.CreateVault(ctx, o)
 }
@@ -85,10 +86,10 @@ const createWithin = 20 * time.Second
 
 // manage answers what the command `graven cluster` asks.
 func (s *Server) manage(w http.ResponseWriter, r *http.Request) {
-	err := fmt.Errorf("%w: only the server's own token can manage the cluster", graven.ErrDenied)
+	err := fmt.Errorf("%w: only the server's own token can manage the cluster", base.ErrDenied)
 	var answer any
 	if callerOf(r.Context()).root {
-		if err = fmt.Errorf("%w: this server is not part of a cluster", graven.ErrNotFound); s.opts.Cluster != nil {
+		if err = fmt.Errorf("%w: this server is not part of a cluster", base.ErrNotFound); s.opts.Cluster != nil {
 			answer, err = s.manageCurrent(r)
 		}
 	}
@@ -156,3 +157,10 @@ func (m healthMetrics) Collect(to chan<- prometheus.Metric) {
 		tell(replicaHere, one[here], vault)
 	}
 }
+
+// vaultCreator is a store outside a cluster that can create vaults.
+type vaultCreator interface {
+	CreateVault(ctx context.Context, o base.CreateOptions) (*vault.Vault, error)
+}
+
+var _ vaultCreator = (*store.Store)(nil)

@@ -11,14 +11,16 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server"
 )
 
 // node is a cluster of one store, which notes how new its vaults had to be.
 type node struct {
-	*graven.Store
+	*store.Store
 	mu       sync.Mutex
 	asked    []string // guarded by mu
 	problems []string // guarded by mu
@@ -40,22 +42,22 @@ func (n *node) heard() string {
 
 func (n *node) Name() string { return "a" }
 
-func (n *node) Vault(ctx context.Context, name string) (*graven.Vault, error) {
+func (n *node) Vault(ctx context.Context, name string) (*vault.Vault, error) {
 	n.note("any")
 	return n.Store.Vault(ctx, name)
 }
 
-func (n *node) Barrier(ctx context.Context, name string) (*graven.Vault, error) {
+func (n *node) Barrier(ctx context.Context, name string) (*vault.Vault, error) {
 	n.note("newest")
 	return n.Store.Vault(ctx, name)
 }
 
-func (n *node) Recent(ctx context.Context, name string, age time.Duration) (*graven.Vault, error) {
+func (n *node) Recent(ctx context.Context, name string, age time.Duration) (*vault.Vault, error) {
 	n.note(age.String())
 	return n.Store.Vault(ctx, name)
 }
 
-func (n *node) CreateVault(ctx context.Context, o graven.CreateOptions) error {
+func (n *node) CreateVault(ctx context.Context, o base.CreateOptions) error {
 	n.note("create")
 	_, err := n.Store.CreateVault(ctx, o)
 	return err
@@ -78,7 +80,7 @@ func (n *node) Manage(r *http.Request) (any, error) {
 func TestConsistency(t *testing.T) { inFakeTime(t, testConsistency) }
 
 func testConsistency(t *testing.T) {
-	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), t.TempDir(), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,8 +165,8 @@ func testConsistency(t *testing.T) {
 		a, text := r.do(t, "GET", "/values/main/late", nil, "Graven-After", fmt.Sprint(next))
 		answered <- a.Status + " " + text
 	}()
-	tx := &graven.Tx{}
-	tx.Put([]byte("late"), graven.Bytes([]byte("here")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("late"), vault.Bytes([]byte("here")), vault.PutOptions{})
 	if _, err := v.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +178,7 @@ func testConsistency(t *testing.T) {
 // TestClusterHealth: a node that cannot answer says so, and what it knows of its groups is there
 // for who watches and who manages.
 func TestClusterHealth(t *testing.T) {
-	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), t.TempDir(), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

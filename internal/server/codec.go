@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/wire/ledgerpb"
 )
@@ -48,7 +48,7 @@ func tooMany(m proto.Message, b []byte, count func([]byte) int) error {
 		return nil
 	}
 	if n := count(b); n > record.MaxOps {
-		return &graven.LimitError{Field: "ops", Value: uint64(n), Limit: record.MaxOps}
+		return &base.LimitError{Field: "ops", Value: uint64(n), Limit: record.MaxOps}
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func checkNames(m proto.Message) error {
 		longest = max(longest, len(op.GetPut().GetUpload()), len(op.GetAppend().GetUpload()), len(keys.GetFrom64()), len(keys.GetTo64()))
 	}
 	if longest > maxQuoted {
-		return &graven.LimitError{Field: "vault, upload, from64 or to64", Value: uint64(longest), Limit: maxQuoted}
+		return &base.LimitError{Field: "vault, upload, from64 or to64", Value: uint64(longest), Limit: maxQuoted}
 	}
 	return nil
 }

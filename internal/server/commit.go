@@ -12,7 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
@@ -23,7 +26,7 @@ import (
 	"graven/internal/wire/ledgerpb"
 )
 
-func (l *ledger) Commit(ctx context.Context, r *connect.Request[ledgerpb.CommitRequest]) (*connect.Response[ledgerpb.CommitResponse], error) {
+func (l *ledgerService) Commit(ctx context.Context, r *connect.Request[ledgerpb.CommitRequest]) (*connect.Response[ledgerpb.CommitResponse], error) {
 	if id := r.Header().Get(routes.IdempotencyHeader); id != "" {
 		if r.Msg.Id != "" && r.Msg.Id != id {
 			return nil, invalid("the header %s is %.100q, but the field id is %.100q; set only one of them", routes.IdempotencyHeader, id, r.Msg.Id)
@@ -37,7 +40,7 @@ func (l *ledger) Commit(ctx context.Context, r *connect.Request[ledgerpb.CommitR
 // opMemory is about what an op takes in memory, however short it is on the line.
 const opMemory = 256
 
-func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledgerpb.CommitResponse, error) {
+func (l *ledgerService) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledgerpb.CommitResponse, error) {
 	c, err := l.transact(ctx, r)
 	if err != nil {
 		return nil, err
@@ -49,12 +52,12 @@ func (l *ledger) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*ledger
 type committed struct {
 	receipt   *ledgerpb.CommitResponse
 	prove     bool
-	vault     *graven.Vault
-	witnessed *graven.View // nil if receipts do not wait for witnesses
+	vault     *vault.Vault
+	witnessed *ledger.View // nil if receipts do not wait for witnesses
 }
 
 // view returns the newest view under which the transaction may be proven.
-func (c *committed) view() *graven.View {
+func (c *committed) view() *ledger.View {
 	if c.witnessed != nil {
 		return c.witnessed
 	}
@@ -62,14 +65,14 @@ func (c *committed) view() *graven.View {
 }
 
 // addProofs completes the receipt for a caller that knows a size of the log.
-func (c *committed) addProofs(w *graven.View, known uint64) (err error) {
+func (c *committed) addProofs(w *ledger.View, known uint64) (err error) {
 	// The proof is of nothing but what the caller wrote.
-	c.receipt.Proof, c.receipt.Consistency, err = proofIf(c.prove, w, known, func() ([]byte, error) { return w.ProveRecord(c.receipt.Seq) })
+	c.receipt.Proof, c.receipt.Consistency, err = proofIf(c.prove, w, known, func() ([]byte, error) { return prove.Record(w, c.receipt.Seq) })
 	return err
 }
 
 // transact commits a transaction, and waits for witnesses if the vault requires that.
-func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*committed, error) {
+func (l *ledgerService) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*committed, error) {
 	d, err := l.s.desk(ctx, r.Vault)
 	if err != nil {
 		return nil, err
@@ -84,7 +87,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	}
 	defer l.s.charge(d.who, -ops)
 	by := d.author(ctx)
-	b := &builder{s: l.s, desk: d, vault: v, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
+	b := &builder{s: l.s, desk: d, vault: v, tx: &vault.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
 	b.retains = retains(v)
 	defer b.dropCopies()
 	receipt, err := b.commit(context.WithValue(ctx, knownSizeKey{}, r.KnownSize), r)
@@ -115,13 +118,13 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 
 // builder makes a transaction of messages.
 type builder struct {
-	vault  *graven.Vault
+	vault  *vault.Vault
 	s      *Server
 	desk   *desk
-	tx     *graven.Tx
-	staged []graven.Content
+	tx     *vault.Tx
+	staged []vault.Content
 	sent   []*uploads.Upload
-	copies map[string]graven.Content // of uploads on other nodes, by id
+	copies map[string]vault.Content // of uploads on other nodes, by id
 
 	batches map[string][]eventfiling.Batch // the puts under the prefix of each stream
 
@@ -129,7 +132,7 @@ type builder struct {
 	retains, encrypted, clear, unbound bool
 }
 
-func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*graven.Receipt, error) {
+func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*vault.Receipt, error) {
 	if r.Class != "" && slices.ContainsFunc(r.Ops, func(op *ledgerpb.Op) bool { return op.GetPut() != nil || op.GetAppend() != nil }) {
 		if _, err := b.vault.CheckFiling(b.tx); err != nil { // before a value is staged
 			return nil, err
@@ -141,7 +144,7 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 			ranges++
 		}
 		if ranges > maxRanges {
-			return nil, errreason.RequestOp.Errorf("ops[%d]: %w", i, &graven.LimitError{Field: "requireUnchanged", Value: uint64(ranges), Limit: maxRanges})
+			return nil, errreason.RequestOp.Errorf("ops[%d]: %w", i, &base.LimitError{Field: "requireUnchanged", Value: uint64(ranges), Limit: maxRanges})
 		}
 		if err := b.add(ctx, op, i == len(ops)-1 && slices.ContainsFunc(ops[:i], writes)); err != nil {
 			return nil, errreason.RequestOp.Errorf("ops[%d]: %w", i, err)
@@ -196,10 +199,10 @@ func (b *builder) happened(gone error) error {
 	if err != nil || !used {
 		return errors.Join(err, gone)
 	}
-	return &happenedError{graven.ConflictError{ID: b.tx.ID, Seq: seq}}
+	return &happenedError{base.ConflictError{ID: b.tx.ID, Seq: seq}}
 }
 
-type happenedError struct{ conflict graven.ConflictError }
+type happenedError struct{ conflict base.ConflictError }
 
 func (e *happenedError) Error() string {
 	return fmt.Sprintf("id %q was used in record %d; the upload is gone, so the server cannot tell whether this is the same request", e.conflict.ID, e.conflict.Seq)
@@ -218,29 +221,29 @@ type valued interface {
 }
 
 // content is the value of a message, which goes into a vault. key is nil for an append.
-func (b *builder) content(ctx context.Context, v *graven.Vault, key []byte, m valued) (graven.Content, error) {
+func (b *builder) content(ctx context.Context, v *vault.Vault, key []byte, m valued) (vault.Content, error) {
 	subject := cmp.Or(m.GetDataSubject(), b.tx.DataSubject)
 	// A companion is filed with the values that it describes, which only the commit knows.
 	byKey := b.retains && (key != nil || !retain.KindOf(&record.Op{Kind: record.OpAppend, Type: m.GetType()}).IsCompanion())
 	if byKey {
-		encrypted, err := filing.Check(v, graven.Tx{Actor: b.tx.Actor, ID: b.tx.ID, Class: b.tx.Class, DataSubject: subject}, key)
+		encrypted, err := filing.Check(v, vault.Tx{Actor: b.tx.Actor, ID: b.tx.ID, Class: b.tx.Class, DataSubject: subject}, key)
 		if err != nil {
-			return graven.Content{}, err
+			return vault.Content{}, err
 		}
 		bound, err := v.View().KeyBinding(key)
 		if err != nil {
-			return graven.Content{}, err
+			return vault.Content{}, err
 		}
 		b.encrypted, b.clear, b.unbound = b.encrypted || encrypted, b.clear || !encrypted, b.unbound || bound.Class == ""
 	}
 	fields := m.ProtoReflect()
 	switch one := fields.WhichOneof(fields.Descriptor().Oneofs().ByName("value")); {
 	case one == nil: // a slip of the pen must not empty a key
-		return graven.Content{}, invalid("expected a value in the field text, bytes or upload")
+		return vault.Content{}, invalid("expected a value in the field text, bytes or upload")
 	case one.Name() == "upload":
 		content, err := b.uploaded(ctx, m.GetUpload())
 		if err != nil {
-			return graven.Content{}, err
+			return vault.Content{}, err
 		}
 		if subject := m.GetDataSubject(); subject != "" {
 			return content.Encrypted("", subject), nil
@@ -253,7 +256,7 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, key []byte, m va
 	}
 	if subject != "" {
 		// The commit encrypts it or refuses it. Staging it for a class without encryption would write it to the disk.
-		return graven.Bytes(value).Encrypted("", subject), nil
+		return vault.Bytes(value).Encrypted("", subject), nil
 	}
 	if byKey && len(value) > largeInline {
 		return b.keep(v.StageKey(ctx, bytes.NewReader(value), b.tx.Class, key))
@@ -265,7 +268,7 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, key []byte, m va
 const largeInline = 256 << 10
 
 // keep notes a staged value, so that it is discarded if the commit fails.
-func (b *builder) keep(c graven.Content, err error) (graven.Content, error) {
+func (b *builder) keep(c vault.Content, err error) (vault.Content, error) {
 	if err == nil {
 		b.staged = append(b.staged, c)
 	}
@@ -274,7 +277,7 @@ func (b *builder) keep(c graven.Content, err error) (graven.Content, error) {
 
 // target is a key that an op writes or depends on, which the caller may do to it, and the
 // condition on it.
-func (b *builder) target(a action, text string, raw []byte, c *ledgerpb.Condition) (v *graven.Vault, key []byte, cond *record.Cond, err error) {
+func (b *builder) target(a action, text string, raw []byte, c *ledgerpb.Condition) (v *vault.Vault, key []byte, cond *record.Cond, err error) {
 	if key, err = keyOf(text, raw); err != nil {
 		return nil, nil, nil, err
 	}
@@ -298,14 +301,14 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op, concludes bool) erro
 		if err != nil {
 			return err
 		}
-		tx.Put(key, content, graven.PutOptions{Type: op.Put.Type, If: cond})
+		tx.Put(key, content, vault.PutOptions{Type: op.Put.Type, If: cond})
 		b.noteBatch(key, op.Put)
 	case *ledgerpb.Op_Delete:
 		_, key, cond, err := b.target(write, op.Delete.Key, op.Delete.Key64, op.Delete.If)
 		if err != nil {
 			return err
 		}
-		tx.Delete(key, graven.DeleteOptions{If: cond, AllowAbsent: op.Delete.AllowAbsent})
+		tx.Delete(key, vault.DeleteOptions{If: cond, AllowAbsent: op.Delete.AllowAbsent})
 	case *ledgerpb.Op_Append:
 		v, err := b.mayAppend(op.Append, concludes)
 		if err != nil {

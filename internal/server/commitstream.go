@@ -10,7 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/server/routes"
@@ -39,7 +39,7 @@ const (
 
 // commitStream is the server's end of a CommitStream. One goroutine receives, one sends, and workers commit.
 type commitStream struct {
-	*ledger
+	*ledgerService
 	conn  *connect.BidiStream[ledgerpb.CommitRequest, ledgerpb.CommitStreamResponse]
 	in    *body
 	calls bool
@@ -48,7 +48,7 @@ type commitStream struct {
 	idle    chan *streamed // workers without a transaction receive from it
 
 	// The newest checkpoint that was sent. Only the sender uses these.
-	provenVault *graven.Vault
+	provenVault *vault.Vault
 	provenSize  uint64
 }
 
@@ -65,9 +65,9 @@ type streamed struct {
 	err    error
 }
 
-func (l *ledger) CommitStream(ctx context.Context, conn *connect.BidiStream[ledgerpb.CommitRequest, ledgerpb.CommitStreamResponse]) error {
+func (l *ledgerService) CommitStream(ctx context.Context, conn *connect.BidiStream[ledgerpb.CommitRequest, ledgerpb.CommitStreamResponse]) error {
 	in, ahead := bodyOf(ctx), streamAhead
-	s := &commitStream{ledger: l, conn: conn, in: in, idle: make(chan *streamed)}
+	s := &commitStream{ledgerService: l, conn: conn, in: in, idle: make(chan *streamed)}
 	if kind := conn.RequestHeader().Get(routes.StreamHeader); kind != "" {
 		if kind != routes.StreamOfCalls {
 			return invalid("%s %.100q: expected %s", routes.StreamHeader, kind, routes.StreamOfCalls)

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/duration"
 	"graven/internal/server/routes"
 )
@@ -90,7 +92,7 @@ func linearizable(header string) bool { return header == "" || header == "linear
 type demandKey struct{}
 
 // find opens a vault that is as new as the request wants.
-func (s *Server) find(ctx context.Context, name string) (*graven.Vault, error) {
+func (s *Server) find(ctx context.Context, name string) (*vault.Vault, error) {
 	want, asked := ctx.Value(demandKey{}).(demand)
 	if !asked || s.opts.Cluster == nil { // to find out who somebody is, or there is no replica to wait for
 		return s.store.Vault(ctx, name)
@@ -102,12 +104,12 @@ func (s *Server) find(ctx context.Context, name string) (*graven.Vault, error) {
 	defer cancel()
 	v, err := s.fresh(within, name, want)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("%w: this node's replica did not reach the requested freshness within %v: %v", graven.ErrBusy, freshWithin, err) //nolint:errorlint // the deadline is not the caller's
+		return nil, fmt.Errorf("%w: this node's replica did not reach the requested freshness within %v: %v", base.ErrBusy, freshWithin, err) //nolint:errorlint // the deadline is not the caller's
 	}
 	return v, err
 }
 
-func (s *Server) fresh(ctx context.Context, name string, want demand) (v *graven.Vault, err error) {
+func (s *Server) fresh(ctx context.Context, name string, want demand) (v *vault.Vault, err error) {
 	switch c := s.opts.Cluster; {
 	case want.age < 0:
 		v, err = s.store.Vault(ctx, name)
@@ -123,8 +125,8 @@ func (s *Server) fresh(ctx context.Context, name string, want demand) (v *graven
 const quietFor = time.Second
 
 // awaitFresh is [Server.await] for a stream. To a node that is cut off every vault looks quiet, so it fails with
-// [graven.ErrBusy] once the replica cannot be shown to be as new as the request demands.
-func (s *Server) awaitFresh(ctx context.Context, v *graven.Vault, size uint64) (*graven.View, error) {
+// [base.ErrBusy] once the replica cannot be shown to be as new as the request demands.
+func (s *Server) awaitFresh(ctx context.Context, v *vault.Vault, size uint64) (*ledger.View, error) {
 	want, _ := ctx.Value(demandKey{}).(demand)
 	if s.opts.Cluster == nil || want.age < 0 {
 		return s.await(ctx, v, size)
@@ -151,20 +153,20 @@ func (s *Server) awaitFresh(ctx context.Context, v *graven.Vault, size uint64) (
 
 // reach waits until a vault has the record that the request names. How long that takes says something
 // of the vault, so it is for those who may know of it.
-func (s *Server) reach(ctx context.Context, v *graven.Vault) error {
+func (s *Server) reach(ctx context.Context, v *vault.Vault) error {
 	want, _ := ctx.Value(demandKey{}).(demand)
 	size := v.View().Size()
 	switch {
 	case want.after == nil || size > *want.after:
 		return nil
 	case s.opts.Cluster == nil:
-		return fmt.Errorf("%s %d: %w: the log has %d records", routes.AfterHeader, *want.after, graven.ErrFuture, size)
+		return fmt.Errorf("%s %d: %w: the log has %d records", routes.AfterHeader, *want.after, base.ErrFuture, size)
 	}
 	within, cancel := context.WithTimeout(ctx, freshWithin)
 	defer cancel()
 	_, err := s.await(within, v, *want.after)
 	if err != nil && within.Err() != nil && ctx.Err() == nil { // the deadline is not the caller's
-		err = fmt.Errorf("%s %d: %w: this node had %d records, and did not catch up within %v", routes.AfterHeader, *want.after, graven.ErrBusy, size, freshWithin)
+		err = fmt.Errorf("%s %d: %w: this node had %d records, and did not catch up within %v", routes.AfterHeader, *want.after, base.ErrBusy, size, freshWithin)
 	}
 	return err
 }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
 	"graven/internal/util/timex"
 	"graven/internal/wire/ledgerpb"
@@ -61,10 +61,10 @@ func (s *Server) knownDamage() map[string][]string {
 
 // damageOf describes a vault's damage to a caller that may read the log, which names all keys. Asking for the status is
 // not recorded as a read, so the keys are left out where reads are recorded.
-func damageOf(ctx context.Context, v *graven.Vault) (list []*ledgerpb.Damage) {
+func damageOf(ctx context.Context, v *vault.Vault) (list []*ledgerpb.Damage) {
 	recorded, _ := v.Reads()
 	_, isLedger := reads.Of(v.Name())
-	for _, d := range v.Damage(ctx) {
+	for _, d := range v.KnownDamage(ctx) {
 		if recorded != "" || isLedger {
 			d.Keys, d.MoreKeys = nil, d.MoreKeys+len(d.Keys)
 		}

@@ -8,8 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/check"
 	"graven/internal/server"
 	"graven/internal/server/tenants"
 )
@@ -92,16 +93,16 @@ func TestOnlyTheIsolationNotePassesInAReadLedger(t *testing.T) {
 		{"", record.SpaceSystem, []string{"apart", "other"}, note},
 		{"", record.SpaceSystem, []string{"apart"}, `{"v":1,"level":1,"more":1}`},
 	} {
-		tx := &graven.Tx{Actor: c.actor}
+		tx := &vault.Tx{Actor: c.actor}
 		tx.In(c.space)
 		for _, key := range c.keys {
-			tx.Put([]byte(key), graven.Bytes([]byte(c.value)), graven.PutOptions{Type: "application/json"})
+			tx.Put([]byte(key), vault.Bytes([]byte(c.value)), vault.PutOptions{Type: "application/json"})
 		}
 		if _, err := ledger.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
 		_, text := r.do(t, "POST", "/checks/main", nil)
-		if _, err := r.vault.Check(t.Context(), graven.CheckOptions{}, nil); err != nil { // it does not cover the read ledger
+		if _, err := check.Live(t.Context(), r.vault, check.Options{}, nil); err != nil { // it does not cover the read ledger
 			t.Fatal(err)
 		}
 		if found := r.vault.Status().Damage; len(found) != damaged {

@@ -5,8 +5,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/retentionwire"
 )
@@ -30,8 +31,8 @@ func (l *retentionService) Dispose(ctx context.Context, r *connect.Request[ledge
 }
 
 // dispose shreds with [Options.Shred] first, which may delete the expired rows of tables.
-func (l *retentionService) dispose(ctx context.Context, v *graven.Vault, r retention.DisposeRequest) (*retention.DisposeReport, error) {
-	return v.Retention().DisposeWith(ctx, r, func(ctx context.Context, s retention.ShredRequest) (*retention.Report, error) {
+func (l *retentionService) dispose(ctx context.Context, v *vault.Vault, r retention.DisposeRequest) (*retention.DisposeReport, error) {
+	return disposal.RetentionOf(v).DisposeWith(ctx, r, func(ctx context.Context, s retention.ShredRequest) (*retention.Report, error) {
 		return l.s.opts.Shred(ctx, v, s)
 	})
 }

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
@@ -16,7 +17,7 @@ import (
 // The server adds the signature of the log's key to every document. Only its own token can use that signature freely,
 // except against approvals. An admin can use it for a policy that weakens nothing. Every other change needs enough
 // signatures without it.
-func (s *Server) mayEnact(ctx context.Context, v *graven.Vault, p *proof.Proposal) error {
+func (s *Server) mayEnact(ctx context.Context, v *vault.Vault, p *proof.Proposal) error {
 	who := callerOf(ctx)
 	if p.Kind == record.KindWitness {
 		return s.mayEnactWitnesses(who, p)
@@ -38,11 +39,11 @@ func (s *Server) mayEnact(ctx context.Context, v *graven.Vault, p *proof.Proposa
 			return nil
 		}
 	}
-	return &changeError{error: fmt.Errorf("%w: this %s, which requires the server's own token, or a proposal that enough authority keys have signed", graven.ErrDenied, what)}
+	return &changeError{error: fmt.Errorf("%w: this %s, which requires the server's own token, or a proposal that enough authority keys have signed", base.ErrDenied, what)}
 }
 
 // policiesOf returns the policy that a proposal replaces, which must be in force, and the proposed one.
-func policiesOf(v *graven.Vault, p *proof.Proposal) (_, next *record.Policy, err error) {
+func policiesOf(v *vault.Vault, p *proof.Proposal) (_, next *record.Policy, err error) {
 	now, number := v.Policy()
 	if number+1 != p.Number {
 		return nil, nil, notInForce(p.Kind, p.Number-1, number)
@@ -56,7 +57,7 @@ func policiesOf(v *graven.Vault, p *proof.Proposal) (_, next *record.Policy, err
 // mayEnactWitnesses has the rules of PUT /witnesses/. The server sends requests to the addresses in the document.
 func (s *Server) mayEnactWitnesses(who caller, p *proof.Proposal) error {
 	if !who.root {
-		return fmt.Errorf("%w: only the server's own token can change a vault's witnesses", graven.ErrDenied)
+		return fmt.Errorf("%w: only the server's own token can change a vault's witnesses", base.ErrDenied)
 	}
 	if doc, err := record.ParseWitnesses(p.Text); s.opts.Cosigning == nil && err == nil && len(doc.Policy) > 1 { // more than `quorum none`
 		return invalid(noCosigning)

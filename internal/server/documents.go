@@ -10,7 +10,11 @@ import (
 	"net/http"
 	"strconv"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -33,14 +37,14 @@ func newest(ctx context.Context) context.Context {
 }
 
 // administer admits a request that manages the vault in its path.
-func (s *Server) administer(r *http.Request) (*graven.Vault, error) {
-	v, _, err := (&administration{ledger{s}}).desk(newest(r.Context()), r.PathValue("vault"))
+func (s *Server) administer(r *http.Request) (*vault.Vault, error) {
+	v, _, err := (&administration{ledgerService{s}}).desk(newest(r.Context()), r.PathValue("vault"))
 	return v, err
 }
 
 // administerAuthority is administer for a change of the authority. With the server's own token that is also possible in
 // a read ledger, whose keys could otherwise never move to a signer's device.
-func (s *Server) administerAuthority(r *http.Request) (*graven.Vault, error) {
+func (s *Server) administerAuthority(r *http.Request) (*vault.Vault, error) {
 	if _, readLedger := reads.Of(r.PathValue("vault")); !readLedger || !callerOf(r.Context()).root {
 		return s.administer(r)
 	}
@@ -63,7 +67,7 @@ func afterOf(r *http.Request, kind string) (uint64, error) {
 
 // documentAt finds the record of the newest document of a kind whose number is at most number. For the documents of
 // the first record, it returns 0 and nil.
-func documentAt(w *graven.View, kind string, number uint64) (uint64, *record.Document, error) {
+func documentAt(w *ledger.View, kind string, number uint64) (uint64, *record.Document, error) {
 	for seq, err := range w.OfKind(kind) {
 		var line []byte
 		if err == nil {
@@ -74,11 +78,11 @@ func documentAt(w *graven.View, kind string, number uint64) (uint64, *record.Doc
 		}
 		rec, err := record.Parse(line)
 		if err != nil {
-			return 0, nil, fmt.Errorf("%w: record %d: %w", graven.ErrDamaged, seq, err)
+			return 0, nil, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 		}
 		doc, known := rec.Body.(*record.Document)
 		if !known {
-			return 0, nil, fmt.Errorf("record %d: %w: a newer version of Graven wrote it", seq, graven.ErrUnsupported)
+			return 0, nil, fmt.Errorf("record %d: %w: a newer version of Graven wrote it", seq, base.ErrUnsupported)
 		}
 		if doc.Number <= number {
 			return seq, doc, nil
@@ -121,7 +125,7 @@ func (s *Server) currentPolicy(r *http.Request) (any, error) {
 		number = doc.Number
 	}
 	text, textErr := w.PolicyText(seq)
-	file, proofErr := w.ProveRecord(seq)
+	file, proofErr := prove.Record(w, seq)
 	tables, tablesErr := v.AppendOnlyTables()
 	stamps, stampsErr := timestamps.NewReader(w).Settings()
 	if err := errors.Join(textErr, proofErr, tablesErr, stampsErr); err != nil {
@@ -142,7 +146,7 @@ func (s *Server) currentPolicy(r *http.Request) (any, error) {
 }
 
 // policyRequest admits a request whose body is the next policy.
-func (s *Server) policyRequest(r *http.Request) (v *graven.Vault, doc *record.Policy, after uint64, err error) {
+func (s *Server) policyRequest(r *http.Request) (v *vault.Vault, doc *record.Policy, after uint64, err error) {
 	if v, err = s.administer(r); err != nil {
 		return nil, nil, 0, err
 	}
@@ -169,7 +173,7 @@ func (s *Server) putPolicy(r *http.Request) (any, error) {
 		return nil, invalid("policy: %v", err)
 	}
 	p := &proof.Proposal{Vault: v.ID(), Kind: record.KindPolicy, Number: after + 1, Text: text}
-	return s.change(r.Context(), v, p, func(ctx context.Context) (*graven.Receipt, error) { return v.SetPolicy(ctx, *doc, after) })
+	return s.change(r.Context(), v, p, func(ctx context.Context) (*vault.Receipt, error) { return v.SetPolicy(ctx, *doc, after) })
 }
 
 func (s *Server) postProposal(r *http.Request) (any, error) {
@@ -186,13 +190,13 @@ func (s *Server) postProposal(r *http.Request) (any, error) {
 		return nil, invalid("%v", err)
 	}
 	if _, readLedger := reads.Of(v.Name()); readLedger && p.Kind != record.KindAuthority {
-		return nil, fmt.Errorf("%w: vault %q is a read ledger, and only its authority can be changed", graven.ErrDenied, v.Name())
+		return nil, fmt.Errorf("%w: vault %q is a read ledger, and only its authority can be changed", base.ErrDenied, v.Name())
 	}
-	return s.change(r.Context(), v, p, func(ctx context.Context) (*graven.Receipt, error) { return v.Enact(ctx, p) })
+	return s.change(r.Context(), v, p, func(ctx context.Context) (*vault.Receipt, error) { return v.Enact(ctx, p) })
 }
 
 // change lets apply put the document of p into force, unless it is already, and returns the receipt.
-func (s *Server) change(ctx context.Context, v *graven.Vault, p *proof.Proposal, apply func(context.Context) (*graven.Receipt, error)) (object, error) {
+func (s *Server) change(ctx context.Context, v *vault.Vault, p *proof.Proposal, apply func(context.Context) (*vault.Receipt, error)) (object, error) {
 	seq, replayed := enactedAt(v, p)
 	if !replayed {
 		if err := s.mayEnact(ctx, v, p); err != nil {
@@ -202,7 +206,7 @@ func (s *Server) change(ctx context.Context, v *graven.Vault, p *proof.Proposal,
 		if p.Kind == record.KindWitness { // this is how a vault stops waiting
 			kind = controlWrite
 		}
-		var receipt *graven.Receipt
+		var receipt *vault.Receipt
 		err := s.write(ctx, v, kind, func() (err error) {
 			receipt, err = apply(ctx)
 			return err
@@ -225,26 +229,26 @@ func (s *Server) change(ctx context.Context, v *graven.Vault, p *proof.Proposal,
 }
 
 // enactedAt finds the record that has put the document of p into force.
-func enactedAt(v *graven.Vault, p *proof.Proposal) (seq uint64, found bool) {
+func enactedAt(v *vault.Vault, p *proof.Proposal) (seq uint64, found bool) {
 	seq, doc, _ := documentAt(v.View(), p.Kind, p.Number) // without it, the vault itself refuses a repeated change
 	return seq, p.Vault == v.ID() && doc != nil && doc.Number == p.Number && doc.Doc == record.IDOf(p.Text)
 }
 
 // documentReceipt proves the record of a document. If receipts wait for witnesses, it waits too. If they do not cosign
 // in time, it returns the receipt without their signatures, and the reason in unwitnessed.
-func (s *Server) documentReceipt(ctx context.Context, v *graven.Vault, kind string, number, seq uint64) (answer object, unwitnessed, err error) {
+func (s *Server) documentReceipt(ctx context.Context, v *vault.Vault, kind string, number, seq uint64) (answer object, unwitnessed, err error) {
 	w, err := v.Await(ctx, seq) // a follower may apply the record after its leader has answered
 	if err != nil {
 		return nil, nil, err
 	}
 	if kind != record.KindWitness { // new witnesses may not know the log yet
-		var cosigned *graven.View
+		var cosigned *ledger.View
 		cosigned, unwitnessed = s.confirm(ctx, v, seq, 0, fmt.Sprintf("%s %d IS in force, since", kind, number), notice.Of("see ", notice.Run("graven witnesses")))
 		w = cmp.Or(cosigned, w)
 	}
 	s.position(ctx, w.Size())
-	file, fileErr := w.ProveRecord(seq)
-	commit, commitErr := w.ProveRecord(w.Size() - 1)
+	file, fileErr := prove.Record(w, seq)
+	commit, commitErr := prove.Record(w, w.Size()-1)
 	return object{"number": number, "seq": seq, "proof": string(file), "commitProof": string(commit)}, unwitnessed, errors.Join(fileErr, commitErr)
 }
 
@@ -285,7 +289,7 @@ func (s *Server) proposeAuthority(r *http.Request) (*proof.Proposal, error) {
 	if err != nil {
 		return nil, err
 	}
-	var change graven.AuthorityChange
+	var change rules.AuthorityChange
 	if err := json.NewDecoder(r.Body).Decode(&change); err != nil { // see prepareBody
 		return nil, invalid("expected {newKeys, logKey, cosignerKey, add, remove, threshold}: %v", err)
 	}
@@ -295,7 +299,7 @@ func (s *Server) proposeAuthority(r *http.Request) (*proof.Proposal, error) {
 	return v.ProposeAuthority(change)
 }
 
-var errSigningKeys = fmt.Errorf("%w: only the server's own token can change a vault's signing keys", graven.ErrDenied)
+var errSigningKeys = fmt.Errorf("%w: only the server's own token can change a vault's signing keys", base.ErrDenied)
 
 // rotate gives a vault new keys. It succeeds without a quorum of witnesses too, because their operators may need the
 // new key from this response.
@@ -332,7 +336,7 @@ func (s *Server) rotate(r *http.Request) (any, error) {
 }
 
 // rotateAfter rotates the keys, unless the request names an authority that is no longer in force.
-func (s *Server) rotateAfter(r *http.Request, v *graven.Vault) (*graven.Receipt, error) {
+func (s *Server) rotateAfter(r *http.Request, v *vault.Vault) (*vault.Receipt, error) {
 	turn, _ := s.rotating.LoadOrStore(v.Name(), make(chan struct{}, 1))
 	select { // a repeated request must see the result of the first
 	case turn.(chan struct{}) <- struct{}{}:
@@ -349,7 +353,7 @@ func (s *Server) rotateAfter(r *http.Request, v *graven.Vault) (*graven.Receipt,
 			return nil, notInForce(record.KindAuthority, after, number)
 		}
 	}
-	receipt, err := control(r.Context(), s, v, func() (*graven.Receipt, error) { return v.Rotate(r.Context()) })
+	receipt, err := control(r.Context(), s, v, func() (*vault.Receipt, error) { return v.Rotate(r.Context()) })
 	if err != nil {
 		return nil, &changeError{error: err}
 	}
@@ -357,5 +361,5 @@ func (s *Server) rotateAfter(r *http.Request, v *graven.Vault) (*graven.Receipt,
 }
 
 func notInForce(kind string, expected, found uint64) error {
-	return &graven.ConflictError{Wanted: fmt.Sprintf("%s %d in force", kind, expected), Found: fmt.Sprintf("%s %d", kind, found)}
+	return &base.ConflictError{Wanted: fmt.Sprintf("%s %d in force", kind, expected), Found: fmt.Sprintf("%s %d", kind, found)}
 }

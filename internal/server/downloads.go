@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server/budget"
 )
 
@@ -61,7 +61,7 @@ func (d *download) terms(ctx context.Context) budget.Terms {
 }
 
 func (s *Server) errDownloads() error {
-	return fmt.Errorf("%w: responses that clients are still reading use your share of the server's memory, or all of it; retry later, or run fewer downloads at a time", graven.ErrBusy)
+	return fmt.Errorf("%w: responses that clients are still reading use your share of the server's memory, or all of it; retry later, or run fewer downloads at a time", base.ErrBusy)
 }
 
 // briefly returns a context for a request that waits for memory before it has a response.

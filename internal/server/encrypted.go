@@ -9,10 +9,12 @@ import (
 	"net/http"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/ending"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/wire/ledgerpb"
 )
@@ -21,9 +23,9 @@ import (
 // the key of each value, with which a client encrypts the plaintext again and compares the result with a proof.
 
 // retains reports whether a vault can have encrypted or erased values.
-func retains(v *graven.Vault) bool {
+func retains(v *vault.Vault) bool {
 	policy, _ := v.Policy()
-	return slices.Contains(policy.Features, graven.FeatureRetention)
+	return slices.Contains(policy.Features, retain.Feature)
 }
 
 // isFact reports whether a key, or every key with this prefix, is a fact of retention or of the vault's end. Unlike
@@ -33,10 +35,10 @@ func isFact(space byte, key []byte) bool {
 }
 
 // sealed leaves the lines of a shared batch encrypted, for an answer that has no room for their keys and their erasures.
-func sealed(value *graven.Value, err error) (*graven.Value, error) { return value.Sealed(), err }
+func sealed(value *ledger.Value, err error) (*ledger.Value, error) { return value.Sealed(), err }
 
 // readValue returns a plaintext, and the text of its key if it is encrypted.
-func readValue(value *graven.Value, failed error) (plain []byte, key string, err error) {
+func readValue(value *ledger.Value, failed error) (plain []byte, key string, err error) {
 	if failed != nil {
 		return nil, "", failed
 	}
@@ -55,7 +57,7 @@ func storedForm(v *ledgerpb.DecryptedValue) []byte {
 }
 
 // encryptedOps says how the values of a committed transaction were encrypted.
-func (s *Server) encryptedOps(ctx context.Context, v *graven.Vault, seq uint64) (list []*ledgerpb.EncryptedOp, err error) {
+func (s *Server) encryptedOps(ctx context.Context, v *vault.Vault, seq uint64) (list []*ledgerpb.EncryptedOp, err error) {
 	if !retains(v) {
 		return nil, nil
 	}
@@ -75,7 +77,7 @@ func (s *Server) encryptedOps(ctx context.Context, v *graven.Vault, seq uint64) 
 		}
 		value, err := w.ValueAt(seq, op)
 		if err == nil && slices.ContainsFunc(slices.Collect(value.Key().Lines()), func(l encryption.Line) bool { return l.Sealed }) {
-			err = graven.ErrErased
+			err = retention.ErrErased
 		}
 		if err != nil {
 			return nil, fmt.Errorf("record %d is durable, but the key of op %d cannot be read: %w", seq, i, err)
@@ -90,7 +92,7 @@ func (s *Server) encryptedOps(ctx context.Context, v *graven.Vault, seq uint64) 
 }
 
 // storedID returns the id that the ledger has for the value of a transaction with one put.
-func storedID(v *graven.Vault, seq uint64, c graven.Content) (record.ID, error) {
+func storedID(v *vault.Vault, seq uint64, c vault.Content) (record.ID, error) {
 	if !retains(v) {
 		return c.ID(), nil
 	}

@@ -11,10 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/wire/digest"
@@ -24,7 +25,7 @@ import (
 func startRetaining(t *testing.T) (*running, *retentiontest.Fixture) {
 	t.Helper()
 	t.Parallel()
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	h, err := server.New(f.Store, server.Options{Token: token})
 	f.Must(err)
@@ -106,7 +107,7 @@ func TestEncryptedOverHTTP(t *testing.T) {
 	}
 	noPlaintext(t, f)
 
-	report, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "c-4711"})
+	report, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "c-4711"})
 	f.Must(err)
 	for _, key := range []string{"k40", "k307200", "s"} {
 		a, text := r.do(t, "GET", "/values/main/"+key, nil, "If-None-Match", "*")
@@ -123,7 +124,7 @@ func TestEncryptedOverHTTP(t *testing.T) {
 func TestRightsOnFacts(t *testing.T) {
 	r, f := startRetaining(t)
 	f.Put("p/a", []byte(secretText(20)), "people", "c-4711")
-	seq, err := f.Vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix, Value: "q/"}, retentiontest.By)
+	seq, err := retentionadmin.New(f.Vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix, Value: "q/"}, retentiontest.By)
 	f.Must(err)
 	auditor := r.grant(t, server.Grant{Actor: "a", Roles: []string{"audit"}})
 	limited := r.grant(t, server.Grant{Actor: "l", Roles: []string{"admin", "prove"}, Prefix: "p/"})

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"net/http"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
-	"graven/internal/server/optional"
+	"graven/internal/maintenance/removal"
 	"graven/internal/server/reads"
 	"graven/internal/server/routes"
 )
@@ -39,7 +40,7 @@ func (l *retentionService) removalRoute() routes.Route {
 func (l *retentionService) getEnd(r *http.Request) (any, error) {
 	name := r.PathValue("vault")
 	d, err := l.s.desk(r.Context(), name)
-	if store, can := l.s.store.(optional.VaultRemover); can && errors.Is(err, graven.ErrRemoved) && callerOf(r.Context()).root {
+	if store, can := removerOf(l.s.store); can && errors.Is(err, base.ErrRemoved) && callerOf(r.Context()).root {
 		if end, err := store.Tombstone(name); end != nil || err != nil {
 			return end, err
 		}
@@ -57,17 +58,17 @@ func (l *retentionService) getEnd(r *http.Request) (any, error) {
 func (l *retentionService) putRemoval(r *http.Request) (any, error) {
 	s, ctx, name := l.s, newest(r.Context()), r.PathValue("vault")
 	if !callerOf(ctx).root {
-		return nil, errreason.OperatorRemoves.Errorf("%w: only the server's own token can remove vaults", graven.ErrDenied)
+		return nil, errreason.OperatorRemoves.Errorf("%w: only the server's own token can remove vaults", base.ErrDenied)
 	}
-	store, can := s.store.(optional.VaultRemover)
+	store, can := removerOf(s.store)
 	if !can {
-		return nil, fmt.Errorf("%w: this server cannot remove vaults", graven.ErrReadOnly)
+		return nil, fmt.Errorf("%w: this server cannot remove vaults", base.ErrReadOnly)
 	}
 	var q retention.RemoveRequest
 	malformed := decodeKnown(r, &q) // a misspelled dryRun would remove
 	v, by, err := l.author(ctx, plainRequest{name, &q.Change})
 	switch {
-	case err != nil && !errors.Is(err, graven.ErrRemoved):
+	case err != nil && !errors.Is(err, base.ErrRemoved):
 		return nil, err
 	case malformed != nil:
 		return nil, invalid("request body: %v", malformed)
@@ -100,4 +101,24 @@ func (l *retentionService) putRemoval(r *http.Request) (any, error) {
 	}
 	report.Warnings = append(report.Warnings, warnings...)
 	return report, nil
+}
+
+// VaultRemover is a [Store] of a cluster that can remove vaults.
+type VaultRemover interface {
+	RemoveVault(ctx context.Context, name string, r retention.RemoveRequest) (*retention.RemovalReport, error)
+	Tombstone(name string) (*retention.End, error)
+}
+
+type localRemover struct{ *store.Store }
+
+func (s localRemover) RemoveVault(ctx context.Context, name string, r retention.RemoveRequest) (*retention.RemovalReport, error) {
+	return removal.Remove(ctx, s.Store, name, r)
+}
+
+func removerOf(s Store) (r VaultRemover, can bool) {
+	if local, is := s.(*store.Store); is {
+		return localRemover{local}, true
+	}
+	r, can = s.(VaultRemover)
+	return r, can
 }

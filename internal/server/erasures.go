@@ -14,7 +14,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
@@ -40,7 +42,7 @@ type erasureError struct {
 func (e *erasureError) Unwrap() error { return e.error }
 
 // withEvidence returns the error of reading a value, with what the caller needs to verify an erasure.
-func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Entry, cause error) error {
+func (s *Server) withEvidence(ctx context.Context, v *vault.Vault, e ledger.Entry, cause error) error {
 	erased, is := errors.AsType[*retention.ErasedError](cause)
 	if !is {
 		return cause
@@ -49,13 +51,13 @@ func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Ent
 	if err != nil {
 		return cause
 	}
-	prefix, proves := d.ScopeOf(prove, e.Key)
+	prefix, proves := d.ScopeOf(proveRight, e.Key)
 	if !proves {
 		return cause
 	}
 	if len(prefix) == 0 {
 		if erased.DataKey == "" {
-			for hit, err := range graven.Find(ctx, v.View(), e.Value) { // a repeated value is in the first record's block
+			for hit, err := range v.View().Find(ctx, e.Value, 0) { // a repeated value is in the first record's block
 				if err == nil {
 					return &erasureError{cause, map[string]any{"firstRecord": hit.Seq}}
 				}
@@ -100,10 +102,10 @@ func (p erasureProver) erasedLines(key *encryption.ValueKey, proven map[encrypti
 }
 
 // disposalsOf yields the disposals of a record that can be read, with their keys.
-func disposalsOf(ctx context.Context, w *graven.View, seq uint64) iter.Seq2[retain.Disposal, []byte] {
+func disposalsOf(ctx context.Context, w *ledger.View, seq uint64) iter.Seq2[retain.Disposal, []byte] {
 	return func(yield func(retain.Disposal, []byte) bool) {
 		facts := w.In(record.SpaceSystem)
-		for fact, err := range facts.List(graven.Query{Prefix: []byte(retain.DisposePrefix)}) {
+		for fact, err := range facts.List(ledger.Query{Prefix: []byte(retain.DisposePrefix)}) {
 			if err != nil || ctx.Err() != nil {
 				return
 			}
@@ -122,7 +124,7 @@ func disposalsOf(ctx context.Context, w *graven.View, seq uint64) iter.Seq2[reta
 // The client then reports the erasure as unverified.
 type erasureProver struct {
 	ctx    context.Context
-	view   *graven.View
+	view   *ledger.View
 	prefix []byte
 }
 
@@ -163,7 +165,7 @@ func (p erasureProver) op(seq uint64, number int) string {
 	if tx, is := p.body(seq).(*record.Tx); !is || number < 0 || slices.ContainsFunc(tx.Ops, p.foreign) {
 		return ""
 	}
-	file, _ := p.view.ProveOp(seq, uint64(number))
+	file, _ := prove.Op(p.view, seq, uint64(number))
 	return string(file)
 }
 
@@ -185,7 +187,7 @@ func (p erasureProver) shred(erased *retention.ErasedError) string {
 	if err != nil {
 		return ""
 	}
-	if file, err := facts.ProveKey(key); err == nil && hasAnonymousPath(string(file), key) {
+	if file, err := prove.Key(facts, key); err == nil && hasAnonymousPath(string(file), key) {
 		return string(file)
 	}
 	return p.fact(fact.Seq, key)
@@ -204,13 +206,13 @@ func hasAnonymousPath(file string, key []byte) bool {
 
 // disposal proves the disposal's put, the block's record, the put of e, and the put under the prefix that e repeats,
 // if any. by is the disposal's record. It also returns the disposal's value.
-func (p erasureProver) disposal(e graven.Entry, by uint64) (proofs []string, text string) {
+func (p erasureProver) disposal(e ledger.Entry, by uint64) (proofs []string, text string) {
 	own, is := p.body(e.Seq).(*record.Tx)
 	if !is {
 		return nil, ""
 	}
-	var puts []graven.Hit // that of e, and the first one of its class under the prefix
-	for hit, err := range graven.Find(p.ctx, p.view, e.Value) {
+	var puts []ledger.Hit // that of e, and the first one of its class under the prefix
+	for hit, err := range p.view.Find(p.ctx, e.Value, 0) {
 		if err != nil || hit.Seq > e.Seq {
 			return nil, ""
 		}
@@ -229,13 +231,13 @@ func (p erasureProver) disposal(e graven.Entry, by uint64) (proofs []string, tex
 	}
 	list := *cmp.Or(e.Chunks, &record.ID{})
 	for d, key := range disposalsOf(p.ctx, p.view, by) {
-		named := slices.IndexFunc(puts, func(put graven.Hit) bool { return d.From <= put.Seq && put.Seq <= d.To })
+		named := slices.IndexFunc(puts, func(put ledger.Hit) bool { return d.From <= put.Seq && put.Seq <= d.To })
 		if d.List != list || d.Spares(e.Value) || named < 0 {
 			continue
 		}
 		// The grant cannot see the first record, so its client assumes the usual name of the default class.
 		if block, is := p.body(d.Record).(*record.Block); is && block.Class == cmp.Or(own.Class, record.DefaultGenesis().Class) {
-			file, _ := p.view.ProveRecord(d.Record)
+			file, _ := prove.Record(p.view, d.Record)
 			proofs = []string{p.fact(by, key), string(file)}
 			for _, put := range puts[:named+1] {
 				proofs = append(proofs, p.op(put.Seq, put.Number))

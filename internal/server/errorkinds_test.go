@@ -11,10 +11,11 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/record/anchoring"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/wire/errkind"
@@ -56,16 +57,16 @@ func refusalsOf(t *testing.T, err error) map[string]*connect.Error {
 func TestErrorKindsRoundTrip(t *testing.T) {
 	t.Parallel()
 	expected := map[error]error{
-		context.DeadlineExceeded: graven.ErrBusy, os.ErrDeadlineExceeded: graven.ErrBusy, os.ErrClosed: graven.ErrBusy,
-		graven.ErrClosed: graven.ErrBusy, errEnding: graven.ErrBusy, proof.ErrInvalid: graven.ErrInvalid,
-		context.Canceled: nil, graven.ErrErased: nil, // nil: a client must not take it for the same error
+		context.DeadlineExceeded: base.ErrBusy, os.ErrDeadlineExceeded: base.ErrBusy, os.ErrClosed: base.ErrBusy,
+		base.ErrClosed: base.ErrBusy, errEnding: base.ErrBusy, proof.ErrInvalid: base.ErrInvalid,
+		context.Canceled: nil, retention.ErrErased: nil, // nil: a client must not take it for the same error
 	}
 	for _, err := range []error{
-		graven.ErrUnknown, anchoring.ErrUnavailable, anchoring.ErrNoLog, anchoring.ErrNotAnchored, stamping.ErrUnavailable,
-		stamping.ErrNoAuthority, stamping.ErrNotStamped, graven.ErrNoKey, graven.ErrConflict, graven.ErrFork, graven.ErrLost,
-		graven.ErrOtherKey, graven.ErrUnsupported, graven.ErrInterrupted, graven.ErrUnfinished, graven.ErrLimit, graven.ErrInvalid,
-		graven.ErrNotFound, graven.ErrNoVault, graven.ErrVaultExists, graven.ErrFuture, graven.ErrDenied, graven.ErrBusy,
-		graven.ErrNotLeader, graven.ErrFull, graven.ErrPoisoned, graven.ErrReadOnly, graven.ErrDamaged,
+		base.ErrUnknown, anchoring.ErrUnavailable, anchoring.ErrNoLog, anchoring.ErrNotAnchored, stamping.ErrUnavailable,
+		stamping.ErrNoAuthority, stamping.ErrNotStamped, retention.ErrNoKey, base.ErrConflict, base.ErrFork, base.ErrLost,
+		base.ErrOtherKey, base.ErrUnsupported, base.ErrInterrupted, base.ErrUnfinished, base.ErrLimit, base.ErrInvalid,
+		base.ErrNotFound, base.ErrNoVault, base.ErrVaultExists, base.ErrFuture, base.ErrDenied, base.ErrBusy,
+		base.ErrNotLeader, base.ErrFull, base.ErrPoisoned, base.ErrReadOnly, base.ErrDamaged,
 	} {
 		expected[err] = err
 	}
@@ -93,7 +94,7 @@ func TestErrorKindsOfSQL(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]*sqlstate.Error{
 		"sql": {Code: sqlstate.UniqueViolation}, "denied": {Code: sqlstate.InsufficientPrivilege},
-		"outcome unknown": {Code: sqlstate.Unknown}, "disk full": {Code: sqlstate.DiskFull, Cause: graven.ErrFull},
+		"outcome unknown": {Code: sqlstate.Unknown}, "disk full": {Code: sqlstate.DiskFull, Cause: base.ErrFull},
 	} {
 		if said := refusalsOf(t, err)["plain"].Meta(); said.Get("Graven-Error") != name || said.Get("Sqlstate") != err.Code {
 			t.Errorf("%v arrives with %v, expected the name %q", err, said, name)
@@ -108,10 +109,10 @@ func TestErrorKindsOfOtherServers(t *testing.T) {
 		name, message string
 		want          error
 	}{
-		{connect.CodeNotFound, "", `vault "a": no such vault`, graven.ErrNotFound}, // the message decides nothing
-		{connect.CodeNotFound, "", `key "damaged": not found`, graven.ErrNotFound},
-		{connect.CodeDataLoss, "", `key "not found": damaged`, graven.ErrDamaged},
-		{connect.CodeNotFound, "a future kind", "no such vault", graven.ErrNotFound},
+		{connect.CodeNotFound, "", `vault "a": no such vault`, base.ErrNotFound}, // the message decides nothing
+		{connect.CodeNotFound, "", `key "damaged": not found`, base.ErrNotFound},
+		{connect.CodeDataLoss, "", `key "not found": damaged`, base.ErrDamaged},
+		{connect.CodeNotFound, "a future kind", "no such vault", base.ErrNotFound},
 		{connect.CodeInternal, "not found", "not found", nil},
 	} {
 		said := connect.NewError(c.code, errors.New(c.message))

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/wire/errkind"
 )
@@ -15,11 +15,11 @@ const misleadingName = `x\" is append-only, " the vault is closed, and accepts n
 
 func TestErrorReasonsRoundTrip(t *testing.T) {
 	t.Parallel()
-	denied := fmt.Errorf("%w: %s", graven.ErrDenied, misleadingName) // not even quoted
+	denied := fmt.Errorf("%w: %s", base.ErrDenied, misleadingName) // not even quoted
 	for want, sent := range map[string]error{
 		"none":                 denied,
 		"needs-grant":          errreason.With(denied, errreason.NeedsGrant),
-		"vault-op, write-once": &graven.OpError{Err: errreason.With(denied, errreason.WriteOnce)},
+		"vault-op, write-once": &base.OpError{Err: errreason.With(denied, errreason.WriteOnce)},
 	} {
 		got := map[string]string{
 			"CommitStream": (&commitStream{calls: true}).refusal(sent).Refusal,

@@ -9,7 +9,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/wire/errkind"
 	"graven/internal/wire/ledgerpb"
@@ -42,7 +43,7 @@ func kindOf(err error) (code connect.Code, kind string) {
 	case errors.Is(err, errNobody):
 		return connect.CodeUnauthenticated, ""
 	case errors.Is(err, errType):
-		return errkind.Of(graven.ErrInvalid)
+		return errkind.Of(base.ErrInvalid)
 	case errors.Is(err, errEnding) && kind == "":
 		return connect.CodeUnavailable, "the server is shutting down"
 	}
@@ -66,8 +67,8 @@ func asConnect(err error) error {
 	errkind.SetRefusal(e.Meta(), err)
 	errkind.SetAddress(e.Meta(), err)
 	addRetentionDetail(e, err)
-	c := &graven.ConflictError{} // empty for who may not know what is there
-	if errors.As(err, &c) || errors.Is(err, graven.ErrConflict) {
+	c := &base.ConflictError{} // empty for who may not know what is there
+	if errors.As(err, &c) || errors.Is(err, base.ErrConflict) {
 		detail, bad := connect.NewErrorDetail(&ledgerpb.Conflict{Key: c.Key, Wanted: c.Wanted, Found: c.Found, Op: uint32(c.Op), Id: c.ID, Seq: c.Seq})
 		if bad == nil {
 			e.AddDetail(detail)
@@ -92,9 +93,9 @@ func fail(w http.ResponseWriter, err error) {
 		status = http.StatusUnsupportedMediaType
 	case errors.Is(err, errkind.ErrElsewhere):
 		status = http.StatusMisdirectedRequest
-	case errors.Is(err, graven.ErrErased):
+	case errors.Is(err, retention.ErrErased):
 		status = http.StatusGone
-	case errors.Is(err, graven.ErrNoKey): // until the operator restores or unlocks the keyring
+	case errors.Is(err, retention.ErrNoKey): // until the operator restores or unlocks the keyring
 		status = http.StatusServiceUnavailable
 	}
 	if of := stater(nil); errors.As(err, &of) {

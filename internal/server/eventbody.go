@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventlog"
 	"graven/internal/util/iox"
 )
@@ -84,7 +84,7 @@ func readDecoded(from io.Reader, expected int, memory *eventMemory) (pieces [][]
 		}
 		pieces, total = append(pieces, piece), total+len(piece)
 		if total > maxEventBody {
-			return nil, &graven.LimitError{Field: "request after decompression", Value: uint64(total), Limit: maxEventBody}
+			return nil, &base.LimitError{Field: "request after decompression", Value: uint64(total), Limit: maxEventBody}
 		}
 	}
 	if !errors.Is(err, io.EOF) {

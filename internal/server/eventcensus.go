@@ -8,7 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -69,8 +70,8 @@ func (m arrivalMetrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-func (m arrivalMetrics) collectVault(ctx context.Context, to chan<- prometheus.Metric, v *graven.Vault) {
-	for e, err := range v.View().In(record.SpaceSystem).List(graven.Query{Prefix: []byte(events.Prefix)}) {
+func (m arrivalMetrics) collectVault(ctx context.Context, to chan<- prometheus.Metric, v *vault.Vault) {
+	for e, err := range v.View().In(record.SpaceSystem).List(ledger.Query{Prefix: []byte(events.Prefix)}) {
 		if err != nil {
 			return
 		}

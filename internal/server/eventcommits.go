@@ -7,7 +7,8 @@ import (
 	"context"
 	"errors"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record/events"
@@ -37,7 +38,7 @@ func (b *builder) reportBatches(ctx context.Context, seq uint64) {
 
 func (b *builder) reportStream(ctx context.Context, seq uint64, name string) error {
 	stream, err := eventlog.Find(b.vault, name)
-	if errors.Is(err, graven.ErrNotFound) || errors.Is(err, graven.ErrInvalid) { // they are ordinary keys
+	if errors.Is(err, base.ErrNotFound) || errors.Is(err, base.ErrInvalid) { // they are ordinary keys
 		return nil
 	}
 	if err != nil {
@@ -64,7 +65,7 @@ func (b *builder) reportStream(ctx context.Context, seq uint64, name string) err
 }
 
 // committedValue reads a write-once key that record seq has written.
-func committedValue(ctx context.Context, v *graven.Vault, seq uint64, key []byte) ([]byte, error) {
+func committedValue(ctx context.Context, v *vault.Vault, seq uint64, key []byte) ([]byte, error) {
 	w, err := v.Await(ctx, seq) // a follower may apply the record after its leader has answered
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record/retention"
 	"graven/internal/server/otlp"
@@ -25,11 +25,11 @@ func failEvents(w http.ResponseWriter, r *http.Request, err error) {
 	out := &restated{ResponseWriter: w}
 	_, postponed := errors.AsType[*postponedError](err)
 	switch {
-	case postponed, errors.Is(err, retention.ErrClock), errors.Is(err, eventlog.ErrNotReady), errors.Is(err, graven.ErrReadOnly):
+	case postponed, errors.Is(err, retention.ErrClock), errors.Is(err, eventlog.ErrNotReady), errors.Is(err, base.ErrReadOnly):
 		out.status = http.StatusServiceUnavailable
 	case errors.Is(err, errEventFormat):
 		out.status = http.StatusUnsupportedMediaType
-	case errors.Is(err, graven.ErrLimit):
+	case errors.Is(err, base.ErrLimit):
 		out.status = http.StatusRequestEntityTooLarge
 	}
 	if mediaTypeOf(r) == protobufType {

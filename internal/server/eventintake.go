@@ -12,11 +12,13 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/server/otlp"
 	"graven/internal/server/routes"
 )
@@ -132,7 +134,7 @@ func mediaTypeOf(r *http.Request) string {
 	return mediaType
 }
 
-var errEventFormat = fmt.Errorf("%w: unsupported format", graven.ErrInvalid)
+var errEventFormat = fmt.Errorf("%w: unsupported format", base.ErrInvalid)
 
 // takeEvents makes the events of a request durable.
 func (s *Server) takeEvents(r *http.Request, read func(*eventMemory) (eventInput, error)) (*eventReceipt, error) {
@@ -186,7 +188,7 @@ func (s *Server) takeEvents(r *http.Request, read func(*eventMemory) (eventInput
 // intake commits the events of one request.
 type intake struct {
 	s         *Server
-	vault     *graven.Vault
+	vault     *vault.Vault
 	stream    *events.Stream
 	actor, id string
 	input     eventInput
@@ -220,7 +222,7 @@ func (in *intake) add(ctx context.Context, line []byte) error {
 	full := in.filer.Size >= eventTxBytes || in.filer.Events >= eventTxEvents
 	if !full && in.filer.Events > 0 {
 		err := in.charge(len(line))
-		full = errors.Is(err, graven.ErrLimit) // it does not depend on other requests, so a repeated one is divided alike
+		full = errors.Is(err, base.ErrLimit) // it does not depend on other requests, so a repeated one is divided alike
 		if err != nil && !full {
 			return err
 		}
@@ -278,15 +280,15 @@ func (in *intake) commit(ctx context.Context) error {
 }
 
 // stored notes the request's events in a transaction that has committed.
-func (in *intake) stored(receipt *graven.Receipt, counts *eventfiling.Counts) {
+func (in *intake) stored(receipt *vault.Receipt, counts *eventfiling.Counts) {
 	in.receipt.Add(*counts)
 	in.receipt.Seq, in.receipt.Replayed, in.receipt.Warnings = receipt.Seq, false, receipt.Warnings
 	in.s.intake.warnings.report(in.s.now(), in.vault.Name(), in.actor, in.stream, counts)
 }
 
 // put commits batches that [Server.write] has admitted.
-func (in *intake) put(ctx context.Context, id string, batches []eventfiling.Batch) (*graven.Receipt, error) {
-	tx := &graven.Tx{Actor: in.actor, ID: id}
+func (in *intake) put(ctx context.Context, id string, batches []eventfiling.Batch) (*vault.Receipt, error) {
+	tx := &vault.Tx{Actor: in.actor, ID: id}
 	if tx.ID == "" && in.s.Replicated() { // if the leader fails, the next one can say whether the transaction committed
 		key := batches[0].Key
 		tx.ID = events.Prefix + string(key[bytes.LastIndexByte(key, '/')+1:])
@@ -300,13 +302,13 @@ func (in *intake) put(ctx context.Context, id string, batches []eventfiling.Batc
 		if b.Subject != "" {
 			content = content.Encrypted("", b.Subject)
 		}
-		tx.Put(b.Key, content, graven.PutOptions{Type: b.Type})
+		tx.Put(b.Key, content, vault.PutOptions{Type: b.Type})
 	}
 	receipt, err := in.vault.Commit(ctx, tx)
 	if err == nil || ctx.Err() != nil {
 		return receipt, err
 	}
-	if errors.Is(err, graven.ErrConflict) { // a copy of the request was faster, or the settings have changed
+	if errors.Is(err, base.ErrConflict) { // a copy of the request was faster, or the settings have changed
 		return nil, &postponedError{err}
 	}
 	if _, unfit := in.vault.CheckFiling(tx); unfit != nil { // until an administrator binds another class
@@ -315,7 +317,7 @@ func (in *intake) put(ctx context.Context, id string, batches []eventfiling.Batc
 	return nil, err
 }
 
-var errOtherEvents = fmt.Errorf("%w: this %s was used for other events", graven.ErrConflict, routes.IdempotencyHeader)
+var errOtherEvents = fmt.Errorf("%w: this %s was used for other events", base.ErrConflict, routes.IdempotencyHeader)
 
 // earlier returns the record that already has the filer's events under an idempotency id. The keys of a repeated request
 // differ, so the vault cannot tell.
@@ -346,7 +348,7 @@ func (in *intake) earlier(id string, batches []eventfiling.Batch) (seq uint64, f
 			return 0, false, errOtherEvents
 		}
 		value, err := w.ValueAt(seq, &ops[i])
-		if errors.Is(err, graven.ErrErased) { // there is nothing to compare with, and the events must not return
+		if errors.Is(err, retention.ErrErased) { // there is nothing to compare with, and the events must not return
 			return seq, true, nil
 		}
 		var text []byte

@@ -13,6 +13,7 @@ import (
 	"graven/internal/events/eventsearch"
 	format "graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
 )
@@ -107,8 +108,8 @@ func TestOnlyTheEventWithSeveralSubjectsIsRefused(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{})
 	by := retention.Change{Actor: "admin"}
-	_, noClass := r.vault.Retention().SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, by)
-	_, unbound := r.vault.Retention().Bind(t.Context(), retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, by)
+	_, noClass := retentionadmin.New(r.vault).SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, by)
+	_, unbound := retentionadmin.New(r.vault).Bind(t.Context(), retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, by)
 	if a, said := r.do(t, http.MethodPut, "/events/main/app", strings.NewReader(`{"subject":"user"}`)); noClass != nil || unbound != nil || a.StatusCode != http.StatusOK {
 		t.Fatal(noClass, unbound, said)
 	}

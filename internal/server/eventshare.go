@@ -8,7 +8,8 @@ import (
 	"context"
 	"errors"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/record/events"
 	"graven/internal/server/combine"
@@ -29,7 +30,7 @@ func newEventIntake(s *Server) *eventIntake {
 
 // eventWriter is equal for requests that may share a transaction.
 type eventWriter struct {
-	vault  *graven.Vault
+	vault  *vault.Vault
 	actor  string
 	stream events.Stream
 }
@@ -41,7 +42,7 @@ type sharer struct {
 
 	others  int // requests in its transaction
 	counts  eventfiling.Counts
-	receipt *graven.Receipt
+	receipt *vault.Receipt
 }
 
 var errNotSmall = errors.New("the request is too large to share a transaction")
@@ -82,7 +83,7 @@ func (in *intake) share(ctx context.Context, request *sharer) error {
 
 // mayBeOneRequestsFault reports whether a transaction has failed for certain, and a part of it might succeed.
 func mayBeOneRequestsFault(err error) bool {
-	return !errors.Is(err, graven.ErrUnknown) && !errors.Is(err, graven.ErrPoisoned) && !errors.Is(err, graven.ErrBusy)
+	return !errors.Is(err, base.ErrUnknown) && !errors.Is(err, base.ErrPoisoned) && !errors.Is(err, base.ErrBusy)
 }
 
 func (in *intake) commitShared(ctx context.Context, requests []*sharer) error {

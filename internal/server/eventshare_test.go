@@ -13,11 +13,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	format "graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/server/combine"
 )
@@ -124,9 +125,9 @@ func TestARefusedRequestDoesNotFailItsNeighbours(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		h, ctx := holdStream(t, startInMemory(t, server.Options{})), t.Context()
 		by := retention.Change{Actor: "admin"}
-		_, noClass := h.vault.Retention().SetClass(ctx, retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, by)
+		_, noClass := retentionadmin.New(h.vault).SetClass(ctx, retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, by)
 		scope := retention.Scope{Kind: retention.OfPrefix, Value: "events/app/1999"}
-		_, unbound := h.vault.Retention().Bind(ctx, retention.Binding{Class: "people", Scope: scope, RequireSubject: true}, by)
+		_, unbound := retentionadmin.New(h.vault).Bind(ctx, retention.Binding{Class: "people", Scope: scope, RequireSubject: true}, by)
 		if err := errors.Join(noClass, unbound); err != nil {
 			t.Error(err)
 		}
@@ -154,7 +155,7 @@ func TestSharedWorkEndsOnlyWithItsLastCaller(t *testing.T) {
 			go func() {
 				ended <- queues.Do(ctx, "key", i, func(ctx context.Context, _ []int) error {
 					<-ctx.Done()
-					return graven.ErrUnknown
+					return base.ErrUnknown
 				})
 			}()
 			synctest.Wait()
@@ -167,7 +168,7 @@ func TestSharedWorkEndsOnlyWithItsLastCaller(t *testing.T) {
 			}
 		}
 		for range 3 {
-			if err := <-ended; !errors.Is(err, graven.ErrUnknown) {
+			if err := <-ended; !errors.Is(err, base.ErrUnknown) {
 				t.Errorf("a caller gets %v, and not the outcome of its step", err)
 			}
 		}

@@ -7,7 +7,8 @@ import (
 	"errors"
 	"net/http"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record/events"
@@ -43,7 +44,7 @@ func (s *Server) eventRoutes() []routes.Route {
 }
 
 // streamDesk admits a request about the stream in its path.
-func (s *Server) streamDesk(r *http.Request, a action) (*graven.Vault, *desk, error) {
+func (s *Server) streamDesk(r *http.Request, a action) (*vault.Vault, *desk, error) {
 	name := r.PathValue("stream")
 	if err := events.CheckName(name); err != nil {
 		return nil, nil, invalid("%v", err)
@@ -57,10 +58,10 @@ func (s *Server) streamDesk(r *http.Request, a action) (*graven.Vault, *desk, er
 }
 
 // openStream is [eventlog.Open] under the rules of every write. change may be nil.
-func (s *Server) openStream(ctx context.Context, v *graven.Vault, d *desk, r *http.Request, change func(*events.Stream)) (*events.Stream, error) {
+func (s *Server) openStream(ctx context.Context, v *vault.Vault, d *desk, r *http.Request, change func(*events.Stream)) (*events.Stream, error) {
 	name := r.PathValue("stream")
 	stream, err := eventlog.Find(v, name)
-	if change != nil || errors.Is(err, graven.ErrNotFound) {
+	if change != nil || errors.Is(err, base.ErrNotFound) {
 		knows := r.Header.Get(signedwire.EventsHeader)
 		// A client that files events itself opens its stream with an empty request. Before 0.6.0 it writes no pointers.
 		lacksPointers := knows == "2" || knows == "" && r.Method == http.MethodPost && r.ContentLength == 0

@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/wire/ledgerpb"
 )
 
@@ -13,7 +13,7 @@ var (
 	localBlockBytes = prometheus.NewDesc("graven_vault_local_block_bytes", "Total size of the blocks, and of the stubs of evicted blocks, on this machine's disk in bytes.", []string{"vault"}, nil)
 )
 
-func collectEviction(to chan<- prometheus.Metric, v *graven.Vault) {
+func collectEviction(to chan<- prometheus.Metric, v *vault.Vault) {
 	if e, err := v.Eviction(); err == nil { // a check reports an unreadable folder
 		to <- prometheus.MustNewConstMetric(evictedBlocks, prometheus.GaugeValue, float64(e.Blocks), v.Name())
 		to <- prometheus.MustNewConstMetric(evictedBytes, prometheus.GaugeValue, float64(e.Bytes), v.Name())
@@ -22,7 +22,7 @@ func collectEviction(to chan<- prometheus.Metric, v *graven.Vault) {
 }
 
 // evictionOf returns nil if no block is evicted. The rest of a status must not depend on the folder of the stubs.
-func evictionOf(v *graven.Vault) *ledgerpb.Eviction {
+func evictionOf(v *vault.Vault) *ledgerpb.Eviction {
 	e, err := v.Eviction()
 	if err != nil || e.Blocks == 0 {
 		return nil

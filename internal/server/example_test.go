@@ -10,7 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/server"
@@ -26,7 +26,7 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	ctx := context.Background()
-	store, err := local.Create(ctx, dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(ctx, dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}

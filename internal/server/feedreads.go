@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/events"
 	"graven/internal/server/reads"
 	"graven/internal/wire/paging"
@@ -35,7 +35,7 @@ type feedAnswer struct {
 }
 
 // asFeed returns nil unless a request says that it follows a stream, and its proof has no value from before that.
-func asFeed(header http.Header, w *graven.View, subject string, withValues bool) *feedAnswer {
+func asFeed(header http.Header, w *ledger.View, subject string, withValues bool) *feedAnswer {
 	after, err := strconv.ParseUint(header.Get(paging.FeedHeader), 10, 64)
 	if err != nil {
 		return nil

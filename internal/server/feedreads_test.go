@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/server"
 )
 
@@ -45,8 +45,8 @@ func TestAFeedIsRecordedAsAFewReads(t *testing.T) {
 	}
 	arrive(0, 1)
 	recordReads(t, r.vault, false)
-	var batch graven.Entry
-	for batch = range r.vault.View().List(graven.Query{Prefix: []byte("events/app/")}) {
+	var batch ledger.Entry
+	for batch = range r.vault.View().List(ledger.Query{Prefix: []byte("events/app/")}) {
 	}
 	read("events/app/", 0, "Graven-Feed", fmt.Sprint(batch.Seq))
 	expect("a first request for a value of the named record", "Prove")

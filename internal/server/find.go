@@ -6,12 +6,12 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/wire/ledgerpb"
 )
 
-func (l *ledger) Find(ctx context.Context, r *connect.Request[ledgerpb.FindRequest], stream *connect.ServerStream[ledgerpb.FindResponse]) error {
+func (l *ledgerService) Find(ctx context.Context, r *connect.Request[ledgerpb.FindRequest], stream *connect.ServerStream[ledgerpb.FindResponse]) error {
 	id, err := record.ParseID(r.Msg.Value)
 	if err != nil {
 		return invalid("value: %v", err)
@@ -30,7 +30,7 @@ func (l *ledger) Find(ctx context.Context, r *connect.Request[ledgerpb.FindReque
 			return err
 		}
 	}
-	for h, err := range w.FindCandidates(ctx, id, r.Msg.EncryptedSize) {
+	for h, err := range w.Find(ctx, id, r.Msg.EncryptedSize) {
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (l *ledger) Find(ctx context.Context, r *connect.Request[ledgerpb.FindReque
 	return nil
 }
 
-func findSummary(ctx context.Context, w *graven.View, largest bool) (s *ledgerpb.FindSummary, err error) {
+func findSummary(ctx context.Context, w *ledger.View, largest bool) (s *ledgerpb.FindSummary, err error) {
 	s = &ledgerpb.FindSummary{Size: w.Size()}
 	if s.Encrypted, err = w.EncryptedValues(ctx); err == nil && largest {
 		s.Largest, err = w.LargestValue(ctx)

@@ -7,14 +7,16 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/reads"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/paging"
 )
 
-func (l *ledger) Follow(ctx context.Context, r *connect.Request[ledgerpb.FollowRequest], stream *connect.ServerStream[ledgerpb.FollowResponse]) error {
+func (l *ledgerService) Follow(ctx context.Context, r *connect.Request[ledgerpb.FollowRequest], stream *connect.ServerStream[ledgerpb.FollowResponse]) error {
 	most, err := numberHeader(r.Header(), paging.LimitHeader)
 	if err != nil {
 		return err
@@ -50,7 +52,7 @@ func (l *ledger) Follow(ctx context.Context, r *connect.Request[ledgerpb.FollowR
 			return err
 		}
 		first += uint64(len(out.Records))
-		file, err := w.ProveConsistency(first)
+		file, err := prove.Consistency(w, first)
 		if err != nil {
 			return err
 		}
@@ -69,7 +71,7 @@ func (l *ledger) Follow(ctx context.Context, r *connect.Request[ledgerpb.FollowR
 }
 
 // awaitMemory reserves the memory for a message of up to count records. Unlike a single answer, a stream can wait for it.
-func (l *ledger) awaitMemory(ctx context.Context, count uint64) error {
+func (l *ledgerService) awaitMemory(ctx context.Context, count uint64) error {
 	for reserve(ctx, int64(min(pageMemory, count*typicalRecord))) != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -86,7 +88,7 @@ func (l *ledger) awaitMemory(ctx context.Context, count uint64) error {
 // A stream of a read ledger has one event, however long it is: an event for each message would make every report
 // longer than the one before by a fixed share. So that this event counts all that is shown, the messages are read
 // once before the first is sent.
-func (l *ledger) limitedPages(ctx context.Context, v *graven.Vault, r *connect.Request[ledgerpb.FollowRequest], most uint64) (*recordPages, error) {
+func (l *ledgerService) limitedPages(ctx context.Context, v *vault.Vault, r *connect.Request[ledgerpb.FollowRequest], most uint64) (*recordPages, error) {
 	from := r.Msg.From
 	w, err := l.s.awaitFresh(ctx, v, from)
 	if err != nil {
@@ -142,7 +144,7 @@ type recordPages struct {
 }
 
 // read returns the message that begins at a record, without its proof.
-func (p *recordPages) read(w *graven.View, first uint64) (m *ledgerpb.FollowResponse, err error) {
+func (p *recordPages) read(w *ledger.View, first uint64) (m *ledgerpb.FollowResponse, err error) {
 	m = &ledgerpb.FollowResponse{First: first}
 	if m.Records, err = records(w, first, int(min(maxPage, p.end-first))); err != nil || !p.withValues {
 		return m, err
@@ -183,7 +185,7 @@ func inlineOps(line string) []record.Op {
 	return nil
 }
 
-func opValue(w *graven.View, seq uint64, op *record.Op) ([]byte, error) {
+func opValue(w *ledger.View, seq uint64, op *record.Op) ([]byte, error) {
 	value, err := w.ValueAt(seq, op)
 	if err != nil {
 		return nil, err

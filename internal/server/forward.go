@@ -16,8 +16,9 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/routes"
 	"graven/internal/wire/signedwire"
 )
@@ -34,8 +35,8 @@ type Region interface {
 	// regions that have vaults, each with the URL of a node, or "" if none is known.
 	CatchUpAll(ctx context.Context) (elsewhere map[string]string, err error)
 	// ExportStaged writes a staged value with its key. ImportStaged stages that in another replica of the vault.
-	ExportStaged(w io.Writer, c graven.Content) error
-	ImportStaged(ctx context.Context, v *graven.Vault, r io.Reader) (graven.Content, error)
+	ExportStaged(w io.Writer, c vault.Content) error
+	ImportStaged(ctx context.Context, v *vault.Vault, r io.Reader) (vault.Content, error)
 }
 
 const (
@@ -157,9 +158,9 @@ func (s *Server) forward(r, out *http.Request, owner http.RoundTripper) error {
 	resp, err := owner.RoundTrip(out)
 	if err != nil {
 		lent.takeBack()
-		kind := graven.ErrUnknown
-		if errors.Is(err, mesh.ErrUnsent) || errors.Is(err, graven.ErrBusy) {
-			kind = graven.ErrBusy
+		kind := base.ErrUnknown
+		if errors.Is(err, mesh.ErrUnsent) || errors.Is(err, base.ErrBusy) {
+			kind = base.ErrBusy
 		}
 		return cmp.Or(lent.err, r.Context().Err(), ownerError(kind, err))
 	}

@@ -10,9 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 )
 
@@ -21,7 +24,7 @@ type regionNode struct {
 	server.Cluster
 	server.Region // a node that is not running, which can copy staged values
 	*server.Server
-	store      *graven.Store
+	store      *store.Store
 	name       string
 	other      *regionNode
 	services   map[string]http.Handler
@@ -37,21 +40,21 @@ func (n *regionNode) Peers(service string) map[string]http.RoundTripper {
 	return map[string]http.RoundTripper{n.other.name: directCall{n.other.services[service]}}
 }
 
-func (n *regionNode) Barrier(ctx context.Context, name string) (*graven.Vault, error) {
+func (n *regionNode) Barrier(ctx context.Context, name string) (*vault.Vault, error) {
 	if n.leaderless {
-		return nil, graven.ErrBusy
+		return nil, base.ErrBusy
 	}
 	return n.store.Vault(ctx, name)
 }
 
 func (n *regionNode) CatchUpAll(context.Context) (map[string]string, error) {
 	if n.leaderless {
-		return nil, graven.ErrBusy
+		return nil, base.ErrBusy
 	}
 	return map[string]string{}, nil
 }
 
-func (n *regionNode) Recent(ctx context.Context, name string, _ time.Duration) (*graven.Vault, error) {
+func (n *regionNode) Recent(ctx context.Context, name string, _ time.Duration) (*vault.Vault, error) {
 	return n.Barrier(ctx, name)
 }
 
@@ -74,11 +77,11 @@ func twoNodes(t *testing.T) (a, b *regionNode) {
 	}
 	host, err := local.Host(t.TempDir())
 	check(nil, err)
-	store, err := graven.OpenForSync(t.Context(), host, graven.Options{})
+	store, err := store.OpenForSync(t.Context(), host, base.Options{}, scrub.New)
 	check(nil, err)
 	t.Cleanup(func() { check(nil, store.Close()) })
-	check(store.CreateVault(t.Context(), graven.CreateOptions{Vault: "hidden"}))
-	v, err := store.CreateVault(t.Context(), graven.CreateOptions{Vault: "main"})
+	check(store.CreateVault(t.Context(), base.CreateOptions{Vault: "hidden"}))
+	v, err := store.CreateVault(t.Context(), base.CreateOptions{Vault: "main"})
 	check(nil, err)
 	grant := server.Grant{Credential: "cert:dns:app.example", Actor: "app", Roles: []string{"append", "read"}}
 	check(grant.Put(t.Context(), v, "admin"))

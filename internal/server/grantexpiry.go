@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/safeguards"
 )
 
@@ -24,7 +24,7 @@ func (u grantUse) isOver(now time.Time) bool {
 }
 
 // noteUse is called for every request, and does nothing for most grants.
-func (s *Server) noteUse(v *graven.Vault, grants ...Grant) {
+func (s *Server) noteUse(v *vault.Vault, grants ...Grant) {
 	for i := range grants {
 		if g := &grants[i]; !g.Expires.IsZero() {
 			s.assessor.grants.note(v.Name(), g, s.now())
@@ -65,7 +65,7 @@ func (e *expiringGrants) sweep(vault string, now time.Time) (credentials []strin
 }
 
 // inUse returns those grants as they are now, so that one which was renewed or revoked no longer counts.
-func (e *expiringGrants) inUse(v *graven.Vault, now time.Time) (grants []safeguards.Grant) {
+func (e *expiringGrants) inUse(v *vault.Vault, now time.Time) (grants []safeguards.Grant) {
 	e.mu.Lock()
 	credentials := e.sweep(v.Name(), now)
 	e.mu.Unlock()

@@ -12,7 +12,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/people"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -139,7 +141,7 @@ func isCertificateName(s string) bool {
 
 // parseGrant reads a grant as it is kept. What this program does not know, or would write in
 // another way, may be a bound on what is granted, so nothing is granted then.
-func parseGrant(e graven.Entry, doc []byte) (g Grant, err error) {
+func parseGrant(e ledger.Entry, doc []byte) (g Grant, err error) {
 	g.Credential, g.Seq = strings.TrimPrefix(string(e.Key), grantPrefix), e.Seq
 	if err = json.Unmarshal(doc, &g); err == nil {
 		g = g.canonical()
@@ -157,7 +159,7 @@ func parseGrant(e graven.Entry, doc []byte) (g Grant, err error) {
 }
 
 // readGrant reads the grant that an entry is.
-func readGrant(w *graven.View, e graven.Entry) (Grant, error) {
+func readGrant(w *ledger.View, e ledger.Entry) (Grant, error) {
 	if e.Size > maxGrant {
 		return Grant{}, fmt.Errorf("%w: %d bytes, expected at most %d", errUnreadable, e.Size, maxGrant)
 	}
@@ -173,8 +175,8 @@ func readGrant(w *graven.View, e graven.Entry) (Grant, error) {
 }
 
 // GrantTo finds what a credential is granted in a vault now. The error is
-// [graven.ErrNotFound] if it is nothing.
-func GrantTo(v *graven.Vault, credential string) (Grant, error) {
+// [base.ErrNotFound] if it is nothing.
+func GrantTo(v *vault.Vault, credential string) (Grant, error) {
 	w := v.View().In(record.SpaceSystem)
 	e, err := w.Get([]byte(grantPrefix + credential))
 	if err != nil {
@@ -186,14 +188,14 @@ func GrantTo(v *graven.Vault, credential string) (Grant, error) {
 // nothing reports whether the error of GrantTo says that nothing is granted. Any other says that
 // nobody knows.
 func nothing(err error) bool {
-	return errors.Is(err, graven.ErrNotFound) || errors.Is(err, errUnreadable)
+	return errors.Is(err, base.ErrNotFound) || errors.Is(err, errUnreadable)
 }
 
 // Grants lists what is granted in a vault now. One that cannot be read has its credential and
 // no roles.
-func Grants(v *graven.Vault) (list []Grant, err error) {
+func Grants(v *vault.Vault) (list []Grant, err error) {
 	w := v.View().In(record.SpaceSystem)
-	for e, err := range w.List(graven.Query{Prefix: []byte(grantPrefix)}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte(grantPrefix)}) {
 		if err != nil {
 			return nil, err
 		}
@@ -207,7 +209,7 @@ func Grants(v *graven.Vault) (list []Grant, err error) {
 }
 
 // Put writes a grant into a vault, in the place of what the credential was granted before.
-func (g Grant) Put(ctx context.Context, v *graven.Vault, by string) (seq uint64, err error) {
+func (g Grant) Put(ctx context.Context, v *vault.Vault, by string) (seq uint64, err error) {
 	return g.PutAs(ctx, v, retention.Change{Actor: by})
 }
 
@@ -224,7 +226,7 @@ func (g Grant) Stored() (key string, value []byte) {
 }
 
 // PutAs is [Grant.Put] for an author who may sign. A grant stores no reason.
-func (g Grant) PutAs(ctx context.Context, v *graven.Vault, by retention.Change) (seq uint64, err error) {
+func (g Grant) PutAs(ctx context.Context, v *vault.Vault, by retention.Change) (seq uint64, err error) {
 	g = g.canonical()
 	if err := g.check(); err != nil {
 		return 0, err
@@ -239,7 +241,7 @@ func (g Grant) PutAs(ctx context.Context, v *graven.Vault, by retention.Change) 
 		return 0, invalid("grant of %d bytes: expected at most %d; name a schema's tables as SCHEMA.*, or use several grants", size, maxGrant)
 	}
 	tx := grantTx(by)
-	tx.Put([]byte(grantPrefix+g.Credential), graven.Bytes(g.text()), graven.PutOptions{Type: "application/json"})
+	tx.Put([]byte(grantPrefix+g.Credential), vault.Bytes(g.text()), vault.PutOptions{Type: "application/json"})
 	r, err := v.Commit(ctx, tx)
 	if err != nil {
 		return 0, err
@@ -262,12 +264,12 @@ func (g Grant) checkTablesMatter() error {
 }
 
 // Revoke takes back what a credential was granted in a vault.
-func Revoke(ctx context.Context, v *graven.Vault, by, credential string) (seq uint64, err error) {
+func Revoke(ctx context.Context, v *vault.Vault, by, credential string) (seq uint64, err error) {
 	return RevokeAs(ctx, v, retention.Change{Actor: by}, credential)
 }
 
 // RevokeAs is [Revoke] for an author who may sign.
-func RevokeAs(ctx context.Context, v *graven.Vault, by retention.Change, credential string) (seq uint64, err error) {
+func RevokeAs(ctx context.Context, v *vault.Vault, by retention.Change, credential string) (seq uint64, err error) {
 	if credential == "" {
 		return 0, invalid("credential: a value is required")
 	}
@@ -275,7 +277,7 @@ func RevokeAs(ctx context.Context, v *graven.Vault, by retention.Change, credent
 		return 0, invalid("credential %q: expected the form shown in the list of grants: token:…, cert:…, oidc:… or s3:…", credential)
 	}
 	tx := grantTx(by)
-	tx.Delete([]byte(grantPrefix+credential), graven.DeleteOptions{})
+	tx.Delete([]byte(grantPrefix+credential), vault.DeleteOptions{})
 	r, err := v.Commit(ctx, tx)
 	if err != nil {
 		return 0, err
@@ -283,8 +285,8 @@ func RevokeAs(ctx context.Context, v *graven.Vault, by retention.Change, credent
 	return r.Seq, nil
 }
 
-func grantTx(by retention.Change) *graven.Tx {
-	tx := &graven.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}
+func grantTx(by retention.Change) *vault.Tx {
+	tx := &vault.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}
 	if by.Sign != nil && by.ID == "" {
 		tx.ID = rand.Text() // a signature counts once, and the same grant may be made again
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -90,7 +90,7 @@ type TableLimits struct {
 // EnterTables is [Guest.Enter] for SQL. It also admits a guest who has rights on tables, or the role append
 // without the role read. For such a guest it returns limits, whatever writes says, and the caller must enforce
 // them on every statement. It is safe for concurrent use.
-func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *graven.Vault, actor string, limits *TableLimits, err error) {
+func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *vault.Vault, actor string, limits *TableLimits, err error) {
 	d, err := g.desk(ctx)
 	if err != nil {
 		return nil, "", nil, err

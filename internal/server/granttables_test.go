@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/ledger"
 )
 
 func TestGrantVectors(t *testing.T) {
@@ -21,7 +21,7 @@ func TestGrantVectors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, v := range vectors {
-		if _, err := parseGrant(graven.Entry{Key: []byte(grantPrefix + "cert:dns:example.com")}, []byte(v.Value)); (err == nil) != v.Grants {
+		if _, err := parseGrant(ledger.Entry{Key: []byte(grantPrefix + "cert:dns:example.com")}, []byte(v.Value)); (err == nil) != v.Grants {
 			t.Errorf("%s: %v", v.Value, err)
 		}
 	}

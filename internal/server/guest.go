@@ -10,7 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
 )
 
@@ -81,7 +82,7 @@ func (g *Guest) Vault() string { return g.vault }
 // postSQL answers statements in JSON.
 func (s *Server) postSQL(w http.ResponseWriter, r *http.Request) {
 	if s.opts.SQL == nil {
-		fail(w, fmt.Errorf("%w: SQL is not enabled on this server", graven.ErrNotFound))
+		fail(w, fmt.Errorf("%w: SQL is not enabled on this server", base.ErrNotFound))
 		return
 	}
 	body, err := readWhole(r, maxRequest)
@@ -110,7 +111,7 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 	var answer any
 	body, err := json.Marshal(map[string]any{"sql": "SELECT graven_prove($1)", "args": []string{r.URL.Query().Get("query")}})
 	if err == nil && s.opts.SQL == nil {
-		err = fmt.Errorf("%w: SQL is not enabled on this server", graven.ErrNotFound)
+		err = fmt.Errorf("%w: SQL is not enabled on this server", base.ErrNotFound)
 	}
 	if err == nil {
 		answer, err = s.opts.SQL(r.Context(), s.guest(r), body)
@@ -122,7 +123,7 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if err == nil && (len(said.Rows) != 1 || len(said.Rows[0]) != 1) {
-		err = fmt.Errorf("%w: the query has no proof", graven.ErrNotFound)
+		err = fmt.Errorf("%w: the query has no proof", base.ErrNotFound)
 	}
 	if err == nil {
 		err = bodyOf(r.Context()).showLines(r.URL.RequestURI(), []byte(said.Rows[0][0]))
@@ -137,7 +138,7 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 
 // Enter returns the vault if the guest may read all of it, and write if he wants to, with his name in the records that he
 // writes. It shows all that was acknowledged before the call.
-func (g *Guest) Enter(ctx context.Context, writes bool) (v *graven.Vault, actor string, err error) {
+func (g *Guest) Enter(ctx context.Context, writes bool) (v *vault.Vault, actor string, err error) {
 	d, err := g.desk(ctx)
 	if err != nil {
 		return nil, "", err
@@ -148,7 +149,7 @@ func (g *Guest) Enter(ctx context.Context, writes bool) (v *graven.Vault, actor 
 }
 
 // enter returns the vault if the caller may read all of it, and write it if writes is set.
-func (d *desk) enter(writes bool) (*graven.Vault, error) {
+func (d *desk) enter(writes bool) (*vault.Vault, error) {
 	if writes {
 		if _, err := d.vault(write, nil); err != nil {
 			return nil, err

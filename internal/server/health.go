@@ -12,7 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server/routes"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/ledgerpb/ledgerpbconnect"
@@ -50,7 +50,7 @@ func HealthService(drained context.Context, health func() Health) http.Handler {
 		case places <- struct{}{}:
 			return func() { <-places }, nil
 		default:
-			return nil, fmt.Errorf("%w: %d clients are already watching", graven.ErrBusy, cap(places))
+			return nil, fmt.Errorf("%w: %d clients are already watching", base.ErrBusy, cap(places))
 		}
 	})
 	all := healthReflection()

@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/format/record"
 	"graven/internal/wire/paging"
 )
@@ -28,7 +30,7 @@ func numberHeader(h http.Header, name string) (uint64, error) {
 }
 
 // proveVersions proves the ops that wrote the newest versions of a history, as many as an answer holds.
-func proveVersions(w *graven.View, subject string, most uint64) (files []string, err error) {
+func proveVersions(w *ledger.View, subject string, most uint64) (files []string, err error) {
 	space, _, _, err := record.ParseSubjectAt(strings.TrimPrefix(subject, "history:"))
 	if err != nil {
 		return nil, err
@@ -39,7 +41,7 @@ func proveVersions(w *graven.View, subject string, most uint64) (files []string,
 	}
 	size := 0
 	for e, err := range entries {
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			break
 		}
 		if err != nil {
@@ -58,7 +60,7 @@ func proveVersions(w *graven.View, subject string, most uint64) (files []string,
 }
 
 // proveWrite proves the op that wrote a version.
-func proveWrite(w *graven.View, space byte, e graven.Entry) ([]byte, error) {
+func proveWrite(w *ledger.View, space byte, e ledger.Entry) ([]byte, error) {
 	ops, err := w.Ops(e.Seq)
 	if err != nil {
 		return nil, err
@@ -67,7 +69,7 @@ func proveWrite(w *graven.View, space byte, e graven.Entry) ([]byte, error) {
 		return op.Kind.WritesKey() && op.Space == space && bytes.Equal(op.Key, e.Key)
 	})
 	if number < 0 {
-		return nil, fmt.Errorf("%w: record %d does not write key %q, although the index says so", graven.ErrDamaged, e.Seq, e.Key)
+		return nil, fmt.Errorf("%w: record %d does not write key %q, although the index says so", base.ErrDamaged, e.Seq, e.Key)
 	}
-	return w.ProveOp(e.Seq, uint64(number))
+	return prove.Op(w, e.Seq, uint64(number))
 }

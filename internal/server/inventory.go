@@ -6,8 +6,9 @@ import (
 	"net/http"
 	"strconv"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // getInventory is a recorded read only with values, because only then does it name keys and tables.
@@ -40,7 +41,7 @@ func (l *retentionService) getInventory(r *http.Request) (any, error) {
 		return nil, err
 	}
 	defer done()
-	inventory, err := v.Retention().Inventory(ctx, values)
+	inventory, err := retentionadmin.New(v).Inventory(ctx, values)
 	if err != nil || !values {
 		return inventory, err
 	}
@@ -50,7 +51,7 @@ func (l *retentionService) getInventory(r *http.Request) (any, error) {
 
 func (l *retentionService) putHoldsConfirmed(r *http.Request) (any, error) {
 	var q retention.Change
-	return l.plainChange(r, &q, &q, func(v *graven.Vault, by retention.Change) (uint64, error) {
-		return v.Retention().ConfirmHolds(r.Context(), by)
+	return l.plainChange(r, &q, &q, func(v *vault.Vault, by retention.Change) (uint64, error) {
+		return retentionadmin.New(v).ConfirmHolds(r.Context(), by)
 	})
 }

@@ -11,7 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -46,11 +47,11 @@ func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(c
 		return nil, err
 	}
 	scope := retentionwire.FromScope(m.GetScope())
-	change := func(ctx context.Context, vault string, future bool) (uint64, error) {
-		if vault != own.Name() { // the request's claims about the log are about its own vault
+	change := func(ctx context.Context, name string, future bool) (uint64, error) {
+		if name != own.Name() { // the request's claims about the log are about its own vault
 			ctx = context.WithValue(context.WithValue(ctx, demandKey{}, demand{}), knownSizeKey{}, uint64(0))
 		}
-		return l.changeVault(ctx, redirected{m, vault}, func(v *graven.Vault, by retention.Change) (uint64, error) {
+		return l.changeVault(ctx, redirected{m, name}, func(v *vault.Vault, by retention.Change) (uint64, error) {
 			manager := l.s.classesOf(v)
 			if err := checkTable(manager, scope); err != nil {
 				return 0, err
@@ -79,7 +80,7 @@ func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(c
 
 // alsoConcerned returns the other vaults that have the data subject of a request. A vault that the caller does not administer
 // is not searched, so the refusal says nothing about its contents.
-func (s *Server) alsoConcerned(ctx context.Context, own *graven.Vault, m keepRequest, by retention.Change) (others []string, err error) {
+func (s *Server) alsoConcerned(ctx context.Context, own *vault.Vault, m keepRequest, by retention.Change) (others []string, err error) {
 	scope, _ := retentionwire.FromScope(m.GetScope()).Dates()
 	if scope.Kind != retention.OfDataSubject || m.GetOneVault() {
 		return nil, nil
@@ -92,7 +93,7 @@ func (s *Server) alsoConcerned(ctx context.Context, own *graven.Vault, m keepReq
 		doubts = append(doubts, fmt.Sprintf("a signature counts in one vault, and the vaults %q have the subject too", others))
 	}
 	if len(doubts) > 0 {
-		return nil, errreason.OtherVaults.Errorf("%w: this request cannot cover all vaults that may have %v: %s; %s", graven.ErrDenied, scope, strings.Join(doubts, "; "), forOneVault)
+		return nil, errreason.OtherVaults.Errorf("%w: this request cannot cover all vaults that may have %v: %s; %s", base.ErrDenied, scope, strings.Join(doubts, "; "), forOneVault)
 	}
 	return others, nil
 }
@@ -111,9 +112,9 @@ func rehearseEach(ctx context.Context, m keepRequest, others []string, change fu
 		}
 	}
 	switch _, err := change(ctx, m.GetVault(), true); {
-	case len(pending) > 0 && (errors.Is(err, errreason.AlreadyHeld) || errors.Is(err, graven.ErrNotFound)): // a receipt names a new record of this vault
+	case len(pending) > 0 && (errors.Is(err, errreason.AlreadyHeld) || errors.Is(err, base.ErrNotFound)): // a receipt names a new record of this vault
 		return nil, errreason.OtherVaults.Errorf("%w: vault %q has this hold already or has no encrypted class, but the vaults %q have the data subject and need the change; "+
-			"nothing was written; make it in vault %q, which covers them all", graven.ErrConflict, m.GetVault(), pending, pending[0])
+			"nothing was written; make it in vault %q, which covers them all", base.ErrConflict, m.GetVault(), pending, pending[0])
 	case err != nil:
 		return nil, err
 	}

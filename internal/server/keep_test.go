@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 )
 
@@ -22,17 +24,17 @@ func TestAHoldOnAPersonCoversTheOtherVaults(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	vaults := map[string]*graven.Vault{"main": r.vault}
+	vaults := map[string]*vault.Vault{"main": r.vault}
 	for _, name := range []string{"calls", "plain"} {
-		v, err := r.store.CreateVault(ctx, graven.CreateOptions{Vault: name})
+		v, err := r.store.CreateVault(ctx, base.CreateOptions{Vault: name})
 		check(v, err)
 		vaults[name] = v
 	}
 	for name, subjects := range map[string][]string{"main": {"ann", "bob"}, "calls": {"ann", "cy"}} {
-		check(vaults[name].Retention().SetClass(ctx, retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, retention.Change{}))
+		check(retentionadmin.New(vaults[name]).SetClass(ctx, retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, retention.Change{}))
 		for _, subject := range subjects {
-			tx := &graven.Tx{Class: "people", DataSubject: subject}
-			tx.Put([]byte(subject), graven.Bytes(nil), graven.PutOptions{})
+			tx := &vault.Tx{Class: "people", DataSubject: subject}
+			tx.Put([]byte(subject), vault.Bytes(nil), vault.PutOptions{})
 			check(vaults[name].Commit(ctx, tx))
 		}
 	}

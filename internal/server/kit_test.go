@@ -17,7 +17,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/local"
 	"graven/internal/server"
@@ -30,8 +32,8 @@ const token = "a-token-of-the-tests"
 type running struct {
 	*httptest.Server
 	handler *server.Server
-	store   *graven.Store
-	vault   *graven.Vault
+	store   *store.Store
+	vault   *vault.Vault
 	dir     string
 
 	network *memnet.Network // nil: it listens on a socket
@@ -48,7 +50,7 @@ func start(t *testing.T, o server.Options) *running {
 func unstarted(t *testing.T, o server.Options) *running {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "store")
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{SnapshotEvery: -1})
+	store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{SnapshotEvery: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +114,7 @@ func withToken(next connect.UnaryFunc) connect.UnaryFunc {
 // grant gives a new token what g says, in the vault main.
 func (r *running) grant(t *testing.T, g server.Grant) (token string) { return grantIn(t, r.vault, g) }
 
-func grantIn(t *testing.T, v *graven.Vault, g server.Grant) (token string) {
+func grantIn(t *testing.T, v *vault.Vault, g server.Grant) (token string) {
 	t.Helper()
 	token = server.NewToken()
 	g.Credential = server.TokenCredential(token)
@@ -125,9 +127,9 @@ func grantIn(t *testing.T, v *graven.Vault, g server.Grant) (token string) {
 // put writes keys and their values into the vault main.
 func (r *running) put(t *testing.T, pairs ...string) (seq uint64) {
 	t.Helper()
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for i := 0; i < len(pairs); i += 2 {
-		tx.Put([]byte(pairs[i]), graven.Bytes([]byte(pairs[i+1])), graven.PutOptions{})
+		tx.Put([]byte(pairs[i]), vault.Bytes([]byte(pairs[i+1])), vault.PutOptions{})
 	}
 	receipt, err := r.vault.Commit(t.Context(), tx)
 	if err != nil {
@@ -207,9 +209,9 @@ func (r *running) ask(t *testing.T, as, method, body string) (end said, heard st
 // putSystem writes a key of the vault's own space, as no client can.
 func (r *running) putSystem(t *testing.T, key, value string) {
 	t.Helper()
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 	if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/record"
 	"graven/internal/server/routes"
@@ -46,7 +48,7 @@ func (k *knownHead) parse(h http.Header) error {
 type knownSizeKey struct{}
 
 // checkKnowledge refuses a request whose client knows records that the vault lacks.
-func (s *Server) checkKnowledge(ctx context.Context, v *graven.Vault) error {
+func (s *Server) checkKnowledge(ctx context.Context, v *vault.Vault) error {
 	size, _ := ctx.Value(knownSizeKey{}).(uint64)
 	var head *knownHead
 	if b, ok := ctx.Value(bodyKey{}).(*body); ok && b.known.vault == v.Name() && !b.known.held.Load() {
@@ -58,23 +60,23 @@ func (s *Server) checkKnowledge(ctx context.Context, v *graven.Vault) error {
 		return err
 	case w.Size() < size && v.Status().Mirror != "": // it may lag, and refuses every write itself
 		return nil
-	case size > 0 && slices.ContainsFunc(w.Predecessors(), func(p record.Predecessor) bool { return size <= p.Size }):
-		return s.contradicted(ctx, v, fmt.Errorf("%w: the client knows only an earlier origin of the log", graven.ErrOtherKey))
+	case size > 0 && slices.ContainsFunc(w.Authority().Predecessors(), func(p record.Predecessor) bool { return size <= p.Size }):
+		return s.contradicted(ctx, v, fmt.Errorf("%w: the client knows only an earlier origin of the log", base.ErrOtherKey))
 	case w.Size() < size:
-		return s.contradicted(ctx, v, fmt.Errorf("%w: the client knows %d records, but the server has %d", graven.ErrLost, size, w.Size()))
+		return s.contradicted(ctx, v, fmt.Errorf("%w: the client knows %d records, but the server has %d", base.ErrLost, size, w.Size()))
 	case head == nil:
 		return nil
 	}
 	own, err := w.HeadAt(head.size)
-	if errors.Is(err, graven.ErrNotFound) || err == nil && own.Root != head.root {
-		return s.contradicted(ctx, v, fmt.Errorf("%w: the client knows another history of the first %d records", graven.ErrFork, head.size))
+	if errors.Is(err, base.ErrNotFound) || err == nil && own.Root != head.root {
+		return s.contradicted(ctx, v, fmt.Errorf("%w: the client knows another history of the first %d records", base.ErrFork, head.size))
 	}
 	head.held.Store(err == nil)
 	return err
 }
 
 // viewWith returns the newest view. A node with fewer than size records first catches up with its cluster.
-func (s *Server) viewWith(ctx context.Context, v *graven.Vault, size uint64) (*graven.View, error) {
+func (s *Server) viewWith(ctx context.Context, v *vault.Vault, size uint64) (*ledger.View, error) {
 	if w := v.View(); w.Size() >= size || s.opts.Cluster == nil {
 		return w, nil
 	}
@@ -86,11 +88,11 @@ func (s *Server) viewWith(ctx context.Context, v *graven.Vault, size uint64) (*g
 }
 
 // contradicted tells the operator of a refusal, and returns it with advice.
-func (s *Server) contradicted(ctx context.Context, v *graven.Vault, err error) error {
+func (s *Server) contradicted(ctx context.Context, v *vault.Vault, err error) error {
 	s.contradictions.Do(func() {
 		s.opts.Logger.WarnContext(ctx, "refused a write; if this store is an older copy, stop the server", "vault", v.Name(), "err", err)
 	})
-	if earlier := v.View().Predecessors(); len(earlier) > 0 {
+	if earlier := v.View().Authority().Predecessors(); len(earlier) > 0 {
 		return fmt.Errorf("vault %q: %w; nothing was written. The log continues under a new origin after a loss: %v. To follow it, give the client the new verifier key. If it has that key, the server may have an older copy of its store", v.Name(), err, earlier[len(earlier)-1])
 	}
 	return fmt.Errorf("vault %q: %w; nothing was written; check whether the server was started on an older copy of its store", v.Name(), err)

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/server"
 )
@@ -38,7 +39,7 @@ func TestWritesOfAClientThatKnowsMore(t *testing.T) {
 		"POST /graven.v1.AdminService/CreateGrant": `{"vault":"main","grant":{"actor":"a","roles":["read"]}}`,
 	} {
 		method, url, _ := strings.Cut(route, " ")
-		for size, kind := range map[uint64]error{head.Size + 2: graven.ErrLost, head.Size: graven.ErrFork, head.Size - 1: graven.ErrFork, head.Size - 2: graven.ErrFork} {
+		for size, kind := range map[uint64]error{head.Size + 2: base.ErrLost, head.Size: base.ErrFork, head.Size - 1: base.ErrFork, head.Size - 2: base.ErrFork} {
 			if a, text := r.do(t, method, url, strings.NewReader(body), knowing("main", size, merkle.Hash{1})...); a.Header.Get("Graven-Error") != kind.Error() {
 				t.Errorf("%s at size %d: %s %s", route, size, a.Status, text)
 			}
@@ -62,11 +63,11 @@ func TestWritesOfAClientThatKnowsMore(t *testing.T) {
 // laggingNode gets two more records with each barrier.
 type laggingNode struct{ node }
 
-func (n *laggingNode) Barrier(ctx context.Context, name string) (*graven.Vault, error) {
+func (n *laggingNode) Barrier(ctx context.Context, name string) (*vault.Vault, error) {
 	v, err := n.Vault(ctx, name)
 	if err == nil {
-		tx := &graven.Tx{}
-		tx.Append(graven.Bytes(nil), "")
+		tx := &vault.Tx{}
+		tx.Append(vault.Bytes(nil), "")
 		_, err = v.Commit(ctx, tx)
 	}
 	return v, err

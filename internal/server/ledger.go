@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/server/uploads"
 	"graven/internal/wire/ledgerpb"
 )
@@ -13,7 +15,7 @@ import (
 const (
 	// maxRequest bounds a request of the typed API: the values of a transaction, in base64,
 	// and what stands around them.
-	maxRequest = graven.MaxInline/3*4 + 4<<20
+	maxRequest = vault.MaxInline/3*4 + 4<<20
 	// maxAsk bounds the requests that hold no values.
 	maxAsk = 1 << 20
 	// minCompressed is the least length of an answer that is compressed: below it that takes
@@ -38,10 +40,10 @@ const (
 
 // ledger implements [ledgerpbconnect.LedgerServiceHandler]. Its errors get their codes in
 // [observer].
-type ledger struct{ s *Server }
+type ledgerService struct{ s *Server }
 
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %w", graven.ErrInvalid, fmt.Errorf(format, args...))
+	return fmt.Errorf("%w: %w", base.ErrInvalid, fmt.Errorf(format, args...))
 }
 
 // keyOf is the key of a request: one of two fields.
@@ -66,7 +68,7 @@ func splitKey(key []byte) (text string, raw []byte) {
 }
 
 // vault is a vault to the keys of which, that begin with a prefix, the caller may do something.
-func (l *ledger) vault(ctx context.Context, name string, a action, prefix []byte) (*graven.Vault, error) {
+func (l *ledgerService) vault(ctx context.Context, name string, a action, prefix []byte) (*vault.Vault, error) {
 	d, err := l.s.desk(ctx, name)
 	if err != nil {
 		return nil, err
@@ -75,7 +77,7 @@ func (l *ledger) vault(ctx context.Context, name string, a action, prefix []byte
 }
 
 // viewAt is a vault as it is or was.
-func viewAt(v *graven.Vault, at *ledgerpb.At) (*graven.View, error) {
+func viewAt(v *vault.Vault, at *ledgerpb.At) (*ledger.View, error) {
 	switch at := at.GetAt().(type) {
 	case *ledgerpb.At_Seq:
 		return v.View().At(at.Seq)
@@ -96,7 +98,7 @@ func limit(asked uint32) int {
 	return int(asked)
 }
 
-func entryOf(e graven.Entry) *ledgerpb.Entry {
+func entryOf(e ledger.Entry) *ledgerpb.Entry {
 	out := &ledgerpb.Entry{Seq: e.Seq, N: e.N, Deleted: !e.Live, Size: e.Size, Type: e.Type}
 	out.Key, out.Key64 = splitKey(e.Key)
 	if e.Live {

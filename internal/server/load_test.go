@@ -19,7 +19,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
 	"graven/internal/wire/ledgerpb"
@@ -252,9 +252,9 @@ func TestSlowReader(t *testing.T) {
 func testSlowReader(t *testing.T) {
 	r := startInMemory(t, server.Options{})
 	r.handler.SetPause(300 * time.Millisecond)
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for i := range 50_000 {
-		tx.Put(fmt.Appendf(nil, "%0200d", i), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "%0200d", i), vault.Bytes(nil), vault.PutOptions{})
 	}
 	receipt, err := r.vault.Commit(t.Context(), tx)
 	if err != nil {
@@ -407,9 +407,9 @@ func testStreamLimits(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 1000 { // 3 MB of log, more than windows and buffers hold
 		all.Go(func() {
-			tx := &graven.Tx{}
+			tx := &vault.Tx{}
 			for _, part := range []string{"a", "b", "c"} {
-				tx.Put(fmt.Appendf(nil, "%s/%s/%d", strings.Repeat("k", 1000), part, i), graven.Bytes(nil), graven.PutOptions{})
+				tx.Put(fmt.Appendf(nil, "%s/%s/%d", strings.Repeat("k", 1000), part, i), vault.Bytes(nil), vault.PutOptions{})
 			}
 			if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 				t.Error(err)

@@ -6,7 +6,8 @@ import (
 	"net/http"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/wire/tlog"
 )
 
@@ -46,7 +47,7 @@ func (s *Server) getLog(w http.ResponseWriter, r *http.Request) {
 
 // logFile returns a file of the log as it is sent. An entry bundle is compressed first, if the
 // client accepts that: a compressor that waits for a slow client takes more memory than its output.
-func logFile(w http.ResponseWriter, r *http.Request, view *graven.View, path string) (body []byte, kind string, err error) {
+func logFile(w http.ResponseWriter, r *http.Request, view *ledger.View, path string) (body []byte, kind string, err error) {
 	ctx, bundle := r.Context(), strings.HasPrefix(path, "tile/entries/")
 	if bundle {
 		vary(w.Header(), "Accept-Encoding")
@@ -54,7 +55,7 @@ func logFile(w http.ResponseWriter, r *http.Request, view *graven.View, path str
 			return nil, "", err
 		}
 	}
-	plain, kind, err := view.Resource(path)
+	plain, kind, err := prove.Resource(view, path)
 	if err != nil {
 		return nil, "", err
 	}

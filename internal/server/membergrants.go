@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/people"
 	"graven/internal/format/record"
 )
@@ -26,14 +28,14 @@ func identityOf(ctx context.Context) identity {
 //
 // The grant to the credential decides, or else that to the verified address, or else those to the person's groups. An
 // own grant decides even if it has expired or cannot be read, because it may be there to restrict the person.
-func (s *Server) grantOf(v *graven.Vault, id identity) (Grant, error) {
+func (s *Server) grantOf(v *vault.Vault, id identity) (Grant, error) {
 	g, err := s.grantTo(v, id.credential)
-	if id.person == nil || !errors.Is(err, graven.ErrNotFound) {
+	if id.person == nil || !errors.Is(err, base.ErrNotFound) {
 		s.noteUse(v, g)
 		return g, err
 	}
 	if email := id.person.emailCredential(); checkCredential(email) == nil {
-		if g, err := GrantTo(v, email); !errors.Is(err, graven.ErrNotFound) {
+		if g, err := GrantTo(v, email); !errors.Is(err, base.ErrNotFound) {
 			s.noteUse(v, g)
 			return g, err
 		}
@@ -43,7 +45,7 @@ func (s *Server) grantOf(v *graven.Vault, id identity) (Grant, error) {
 		return Grant{}, err
 	}
 	if len(grants) == 0 {
-		return Grant{}, graven.ErrNotFound
+		return Grant{}, base.ErrNotFound
 	}
 	s.noteUse(v, grants...)
 	g = joinGrants(grants, s.now())
@@ -54,9 +56,9 @@ func (s *Server) grantOf(v *graven.Vault, id identity) (Grant, error) {
 }
 
 // groupGrants returns the grants to claims that a person has, each under the person's name.
-func groupGrants(v *graven.Vault, p *person) (grants []Grant, err error) {
+func groupGrants(v *vault.Vault, p *person) (grants []Grant, err error) {
 	w, prefix := v.View().In(record.SpaceSystem), grantPrefix+people.Claim+p.issuer+" "
-	for e, err := range w.List(graven.Query{Prefix: []byte(prefix)}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte(prefix)}) {
 		if err != nil {
 			return nil, err
 		}

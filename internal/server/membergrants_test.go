@@ -14,9 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/people"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/server/idtoken"
 )
@@ -211,7 +212,7 @@ func TestGroupsDoNotCombineInSQL(t *testing.T) {
 		}
 		_, _, limits, err := guest.EnterTables(t.Context(), true)
 		got := fmt.Sprint(limits)
-		if errors.Is(err, graven.ErrDenied) {
+		if errors.Is(err, base.ErrDenied) {
 			got = "denied"
 		}
 		if oversees := guest.Oversee(t.Context(), true) == nil; got != want || oversees != (groups == "t z") {
@@ -240,7 +241,7 @@ func TestApprovalsCountPeople(t *testing.T) {
 	ann := "ann@" + o.provider.URL
 	approval := fmt.Sprintf(`{"kind":"release","target":"hold/m","until":%q,"reason":"r"}`, time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
 	const release = `{"vault":"main","matter":"m","reason":"r"}`
-	if _, err := o.vault.Retention().PlaceHold(t.Context(), "m", retention.Scope{Kind: retention.OfPrefix, Value: "a/"}, retention.Change{Actor: "a test", Reason: "r", Future: true}); err != nil {
+	if _, err := retentionadmin.New(o.vault).PlaceHold(t.Context(), "m", retention.Scope{Kind: retention.OfPrefix, Value: "a/"}, retention.Change{Actor: "a test", Reason: "r", Future: true}); err != nil {
 		t.Fatal(err)
 	}
 	try("bob", "PUT", "/retention/main/approvers", `{"actions":["release"],"actors":["admins"]}`, false)
@@ -278,7 +279,7 @@ func TestRevokingOneGroupEndsItsWork(t *testing.T) {
 	}
 	o.revoke(writers)
 	<-ctx.Done()
-	if err := context.Cause(ctx); !errors.Is(err, graven.ErrDenied) {
+	if err := context.Cause(ctx); !errors.Is(err, base.ErrDenied) {
 		t.Error(err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/store"
 	"graven/internal/server"
 	ledger "graven/internal/server/reads"
 	"graven/internal/testkit/tally"
@@ -78,7 +78,7 @@ func TestDownloadsAreRecordedWithTheirBytes(t *testing.T) {
 type watchedClient struct {
 	http.ResponseWriter
 	t           *testing.T
-	store       *graven.Store
+	store       *store.Store
 	skip        int // earlier events
 	got, leaves uint64
 }

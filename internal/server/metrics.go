@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/routes"
 	"graven/internal/server/safeguards"
 )
@@ -72,18 +72,18 @@ type vaultMetrics struct {
 
 var vaultGauges = []struct {
 	desc  *prometheus.Desc
-	value func(graven.Status) float64
+	value func(vault.Status) float64
 }{
-	gauge("records", "Records in the log.", func(st graven.Status) float64 { return float64(st.Size) }),
-	gauge("published_records", "Records covered by the published checkpoint.", func(st graven.Status) float64 { return float64(st.Published) }),
-	gauge("keys", "Keys that have a value.", func(st graven.Status) float64 { return float64(st.Live) }),
-	gauge("versions", "Versions of keys.", func(st graven.Status) float64 { return float64(st.Versions) }),
-	gauge("log_bytes", "Size of the log in bytes.", func(st graven.Status) float64 { return float64(st.LogBytes) }),
-	gauge("block_bytes", "Total size of all artifact blocks in bytes.", func(st graven.Status) float64 { return float64(st.BlockBytes) }),
-	gauge("newest_record_timestamp_seconds", "Time of the newest record.", func(st graven.Status) float64 { return float64(st.Time.UnixNano()) / 1e9 }),
-	gauge("damage", "Damage that was found and has not been repaired.", func(st graven.Status) float64 { return float64(len(st.Damage)) }),
-	gauge("findings", "Known damage, and the other findings of the scrub, such as files that it has rebuilt.", func(st graven.Status) float64 { return float64(uint64(len(st.Scrub.Findings)) + uint64(st.Scrub.More)) }),
-	gauge("writable", "1 if the vault can be written, else 0.", func(st graven.Status) float64 {
+	gauge("records", "Records in the log.", func(st vault.Status) float64 { return float64(st.Size) }),
+	gauge("published_records", "Records covered by the published checkpoint.", func(st vault.Status) float64 { return float64(st.Published) }),
+	gauge("keys", "Keys that have a value.", func(st vault.Status) float64 { return float64(st.Live) }),
+	gauge("versions", "Versions of keys.", func(st vault.Status) float64 { return float64(st.Versions) }),
+	gauge("log_bytes", "Size of the log in bytes.", func(st vault.Status) float64 { return float64(st.LogBytes) }),
+	gauge("block_bytes", "Total size of all artifact blocks in bytes.", func(st vault.Status) float64 { return float64(st.BlockBytes) }),
+	gauge("newest_record_timestamp_seconds", "Time of the newest record.", func(st vault.Status) float64 { return float64(st.Time.UnixNano()) / 1e9 }),
+	gauge("damage", "Damage that was found and has not been repaired.", func(st vault.Status) float64 { return float64(len(st.Damage)) }),
+	gauge("findings", "Known damage, and the other findings of the scrub, such as files that it has rebuilt.", func(st vault.Status) float64 { return float64(uint64(len(st.Scrub.Findings)) + uint64(st.Scrub.More)) }),
+	gauge("writable", "1 if the vault can be written, else 0.", func(st vault.Status) float64 {
 		if st.Writable {
 			return 1
 		}
@@ -91,13 +91,13 @@ var vaultGauges = []struct {
 	}),
 }
 
-func gauge(name, help string, value func(graven.Status) float64) struct {
+func gauge(name, help string, value func(vault.Status) float64) struct {
 	desc  *prometheus.Desc
-	value func(graven.Status) float64
+	value func(vault.Status) float64
 } {
 	return struct {
 		desc  *prometheus.Desc
-		value func(graven.Status) float64
+		value func(vault.Status) float64
 	}{prometheus.NewDesc("graven_vault_"+name, help, []string{"vault"}, nil), value}
 }
 

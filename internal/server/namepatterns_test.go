@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server"
 )
 
@@ -17,9 +17,9 @@ func TestSearchWithPatterns(t *testing.T) {
 		copied, quoted  = "c/offer acme.docx.bak", "d/„Große“ Mu\u0308ller.xlsx"
 		shot, odd       = "e/Shot 9.41\u202fAM.png", `f/12" [a+b] why?.txt`
 	)
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for _, key := range []string{curly, straight, copied, quoted, shot, odd} {
-		tx.Put([]byte(key), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes(nil), vault.PutOptions{})
 	}
 	if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/people"
 	"graven/internal/server/idtoken"
 )
@@ -39,8 +39,8 @@ func NewOIDC(ctx context.Context, issuer, audience string) (*OIDC, error) {
 const startWait = time.Second
 
 // StartOIDC is like [NewOIDC], but succeeds while the provider is down. ID tokens then get
-// [graven.ErrBusy] until the provider answers. Its failures and recoveries go to log, which may be
-// nil. Fetches end when ctx does. Errors wrap [graven.ErrInvalid].
+// [base.ErrBusy] until the provider answers. Its failures and recoveries go to log, which may be
+// nil. Fetches end when ctx does. Errors wrap [base.ErrInvalid].
 func StartOIDC(ctx context.Context, issuer, audience string, log *slog.Logger) (*OIDC, error) {
 	return StartOIDCWith(ctx, idtoken.Options{Issuer: issuer, Audience: audience, Logger: log})
 }
@@ -67,7 +67,7 @@ func (o *OIDC) SignIn(secret string) *idtoken.SignIn { return o.verifier.SignIn(
 // LastFetch is [idtoken.Verifier.LastFetch].
 func (o *OIDC) LastFetch() (succeeded time.Time, err error) { return o.verifier.LastFetch() }
 
-// Verify returns the credential of whoever shows an ID token. The error is [graven.ErrBusy] if the
+// Verify returns the credential of whoever shows an ID token. The error is [base.ErrBusy] if the
 // provider's keys are wanted for that, and cannot be had.
 func (o *OIDC) Verify(ctx context.Context, token string) (credential string, err error) {
 	id, err := o.verify(ctx, token)
@@ -77,7 +77,7 @@ func (o *OIDC) Verify(ctx context.Context, token string) (credential string, err
 func (o *OIDC) verify(ctx context.Context, token string) (identity, error) {
 	claims, err := o.verifier.Verify(ctx, token)
 	if errors.Is(err, idtoken.ErrUnavailable) {
-		return identity{}, fmt.Errorf("%w: %v", graven.ErrBusy, err) // not %w: a timeout here is not the request's
+		return identity{}, fmt.Errorf("%w: %v", base.ErrBusy, err) // not %w: a timeout here is not the request's
 	}
 	if err != nil {
 		return identity{}, err

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server/routes"
 )
 
@@ -25,5 +25,5 @@ func refuseOldClient(r *http.Request) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%w: this %s is too old for the server, or a proxy removes its header Prefer; upgrade it to 0.5.0 or later", graven.ErrUnsupported, client)
+	return fmt.Errorf("%w: this %s is too old for the server, or a proxy removes its header Prefer; upgrade it to 0.5.0 or later", base.ErrUnsupported, client)
 }

@@ -5,7 +5,8 @@ import (
 	"context"
 	"errors"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/server/othervaults"
 	"graven/internal/server/reads"
@@ -13,7 +14,7 @@ import (
 )
 
 // searchOthers is [othervaults.Search.Annotate] for a request.
-func (s *Server) searchOthers(ctx context.Context, v *graven.Vault, subject string, report *retention.Report, err error) error {
+func (s *Server) searchOthers(ctx context.Context, v *vault.Vault, subject string, report *retention.Report, err error) error {
 	s.withOthers(ctx, v, "Shred", func(ctx context.Context, search othervaults.Search) {
 		err = search.Annotate(ctx, v.Name(), subject, report, err)
 	})
@@ -22,13 +23,13 @@ func (s *Server) searchOthers(ctx context.Context, v *graven.Vault, subject stri
 
 // withOthers calls use with the vaults that the caller administers. A tenant's store has only its own. how names the
 // request in their read ledgers.
-func (s *Server) withOthers(ctx context.Context, v *graven.Vault, how string, use func(context.Context, othervaults.Search)) {
+func (s *Server) withOthers(ctx context.Context, v *vault.Vault, how string, use func(context.Context, othervaults.Search)) {
 	header := bodyOf(ctx).request.Header
 	event := reads.Event{How: how, Query: "search for a data subject", Purpose: header.Get(routes.PurposeHeader), Case: header.Get(routes.CaseHeader)}
-	open := func(ctx context.Context, name string) (*graven.Vault, error) {
+	open := func(ctx context.Context, name string) (*vault.Vault, error) {
 		d, err := s.desk(ctx, name)
 		if errors.Is(err, errIncomplete) { // the report must not name the vault
-			err = graven.ErrDenied
+			err = base.ErrDenied
 		}
 		if err != nil {
 			return nil, err

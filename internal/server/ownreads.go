@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/server/access"
 	"graven/internal/server/reads"
@@ -57,10 +57,10 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 		return nil, err
 	}
 	if d.reader() == "" { // he may only look since everybody may
-		return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in vault %q", graven.ErrDenied, d.About().Name())
+		return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in vault %q", base.ErrDenied, d.About().Name())
 	}
 	own, err := s.find(r.Context(), d.About().Name()+reads.Suffix)
-	if errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrNoVault) {
 		return nil, nil
 	}
 	if err != nil {

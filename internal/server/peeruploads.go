@@ -15,7 +15,8 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/server/s3"
@@ -29,7 +30,7 @@ const peerWithin = 5 * time.Second
 // uploadRoutes answers [askPeer].
 func (s *Server) uploadRoutes() http.Handler {
 	mux := http.NewServeMux()
-	asWriter := func(pattern string, serve func(http.ResponseWriter, *http.Request, *graven.Vault, uploads.Owner) error) {
+	asWriter := func(pattern string, serve func(http.ResponseWriter, *http.Request, *vault.Vault, uploads.Owner) error) {
 		mux.Handle(pattern, s.admit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			v, who, err := s.uploadHost().Open(r.Context(), r.FormValue("vault"))
 			if err == nil {
@@ -41,7 +42,7 @@ func (s *Server) uploadRoutes() http.Handler {
 		})))
 	}
 	asWriter("POST /value", s.exportUpload)
-	asWriter("POST /taken", func(_ http.ResponseWriter, r *http.Request, v *graven.Vault, who uploads.Owner) error {
+	asWriter("POST /taken", func(_ http.ResponseWriter, r *http.Request, v *vault.Vault, who uploads.Owner) error {
 		up, err := s.uploads.Whole(r.Context(), v, who, r.FormValue("id"))
 		if err == nil {
 			up.Taken()
@@ -67,7 +68,7 @@ func (s *Server) loadUploads(ctx context.Context, id record.VaultID) {
 	}
 }
 
-func (s *Server) exportUpload(w http.ResponseWriter, r *http.Request, v *graven.Vault, who uploads.Owner) error {
+func (s *Server) exportUpload(w http.ResponseWriter, r *http.Request, v *vault.Vault, who uploads.Owner) error {
 	up, err := s.uploads.Whole(r.Context(), v, who, r.FormValue("id"))
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func askPeer(ctx context.Context, peer http.RoundTripper, path string, query url
 	out.Header.Del("Content-Type") // or a refusal would be in the client's protocol
 	resp, err := peer.RoundTrip(out)
 	if err != nil {
-		return nil, cmp.Or(ctx.Err(), ownerError(graven.ErrBusy, err))
+		return nil, cmp.Or(ctx.Err(), ownerError(base.ErrBusy, err))
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
@@ -139,18 +140,18 @@ func askAll[T any](ctx context.Context, region Region, path string, query url.Va
 }
 
 // uploaded returns the value of an upload, on whichever node that is.
-func (b *builder) uploaded(ctx context.Context, id string) (graven.Content, error) {
+func (b *builder) uploaded(ctx context.Context, id string) (vault.Content, error) {
 	if b.s.region != nil && b.tx.ID != "" && b.sent == nil && b.copies == nil {
 		// An earlier attempt through another node may have used the upload up. Only its record shows that this is a repeat.
 		if _, err := b.s.newest(ctx, b.vault.Name()); err != nil {
-			return graven.Content{}, err
+			return vault.Content{}, err
 		}
 	}
 	owner := b.s.ownerOf(uploadService, id)
 	if owner == nil {
 		up, err := b.s.uploads.Whole(ctx, b.vault, b.desk.who, id)
 		if err != nil {
-			return graven.Content{}, err
+			return vault.Content{}, err
 		}
 		b.sent = append(b.sent, up)
 		return up.Content(b.tx.Class)
@@ -159,24 +160,24 @@ func (b *builder) uploaded(ctx context.Context, id string) (graven.Content, erro
 		return content, nil
 	}
 	if err := b.s.hold(b.desk.who, maxChunk); err != nil {
-		return graven.Content{}, err
+		return vault.Content{}, err
 	}
 	defer b.s.charge(b.desk.who, -maxChunk)
 	from, err := askPeer(ctx, owner, "/value", url.Values{"vault": {b.vault.Name()}, "id": {id}, "class": {b.tx.Class}})
 	if err != nil {
-		return graven.Content{}, err
+		return vault.Content{}, err
 	}
 	defer from.Close()
 	transfer := &lentBody{from: from}
 	content, err := b.s.region.ImportStaged(ctx, b.vault, transfer)
 	if err != nil && transfer.err != nil {
-		err = ownerError(graven.ErrBusy, fmt.Errorf("upload %q: %w", id, transfer.err))
+		err = ownerError(base.ErrBusy, fmt.Errorf("upload %q: %w", id, transfer.err))
 	}
 	if err != nil {
-		return graven.Content{}, err
+		return vault.Content{}, err
 	}
 	if b.copies == nil {
-		b.copies = map[string]graven.Content{}
+		b.copies = map[string]vault.Content{}
 	}
 	if b.copies[id] = content; content.Chunks() == nil {
 		b.s.charge(b.desk.who, int64(content.Size()))

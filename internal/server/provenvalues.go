@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/wire/ledgerpb"
 )
 
@@ -17,7 +19,7 @@ var errNoEntries = errors.New("expected a list subject, or a key at a record or 
 
 // entriesOf returns the versions that a subject is about, with the view at its moment and in its space. Of a history
 // it returns only the newest pageLength, unless that is 0.
-func entriesOf(w *graven.View, subject string, pageLength int) (_ *graven.View, _ iter.Seq2[graven.Entry, error], err error) {
+func entriesOf(w *ledger.View, subject string, pageLength int) (_ *ledger.View, _ iter.Seq2[ledger.Entry, error], err error) {
 	word, rest, _ := strings.Cut(subject, ":")
 	var s record.RangeSubject
 	switch word {
@@ -31,7 +33,7 @@ func entriesOf(w *graven.View, subject string, pageLength int) (_ *graven.View, 
 		err = fmt.Errorf("subject %q: %w", subject, errNoEntries)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: values: %w", graven.ErrInvalid, err)
+		return nil, nil, fmt.Errorf("%w: values: %w", base.ErrInvalid, err)
 	}
 	if w, err = w.AsOf(record.Moment{At: s.At, Time: s.Time}); err != nil {
 		return nil, nil, err
@@ -39,11 +41,11 @@ func entriesOf(w *graven.View, subject string, pageLength int) (_ *graven.View, 
 	w = w.In(s.Space)
 	switch word {
 	case "list":
-		return w, w.List(graven.Query{Prefix: s.Prefix, From: s.From, To: s.To, Limit: int(s.Limit), Reverse: s.Reverse}), nil
+		return w, w.List(ledger.Query{Prefix: s.Prefix, From: s.From, To: s.To, Limit: int(s.Limit), Reverse: s.Reverse}), nil
 	case "past":
-		return w, func(yield func(graven.Entry, error) bool) { yield(w.Get(s.From)) }, nil
+		return w, func(yield func(ledger.Entry, error) bool) { yield(w.Get(s.From)) }, nil
 	}
-	return w, func(yield func(graven.Entry, error) bool) {
+	return w, func(yield func(ledger.Entry, error) bool) {
 		count := 0
 		for e, err := range w.History(s.From) {
 			if count++; !yield(e, err) || count == pageLength {
@@ -63,7 +65,7 @@ func addValues(out *ledgerpb.ProveResponse, p erasureProver, subject string, may
 	}
 	size, has, erased, proven := uint64(0), map[record.ID]bool{}, map[record.ID]bool{}, map[encryption.KeyID]bool{}
 	for e, err := range entries {
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			break
 		}
 		if err != nil {
@@ -86,7 +88,7 @@ func addValues(out *ledgerpb.ProveResponse, p erasureProver, subject string, may
 			}
 		}
 		switch b, key, err := readValue(value, err); {
-		case errors.Is(err, graven.ErrErased), errors.Is(err, graven.ErrNoKey):
+		case errors.Is(err, retention.ErrErased), errors.Is(err, retention.ErrNoKey):
 		case err != nil:
 			return err
 		case key != "":

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/storage/health"
 )
 
@@ -107,13 +107,13 @@ func (s *Server) surveyVaults() (h Health) {
 		}
 		v, err := s.store.Vault(ctx, name)
 		switch {
-		case errors.Is(err, graven.ErrUnfinished), errors.Is(err, graven.ErrNoVault): // a mirror in the making
+		case errors.Is(err, base.ErrUnfinished), errors.Is(err, base.ErrNoVault): // a mirror in the making
 		case err != nil:
 			failed[name] = time.Now()
-		case errors.Is(v.View().Supported(), graven.ErrUnsupported) && v.Status().Mirror == "":
+		case errors.Is(v.View().Supported(), base.ErrUnsupported) && v.Status().Mirror == "":
 			newer++
 		default: // an empty value is not written anywhere, but a poisoned vault refuses it
-			if _, err := v.Stage(ctx, http.NoBody); errors.Is(err, graven.ErrPoisoned) {
+			if _, err := v.Stage(ctx, http.NoBody); errors.Is(err, base.ErrPoisoned) {
 				poisoned++
 			}
 		}

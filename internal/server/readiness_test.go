@@ -12,7 +12,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/storage/fsx"
 	"graven/internal/wire/ledgerpb"
@@ -97,7 +99,7 @@ func TestPoisonedVaultIsReported(t *testing.T) {
 		}
 		return nil
 	})
-	store, err := graven.Create(t.Context(), graven.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(t.Context(), base.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,10 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/proof"
@@ -28,17 +31,17 @@ import (
 
 // makeProof makes a proof and, if the caller holds an older checkpoint, one that the log has
 // only grown since.
-func makeProof(w *graven.View, known uint64, make func() ([]byte, error)) (file, consistency string, err error) {
+func makeProof(w *ledger.View, known uint64, make func() ([]byte, error)) (file, consistency string, err error) {
 	b, err := make()
 	if err != nil || known == 0 || known >= w.Size() {
 		return string(b), "", err
 	}
-	grown, err := w.ProveConsistency(known)
+	grown, err := prove.Consistency(w, known)
 	return string(b), string(grown), err
 }
 
 // proofIf is makeProof for a request that may ask for no proof. Its known size is still answered.
-func proofIf(asked bool, w *graven.View, known uint64, make func() ([]byte, error)) (file, consistency string, err error) {
+func proofIf(asked bool, w *ledger.View, known uint64, make func() ([]byte, error)) (file, consistency string, err error) {
 	if !asked {
 		make = func() ([]byte, error) { return nil, nil }
 	}
@@ -47,7 +50,7 @@ func proofIf(asked bool, w *graven.View, known uint64, make func() ([]byte, erro
 
 // turn waits until one may begin that may take seconds, so that others have the processors too.
 // Call done at its end.
-func (l *ledger) turn(ctx context.Context) (done func(), err error) {
+func (l *ledgerService) turn(ctx context.Context) (done func(), err error) {
 	select {
 	case l.s.turns <- struct{}{}:
 		return func() { <-l.s.turns }, nil
@@ -56,7 +59,7 @@ func (l *ledger) turn(ctx context.Context) (done func(), err error) {
 	}
 }
 
-func (l *ledger) ListVaults(ctx context.Context, r *connect.Request[ledgerpb.ListVaultsRequest]) (*connect.Response[ledgerpb.ListVaultsResponse], error) {
+func (l *ledgerService) ListVaults(ctx context.Context, r *connect.Request[ledgerpb.ListVaultsRequest]) (*connect.Response[ledgerpb.ListVaultsResponse], error) {
 	out := &ledgerpb.ListVaultsResponse{}
 	response := connect.NewResponse(out)
 	names, err := l.s.announceVaults(ctx, r.Header(), response.Header())
@@ -68,14 +71,14 @@ func (l *ledger) ListVaults(ctx context.Context, r *connect.Request[ledgerpb.Lis
 	}
 	for _, name := range names {
 		d, err := l.s.desk(ctx, name)
-		var v *graven.Vault
+		var v *vault.Vault
 		if err == nil {
 			v, err = d.vault(look, nil)
 		}
 		if errors.Is(err, errIncomplete) {
 			response.Header().Set(errkind.CompleteHeader, "false")
 		}
-		if errors.Is(err, graven.ErrDenied) || errors.Is(err, errIncomplete) {
+		if errors.Is(err, base.ErrDenied) || errors.Is(err, errIncomplete) {
 			continue
 		}
 		if err != nil {
@@ -83,7 +86,7 @@ func (l *ledger) ListVaults(ctx context.Context, r *connect.Request[ledgerpb.Lis
 			continue
 		}
 		one := vaultOf(v)
-		if _, err := d.vault(prove, nil); err != nil {
+		if _, err := d.vault(proveRight, nil); err != nil {
 			one.Keys = 0 // he may not count them all
 		}
 		out.Vaults = append(out.Vaults, one)
@@ -91,7 +94,7 @@ func (l *ledger) ListVaults(ctx context.Context, r *connect.Request[ledgerpb.Lis
 	return response, nil
 }
 
-func vaultOf(v *graven.Vault) *ledgerpb.Vault {
+func vaultOf(v *vault.Vault) *ledgerpb.Vault {
 	st, w := v.Status(), v.View() // the log may grow between them
 	return &ledgerpb.Vault{
 		Name: st.Name, Origin: st.Origin, Vkeys: v.VKeys(), Size: w.Size(), Keys: st.Live,
@@ -99,7 +102,7 @@ func vaultOf(v *graven.Vault) *ledgerpb.Vault {
 	}
 }
 
-func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest]) (*connect.Response[ledgerpb.GetResponse], error) {
+func (l *ledgerService) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest]) (*connect.Response[ledgerpb.GetResponse], error) {
 	key, err := keyOf(r.Msg.Key, r.Msg.Key64)
 	if err != nil {
 		return nil, err
@@ -117,12 +120,12 @@ func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest
 		if w.Seq() != w.Size()-1 { // a proof of the past shows whole records
 			scope = nil
 		}
-		if _, err := l.vault(ctx, r.Msg.Vault, prove, scope); err != nil {
+		if _, err := l.vault(ctx, r.Msg.Vault, proveRight, scope); err != nil {
 			return nil, err
 		}
 	}
 	e, err := w.Get(key)
-	absent := errors.Is(err, graven.ErrNotFound) && r.Msg.Prove
+	absent := errors.Is(err, base.ErrNotFound) && r.Msg.Prove
 	if err != nil && !absent {
 		return nil, err
 	}
@@ -138,7 +141,7 @@ func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest
 		return nil, err
 	}
 	out := &ledgerpb.GetResponse{}
-	out.Proof, out.Consistency, err = proofIf(r.Msg.Prove, w, r.Msg.KnownSize, func() ([]byte, error) { return w.ProveKey(key) })
+	out.Proof, out.Consistency, err = proofIf(r.Msg.Prove, w, r.Msg.KnownSize, func() ([]byte, error) { return prove.Key(w, key) })
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +170,7 @@ func prefixOf(text string, raw []byte) ([]byte, error) {
 }
 
 // goOn lets a query go on behind the last key of the page before, within its bounds.
-func goOn(q *graven.Query, after []byte) error {
+func goOn(q *ledger.Query, after []byte) error {
 	if len(after) == 0 {
 		return nil
 	}
@@ -187,7 +190,7 @@ func goOn(q *graven.Query, after []byte) error {
 	return nil
 }
 
-func (l *ledger) List(ctx context.Context, r *connect.Request[ledgerpb.ListRequest]) (*connect.Response[ledgerpb.ListResponse], error) {
+func (l *ledgerService) List(ctx context.Context, r *connect.Request[ledgerpb.ListRequest]) (*connect.Response[ledgerpb.ListResponse], error) {
 	prefix, err := prefixOf(r.Msg.Prefix, r.Msg.Prefix64)
 	if err != nil {
 		return nil, err
@@ -196,7 +199,7 @@ func (l *ledger) List(ctx context.Context, r *connect.Request[ledgerpb.ListReque
 	if err != nil {
 		return nil, err
 	}
-	q := graven.Query{Prefix: prefix, From: r.Msg.From64, To: r.Msg.To64, Reverse: r.Msg.Reverse, Limit: limit(r.Msg.Limit)}
+	q := ledger.Query{Prefix: prefix, From: r.Msg.From64, To: r.Msg.To64, Reverse: r.Msg.Reverse, Limit: limit(r.Msg.Limit)}
 	if err := goOn(&q, r.Msg.After64); err != nil {
 		return nil, err
 	}
@@ -210,14 +213,14 @@ func (l *ledger) List(ctx context.Context, r *connect.Request[ledgerpb.ListReque
 		if r.Msg.At.GetTime() != nil { // the two records around a time are shown whole
 			scope = nil
 		}
-		if _, err := l.vault(ctx, r.Msg.Vault, prove, scope); err != nil {
+		if _, err := l.vault(ctx, r.Msg.Vault, proveRight, scope); err != nil {
 			return nil, err
 		}
 	}
 	if err := reserve(ctx, pageMemory); err != nil {
 		return nil, err
 	}
-	out.Proof, out.Consistency, err = proofIf(r.Msg.Prove, w, r.Msg.KnownSize, func() ([]byte, error) { return w.ProveList(q) })
+	out.Proof, out.Consistency, err = proofIf(r.Msg.Prove, w, r.Msg.KnownSize, func() ([]byte, error) { return prove.List(w, q) })
 	if err != nil {
 		return nil, err
 	}
@@ -233,7 +236,7 @@ func (l *ledger) List(ctx context.Context, r *connect.Request[ledgerpb.ListReque
 	return connect.NewResponse(out), nil
 }
 
-func (l *ledger) ListVersions(ctx context.Context, r *connect.Request[ledgerpb.ListVersionsRequest]) (*connect.Response[ledgerpb.ListVersionsResponse], error) {
+func (l *ledgerService) ListVersions(ctx context.Context, r *connect.Request[ledgerpb.ListVersionsRequest]) (*connect.Response[ledgerpb.ListVersionsResponse], error) {
 	key, err := keyOf(r.Msg.Key, r.Msg.Key64)
 	if err != nil {
 		return nil, err
@@ -248,7 +251,7 @@ func (l *ledger) ListVersions(ctx context.Context, r *connect.Request[ledgerpb.L
 	w := v.View()
 	out := &ledgerpb.ListVersionsResponse{}
 	if r.Msg.Prove {
-		if _, err := l.vault(ctx, r.Msg.Vault, prove, nil); err != nil {
+		if _, err := l.vault(ctx, r.Msg.Vault, proveRight, nil); err != nil {
 			return nil, err
 		}
 		done, err := l.turn(ctx) // it may be far larger than a page
@@ -256,7 +259,7 @@ func (l *ledger) ListVersions(ctx context.Context, r *connect.Request[ledgerpb.L
 			return nil, err
 		}
 		defer done()
-		file, err := w.ProveHistory(key)
+		file, err := prove.History(w, key)
 		if err != nil {
 			return nil, err
 		}
@@ -281,7 +284,7 @@ func (l *ledger) ListVersions(ctx context.Context, r *connect.Request[ledgerpb.L
 	return connect.NewResponse(out), nil
 }
 
-func (l *ledger) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffRequest]) (*connect.Response[ledgerpb.DiffResponse], error) {
+func (l *ledgerService) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffRequest]) (*connect.Response[ledgerpb.DiffResponse], error) {
 	prefix, err := prefixOf(r.Msg.Prefix, r.Msg.Prefix64)
 	if err != nil {
 		return nil, err
@@ -298,7 +301,7 @@ func (l *ledger) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffReque
 		return nil, err
 	}
 	defer done()
-	q := graven.Query{Prefix: prefix}
+	q := ledger.Query{Prefix: prefix}
 	if err := goOn(&q, r.Msg.After64); err != nil {
 		return nil, err
 	}
@@ -314,7 +317,7 @@ func (l *ledger) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffReque
 		return nil, err
 	}
 	out := &ledgerpb.DiffResponse{}
-	for c, err := range graven.Diff(before.ListChanged(after, q), after.ListChanged(before, q)) {
+	for c, err := range ledger.Diff(before.ListChanged(after, q), after.ListChanged(before, q)) {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -334,7 +337,7 @@ func (l *ledger) Diff(ctx context.Context, r *connect.Request[ledgerpb.DiffReque
 	return connect.NewResponse(out), nil
 }
 
-func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveRequest]) (*connect.Response[ledgerpb.ProveResponse], error) {
+func (l *ledgerService) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveRequest]) (*connect.Response[ledgerpb.ProveResponse], error) {
 	if r.Msg.Subject == "" {
 		return nil, invalid("subject: a value is required")
 	}
@@ -347,7 +350,7 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 	if err != nil {
 		return nil, err
 	}
-	showsRows := a == prove && prefix == nil && hasTables(v) // whole records are shown, and keys of tables have values in them
+	showsRows := a == proveRight && prefix == nil && hasTables(v) // whole records are shown, and keys of tables have values in them
 	managerReads := a == manage && !showsOnlySettings(r.Msg.Subject)
 	if showsRows || managerReads {
 		if _, err := l.vault(ctx, r.Msg.Vault, read, nil); err != nil {
@@ -375,7 +378,7 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 	if paged = paged && most > 0 && a != manage; paged {
 		subject = "past:" + rest
 	}
-	out.Proof, out.Consistency, err = makeProof(w, r.Msg.KnownSize, func() ([]byte, error) { return w.Prove(subject) })
+	out.Proof, out.Consistency, err = makeProof(w, r.Msg.KnownSize, func() ([]byte, error) { return prove.Subject(w, subject) })
 	if err == nil && paged {
 		out.Versions, err = proveVersions(w, r.Msg.Subject, most)
 	}
@@ -387,7 +390,7 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 		if err != nil {
 			return nil, err
 		}
-		granted, _ := d.ScopeOf(prove, prefix)
+		granted, _ := d.ScopeOf(proveRight, prefix)
 		err = addValues(out, erasureProver{ctx, w, granted}, r.Msg.Subject, retains(v), r.Header().Get(signedwire.EventsHeader) != "")
 		if err != nil {
 			return nil, err
@@ -403,8 +406,8 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 }
 
 // hasTables reports whether SQL has ever made a table in a vault.
-func hasTables(v *graven.Vault) bool {
-	for range v.View().In(record.SpaceSQL).List(graven.Query{Limit: 1}) {
+func hasTables(v *vault.Vault) bool {
+	for range v.View().In(record.SpaceSQL).List(ledger.Query{Limit: 1}) {
 		return true
 	}
 	return false
@@ -415,7 +418,7 @@ func hasTables(v *graven.Vault) bool {
 func scopeOf(subject string) (a action, prefix []byte) {
 	word, rest, colon := strings.Cut(subject, ":")
 	if !colon {
-		return prove, []byte(subject) // a key, whatever it is called
+		return proveRight, []byte(subject) // a key, whatever it is called
 	}
 	space := record.SpaceUser
 	switch word {
@@ -424,7 +427,7 @@ func scopeOf(subject string) (a action, prefix []byte) {
 	case "list", "count":
 		if s, err := record.ParseRangeSubject(rest); err == nil {
 			if space, prefix = s.Space, s.Prefix; isFact(space, prefix) {
-				return prove, nil
+				return proveRight, nil
 			}
 			if !s.Time.IsZero() { // the two records around it are shown whole
 				prefix = nil
@@ -440,7 +443,7 @@ func scopeOf(subject string) (a action, prefix []byte) {
 		prefix, _ = base64.StdEncoding.Strict().DecodeString(rest)
 	case "space":
 		if stream, is := strings.CutPrefix(subject, eventsearch.DeclarationSubject("")); is && events.CheckName(stream) == nil {
-			return prove, []byte(events.KeyPrefix(stream)) // a search with dates needs it
+			return proveRight, []byte(events.KeyPrefix(stream)) // a search with dates needs it
 		}
 		if space = record.SpaceSystem; strings.HasPrefix(rest, hex.EncodeToString([]byte{record.SpaceSQL})+":") {
 			space = record.SpaceSQL
@@ -452,7 +455,7 @@ func scopeOf(subject string) (a action, prefix []byte) {
 	}
 	switch space {
 	case record.SpaceUser:
-		return prove, prefix
+		return proveRight, prefix
 	case record.SpaceSQL:
 		return read, nil // tables are for who may see all, and their keys have values in them
 	case record.SpaceHidden:
@@ -461,7 +464,7 @@ func scopeOf(subject string) (a action, prefix []byte) {
 	return manage, nil // grants
 }
 
-func (l *ledger) ProveConsistency(ctx context.Context, r *connect.Request[ledgerpb.ProveConsistencyRequest]) (*connect.Response[ledgerpb.ProveConsistencyResponse], error) {
+func (l *ledgerService) ProveConsistency(ctx context.Context, r *connect.Request[ledgerpb.ProveConsistencyRequest]) (*connect.Response[ledgerpb.ProveConsistencyResponse], error) {
 	v, err := l.vault(ctx, r.Msg.Vault, look, nil)
 	if err != nil {
 		return nil, err
@@ -475,7 +478,7 @@ func (l *ledger) ProveConsistency(ctx context.Context, r *connect.Request[ledger
 	}
 	out := &ledgerpb.ProveConsistencyResponse{}
 	for _, size := range r.Msg.OldSizes {
-		file, err := w.ProveConsistency(size)
+		file, err := prove.Consistency(w, size)
 		if err != nil {
 			return nil, err
 		}
@@ -494,7 +497,7 @@ func timeOf(t time.Time) *timestamppb.Timestamp {
 	return timestamppb.New(t)
 }
 
-func (l *ledger) ListSnapshots(ctx context.Context, r *connect.Request[ledgerpb.ListSnapshotsRequest]) (*connect.Response[ledgerpb.ListSnapshotsResponse], error) {
+func (l *ledgerService) ListSnapshots(ctx context.Context, r *connect.Request[ledgerpb.ListSnapshotsRequest]) (*connect.Response[ledgerpb.ListSnapshotsResponse], error) {
 	v, err := l.vault(ctx, r.Msg.Vault, readLog, nil)
 	if err != nil {
 		return nil, err
@@ -507,6 +510,6 @@ func (l *ledger) ListSnapshots(ctx context.Context, r *connect.Request[ledgerpb.
 	return connect.NewResponse(out), err
 }
 
-func snapshotOf(s graven.SnapshotInfo) *ledgerpb.Snapshot {
+func snapshotOf(s vault.SnapshotInfo) *ledgerpb.Snapshot {
 	return &ledgerpb.Snapshot{Number: s.Number, Position: s.Position, Time: timestamppb.New(s.Time), Seq: s.Seq, Manifest: s.Manifest.String(), Pages: s.Pages}
 }

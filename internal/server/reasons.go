@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strconv"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
@@ -22,7 +23,7 @@ func writes(op *ledgerpb.Op) bool {
 
 // mayAppend returns the vault if the caller may append a value. That requires the right to write all keys, except for a
 // reason that concludes other writes.
-func (b *builder) mayAppend(m *ledgerpb.Append, concludes bool) (*graven.Vault, error) {
+func (b *builder) mayAppend(m *ledgerpb.Append, concludes bool) (*vault.Vault, error) {
 	if m.GetType() != record.TypeReason {
 		return b.desk.May(write, nil)
 	}
@@ -49,7 +50,7 @@ func (s *Server) getReason(w http.ResponseWriter, r *http.Request) {
 	s.serveOp(w, r, v, seq, op)
 }
 
-func (s *Server) reasonOf(r *http.Request) (v *graven.Vault, seq uint64, reason record.Op, err error) {
+func (s *Server) reasonOf(r *http.Request) (v *vault.Vault, seq uint64, reason record.Op, err error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, 0, reason, err
@@ -68,14 +69,14 @@ func (s *Server) reasonOf(r *http.Request) (v *graven.Vault, seq uint64, reason 
 	ops, err := view.Ops(seq)
 	covers := func(prefix []byte) bool { return writesOnlyUnder(ops, prefix) }
 	if len(scope) > 0 && !slices.ContainsFunc(d.Scopes(read), covers) {
-		return nil, 0, reason, errreason.NeedsGrant.Errorf("%w: %q may read only the reasons of transactions that write nothing but keys with the prefix %q", graven.ErrDenied, d.Actor, scope)
+		return nil, 0, reason, errreason.NeedsGrant.Errorf("%w: %q may read only the reasons of transactions that write nothing but keys with the prefix %q", base.ErrDenied, d.Actor, scope)
 	}
 	for _, op := range slices.Backward(ops) {
 		if op.IsReason() {
 			return v, seq, op, nil
 		}
 	}
-	return nil, 0, reason, cmp.Or(err, fmt.Errorf("the reason of record %d: %w", seq, graven.ErrNotFound))
+	return nil, 0, reason, cmp.Or(err, fmt.Errorf("the reason of record %d: %w", seq, base.ErrNotFound))
 }
 
 // writesOnlyUnder reports whether ops write keys with a prefix, and no other data. Companions and locks do not count.

@@ -6,12 +6,13 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/wire/ledgerpb"
 )
 
 // records reads lines from a record on: what an answer may hold of them.
-func records(w *graven.View, from uint64, most int) (lines []string, err error) {
+func records(w *ledger.View, from uint64, most int) (lines []string, err error) {
 	bytes := 0
 	for seq := from; seq < w.Size() && len(lines) < most && bytes < maxLines; seq++ {
 		line, err := w.Record(seq)
@@ -24,7 +25,7 @@ func records(w *graven.View, from uint64, most int) (lines []string, err error) 
 	return lines, nil
 }
 
-func (l *ledger) ListRecords(ctx context.Context, r *connect.Request[ledgerpb.ListRecordsRequest]) (*connect.Response[ledgerpb.ListRecordsResponse], error) {
+func (l *ledgerService) ListRecords(ctx context.Context, r *connect.Request[ledgerpb.ListRecordsRequest]) (*connect.Response[ledgerpb.ListRecordsResponse], error) {
 	v, err := l.vault(ctx, r.Msg.Vault, readLog, nil)
 	if err != nil {
 		return nil, err
@@ -48,13 +49,13 @@ func (l *ledger) ListRecords(ctx context.Context, r *connect.Request[ledgerpb.Li
 	if out.Edge, err = edgeOf(w, q.From); err != nil {
 		return nil, err
 	}
-	file, err := w.ProveConsistency(q.From + uint64(len(out.Records)))
+	file, err := prove.Consistency(w, q.From+uint64(len(out.Records)))
 	out.Proof = string(file)
 	return connect.NewResponse(out), err
 }
 
 // recordsOfKind is records, of one kind and backwards.
-func recordsOfKind(w *graven.View, kind string, before uint64, most int) (lines []string, err error) {
+func recordsOfKind(w *ledger.View, kind string, before uint64, most int) (lines []string, err error) {
 	bytes := 0
 	for seq, err := range w.OfKind(kind) {
 		if err != nil || len(lines) == most || bytes >= maxLines {
@@ -71,8 +72,8 @@ func recordsOfKind(w *graven.View, kind string, before uint64, most int) (lines 
 	return lines, nil
 }
 
-// edgeOf is [graven.View.Edge] in base64.
-func edgeOf(w *graven.View, size uint64) (edge []string, err error) {
+// edgeOf is [ledger.View.Edge] in base64.
+func edgeOf(w *ledger.View, size uint64) (edge []string, err error) {
 	hashes, err := w.Edge(size)
 	for _, hash := range hashes {
 		edge = append(edge, hash.String())

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"graven/internal/engine/prove"
 	"graven/internal/format/merkle"
 	"graven/internal/server"
 	"graven/internal/wire/ledgerpb"
@@ -115,7 +116,7 @@ func TestRecordsWithAProof(t *testing.T) {
 		for _, line := range a.Records {
 			tree.Append(merkle.LeafHash([]byte(line)))
 		}
-		want, err := w.ProveConsistency(min(from+3, w.Size()))
+		want, err := prove.Consistency(w, min(from+3, w.Size()))
 		if err != nil || a.Proof != string(want) || !strings.Contains(a.Proof, tree.Root().String()) {
 			t.Errorf("from %d: edge and records give %v at %d: %v\n%s", from, tree.Root(), tree.Size(), err, a.Proof)
 		}

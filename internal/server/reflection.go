@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 	"connectrpc.com/grpcreflect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server/routes"
 	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 )
@@ -49,7 +49,7 @@ func healthReflection() *http.ServeMux {
 			case places <- struct{}{}:
 				defer func() { <-places }()
 			default:
-				refuseAs(w, r, fmt.Errorf("%w: %d clients are already using reflection", graven.ErrBusy, cap(places)))
+				refuseAs(w, r, fmt.Errorf("%w: %d clients are already using reflection", base.ErrBusy, cap(places)))
 				return
 			}
 			control, end := http.NewResponseController(w), time.Now().Add(bodyPause/3)

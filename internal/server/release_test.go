@@ -8,15 +8,18 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/storage/fsx"
 )
 
 func TestServerWithNewerTablesIsNotReady(t *testing.T) {
 	t.Parallel()
-	store, err := graven.Create(t.Context(), graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader}, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(t.Context(), base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader}, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,9 +28,9 @@ func TestServerWithNewerTablesIsNotReady(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
-	tx.Put([]byte("/catalog"), graven.Bytes([]byte(`{"v":99,"last":1}`)), graven.PutOptions{})
+	tx.Put([]byte("/catalog"), vault.Bytes([]byte(`{"v":99,"last":1}`)), vault.PutOptions{})
 	if _, err := v.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +49,7 @@ func TestServerWithNewerTablesIsNotReady(t *testing.T) {
 		}
 	}
 	expect("/readyz", http.StatusServiceUnavailable, "newer release")
-	if _, err := store.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"}); err != nil {
+	if _, err := store.CreateVault(t.Context(), base.CreateOptions{Vault: "other"}); err != nil {
 		t.Fatal(err)
 	}
 	expect("/readyz", http.StatusOK, "warning: 1 of 2 vaults")

@@ -13,7 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/server/routes"
 	"graven/internal/server/storesocket"
@@ -80,7 +81,7 @@ func prepareBody(route *routes.Rules, r *http.Request) error {
 	case route.Body == routes.Piecewise && from.Declared():
 		return readAhead(r, maxDigested, "body with a digest (send it in smaller parts)")
 	case route.Body == routes.ReadToEnd && b != nil && b.limit > 0 && r.ContentLength > b.limit+messageHead:
-		return &graven.LimitError{Field: "request", Value: uint64(r.ContentLength), Limit: uint64(b.limit)}
+		return &base.LimitError{Field: "request", Value: uint64(r.ContentLength), Limit: uint64(b.limit)}
 	case route.Body == routes.ReadToEnd && b != nil && b.limit > maxAsk && r.ContentLength < 0:
 		// connect doubles its buffer, and would take three times the limit to refuse an endless body.
 		return readAhead(r, b.limit+messageHead, "request")
@@ -110,7 +111,7 @@ func skipBody(route *routes.Rules, r *http.Request) error {
 func readPieces(r *http.Request, limit int64, what string) (pieces net.Buffers, err error) {
 	limit = min(limit, bodyOf(r.Context()).s.opts.Memory/share) // more would be refused as busy for ever
 	if r.ContentLength > limit {
-		return nil, &graven.LimitError{Field: what, Value: uint64(r.ContentLength), Limit: uint64(limit)}
+		return nil, &base.LimitError{Field: what, Value: uint64(r.ContentLength), Limit: uint64(limit)}
 	}
 	bodyOf(r.Context()).most = limit
 	var free []byte
@@ -124,7 +125,7 @@ func readPieces(r *http.Request, limit int64, what string) (pieces net.Buffers, 
 		last := &pieces[len(pieces)-1]
 		*last, free = (*last)[:len(*last)+n], free[n:]
 		if total += int64(n); total > limit {
-			return nil, &graven.LimitError{Field: what, Value: uint64(total), Limit: uint64(limit)}
+			return nil, &base.LimitError{Field: what, Value: uint64(total), Limit: uint64(limit)}
 		}
 	}
 	if !errors.Is(err, io.EOF) {
@@ -145,7 +146,7 @@ func readWhole(r *http.Request, limit int64) ([]byte, error) {
 	return bytes.Join(pieces, nil), err
 }
 
-// digested is a request body that ends with [graven.ErrInvalid] if a digest is wrong.
+// digested is a request body that ends with [base.ErrInvalid] if a digest is wrong.
 type digested struct {
 	from *digest.Reader
 	io.Closer
@@ -182,7 +183,7 @@ func (s *Server) withUploadedBody(next http.Handler) http.Handler {
 // uploadHost is what uploads need of the server.
 func (s *Server) uploadHost() uploads.Host {
 	return uploads.Host{
-		Open: func(ctx context.Context, vault string) (*graven.Vault, uploads.Owner, error) {
+		Open: func(ctx context.Context, vault string) (*vault.Vault, uploads.Owner, error) {
 			d, err := s.desk(ctx, vault)
 			if err != nil {
 				return nil, nil, err

@@ -14,7 +14,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/server/routes"
 	"graven/internal/wire/conditional"
@@ -75,7 +75,7 @@ func (s *selection) length() (n uint64) {
 }
 
 func errPrecondition(header string) error {
-	return fmt.Errorf("%w: the condition in %s is not met", graven.ErrConflict, header)
+	return fmt.Errorf("%w: the condition in %s is not met", base.ErrConflict, header)
 }
 
 // respond writes the response. The caller has set Content-Type and the headers for caches.

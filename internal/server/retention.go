@@ -9,10 +9,13 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/routes"
 	"graven/internal/util/slicex"
 	"graven/internal/wire/ledgerpb"
@@ -22,7 +25,7 @@ import (
 )
 
 // retentionService implements [ledgerpbconnect.RetentionServiceHandler].
-type retentionService struct{ ledger }
+type retentionService struct{ ledgerService }
 
 func (l *retentionService) GetRetention(ctx context.Context, r *connect.Request[ledgerpb.GetRetentionRequest]) (*connect.Response[ledgerpb.GetRetentionResponse], error) {
 	d, err := l.s.desk(ctx, r.Msg.Vault)
@@ -33,7 +36,7 @@ func (l *retentionService) GetRetention(ctx context.Context, r *connect.Request[
 	if err != nil {
 		return nil, err
 	}
-	o, err := v.Retention().Overview(ctx)
+	o, err := retentionadmin.New(v).Overview(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +48,7 @@ func (l *retentionService) GetRetention(ctx context.Context, r *connect.Request[
 }
 
 // longRead admits a read of keys with a prefix that may take seconds. Call done at its end.
-func (l *retentionService) longRead(ctx context.Context, vault string, prefix []byte) (r *graven.Retention, done func(), err error) {
+func (l *retentionService) longRead(ctx context.Context, vault string, prefix []byte) (r *disposal.Retention, done func(), err error) {
 	v, err := l.vault(ctx, vault, read, prefix)
 	if err != nil {
 		return nil, nil, err
@@ -54,7 +57,7 @@ func (l *retentionService) longRead(ctx context.Context, vault string, prefix []
 		return nil, nil, err
 	}
 	done, err = l.turn(ctx)
-	return v.Retention(), done, err
+	return disposal.RetentionOf(v), done, err
 }
 
 // ShowRetention needs only the right to read the key: every rule that it names covers that key.
@@ -94,7 +97,7 @@ type changeRequest interface {
 }
 
 // author admits a change, and returns it with its author.
-func (l *retentionService) author(ctx context.Context, m changeRequest) (v *graven.Vault, by retention.Change, err error) {
+func (l *retentionService) author(ctx context.Context, m changeRequest) (v *vault.Vault, by retention.Change, err error) {
 	d, err := l.s.desk(ctx, m.GetVault())
 	if err != nil {
 		return nil, by, err
@@ -109,7 +112,7 @@ func (l *retentionService) author(ctx context.Context, m changeRequest) (v *grav
 }
 
 // changeVault admits a change, lets apply make it, and returns its record.
-func (l *retentionService) changeVault(ctx context.Context, m changeRequest, apply func(*graven.Vault, retention.Change) (uint64, error)) (uint64, error) {
+func (l *retentionService) changeVault(ctx context.Context, m changeRequest, apply func(*vault.Vault, retention.Change) (uint64, error)) (uint64, error) {
 	v, by, err := l.author(ctx, m)
 	if err != nil {
 		return 0, err
@@ -128,7 +131,7 @@ func (l *retentionService) changeVault(ctx context.Context, m changeRequest, app
 
 // change is changeVault for the typed API.
 func (l *retentionService) change(ctx context.Context, m changeRequest, apply func(retention.Manager, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	seq, err := l.changeVault(ctx, m, func(v *graven.Vault, by retention.Change) (uint64, error) { return apply(l.s.classesOf(v), by) })
+	seq, err := l.changeVault(ctx, m, func(v *vault.Vault, by retention.Change) (uint64, error) { return apply(l.s.classesOf(v), by) })
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +140,7 @@ func (l *retentionService) change(ctx context.Context, m changeRequest, apply fu
 
 // erase runs a shred or a disposal. destroy reports whether it may have written records. Missing time stamps and
 // cosignatures are warnings instead of errors, because the caller needs the report.
-func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bool, destroy func() (wrote bool, err error)) (warnings []notice.Notice, err error) {
+func (l *retentionService) erase(ctx context.Context, v *vault.Vault, dryRun bool, destroy func() (wrote bool, err error)) (warnings []notice.Notice, err error) {
 	if dryRun { // it is a read: it names keys, and leaves no record in the vault
 		_, done, err := l.longRead(ctx, v.Name(), nil)
 		if err != nil {
@@ -212,7 +215,7 @@ func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[l
 func reopen(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
 	reopener, can := manager.(retention.Reopener)
 	if !can {
-		return 0, fmt.Errorf("%w: this server's retention manager cannot reopen", graven.ErrUnsupported)
+		return 0, fmt.Errorf("%w: this server's retention manager cannot reopen", base.ErrUnsupported)
 	}
 	return reopener.Reopen(ctx, s, by)
 }
@@ -245,8 +248,8 @@ func (l *retentionService) ConfirmClock(ctx context.Context, r *connect.Request[
 }
 
 // shredKeys is the default of [Options.Shred].
-func shredKeys(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error) {
-	return v.Retention().Shred(ctx, r)
+func shredKeys(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error) {
+	return retentionadmin.New(v).Shred(ctx, r)
 }
 
 // maxTrailerReport bounds a report in a gRPC error, in bytes. Many clients accept only 8 KiB of headers.
@@ -288,7 +291,7 @@ func (e *changeError) Unwrap() error { return e.error }
 
 // Is tells a refusal by the rules from one for lack of rights.
 func (e *changeError) Is(target error) bool {
-	return target == retentionwire.ErrRule && errors.Is(e.error, graven.ErrDenied)
+	return target == retentionwire.ErrRule && errors.Is(e.error, base.ErrDenied)
 }
 
 // addRetentionDetail adds to an error of the typed API what its cause says about retention.

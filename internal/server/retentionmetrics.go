@@ -5,8 +5,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/maintenance/check"
 )
 
 var (
@@ -16,7 +17,7 @@ var (
 )
 
 // collectRetention reports the state of a vault's keyring and clock.
-func collectRetention(to chan<- prometheus.Metric, v *graven.Vault) {
+func collectRetention(to chan<- prometheus.Metric, v *vault.Vault) {
 	if keys, err := v.Keyring().Describe(); err == nil { // otherwise the status has a warning
 		to <- prometheus.MustNewConstMetric(keyringFiles, prometheus.GaugeValue, float64(keys.Files), v.Name())
 		to <- prometheus.MustNewConstMetric(unbackedKeys, prometheus.GaugeValue, float64(keys.Unbacked), v.Name())
@@ -28,6 +29,6 @@ func collectRetention(to chan<- prometheus.Metric, v *graven.Vault) {
 	to <- prometheus.MustNewConstMetric(clockWarning, prometheus.GaugeValue, warned, v.Name())
 }
 
-func clockWarnings(v *graven.Vault) []notice.Notice {
-	return slices.DeleteFunc(v.Warnings(), func(n notice.Notice) bool { return n.Kind != notice.Clock })
+func clockWarnings(v *vault.Vault) []notice.Notice {
+	return slices.DeleteFunc(check.Warnings(v), func(n notice.Notice) bool { return n.Kind != notice.Clock })
 }

@@ -7,15 +7,17 @@ import (
 	"strconv"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/routes"
 	"graven/internal/wire/retentionwire"
 )
 
 // retentionRoutes are plain routes, because a new method of the typed API would break those who implement its interfaces.
 func (s *Server) retentionRoutes() []routes.Route {
-	l := &retentionService{ledger{s}}
+	l := &retentionService{ledgerService{s}}
 	return []routes.Route{
 		l.writeOffRoute(), l.endRoute(), l.removalRoute(),
 		{
@@ -64,7 +66,7 @@ func (r plainRequest) GetReason() string { return r.by.Reason }
 func (r plainRequest) GetOverride() bool { return r.by.Override }
 
 // plainChange decodes a request into body, of which asked is a part, and lets apply make the change.
-func (l *retentionService) plainChange(r *http.Request, body any, asked *retention.Change, apply func(*graven.Vault, retention.Change) (uint64, error)) (any, error) {
+func (l *retentionService) plainChange(r *http.Request, body any, asked *retention.Change, apply func(*vault.Vault, retention.Change) (uint64, error)) (any, error) {
 	if err := decodeKnown(r, body); err != nil { // a misspelled value of a scope would select the whole vault
 		return nil, invalid("request body: %v", err)
 	}
@@ -73,9 +75,9 @@ func (l *retentionService) plainChange(r *http.Request, body any, asked *retenti
 }
 
 // classesOf is [Options.Retention] with its default.
-func (s *Server) classesOf(v *graven.Vault) retention.Manager {
+func (s *Server) classesOf(v *vault.Vault) retention.Manager {
 	if s.opts.Retention == nil {
-		return v.Retention()
+		return disposal.RetentionOf(v)
 	}
 	return s.opts.Retention(v)
 }
@@ -91,7 +93,7 @@ func checkTable(manager retention.Manager, s retention.Scope) error {
 
 func (l *retentionService) putBinding(r *http.Request) (any, error) {
 	var q retentionwire.BindingChange
-	return l.plainChange(r, &q, &q.Change, func(v *graven.Vault, by retention.Change) (uint64, error) {
+	return l.plainChange(r, &q, &q.Change, func(v *vault.Vault, by retention.Change) (uint64, error) {
 		ctx := rehearsedIf(r.Context(), q.DryRun)
 		if !q.Remove {
 			if err := checkTable(l.s.classesOf(v), q.Scope); err != nil {
@@ -101,41 +103,41 @@ func (l *retentionService) putBinding(r *http.Request) (any, error) {
 		}
 		switch {
 		case !q.Remove && by.Sign != nil: // a client cannot sign the rows of an altered table
-			return v.Retention().Bind(ctx, q.Binding, by)
+			return retentionadmin.New(v).Bind(ctx, q.Binding, by)
 		case !q.Remove:
 			return l.s.classesOf(v).(retention.Binder).Bind(ctx, q.Binding, by)
 		case q.Binding != retention.Binding{Scope: q.Scope}:
 			return 0, invalid("remove: expected a scope, without a class or a subject")
 		}
-		return v.Retention().Unbind(ctx, q.Scope, by)
+		return retentionadmin.New(v).Unbind(ctx, q.Scope, by)
 	})
 }
 
 func (l *retentionService) putApprovers(r *http.Request) (any, error) {
 	var q retentionwire.ApproversChange
-	return l.plainChange(r, &q, &q.Change, func(v *graven.Vault, by retention.Change) (uint64, error) {
+	return l.plainChange(r, &q, &q.Change, func(v *vault.Vault, by retention.Change) (uint64, error) {
 		if q.Off != q.IsZero() {
 			return 0, invalid("expected either actions and actors, or off: true")
 		}
 		if err := l.s.canApprove(v, q.Approvers); err != nil {
 			return 0, err
 		}
-		return v.Retention().SetApprovers(r.Context(), q.Approvers, by)
+		return retentionadmin.New(v).SetApprovers(r.Context(), q.Approvers, by)
 	})
 }
 
 func (l *retentionService) putApproval(r *http.Request) (any, error) {
 	var q retentionwire.Approval
-	return l.plainChange(r, &q, &q.Change, func(v *graven.Vault, by retention.Change) (uint64, error) {
+	return l.plainChange(r, &q, &q.Change, func(v *vault.Vault, by retention.Change) (uint64, error) {
 		if q.Withdraw != q.Until.IsZero() {
 			return 0, invalid("expected either until, or withdraw: true")
 		}
-		return v.Retention().Approve(r.Context(), q.Action, q.Until, by)
+		return retentionadmin.New(v).Approve(r.Context(), q.Action, q.Until, by)
 	})
 }
 
 // survey answers with a report that reads the whole log.
-func (l *retentionService) survey(r *http.Request, report func(*graven.Retention) (any, error)) (any, error) {
+func (l *retentionService) survey(r *http.Request, report func(*disposal.Retention) (any, error)) (any, error) {
 	manager, done, err := l.longRead(r.Context(), r.PathValue("vault"), nil)
 	if err != nil {
 		return nil, err
@@ -153,7 +155,7 @@ func (l *retentionService) survey(r *http.Request, report func(*graven.Retention
 }
 
 func (l *retentionService) getCoverage(r *http.Request) (any, error) {
-	return l.survey(r, func(m *graven.Retention) (any, error) { return m.Coverage(r.Context(), r.URL.Query().Get("prefix")) })
+	return l.survey(r, func(m *disposal.Retention) (any, error) { return m.Coverage(r.Context(), r.URL.Query().Get("prefix")) })
 }
 
 func (l *retentionService) getExpiry(r *http.Request) (any, error) {
@@ -163,7 +165,7 @@ func (l *retentionService) getExpiry(r *http.Request) (any, error) {
 	if err != nil || days < 0 || days > maxDays {
 		return nil, invalid("days %.40q: expected a number from 0 to %d", asked, maxDays)
 	}
-	return l.survey(r, func(m *graven.Retention) (any, error) {
+	return l.survey(r, func(m *disposal.Retention) (any, error) {
 		return m.Expiry(r.Context(), r.URL.Query().Get("prefix"), time.Duration(days)*24*time.Hour)
 	})
 }
@@ -171,5 +173,5 @@ func (l *retentionService) getExpiry(r *http.Request) (any, error) {
 func (l *retentionService) getEffect(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	change := retention.Action{Kind: retention.ActionKind(q.Get("kind")), Target: q.Get("target"), To: q.Get("value")}
-	return l.survey(r, func(m *graven.Retention) (any, error) { return m.Effect(r.Context(), change) })
+	return l.survey(r, func(m *disposal.Retention) (any, error) { return m.Effect(r.Context(), change) })
 }

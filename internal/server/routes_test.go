@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server"
 	"graven/internal/wire/ledgerpb"
 )
@@ -243,7 +243,7 @@ func TestRights(t *testing.T) {
 	if len(routes) != len(entries) {
 		t.Errorf("%d routes, and %d entries in this test", len(routes), len(entries))
 	}
-	other, err := r.store.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"})
+	other, err := r.store.CreateVault(t.Context(), base.CreateOptions{Vault: "other"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -364,7 +364,7 @@ func TestPublicLogs(t *testing.T) {
 		t.Errorf("records: %s: %s", a.Status, text)
 	}
 	// What this program does not understand of a grant may be a bound on it.
-	other, err := r.store.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"})
+	other, err := r.store.CreateVault(t.Context(), base.CreateOptions{Vault: "other"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server"
 	"graven/internal/wire/digest"
 	"graven/internal/wire/ledgerpb"
@@ -155,7 +155,7 @@ func TestHeadersThatOnlyReadsIgnore(t *testing.T) {
 	r := start(t, server.Options{SQL: func(ctx context.Context, who *server.Guest, body []byte) (any, error) {
 		_, _, _, err := who.EnterTables(ctx, string(body) == "INSERT")
 		if err != nil { // as a session of SQL reports it
-			err = graven.ErrDenied
+			err = base.ErrDenied
 		}
 		return nil, err
 	}})

@@ -8,7 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/keyprefix"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -52,13 +53,13 @@ func printableASCII(text string) string {
 	return out.String()
 }
 
-func catalogOf(v *graven.Vault) ruleadvice.Catalog {
-	return func(prefix []byte) iter.Seq2[graven.Entry, error] {
-		return v.View().In(record.SpaceSQL).List(graven.Query{Prefix: prefix, Limit: 1})
+func catalogOf(v *vault.Vault) ruleadvice.Catalog {
+	return func(prefix []byte) iter.Seq2[ledger.Entry, error] {
+		return v.View().In(record.SpaceSQL).List(ledger.Query{Prefix: prefix, Limit: 1})
 	}
 }
 
-func grantWarnings(v *graven.Vault, g Grant) (warnings []string) {
+func grantWarnings(v *vault.Vault, g Grant) (warnings []string) {
 	if g.Prefix != "" { // a request cannot tell an empty prefix from none
 		warnings = append(keyprefix.RuleWarnings(g.Prefix), ruleadvice.Prefix(v.View().List, g.Prefix)...)
 	}
@@ -68,7 +69,7 @@ func grantWarnings(v *graven.Vault, g Grant) (warnings []string) {
 	return warnings
 }
 
-func scopeWarnings(v *graven.Vault, s retention.Scope) []string {
+func scopeWarnings(v *vault.Vault, s retention.Scope) []string {
 	if s, _ = s.Dates(); s.Kind == retention.OfTable {
 		return catalogOf(v).Table(s.Value)
 	}
@@ -76,7 +77,7 @@ func scopeWarnings(v *graven.Vault, s retention.Scope) []string {
 }
 
 // changeWarnings returns those for a request of the retention service.
-func changeWarnings(v *graven.Vault, m changeRequest) []string {
+func changeWarnings(v *vault.Vault, m changeRequest) []string {
 	switch m := m.(type) {
 	case *ledgerpb.ReleaseHoldRequest: // it names a rule that exists
 	case interface{ GetScope() *ledgerpb.Scope }:

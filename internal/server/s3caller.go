@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/server/reads"
 	"graven/internal/server/s3"
@@ -42,7 +44,7 @@ func (c *s3Caller) deskOf(bucket string) (*desk, error) {
 	return d, err
 }
 
-func (c *s3Caller) Open(bucket string, a s3.Action, prefix []byte) (*graven.Vault, string, error) {
+func (c *s3Caller) Open(bucket string, a s3.Action, prefix []byte) (*vault.Vault, string, error) {
 	d, err := c.deskOf(bucket)
 	if err != nil {
 		return nil, "", err
@@ -57,7 +59,7 @@ func (c *s3Caller) Open(bucket string, a s3.Action, prefix []byte) (*graven.Vaul
 	return v, d.actor(), nil
 }
 
-func (c *s3Caller) Commit(v *graven.Vault, tx *graven.Tx) (*graven.Receipt, error) {
+func (c *s3Caller) Commit(v *vault.Vault, tx *vault.Tx) (*vault.Receipt, error) {
 	d, err := c.deskOf(v.Name())
 	if err != nil {
 		return nil, err
@@ -76,8 +78,8 @@ func (c *s3Caller) Commit(v *graven.Vault, tx *graven.Tx) (*graven.Receipt, erro
 
 func (c *s3Caller) Show(e reads.Event, items *reads.Items) error { return c.body.record(e, items) }
 
-func (c *s3Caller) Value(v *graven.Vault, e graven.Entry) (s3.Value, error) {
-	value := &valueReader{s: c.gate.s, ctx: c.context(), open: func() (*graven.Value, error) { return sealed(v.View().Value(e)) }, memory: int64(e.Size)}
+func (c *s3Caller) Value(v *vault.Vault, e ledger.Entry) (s3.Value, error) {
+	value := &valueReader{s: c.gate.s, ctx: c.context(), open: func() (*ledger.Value, error) { return sealed(v.View().Value(e)) }, memory: int64(e.Size)}
 	if e.Chunks != nil {
 		value.memory = min(value.memory, maxChunk)
 	}
@@ -97,7 +99,7 @@ func (v s3Value) Close() error {
 
 func (c *s3Caller) Reserve(bytes int64) error { return reserve(c.context(), bytes) }
 
-func (c *s3Caller) Buckets() (list []*graven.Vault, err error) {
+func (c *s3Caller) Buckets() (list []*vault.Vault, err error) {
 	s := c.gate.s
 	age, _ := statedAge(c.context())
 	current, err := s.requestedVaults(c.context(), age >= 0, listWithin) // S3 cannot mark a list as partial
@@ -111,7 +113,7 @@ func (c *s3Caller) Buckets() (list []*graven.Vault, err error) {
 			continue
 		}
 		d, err := s.desk(ctx, name)
-		if age >= 0 && errors.Is(err, graven.ErrBusy) {
+		if age >= 0 && errors.Is(err, base.ErrBusy) {
 			return nil, err
 		}
 		if err == nil && d.Granted() != nil {
@@ -121,19 +123,19 @@ func (c *s3Caller) Buckets() (list []*graven.Vault, err error) {
 	return list, ctx.Err()
 }
 
-func (c *s3Caller) CreateBucket(name string) (*graven.Vault, error) {
+func (c *s3Caller) CreateBucket(name string) (*vault.Vault, error) {
 	if _, ledger := reads.Of(name); ledger {
 		return nil, invalid("bucket %q: this is the name of a read ledger, which only the server creates", name)
 	}
 	if c.body.who.root {
-		return c.gate.s.create(c.context(), graven.CreateOptions{Vault: name})
+		return c.gate.s.create(c.context(), base.CreateOptions{Vault: name})
 	}
 	d, err := c.deskOf(name)
 	switch {
 	case err == nil && d.Granted() != nil:
-		return nil, fmt.Errorf("bucket %q: %w", name, graven.ErrVaultExists)
-	case err != nil && !errors.Is(err, graven.ErrDenied):
+		return nil, fmt.Errorf("bucket %q: %w", name, base.ErrVaultExists)
+	case err != nil && !errors.Is(err, base.ErrDenied):
 		return nil, err
 	}
-	return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q, and only the server's own token can create one; see graven vault create --help", graven.ErrDenied, name)
+	return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q, and only the server's own token can create one; see graven vault create --help", base.ErrDenied, name)
 }

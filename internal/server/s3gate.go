@@ -11,7 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/reads"
 	"graven/internal/server/s3"
@@ -80,8 +81,8 @@ func (g *s3Gate) allowOrigin(w http.ResponseWriter, r *http.Request) bool {
 	if r.Header.Get("Origin") == "" && r.Method != http.MethodOptions {
 		return false
 	}
-	var v *graven.Vault
-	if bucket, _ := g.handler.Locate(r); graven.CheckName(bucket) == nil {
+	var v *vault.Vault
+	if bucket, _ := g.handler.Locate(r); base.CheckName(bucket) == nil {
 		v, _ = g.s.vault(r.Context(), bucket, false) // a stranger must not learn why there are no rules
 	}
 	return s3.AllowOrigin(w, r, v)
@@ -170,7 +171,7 @@ type cachedGrant struct {
 
 // grantTo is [GrantTo], but it does not read and parse an access key's grant again while that is
 // unchanged. Doing so would take an eighth of the CPU time of a small put.
-func (s *Server) grantTo(v *graven.Vault, credential string) (Grant, error) {
+func (s *Server) grantTo(v *vault.Vault, credential string) (Grant, error) {
 	if !strings.HasPrefix(credential, S3Credential) {
 		return GrantTo(v, credential)
 	}
@@ -200,7 +201,7 @@ func (s *Server) issueAccessKey(ctx context.Context) (credential, secret string,
 	nonce, _ := signedwire.Nonce(ctx) // the rounds of a signed request must name the same key
 	id, secret, err := s.opts.AccessKeys.IssueFrom(callerOf(ctx).credential + "\n" + cmp.Or(nonce, NewToken()))
 	if errors.Is(err, accesskey.ErrNoServerKey) {
-		err = fmt.Errorf("%w: %w", graven.ErrUnsupported, err)
+		err = fmt.Errorf("%w: %w", base.ErrUnsupported, err)
 	}
 	return S3Credential + id, secret, err
 }

@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/vault"
 	"graven/internal/oversight/cosign"
 	"graven/internal/server/safeguards"
 	"graven/internal/wire/ledgerpb"
@@ -31,40 +31,40 @@ const (
 type assessor struct {
 	s        *Server
 	started  time.Time
-	machine  healthChecker                                         // shares one result between the vaults
-	backups  atomic.Pointer[func(*graven.Vault) recovery.Progress] // peers may ask before it is set
-	saveKeys atomic.Pointer[func(context.Context, *graven.Vault, uint64)]
-	findKeys atomic.Pointer[func(context.Context, *graven.Vault, bool) (signing, data bool)]
+	machine  healthChecker                                        // shares one result between the vaults
+	backups  atomic.Pointer[func(*vault.Vault) recovery.Progress] // peers may ask before it is set
+	saveKeys atomic.Pointer[func(context.Context, *vault.Vault, uint64)]
+	findKeys atomic.Pointer[func(context.Context, *vault.Vault, bool) (signing, data bool)]
 	vanished sync.Map // a [safeguards.VanishedKeys] for each vault's name
-	observe  atomic.Pointer[func(*graven.Vault, *safeguards.Situation)]
+	observe  atomic.Pointer[func(*vault.Vault, *safeguards.Situation)]
 	grants   expiringGrants
 }
 
 // SetObserver lets the server's owner add the state of its own work to what the status and the metrics are made from.
 // observe is called concurrently, and must not wait.
-func (s *Server) SetObserver(observe func(*graven.Vault, *safeguards.Situation)) {
+func (s *Server) SetObserver(observe func(*vault.Vault, *safeguards.Situation)) {
 	s.assessor.observe.Store(&observe)
 }
 
 // SetBackups tells the server where to learn the progress of its continuous backups, for the status and the metrics.
 // progress is called concurrently, and must not wait for a backup.
-func (s *Server) SetBackups(progress func(*graven.Vault) recovery.Progress) {
+func (s *Server) SetBackups(progress func(*vault.Vault) recovery.Progress) {
 	s.assessor.backups.Store(&progress)
 }
 
 // SetKeySaver tells the server how to save the keys of a vault's first records, which it does for each backup that it sends.
-func (s *Server) SetKeySaver(save func(ctx context.Context, v *graven.Vault, size uint64)) {
+func (s *Server) SetKeySaver(save func(ctx context.Context, v *vault.Vault, size uint64)) {
 	s.assessor.saveKeys.Store(&save)
 }
 
 // SetKeyFinder tells the server how to learn which kinds of a vault's saved keys have vanished from their backups. It asks
 // for each backup that it sends.
-func (s *Server) SetKeyFinder(vanished func(ctx context.Context, v *graven.Vault, readAll bool) (signing, data bool)) {
+func (s *Server) SetKeyFinder(vanished func(ctx context.Context, v *vault.Vault, readAll bool) (signing, data bool)) {
 	s.assessor.findKeys.Store(&vanished)
 }
 
 // secureKeys ends a backup. The client then reads in the status whether the keys are safe.
-func (a *assessor) secureKeys(ctx context.Context, v *graven.Vault, readAll bool) {
+func (a *assessor) secureKeys(ctx context.Context, v *vault.Vault, readAll bool) {
 	if save := a.saveKeys.Load(); save != nil {
 		(*save)(ctx, v, v.View().Size())
 	}
@@ -74,13 +74,13 @@ func (a *assessor) secureKeys(ctx context.Context, v *graven.Vault, readAll bool
 	}
 }
 
-func (a *assessor) follows(v *graven.Vault) bool {
+func (a *assessor) follows(v *vault.Vault) bool {
 	c := a.s.opts.Cosigning
 	return c != nil && !c.Contacts(v)
 }
 
 // situation returns what this process knows. It asks no other node.
-func (a *assessor) situation(ctx context.Context, v *graven.Vault, st graven.Status) safeguards.Situation {
+func (a *assessor) situation(ctx context.Context, v *vault.Vault, st vault.Status) safeguards.Situation {
 	s := a.s
 	at := safeguards.Situation{
 		Now: s.now(), Started: a.started, Writable: st.Writable, Remote: true, Served: true, Cluster: s.opts.Cluster != nil, Follows: a.follows(v),
@@ -126,12 +126,12 @@ func (a *assessor) situation(ctx context.Context, v *graven.Vault, st graven.Sta
 }
 
 // own returns the report of this node alone.
-func (a *assessor) own(ctx context.Context, v *graven.Vault, st graven.Status) *ledgerpb.Safeguards {
+func (a *assessor) own(ctx context.Context, v *vault.Vault, st vault.Status) *ledgerpb.Safeguards {
 	return safeguards.Assess(v, a.situation(ctx, v, st))
 }
 
 // withLeader returns the report for a situation. A follower adds what only the vault's leader knows.
-func (a *assessor) withLeader(ctx context.Context, v *graven.Vault, at safeguards.Situation) *ledgerpb.Safeguards {
+func (a *assessor) withLeader(ctx context.Context, v *vault.Vault, at safeguards.Situation) *ledgerpb.Safeguards {
 	if !at.Follows {
 		return safeguards.Assess(v, at)
 	}

@@ -16,14 +16,18 @@ import (
 	"filippo.io/age"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/oversight/cosign"
 	"graven/internal/oversight/timestamps"
 	"graven/internal/oversight/witness"
@@ -60,7 +64,7 @@ func newGuarded(t *testing.T) *guarded {
 	place, err := keybackup.Open(t.TempDir(), nil)
 	g.Must(err)
 	g.keys = keybackup.FollowOptions{Place: guardedPlace{place, g}, Recipients: to, Archive: "s3://records", Every: guardEvery, Logger: slog.New(slog.DiscardHandler)}
-	g.use(graven.Create(t.Context(), g.host(), graven.CreateOptions{}, graven.Options{}))
+	g.use(store.Create(t.Context(), g.host(), base.CreateOptions{}, base.Options{}, scrub.New))
 	g.Class("brief", "1y", retention.Compliance, true)
 	g.Put("dose", []byte("dose: 5 mg"), "", "")
 	g.nameAttesters()
@@ -70,7 +74,7 @@ func newGuarded(t *testing.T) *guarded {
 	return g
 }
 
-func (g *guarded) use(store *graven.Store, err error) {
+func (g *guarded) use(store *store.Store, err error) {
 	g.Must(err)
 	g.Store = store
 	g.Vault, err = store.Vault(g.T.Context(), "main")
@@ -78,8 +82,8 @@ func (g *guarded) use(store *graven.Store, err error) {
 }
 
 // host has a timer whose long waits, which are the scrub's, can hang.
-func (g *guarded) host() graven.Host {
-	h := graven.Host{Disk: g.Disk, Now: time.Now, Rand: rand.Reader}
+func (g *guarded) host() base.Host {
+	h := base.Host{Disk: g.Disk, Now: time.Now, Rand: rand.Reader}
 	h.Uptime = func() (string, time.Duration) { return "boot", time.Since(time.Unix(0, 0)) }
 	h.After = func(d time.Duration) <-chan time.Time {
 		if d < time.Minute {
@@ -98,7 +102,7 @@ func (g *guarded) host() graven.Host {
 func (g *guarded) nameAttesters() {
 	key, err := proof.ParseVKey(g.Vault.VKeys()[0])
 	g.Must(err)
-	notary, err := witness.Open(graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader}, witness.Options{Name: "notary.example", Logs: []proof.PolicyLog{{Key: key}}})
+	notary, err := witness.Open(base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader}, witness.Options{Name: "notary.example", Logs: []proof.PolicyLog{{Key: key}}})
 	g.Must(err)
 	authority := tsatest.New(time.Now)
 	g.outside = map[string]http.Handler{"witness": notary.Handler(), "timestamp": authority}
@@ -110,7 +114,7 @@ func (g *guarded) nameAttesters() {
 }
 
 func (g *guarded) start() {
-	g.use(graven.Open(g.T.Context(), g.host(), graven.Options{ScrubPeriod: guardEvery, SnapshotEvery: -1}))
+	g.use(store.Open(g.T.Context(), g.host(), base.Options{ScrubPeriod: guardEvery, SnapshotEvery: -1}, scrub.New))
 	collector := cosign.New(cosign.Options{Transport: g})
 	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{Options: timestamps.Options{Client: &http.Client{Transport: g}}})
 	var err error
@@ -125,11 +129,11 @@ func (g *guarded) start() {
 		Certificates: func() []server.Certificate {
 			return []server.Certificate{{Name: "it", Expires: time.Now().AddDate(0, 0, 31), Err: g.reach(g.T.Context(), "certificates")}}
 		},
-		Shred: func(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error) {
+		Shred: func(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error) {
 			if err := g.reach(ctx, "schedules"); err != nil {
 				return nil, err
 			}
-			return v.Retention().Shred(ctx, r)
+			return retentionadmin.New(v).Shred(ctx, r)
 		},
 	})
 	g.Must(err)

@@ -10,16 +10,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/timestamps"
 )
 
 // Schedules are the intervals of the tasks that a server runs by itself. Zero switches a task off. Each task also runs at
 // startup, so restarts do not postpone it. It covers every vault that the process writes, by that vault's own rules.
-// After a restore, Shred and Dispose wait for [graven.Retention.ConfirmHolds].
+// After a restore, Shred and Dispose wait for [disposal.Retention.ConfirmHolds].
 type Schedules struct {
 	// Shred destroys the data keys whose values have all expired, with [Options.Shred].
 	Shred time.Duration
@@ -36,8 +38,8 @@ const scheduleActor = "graven-schedule"
 type scheduledTask struct {
 	label, name string // in metrics, and in text
 	every       time.Duration
-	run         func(context.Context, *graven.Vault) error
-	status      func(*graven.Vault) (timestamps.JobStatus, bool)
+	run         func(context.Context, *vault.Vault) error
+	status      func(*vault.Vault) (timestamps.JobStatus, bool)
 }
 
 func (s *Server) startSchedules() {
@@ -47,7 +49,7 @@ func (s *Server) startSchedules() {
 		{label: "renew", name: "the scheduled renewal of time stamps", every: s.opts.Schedules.Renew, run: s.renewExpiring},
 	} {
 		if t.every > 0 {
-			plan := func(w *graven.View) (every time.Duration, revision uint64, _ error) {
+			plan := func(w *ledger.View) (every time.Duration, revision uint64, _ error) {
 				if t.label != "renew" && checkHoldsConfirmed(w) != nil {
 					revision = 1 // so the confirmation makes the task due at once
 				}
@@ -59,7 +61,7 @@ func (s *Server) startSchedules() {
 	}
 }
 
-func (s *Server) shredExpired(ctx context.Context, v *graven.Vault) error {
+func (s *Server) shredExpired(ctx context.Context, v *vault.Vault) error {
 	return s.eraseOnSchedule(ctx, v, false, func(c retention.Class) bool { return c.Encrypt && c.Expires() }, func() error {
 		by := retention.Change{Actor: scheduleActor, Reason: "scheduled shred of expired values"}
 		report, err := s.opts.Shred(ctx, v, retention.ShredRequest{Expired: true, Change: by})
@@ -68,12 +70,12 @@ func (s *Server) shredExpired(ctx context.Context, v *graven.Vault) error {
 	})
 }
 
-func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
+func (s *Server) disposeExpired(ctx context.Context, v *vault.Vault) error {
 	return s.eraseOnSchedule(ctx, v, true, func(c retention.Class) bool {
 		return c.Encrypt || c.Expires() && (c.Closed || c.FreeExpired) || !c.PruneAfter.IsZero()
 	}, func() error {
 		by := retention.Change{Actor: scheduleActor, Reason: "scheduled disposal of shredded and expired values"}
-		report, err := (&retentionService{ledger{s}}).dispose(ctx, v, retention.DisposeRequest{Change: by})
+		report, err := (&retentionService{ledgerService{s}}).dispose(ctx, v, retention.DisposeRequest{Change: by})
 		if report == nil {
 			return err
 		}
@@ -90,7 +92,7 @@ func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
 	})
 }
 
-func (s *Server) logShred(v *graven.Vault, r *retention.Report) {
+func (s *Server) logShred(v *vault.Vault, r *retention.Report) {
 	if r != nil && len(r.Shredded) > 0 {
 		s.opts.Logger.Info("shredded expired data keys", "vault", v.Name(), "keys", len(r.Shredded), "blocked", len(r.Blocked),
 			"pending", notice.Join(r.Pending, "; "), "warnings", notice.Join(r.Warnings, "; "))
@@ -99,7 +101,7 @@ func (s *Server) logShred(v *graven.Vault, r *retention.Report) {
 
 // eraseOnSchedule runs a destruction as a request would, if the vault has a class to which it applies, or a rule for a
 // prefix if it prunes. Nobody reads its report, so whatever has kept it from its work is an error.
-func (s *Server) eraseOnSchedule(ctx context.Context, v *graven.Vault, prunes bool, applies func(retention.Class) bool, destroy func() error) error {
+func (s *Server) eraseOnSchedule(ctx context.Context, v *vault.Vault, prunes bool, applies func(retention.Class) bool, destroy func() error) error {
 	turn, _ := s.erasing.LoadOrStore(v.Name(), make(chan struct{}, 1))
 	select { // both tasks shred the same keys
 	case turn.(chan struct{}) <- struct{}{}:
@@ -107,14 +109,14 @@ func (s *Server) eraseOnSchedule(ctx context.Context, v *graven.Vault, prunes bo
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	rules, err := v.Retention().Overview(ctx)
+	rules, err := retentionadmin.New(v).Overview(ctx)
 	if err != nil || !slices.ContainsFunc(rules.Classes, applies) && (!prunes || len(rules.PruneRules) == 0) {
 		return err
 	}
 	if err := checkHoldsConfirmed(v.View()); err != nil {
 		return err
 	}
-	problems, err := (&retentionService{ledger{s}}).erase(ctx, v, false, func() (bool, error) {
+	problems, err := (&retentionService{ledgerService{s}}).erase(ctx, v, false, func() (bool, error) {
 		err := destroy()
 		return err == nil, err
 	})
@@ -130,15 +132,15 @@ func (s *Server) eraseOnSchedule(ctx context.Context, v *graven.Vault, prunes bo
 var errHoldsUnconfirmed = fmt.Errorf(`the vault was restored and may have lost legal holds; place them again, and run "%w"`, notice.Run("graven hold confirm"))
 
 // checkHoldsConfirmed keeps a task from destroying what a hold covered that was lost in a restore.
-func checkHoldsConfirmed(w *graven.View) error {
-	unconfirmed, err := w.HoldsUnconfirmed()
+func checkHoldsConfirmed(w *ledger.View) error {
+	unconfirmed, err := vault.HoldsUnconfirmed(w)
 	if err == nil && unconfirmed {
 		return errHoldsUnconfirmed
 	}
 	return err
 }
 
-func (s *Server) renewExpiring(ctx context.Context, v *graven.Vault) error {
+func (s *Server) renewExpiring(ctx context.Context, v *vault.Vault) error {
 	report, err := s.opts.Timestamps.Manager(v).RenewExpiring(ctx, max(stamping.ExpiryNotice, 2*s.opts.Schedules.Renew))
 	if err == nil && report != nil {
 		s.opts.Logger.Info("renewed the time stamps", "vault", v.Name(), "warnings", notice.Join(report.Warnings, "; "))
@@ -146,7 +148,7 @@ func (s *Server) renewExpiring(ctx context.Context, v *graven.Vault) error {
 	return err
 }
 
-func (s *Server) scheduleWarnings(v *graven.Vault) (warnings []string) {
+func (s *Server) scheduleWarnings(v *vault.Vault) (warnings []string) {
 	for _, t := range s.tasks {
 		switch status, ours := t.status(v); {
 		case !ours:
@@ -173,7 +175,7 @@ var (
 	scheduleMetrics = []*prometheus.Desc{taskInterval, taskWaiting, taskFailing, taskFailures}
 )
 
-func (s *Server) collectSchedules(to chan<- prometheus.Metric, v *graven.Vault) {
+func (s *Server) collectSchedules(to chan<- prometheus.Metric, v *vault.Vault) {
 	for _, t := range s.tasks {
 		status, ours := t.status(v)
 		if !ours {

@@ -12,11 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/timestamps"
 	"graven/internal/server"
 	"graven/internal/storage/fsx"
@@ -36,7 +38,7 @@ type unattended struct {
 const unattendedToken = "the-token-of-the-schedules"
 
 func newUnattended(t *testing.T) *unattended {
-	u := &unattended{Fixture: retentiontest.New(t, graven.Options{})}
+	u := &unattended{Fixture: retentiontest.New(t, base.Options{})}
 	u.authority = tsatest.New(u.Clock.Real)
 	u.Class("brief", "1d", retention.Compliance, true)
 	u.Put("old", []byte("old"), "brief", "")
@@ -53,15 +55,15 @@ func (u *unattended) RoundTrip(r *http.Request) (*http.Response, error) {
 func (u *unattended) serve(every server.Schedules) {
 	u.schedule = timestamps.NewSchedule(timestamps.ScheduleOptions{
 		Options: timestamps.Options{Now: u.Clock.Now, Client: &http.Client{Transport: u}},
-		Leads:   func(*graven.Vault) bool { return !u.follows.Load() },
+		Leads:   func(*vault.Vault) bool { return !u.follows.Load() },
 	})
 	u.T.Cleanup(u.schedule.Close)
 	var err error
 	u.server, err = server.New(u.Store, server.Options{
 		Token: unattendedToken, Timestamps: u.schedule, Schedules: every,
-		Shred: func(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error) {
+		Shred: func(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error) {
 			u.shreds.Add(1)
-			return v.Retention().Shred(ctx, r)
+			return retentionadmin.New(v).Shred(ctx, r)
 		},
 	})
 	u.Must(err)
@@ -91,7 +93,7 @@ func (u *unattended) expect(shown bool, texts ...string) {
 
 func (u *unattended) expectErased(key string, erased bool) {
 	u.T.Helper()
-	if _, err := retentiontest.Get(u.Vault.View(), key); errors.Is(err, graven.ErrErased) != erased {
+	if _, err := retentiontest.Get(u.Vault.View(), key); errors.Is(err, retention.ErrErased) != erased {
 		u.T.Errorf("a read of %s gives %v; expected that it is erased: %v", key, err, erased)
 	}
 }
@@ -129,7 +131,7 @@ func TestSchedulesWaitForConfirmedHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := newUnattended(t)
 		for range 2 { // the confirmation of one restore does not count for the next
-			_, err := u.Vault.Retention().ConfirmHolds(t.Context(), retentiontest.By)
+			_, err := retentionadmin.New(u.Vault).ConfirmHolds(t.Context(), retentiontest.By)
 			u.Must(err)
 			keys := fsx.NewMem()
 			_, err = retentiontest.CopyKeyring(t.Context(), u.Vault, keys, "keys")
@@ -139,14 +141,14 @@ func TestSchedulesWaitForConfirmedHolds(t *testing.T) {
 			_, err = u.Vault.Keyring().Restore(t.Context(), keys, "keys")
 			u.Must(err)
 		}
-		_, err := u.Vault.Retention().ConfirmClock(t.Context(), retentiontest.By)
+		_, err := retentionadmin.New(u.Vault).ConfirmClock(t.Context(), retentiontest.By)
 		u.Must(err)
 		u.serve(server.Schedules{Shred: time.Hour, Dispose: time.Hour})
 		off := []string{"the scheduled shred is off", "the scheduled disposal is off", "graven hold confirm", `graven_schedule_failing{task="shred",vault="main"} 1`}
 		u.expect(true, off...)
 		u.expectErased("old", false)
 
-		_, err = u.Vault.Retention().ConfirmHolds(t.Context(), retentiontest.By)
+		_, err = retentionadmin.New(u.Vault).ConfirmHolds(t.Context(), retentiontest.By)
 		u.Must(err)
 		u.pass(2 * time.Second)
 		u.expect(false, off...)
@@ -175,7 +177,7 @@ func TestSchedulesShowFailures(t *testing.T) {
 		"time has passed that the vault could not observe": func(u *unattended) func() {
 			u.Clock.SetWrong(time.Hour)
 			return func() {
-				_, err := u.Vault.Retention().ConfirmClock(u.T.Context(), retentiontest.By)
+				_, err := retentionadmin.New(u.Vault).ConfirmClock(u.T.Context(), retentiontest.By)
 				u.Must(err)
 			}
 		},

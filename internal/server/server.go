@@ -21,7 +21,9 @@ import (
 	"connectrpc.com/connect"
 	"golang.org/x/time/rate"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
@@ -76,7 +78,7 @@ type Options struct {
 	// Cluster is this server's node, if several machines hold the vaults; nil: this one does.
 	Cluster Cluster
 	// MaxGrantAge bounds how old a node's grants may be for eventual and bounded reads, and for work in progress. A node
-	// that has been cut off for longer answers [graven.ErrBusy] to callers with a grant. It is at least a second, or
+	// that has been cut off for longer answers [base.ErrBusy] to callers with a grant. It is at least a second, or
 	// [NoGrantAge]. Zero means [DefaultGrantAge]. Without Cluster it has no effect.
 	MaxGrantAge time.Duration
 	// Machine says how the disk and the signer of a standalone server are. It must not wait for them. Nil: they
@@ -105,10 +107,10 @@ type Options struct {
 	SQLSession func(ctx context.Context, who *Guest, conn net.Conn)
 	// Shred carries out an erasure. The default destroys only data keys. For vaults with encrypted tables use sql.Shred,
 	// which also deletes their rows.
-	Shred func(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error)
+	Shred func(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error)
 	// Retention returns what sets the classes and bindings of a vault, and must also be a [retention.Binder]. The default
 	// refuses to bind an existing table that does not fit. sql.Retention alters such tables.
-	Retention func(v *graven.Vault) retention.Manager
+	Retention func(v *vault.Vault) retention.Manager
 	// AccessKeys derives the secrets of S3 clients; see [Server.S3]. By default they are derived from Token.
 	AccessKeys *accesskey.Keys
 	// S3Domains are host names under which S3 clients may name their bucket, as in BUCKET.DOMAIN.
@@ -238,9 +240,9 @@ func New(store Store, o Options) (*Server, error) {
 	with := connect.WithHandlerOptions(connect.WithReadMaxBytes(maxRequest+messageHead+1), connect.WithCompressMinBytes(minCompressed), languages,
 		connect.WithInterceptors(&observer{s}, connect.UnaryInterceptorFunc(metered)))
 	services := map[string]http.Handler{}
-	_, services[ledgerpbconnect.LedgerServiceName] = ledgerpbconnect.NewLedgerServiceHandler(&ledger{s}, with)
-	_, services[ledgerpbconnect.AdminServiceName] = ledgerpbconnect.NewAdminServiceHandler(&administration{ledger{s}}, with)
-	_, services[ledgerpbconnect.RetentionServiceName] = ledgerpbconnect.NewRetentionServiceHandler(&retentionService{ledger{s}}, with)
+	_, services[ledgerpbconnect.LedgerServiceName] = ledgerpbconnect.NewLedgerServiceHandler(&ledgerService{s}, with)
+	_, services[ledgerpbconnect.AdminServiceName] = ledgerpbconnect.NewAdminServiceHandler(&administration{ledgerService{s}}, with)
+	_, services[ledgerpbconnect.RetentionServiceName] = ledgerpbconnect.NewRetentionServiceHandler(&retentionService{ledgerService{s}}, with)
 	for service := range routes.Each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
 		for m := range routes.Each(service.Methods()) {
 			h := s.checked(routes.TypedRules(m), services[string(service.FullName())])
@@ -329,7 +331,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// then shows that the page is ours: another origin could send it only after a preflight.
 	ours := r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get("X-Requested-With") != ""
 	if origin := r.Header.Get("Origin"); !ours && !slices.Contains(s.opts.Origins, origin) && s.sites.Check(r) != nil {
-		refuseAs(w, r, fmt.Errorf("%w: web pages from origin %.255q may not call this server; see %w", graven.ErrDenied, origin, notice.Run("graven serve --allow-origin")))
+		refuseAs(w, r, fmt.Errorf("%w: web pages from origin %.255q may not call this server; see %w", base.ErrDenied, origin, notice.Run("graven serve --allow-origin")))
 		return
 	}
 	// The mux would lead a//b and a/./b to a/b, and those are other keys.
@@ -361,7 +363,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) Drain() { s.setDrain() }
 
 // await waits for a vault to have more than size records.
-func (s *Server) await(ctx context.Context, v *graven.Vault, size uint64) (*graven.View, error) {
+func (s *Server) await(ctx context.Context, v *vault.Vault, size uint64) (*ledger.View, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(s.drained, func() { cancel(errEnding) })()

@@ -13,7 +13,7 @@ import (
 	"filippo.io/torchwood"
 	"golang.org/x/mod/sumdb/note"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/server"
@@ -99,11 +99,11 @@ func verify(t *testing.T, r *running, file, subject string) *proof.Result {
 func TestPages(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{})
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for i := range 25 {
-		tx.Put(fmt.Appendf(nil, "k/%02d", i), graven.Bytes([]byte("v")), graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "k/%02d", i), vault.Bytes([]byte("v")), vault.PutOptions{})
 	}
-	tx.Put([]byte("k/\xff"), graven.Bytes(nil), graven.PutOptions{})
+	tx.Put([]byte("k/\xff"), vault.Bytes(nil), vault.PutOptions{})
 	if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
@@ -207,8 +207,8 @@ func TestLogForClients(t *testing.T) {
 	r := start(t, server.Options{PublicLogs: true})
 	const records = 600
 	for i := range records {
-		tx := &graven.Tx{}
-		tx.Append(graven.Bytes(fmt.Append(nil, i)), "")
+		tx := &vault.Tx{}
+		tx.Append(vault.Bytes(fmt.Append(nil, i)), "")
 		if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
 	"graven/internal/wire/ledgerpb"
@@ -29,8 +29,8 @@ func TestAnswersFitGRPC(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx := &graven.Tx{}
-		tx.Put([]byte("k"), content, graven.PutOptions{})
+		tx := &vault.Tx{}
+		tx.Put([]byte("k"), content, vault.PutOptions{})
 		if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
@@ -42,9 +42,9 @@ func TestAnswersFitGRPC(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 1100 { // lines as long as they get
 		all.Go(func() {
-			tx := &graven.Tx{ID: fmt.Sprintf("%0128d", i)}
+			tx := &vault.Tx{ID: fmt.Sprintf("%0128d", i)}
 			for j := range 4 {
-				tx.Put(fmt.Appendf(nil, "%04d/%d/%s", i, j, strings.Repeat("k", 860)), graven.Bytes(nil), graven.PutOptions{})
+				tx.Put(fmt.Appendf(nil, "%04d/%d/%s", i, j, strings.Repeat("k", 860)), vault.Bytes(nil), vault.PutOptions{})
 			}
 			if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 				t.Error(err)

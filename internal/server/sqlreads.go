@@ -10,13 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
 	"graven/internal/server/routes"
 )
 
 // newest returns a vault that shows everything that was acknowledged before the call, whatever the request demands.
-func (s *Server) newest(ctx context.Context, name string) (*graven.Vault, error) {
+func (s *Server) newest(ctx context.Context, name string) (*vault.Vault, error) {
 	return s.find(context.WithValue(ctx, demandKey{}, demand{}), name)
 }
 
@@ -25,7 +26,7 @@ func (s *Server) Replicated() bool { return s.opts.Cluster != nil }
 
 // CatchUp waits until this node's replica of a vault shows everything that was acknowledged more than age ago. SQL
 // calls it before each statement. If age is 0, an HTTP request whose Graven-Consistency demands less gets that instead.
-// The only errors are [graven.ErrBusy] and those of ctx: whether the vault exists is for those who may know.
+// The only errors are [base.ErrBusy] and those of ctx: whether the vault exists is for those who may know.
 func (s *Server) CatchUp(ctx context.Context, vault string, age time.Duration) error {
 	b, _ := ctx.Value(bodyKey{}).(*body)
 	weaker := age == 0 && b != nil && !linearizable(b.request.Header.Get(routes.ConsistencyHeader))
@@ -33,7 +34,7 @@ func (s *Server) CatchUp(ctx context.Context, vault string, age time.Duration) e
 		return nil
 	}
 	_, err := s.find(context.WithValue(ctx, demandKey{}, demand{age: age}), vault)
-	if errors.Is(err, graven.ErrBusy) {
+	if errors.Is(err, base.ErrBusy) {
 		return err
 	}
 	return ctx.Err()

@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/format/merkle"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 )
 
@@ -20,7 +21,7 @@ func TestReadsOfSQLHaveNoValues(t *testing.T) {
 		t.Errorf("without an encrypted class, the event is %+v", list[len(list)-1].Event)
 	}
 	class := retention.Class{Name: "customers", Mode: retention.Governance, Encrypt: true}
-	if _, err := r.vault.Retention().SetClass(t.Context(), class, retention.Change{}); err != nil {
+	if _, err := retentionadmin.New(r.vault).SetClass(t.Context(), class, retention.Change{}); err != nil {
 		t.Fatal(err)
 	}
 	recorded := func(want string) {

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // sqlSession carries PostgreSQL's protocol over HTTP. The server's messages are one long response, and the client's
@@ -38,7 +38,7 @@ func (s *Server) openSQLSession(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if s.opts.SQLSession == nil {
-		fail(w, fmt.Errorf("%w: SQL sessions are not enabled on this server", graven.ErrNotFound))
+		fail(w, fmt.Errorf("%w: SQL sessions are not enabled on this server", base.ErrNotFound))
 		return
 	}
 	guest := s.guest(r)
@@ -83,7 +83,7 @@ func (s *Server) feedSQLSession(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ended := fmt.Errorf("%w: the SQL session has ended, or its server was restarted", graven.ErrNotFound)
+	ended := fmt.Errorf("%w: the SQL session has ended, or its server was restarted", base.ErrNotFound)
 	found, _ := s.sessions.Load(r.PathValue("id"))
 	session, ok := found.(*sqlSession)
 	if !ok || session.owner != callerOf(r.Context()) || session.vault != r.PathValue("vault") {

@@ -6,7 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/server/access"
 	"graven/internal/server/reads"
@@ -25,7 +26,7 @@ type SQLUser struct {
 
 // SQLUsers returns what the server's own token, and then each grant in grants, allows in v at a time. The two vaults
 // are the same unless v is a read ledger.
-func SQLUsers(v, grants *graven.Vault, now time.Time) ([]SQLUser, error) {
+func SQLUsers(v, grants *vault.Vault, now time.Time) ([]SQLUser, error) {
 	list, err := Grants(grants)
 	if err != nil {
 		return nil, err
@@ -51,7 +52,7 @@ func SQLUsers(v, grants *graven.Vault, now time.Time) ([]SQLUser, error) {
 }
 
 // SQLUsers is the function [SQLUsers] for a vault of this server. It checks no caller's rights.
-func (s *Server) SQLUsers(ctx context.Context, v *graven.Vault) (_ []SQLUser, err error) {
+func (s *Server) SQLUsers(ctx context.Context, v *vault.Vault) (_ []SQLUser, err error) {
 	grants := v
 	if of, isReadLedger := reads.Of(v.Name()); isReadLedger {
 		if grants, err = s.vault(ctx, of, false); err != nil {
@@ -82,7 +83,7 @@ func oversees(r access.Rights, signals bool) bool {
 func (g *Guest) Oversee(ctx context.Context, signals bool) error {
 	d, err := g.desk(ctx)
 	if err == nil && !oversees(d.Rights, signals) {
-		err = errreason.NeedsGrant.Errorf("%w: seeing other users requires the role audit or admin, and ending their sessions requires admin", graven.ErrDenied)
+		err = errreason.NeedsGrant.Errorf("%w: seeing other users requires the role audit or admin, and ending their sessions requires admin", base.ErrDenied)
 	}
 	return err
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // GetStatus has all that the status command and the console's first page report of a vault.
-func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetStatusRequest]) (*connect.Response[ledgerpb.GetStatusResponse], error) {
+func (l *ledgerService) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetStatusRequest]) (*connect.Response[ledgerpb.GetStatusResponse], error) {
 	d, err := l.s.desk(ctx, r.Msg.Vault)
 	if err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 		_, denied := d.May(a, d.Scope(a))
 		return denied == nil
 	}
-	if seesStamps := may(read) || may(prove); seesStamps && at.Stamps != nil {
+	if seesStamps := may(read) || may(proveRight); seesStamps && at.Stamps != nil {
 		out.NewestStamp = safeguards.StampMessage(at.Stamps.Newest)
 	}
 	if _, denied := d.May(access.Manage, nil); denied != nil && !d.Root {
@@ -61,7 +61,7 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 
 // onlyChecks completes the status that the store's owner has read from the files. It is no recorded read, because it shows
 // no keys or values. Otherwise each run of a local monitor would stay in the read ledger.
-func (l *ledger) onlyChecks(ctx context.Context, d *desk) (*connect.Response[ledgerpb.GetStatusResponse], error) {
+func (l *ledgerService) onlyChecks(ctx context.Context, d *desk) (*connect.Response[ledgerpb.GetStatusResponse], error) {
 	v, err := d.May(readLog, nil)
 	if err != nil {
 		return nil, err

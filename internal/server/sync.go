@@ -10,7 +10,10 @@ import (
 	"net/http"
 	"strings"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/server/reads"
 	"graven/internal/wire/conditional"
@@ -27,7 +30,7 @@ type Edge struct {
 }
 
 // ParseEdges reads a list of edges: a line `MIRROR VKEY CREDENTIAL` for each. Empty lines and those that
-// begin with # do not count. Errors wrap [graven.ErrInvalid].
+// begin with # do not count. Errors wrap [base.ErrInvalid].
 func ParseEdges(text string) (edges []Edge, err error) {
 	keys := map[string]string{}
 	for i, line := range strings.Split(text, "\n") {
@@ -42,7 +45,7 @@ func ParseEdges(text string) (edges []Edge, err error) {
 		if _, err := proof.NewVerifier(e.VKey); err != nil {
 			return nil, invalid("line %d: %v", i+1, err)
 		}
-		if err := errors.Join(graven.CheckName(e.Mirror), checkCredential(e.Credential)); err != nil {
+		if err := errors.Join(base.CheckName(e.Mirror), checkCredential(e.Credential)); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 		if keys[e.Mirror] = cmp.Or(keys[e.Mirror], e.VKey); keys[e.Mirror] != e.VKey {
@@ -67,13 +70,13 @@ func (s *Server) edge(credential, mirror string) (Edge, bool) {
 
 // mirror is the one that a request may fill. What a vault grants does not count: the mirror of
 // an edge has the edge's grants. Without an error, nil says that another node has answered the request.
-func (s *Server) mirror(r *http.Request) (graven.Target, error) {
+func (s *Server) mirror(r *http.Request) (delta.Target, error) {
 	name, who := r.PathValue("vault"), callerOf(r.Context())
 	e, listed := s.edge(who.credential, name)
 	if who.root {
 		e.VKey = r.URL.Query().Get("vkey")
 	} else if !listed {
-		return nil, fmt.Errorf("%w: this server's list of edges has no line with the mirror %q and the credential %s", graven.ErrDenied, name, who.credential)
+		return nil, fmt.Errorf("%w: this server's list of edges has no line with the mirror %q and the credential %s", base.ErrDenied, name, who.credential)
 	}
 	leaseOf(r.Context()).useMirror(name)
 	if answered, err := s.forwardPush(r); answered || err != nil {
@@ -81,24 +84,24 @@ func (s *Server) mirror(r *http.Request) (graven.Target, error) {
 	}
 	if asked := r.URL.Query().Get("vkey"); asked != "" && asked != e.VKey {
 		// The list decides. The key of the mirror's log now is one that the list has accepted.
-		if v, err := s.find(r.Context(), name); errors.Is(err, graven.ErrBusy) {
+		if v, err := s.find(r.Context(), name); errors.Is(err, base.ErrBusy) {
 			return nil, err
 		} else if err != nil || v.VKeys()[0] != asked {
-			return nil, fmt.Errorf("%w: this server's list of edges has the key %s for the mirror %q, not %.200s; name that key or none", graven.ErrOtherKey, e.VKey, name, asked)
+			return nil, fmt.Errorf("%w: this server's list of edges has the key %s for the mirror %q, not %.200s; name that key or none", base.ErrOtherKey, e.VKey, name, asked)
 		}
 	}
 	if c, ok := s.opts.Cluster.(MirrorCluster); ok {
-		return c.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
+		return c.Mirror(name, delta.Options{VKey: e.VKey}), nil
 	}
-	if store, ok := s.store.(*graven.Store); ok {
-		return store.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
+	if store, ok := s.store.(*store.Store); ok {
+		return delta.NewMirror(store, name, delta.Options{VKey: e.VKey}), nil
 	}
 	return nil, invalid("this server's store cannot hold mirrors")
 }
 
 // getPosition says what a mirror has.
 func (s *Server) getPosition(w http.ResponseWriter, r *http.Request) {
-	var at graven.Position
+	var at delta.Position
 	m, err := s.mirror(r)
 	if m == nil && err == nil {
 		return
@@ -116,7 +119,7 @@ func (s *Server) getPosition(w http.ResponseWriter, r *http.Request) {
 
 // postDelta applies one to a mirror.
 func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
-	var report graven.SyncReport
+	var report delta.Report
 	m, err := s.mirror(r)
 	if m == nil && err == nil {
 		return
@@ -129,7 +132,7 @@ func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusAccepted)
 		return
 	}
-	if errors.Is(err, graven.ErrFork) || errors.Is(err, graven.ErrLost) { // the edge hears it, and may keep quiet
+	if errors.Is(err, base.ErrFork) || errors.Is(err, base.ErrLost) { // the edge hears it, and may keep quiet
 		s.metrics.contradicted.WithLabelValues(report.Vault).Inc()
 	}
 	if errors.Is(err, context.Canceled) {
@@ -144,7 +147,7 @@ func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
 }
 
 // whole returns a vault for who may read all of it, records and values.
-func (s *Server) whole(w http.ResponseWriter, r *http.Request) (*graven.Vault, error) {
+func (s *Server) whole(w http.ResponseWriter, r *http.Request) (*vault.Vault, error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, err
@@ -169,8 +172,8 @@ const deltaMemory = 4<<20 + maxChunk
 
 // getDelta answers with what a mirror elsewhere lacks.
 func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
-	var v *graven.Vault
-	at, err := graven.ParsePosition(cmp.Or(r.URL.Query().Get("position"), graven.Position{}.String()))
+	var v *vault.Vault
+	at, err := delta.ParsePosition(cmp.Or(r.URL.Query().Get("position"), delta.Position{}.String()))
 	if err == nil {
 		v, err = s.whole(w, r)
 	}
@@ -191,7 +194,7 @@ func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
 		if !out.head {
 			body.setItems(1)
 		}
-		if err = v.WriteDelta(s.drained, out, at); out.head && out.written {
+		if err = delta.Write(s.drained, v, out, at); out.head && out.written {
 			err = nil
 		}
 		err = body.finish(err)

@@ -9,7 +9,8 @@ import (
 	"io"
 	"net/http"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 )
 
 // MirrorCluster is what a [Region] also implements to take pushes. A node of package cluster does.
@@ -17,7 +18,7 @@ type MirrorCluster interface {
 	// MirrorNode returns the name of the node that takes pushes to a mirror, and a context that ends when that changes.
 	MirrorNode(ctx context.Context, mirror string) (node string, until context.Context, err error)
 	// Mirror returns the mirror of a name on that node. It need not exist yet.
-	Mirror(name string, o graven.SyncOptions) graven.Target
+	Mirror(name string, o delta.Options) delta.Target
 }
 
 const pushService = "push"
@@ -43,7 +44,7 @@ func (s *Server) forwardPush(r *http.Request) (answered bool, err error) {
 	}
 	peer := s.region.Peers(pushService)[node]
 	if peer == nil {
-		return false, fmt.Errorf("%w: node %q, which took the pushes to mirror %q, has left", graven.ErrBusy, node, name)
+		return false, fmt.Errorf("%w: node %q, which took the pushes to mirror %q, has left", base.ErrBusy, node, name)
 	}
 	// If the edge's connection breaks, the other node must still get what has arrived. So the request outlives the
 	// connection, and its body just ends.
@@ -56,7 +57,7 @@ func (s *Server) forwardPush(r *http.Request) (answered bool, err error) {
 		in.Body, in.ContentLength = endingBody{r.Body}, -1
 	}
 	if err := s.forward(in, forPeer(ctx, r), peer); err != nil {
-		return false, fmt.Errorf("%w: the push could not be passed on to node %q: %v", graven.ErrBusy, node, err) //nolint:errorlint // a push is always safe to repeat
+		return false, fmt.Errorf("%w: the push could not be passed on to node %q: %v", base.ErrBusy, node, err) //nolint:errorlint // a push is always safe to repeat
 	}
 	return true, nil
 }

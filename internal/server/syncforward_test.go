@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/delta"
 	"graven/internal/server"
 )
 
@@ -20,9 +20,9 @@ func (*pushNode) MirrorNode(context.Context, string) (string, context.Context, e
 	return "b", context.Background(), nil
 }
 
-func (n *pushNode) Mirror(name string, o graven.SyncOptions) graven.Target {
+func (n *pushNode) Mirror(name string, o delta.Options) delta.Target {
 	n.asked++
-	return n.store.Mirror(name, o)
+	return delta.NewMirror(n.store, name, o)
 }
 
 func TestBothNodesCheckAnEdge(t *testing.T) {

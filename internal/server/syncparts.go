@@ -9,11 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 )
 
 // deltaTransfers are the deltas that arrive in several requests, because a proxy limits the size of
-// one. Each feeds a single call of [graven.Mirror.ReadDelta] through a pipe. A mirror has at most one.
+// one. Each feeds a single call of [delta.Mirror.ReadDelta] through a pipe. A mirror has at most one.
 //
 // A transfer that ends early is like a broken connection: the mirror keeps what has arrived, and the
 // sender resumes from the mirror's position.
@@ -33,7 +34,7 @@ type deltaTransfer struct {
 	offset    int64
 
 	done   chan struct{} // closed when report and err are set
-	report graven.SyncReport
+	report delta.Report
 	err    error
 }
 
@@ -48,7 +49,7 @@ var (
 
 // readDelta applies the body of r to a mirror. The body is a whole delta, or with the query parameter
 // transfer, the part of one that starts at offset. The final part also has last=true.
-func (s *Server) readDelta(m graven.Target, r *http.Request) (graven.SyncReport, error) {
+func (s *Server) readDelta(m delta.Target, r *http.Request) (delta.Report, error) {
 	q, name, all := r.URL.Query(), r.PathValue("vault"), &s.deltas
 	if !q.Has("transfer") && !q.Has("offset") && !q.Has("last") {
 		all.abandon(name)
@@ -57,17 +58,17 @@ func (s *Server) readDelta(m graven.Target, r *http.Request) (graven.SyncReport,
 	id, who := q.Get("transfer"), callerOf(r.Context())
 	offset, err := strconv.ParseUint(q.Get("offset"), 10, 63)
 	if err != nil || id == "" || len(id) > 64 || q.Has("last") && q.Get("last") != "true" {
-		return graven.SyncReport{}, invalid("a part of a delta requires transfer=ID of up to 64 bytes and offset=BYTES, and the final part last=true")
+		return delta.Report{}, invalid("a part of a delta requires transfer=ID of up to 64 bytes and offset=BYTES, and the final part last=true")
 	}
 	if offset == 0 {
-		all.begin(name, id, who, func(delta io.Reader) (graven.SyncReport, error) { return m.ReadDelta(s.drained, delta) })
+		all.begin(name, id, who, func(delta io.Reader) (delta.Report, error) { return m.ReadDelta(s.drained, delta) })
 	}
 	t := all.find(name)
 	if t == nil || t.id != id || t.owner != who {
-		return graven.SyncReport{}, fmt.Errorf("%w: transfer %q has ended; resume from the mirror's position", graven.ErrInterrupted, id)
+		return delta.Report{}, fmt.Errorf("%w: transfer %q has ended; resume from the mirror's position", base.ErrInterrupted, id)
 	}
 	if t.receive(r.Body, int64(offset), q.Has("last")) {
-		return graven.SyncReport{}, errMoreParts
+		return delta.Report{}, errMoreParts
 	}
 	all.end(name, t)
 	return t.report, t.err
@@ -92,7 +93,7 @@ func (t *deltaTransfer) receive(part io.Reader, offset int64, last bool) (more b
 }
 
 // begin starts a transfer to a mirror, and ends the previous one.
-func (d *deltaTransfers) begin(mirror, id string, owner caller, apply func(io.Reader) (graven.SyncReport, error)) {
+func (d *deltaTransfers) begin(mirror, id string, owner caller, apply func(io.Reader) (delta.Report, error)) {
 	from, to := io.Pipe()
 	t := &deltaTransfer{id: id, owner: owner, to: to, done: make(chan struct{})}
 	d.mu.Lock()

@@ -5,7 +5,7 @@ import (
 	"context"
 	"net/http"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/oversight/timeproof"
 	"graven/internal/server/reads"
 )
@@ -21,9 +21,9 @@ func (s *Server) getTimeProof(w http.ResponseWriter, r *http.Request) {
 }
 
 // mayProveTimed requires the rights for the subject, and those for a record, because the support shows one whole.
-func (s *Server) mayProveTimed(ctx context.Context, vault, subject string) (*graven.Vault, error) {
-	l := &ledger{s}
-	v, err := l.vault(ctx, vault, prove, nil)
+func (s *Server) mayProveTimed(ctx context.Context, vault, subject string) (*vault.Vault, error) {
+	l := &ledgerService{s}
+	v, err := l.vault(ctx, vault, proveRight, nil)
 	if err == nil && hasTables(v) { // as in Prove
 		_, err = l.vault(ctx, vault, read, nil)
 	}
@@ -57,7 +57,7 @@ func (s *Server) timeProof(r *http.Request) ([]byte, error) {
 	if err := reserve(ctx, pageMemory); err != nil {
 		return nil, err
 	}
-	done, err := (&ledger{s}).turn(ctx)
+	done, err := (&ledgerService{s}).turn(ctx)
 	if err != nil {
 		return nil, err
 	}

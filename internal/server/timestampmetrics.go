@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/vault"
 )
 
 var (
@@ -21,7 +21,7 @@ var (
 )
 
 // collectStamps reports nothing for a vault that has never had an authority.
-func (s *Server) collectStamps(ctx context.Context, to chan<- prometheus.Metric, v *graven.Vault) {
+func (s *Server) collectStamps(ctx context.Context, to chan<- prometheus.Metric, v *vault.Vault) {
 	status, err := s.stamps(v).Status(ctx)
 	if err != nil { // the vault's status has a warning
 		return

@@ -9,18 +9,20 @@ import (
 	"strconv"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/check"
 	"graven/internal/oversight/timestamps"
 	"graven/internal/server/reads"
 )
 
 // errNoStamping is the error where [Options.Timestamps] is nil.
-var errNoStamping = fmt.Errorf("%w: %w", graven.ErrUnsupported, noStamping)
+var errNoStamping = fmt.Errorf("%w: %w", base.ErrUnsupported, noStamping)
 
 var noStamping = notice.Of("this server does not contact time-stamp authorities; "+
 	`use "`, notice.Run("graven serve"), `", or run "`, notice.Run("graven timestamp"), `" on the store while it is not served`)
@@ -35,14 +37,14 @@ func (s *Server) followVaults() {
 }
 
 // stamps returns the administration of a vault's stamps. It may ask authorities only if [Options.Timestamps] is set.
-func (s *Server) stamps(v *graven.Vault) stamping.Manager {
+func (s *Server) stamps(v *vault.Vault) stamping.Manager {
 	if schedule := s.opts.Timestamps; schedule != nil {
 		return schedule.Manager(v)
 	}
 	return timestamps.New(v, timestamps.Options{Now: s.now})
 }
 
-func (s *Server) stampStatus(ctx context.Context, v *graven.Vault) (*stamping.Status, error) {
+func (s *Server) stampStatus(ctx context.Context, v *vault.Vault) (*stamping.Status, error) {
 	status, err := s.stamps(v).Status(ctx)
 	if err == nil && s.opts.Timestamps == nil && len(status.Settings.Authorities) > 0 && v.Status().Writable {
 		status.Warnings = append(status.Warnings, notice.TimeStamps.Of("new records get no time stamp, and retention periods do not end: ", noStamping))
@@ -51,8 +53,8 @@ func (s *Server) stampStatus(ctx context.Context, v *graven.Vault) (*stamping.St
 }
 
 // warnings returns all that needs an operator's attention in a vault.
-func (s *Server) warnings(ctx context.Context, v *graven.Vault) []notice.Notice {
-	warnings := append(v.Warnings(), notice.TimeStamps.Each(s.scheduleWarnings(v))...)
+func (s *Server) warnings(ctx context.Context, v *vault.Vault) []notice.Notice {
+	warnings := append(check.Warnings(v), notice.TimeStamps.Each(s.scheduleWarnings(v))...)
 	status, err := s.stampStatus(ctx, v)
 	if err != nil {
 		return append(warnings, notice.TimeStamps.Of("the time stamps cannot be read: "+err.Error()))
@@ -69,7 +71,7 @@ func (s *Server) getTimestamps(w http.ResponseWriter, r *http.Request) {
 	}
 	v, err := d.May(read, d.Scope(read))
 	if err != nil {
-		v, err = d.May(prove, d.Scope(prove))
+		v, err = d.May(proveRight, d.Scope(proveRight))
 	}
 	var status *stamping.Status
 	if err == nil {
@@ -88,8 +90,8 @@ func answer(w http.ResponseWriter, r *http.Request, value any, err error) {
 }
 
 // proposedSettings admits a request whose body has settings.
-func (s *Server) proposedSettings(r *http.Request) (v *graven.Vault, settings stamping.Settings, by retention.Change, err error) {
-	if v, by, err = (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault")); err != nil {
+func (s *Server) proposedSettings(r *http.Request) (v *vault.Vault, settings stamping.Settings, by retention.Change, err error) {
+	if v, by, err = (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault")); err != nil {
 		return nil, settings, by, err
 	}
 	var sent struct {
@@ -108,7 +110,7 @@ func (s *Server) proposedSettings(r *http.Request) (v *graven.Vault, settings st
 
 // mayContact refuses addresses that the operator has not chosen. This process sends requests to them, and tells a vault's
 // admin what came back.
-func (s *Server) mayContact(ctx context.Context, v *graven.Vault, list []stamping.Authority) error {
+func (s *Server) mayContact(ctx context.Context, v *vault.Vault, list []stamping.Authority) error {
 	switch {
 	case len(list) == 0:
 		return nil
@@ -123,7 +125,7 @@ func (s *Server) mayContact(ctx context.Context, v *graven.Vault, list []stampin
 	}
 	for _, a := range list {
 		if !slices.ContainsFunc(current.Authorities, func(known stamping.Authority) bool { return known.URL == a.URL }) {
-			return fmt.Errorf("%w: only the server's own token can add a time-stamp authority, because the server then sends requests to %.200q", graven.ErrDenied, a.URL)
+			return fmt.Errorf("%w: only the server's own token can add a time-stamp authority, because the server then sends requests to %.200q", base.ErrDenied, a.URL)
 		}
 	}
 	return nil
@@ -154,8 +156,8 @@ func (s *Server) untilDrained(request context.Context) (_ context.Context, done 
 }
 
 // stamping admits a request that asks the vault's authorities.
-func (s *Server) stamping(r *http.Request) (*graven.Vault, error) {
-	v, _, err := (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault"))
+func (s *Server) stamping(r *http.Request) (*vault.Vault, error) {
+	v, _, err := (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault"))
 	if err == nil && s.opts.Timestamps == nil {
 		err = errNoStamping
 	}
@@ -178,7 +180,7 @@ const stampFirstWithin = 30 * time.Second
 
 // stampFirst brings retention's clock up to date before a destruction. A failure only leaves the clock behind, so it is
 // returned as a warning.
-func (s *Server) stampFirst(ctx context.Context, v *graven.Vault) (warnings []string) {
+func (s *Server) stampFirst(ctx context.Context, v *vault.Vault) (warnings []string) {
 	settings, err := timestamps.NewReader(v.View()).Settings()
 	switch {
 	case err == nil && len(settings.Authorities) == 0:
@@ -220,15 +222,15 @@ func (s *Server) evidence(r *http.Request) ([]byte, error) {
 	if err != nil {
 		return nil, invalid("query parameter value: expected the id of a stored value, as in its ETag: %v", err)
 	}
-	prefix := d.Scope(prove)
-	v, err := d.vault(prove, prefix)
+	prefix := d.Scope(proveRight)
+	v, err := d.vault(proveRight, prefix)
 	if err != nil {
 		return nil, err
 	}
 	if err := reserve(ctx, pageMemory+opsMemory(v.View(), seq)); err != nil {
 		return nil, err
 	}
-	done, err := (&ledger{s}).turn(ctx)
+	done, err := (&ledgerService{s}).turn(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -241,16 +243,16 @@ func (s *Server) evidence(r *http.Request) ([]byte, error) {
 		if op.Space != record.SpaceUser {
 			return len(prefix) == 0
 		}
-		_, covered := d.ScopeOf(prove, op.Key)
+		_, covered := d.ScopeOf(proveRight, op.Key)
 		return covered
 	})
 	switch {
 	case i < 0 && len(prefix) > 0: // the same answer whatever the record has outside the prefix
-		return nil, errreason.NeedsGrant.Errorf("%w: record %d does not write that value to a key that begins with %q", graven.ErrDenied, seq, prefix)
+		return nil, errreason.NeedsGrant.Errorf("%w: record %d does not write that value to a key that begins with %q", base.ErrDenied, seq, prefix)
 	case err != nil:
 		return nil, err
 	case i < 0:
-		return nil, fmt.Errorf("%w: record %d does not write the value %v", graven.ErrNotFound, seq, value)
+		return nil, fmt.Errorf("%w: record %d does not write the value %v", base.ErrNotFound, seq, value)
 	}
 	file, err := s.stamps(v).Evidence(ctx, seq, value)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
 )
@@ -257,7 +257,7 @@ func TestTwoSenders(t *testing.T) {
 func TestUploadsOfOthers(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{})
-	other, err := r.store.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"})
+	other, err := r.store.CreateVault(t.Context(), base.CreateOptions{Vault: "other"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,14 +6,16 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/routes"
 	"graven/internal/wire/conditional"
 )
 
 // stateOf describes a version of a key for the evaluation of preconditions.
-func stateOf(v *graven.Vault, e graven.Entry) (conditional.State, error) {
+func stateOf(v *vault.Vault, e ledger.Entry) (conditional.State, error) {
 	modified, err := timeOfRecord(v, e.Seq)
 	seq := e.Prev
 	return conditional.State{Exists: true, ETag: etag(e.Value), Modified: modified, OnlyChange: func() bool {
@@ -25,7 +27,7 @@ func stateOf(v *graven.Vault, e graven.Entry) (conditional.State, error) {
 	}}, err
 }
 
-func timeOfRecord(v *graven.Vault, seq uint64) (time.Time, error) {
+func timeOfRecord(v *vault.Vault, seq uint64) (time.Time, error) {
 	at, err := v.View().At(seq)
 	if err != nil {
 		return time.Time{}, err
@@ -67,7 +69,7 @@ func (g *guardedWrite) direct() (cond *record.Cond, ok bool) {
 
 // evaluate checks the preconditions against the newest version of the key. It returns a condition
 // that holds as long as that version is the newest.
-func (g *guardedWrite) evaluate(v *graven.Vault, key []byte) (cond *record.Cond, err error) {
+func (g *guardedWrite) evaluate(v *vault.Vault, key []byte) (cond *record.Cond, err error) {
 	if c := g.s.opts.Cluster; c != nil { // a write may have been given a replica that is behind
 		if v, err = c.Barrier(g.r.Context(), v.Name()); err != nil {
 			return nil, err
@@ -84,7 +86,7 @@ func (g *guardedWrite) evaluate(v *graven.Vault, key []byte) (cond *record.Cond,
 	if err == nil {
 		cond = &record.Cond{Kind: record.AtSeq, Seq: e.Seq}
 		state, err = stateOf(v, e)
-	} else if errors.Is(err, graven.ErrNotFound) && g.r.Method == http.MethodPut {
+	} else if errors.Is(err, base.ErrNotFound) && g.r.Method == http.MethodPut {
 		err = nil
 	}
 	if err != nil {
@@ -98,7 +100,7 @@ func (g *guardedWrite) evaluate(v *graven.Vault, key []byte) (cond *record.Cond,
 
 // firstCondition returns the condition with which an idempotency id was committed. With that, the
 // vault recognizes a repeated request, although the first one has changed the key.
-func (g *guardedWrite) firstCondition(v *graven.Vault, id string) (cond *record.Cond, used bool, err error) {
+func (g *guardedWrite) firstCondition(v *vault.Vault, id string) (cond *record.Cond, used bool, err error) {
 	d, err := g.s.desk(g.r.Context(), v.Name())
 	if err != nil {
 		return nil, false, err
@@ -116,7 +118,7 @@ func (g *guardedWrite) firstCondition(v *graven.Vault, id string) (cond *record.
 
 // beforeBody evaluates the preconditions early for a client that waits for 100 Continue, which then
 // need not send the value.
-func (g *guardedWrite) beforeBody(v *graven.Vault, key []byte) (err error) {
+func (g *guardedWrite) beforeBody(v *vault.Vault, key []byte) (err error) {
 	if cond, ok := g.direct(); (cond != nil || !ok) && g.r.Header.Get("Expect") != "" {
 		_, err = g.evaluate(v, key)
 	}
@@ -127,7 +129,7 @@ func (g *guardedWrite) beforeBody(v *graven.Vault, key []byte) (err error) {
 const maxRaces = 8
 
 // commit commits the op that add puts into a transaction, if the preconditions hold at that moment.
-func (g *guardedWrite) commit(d *desk, key []byte, add func(*graven.Tx, *record.Cond)) (receipt *graven.Receipt, err error) {
+func (g *guardedWrite) commit(d *desk, key []byte, add func(*vault.Tx, *record.Cond)) (receipt *vault.Receipt, err error) {
 	v, err := d.May(write, key)
 	if err != nil {
 		return nil, err
@@ -142,11 +144,11 @@ func (g *guardedWrite) commit(d *desk, key []byte, add func(*graven.Tx, *record.
 		tx := txOf(d, g.r.Header)
 		add(tx, cond)
 		receipt, err = g.s.commit(g.r.Context(), v, tx)
-		if conflict, ok := errors.AsType[*graven.ConflictError](err); !ok || conflict.Key == "" {
+		if conflict, ok := errors.AsType[*base.ConflictError](err); !ok || conflict.Key == "" {
 			break
 		}
 		if g.r.Method == http.MethodDelete { // 404 takes precedence over 412: RFC 9110, section 13.2.1
-			if _, absent := v.View().Get(key); errors.Is(absent, graven.ErrNotFound) {
+			if _, absent := v.View().Get(key); errors.Is(absent, base.ErrNotFound) {
 				return nil, absent
 			}
 		}

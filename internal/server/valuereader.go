@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/encryption"
 	"graven/internal/server/budget"
 )
@@ -21,13 +21,13 @@ const valueTurn = 200 * time.Millisecond
 type valueReader struct {
 	s      *Server
 	ctx    context.Context // of the request
-	open   func() (*graven.Value, error)
+	open   func() (*ledger.Value, error)
 	memory int64
 
 	mu     sync.Mutex // guards the fields below; it is never held while waiting for a lease
 	lease  *budget.Lease[caller]
 	turn   int           // counts leases, so that a late revocation does not end a newer one
-	value  *graven.Value // nil: dropped
+	value  *ledger.Value // nil: dropped
 	closed bool
 	ahead  chunksAhead
 }

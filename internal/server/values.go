@@ -14,7 +14,9 @@ import (
 	"time"
 	"unicode"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/stampkeys"
@@ -24,7 +26,7 @@ import (
 )
 
 // asked finds what a request to /values/ is about, and who asks.
-func (s *Server) asked(r *http.Request, a action) (v *graven.Vault, key []byte, d *desk, err error) {
+func (s *Server) asked(r *http.Request, a action) (v *vault.Vault, key []byte, d *desk, err error) {
 	if key, err = namedKey(r); err != nil {
 		return nil, nil, nil, err
 	}
@@ -53,7 +55,7 @@ func namedKey(r *http.Request) ([]byte, error) {
 func unbuffered(h http.Header) { h.Set("X-Accel-Buffering", "no") }
 
 // asOf is the view that a request wants: ?seq=N or ?time=T, or now.
-func asOf(v *graven.Vault, q url.Values) (*graven.View, error) {
+func asOf(v *vault.Vault, q url.Values) (*ledger.View, error) {
 	seq, at := q.Get("seq"), q.Get("time")
 	switch {
 	case seq != "" && at != "":
@@ -97,7 +99,7 @@ func (s *Server) getValue(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Graven-Seq", fmt.Sprint(e.Seq))
-	s.serveValue(w, r, v, e, state, func(stored bool) (*graven.Value, error) {
+	s.serveValue(w, r, v, e, state, func(stored bool) (*ledger.Value, error) {
 		if stored {
 			return v.View().StoredValue(e)
 		}
@@ -106,9 +108,9 @@ func (s *Server) getValue(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveValue answers with a value, or the ranges of it that are asked for. It may call open more than once.
-func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *graven.Vault, e graven.Entry, state conditional.State, open func(stored bool) (*graven.Value, error)) {
+func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *vault.Vault, e ledger.Entry, state conditional.State, open func(stored bool) (*ledger.Value, error)) {
 	stored, err := wantsStored(r)
-	value := &valueReader{s: s, ctx: r.Context(), open: func() (*graven.Value, error) { return open(stored) }, memory: int64(e.Size)}
+	value := &valueReader{s: s, ctx: r.Context(), open: func() (*ledger.Value, error) { return open(stored) }, memory: int64(e.Size)}
 	defer value.close()
 	if e.Chunks != nil {
 		value.memory = min(value.memory, maxChunk)
@@ -162,7 +164,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *graven.Va
 }
 
 // opsMemory estimates what the ops of a record take in memory while they are parsed and encoded.
-func opsMemory(view *graven.View, seq uint64) int64 {
+func opsMemory(view *ledger.View, seq uint64) int64 {
 	line, _ := view.Record(seq) // reading the ops reports what is wrong
 	if rec, err := record.Parse(line); err == nil {
 		if tx, ok := rec.Body.(*record.Tx); ok && tx.Wide != nil {
@@ -177,7 +179,7 @@ var dataSpaces = []byte{record.SpaceUser, record.SpaceSQL, record.SpaceObject, r
 
 // opsOf finds the ops of the transaction that a request to /records/ is about, if the caller may see
 // them: all, or only the one with a number.
-func (s *Server) opsOf(r *http.Request, only *uint64) (v *graven.Vault, seq uint64, ops []record.Op, err error) {
+func (s *Server) opsOf(r *http.Request, only *uint64) (v *vault.Vault, seq uint64, ops []record.Op, err error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, 0, nil, err
@@ -246,10 +248,10 @@ func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveOp answers with the value of an op. It takes a copy, so that the other ops do not stay in memory.
-func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *graven.Vault, seq uint64, op record.Op) {
+func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *vault.Vault, seq uint64, op record.Op) {
 	var err error
 	downloadOf(r.Context()).release()
-	open := func(stored bool) (*graven.Value, error) {
+	open := func(stored bool) (*ledger.Value, error) {
 		if stored {
 			return v.View().StoredValueAt(seq, &op)
 		}
@@ -263,14 +265,14 @@ func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *graven.Vault
 		fail(w, err)
 		return
 	}
-	s.serveValue(w, r, v, graven.Entry{Seq: seq, Live: true, Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}, state, open)
+	s.serveValue(w, r, v, ledger.Entry{Seq: seq, Live: true, Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}, state, open)
 }
 
 func etag(id record.ID) string { return `"` + id.String() + `"` }
 
 // txOf returns the empty transaction that the headers of a write describe.
-func txOf(d *desk, h http.Header) *graven.Tx {
-	return &graven.Tx{
+func txOf(d *desk, h http.Header) *vault.Tx {
+	return &vault.Tx{
 		Actor: d.actor(), ID: h.Get(routes.IdempotencyHeader), Class: h.Get(routes.ClassHeader),
 		DataSubject: h.Get(routes.SubjectHeader), Reason: h.Get(routes.ReasonHeader),
 	}
@@ -306,8 +308,8 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	receipt, err := guarded.commit(d, key, func(tx *graven.Tx, cond *record.Cond) {
-		tx.Put(key, content, graven.PutOptions{Type: r.Header.Get("Content-Type"), If: cond})
+	receipt, err := guarded.commit(d, key, func(tx *vault.Tx, cond *record.Cond) {
+		tx.Put(key, content, vault.PutOptions{Type: r.Header.Get("Content-Type"), If: cond})
 	})
 	if err != nil {
 		content.Discard() // does nothing if the transaction took it
@@ -332,7 +334,7 @@ func (s *Server) deleteValue(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	receipt, err := guarded.commit(d, key, func(tx *graven.Tx, cond *record.Cond) { tx.Delete(key, graven.DeleteOptions{If: cond}) })
+	receipt, err := guarded.commit(d, key, func(tx *vault.Tx, cond *record.Cond) { tx.Delete(key, vault.DeleteOptions{If: cond}) })
 	if err != nil {
 		fail(w, err)
 		return
@@ -343,13 +345,13 @@ func (s *Server) deleteValue(w http.ResponseWriter, r *http.Request) {
 // cutOff is the error of a body that ended before its end.
 func cutOff(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: the body is shorter than its declared length; nothing was written", graven.ErrInvalid)
+		return fmt.Errorf("%w: the body is shorter than its declared length; nothing was written", base.ErrInvalid)
 	}
 	return err
 }
 
 // answer answers with a receipt.
-func (s *Server) answer(w http.ResponseWriter, of *http.Request, r *graven.Receipt) {
+func (s *Server) answer(w http.ResponseWriter, of *http.Request, r *vault.Receipt) {
 	w.Header().Set("Content-Type", "application/json")
 	receipt := map[string]any{
 		"seq": r.Seq, "size": r.Size, "root": r.Root.String(), "time": r.Time, "replayed": r.Replayed, "checkpoint": string(r.Checkpoint),

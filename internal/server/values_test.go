@@ -10,7 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server"
 	"graven/internal/wire/ledgerpb"
 )
@@ -19,9 +19,9 @@ import (
 func TestUnreadOps(t *testing.T) {
 	r := start(t, server.Options{Memory: 64 << 20})
 	r.handler.SetDownloadWait(time.Millisecond)
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for i := range 20_000 {
-		tx.Put(fmt.Appendf(nil, "%0200d", i), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "%0200d", i), vault.Bytes(nil), vault.PutOptions{})
 	}
 	receipt, err := r.vault.Commit(t.Context(), tx)
 	if err != nil {
@@ -68,8 +68,8 @@ func TestOneView(t *testing.T) {
 	go func() {
 		defer close(ended)
 		for ctx.Err() == nil {
-			tx := &graven.Tx{}
-			tx.Append(graven.Bytes(nil), "")
+			tx := &vault.Tx{}
+			tx.Append(vault.Bytes(nil), "")
 			_, _ = r.vault.Commit(ctx, tx) // one may be cut off at the end
 		}
 	}()
@@ -95,8 +95,8 @@ func TestTypes(t *testing.T) {
 		"a\r\nX: y":     "application/octet-stream",
 		"text/x; = odd": "text/x; = odd",
 	} {
-		tx := &graven.Tx{}
-		tx.Put([]byte("a"), graven.Bytes([]byte("1")), graven.PutOptions{Type: recorded})
+		tx := &vault.Tx{}
+		tx.Put([]byte("a"), vault.Bytes([]byte("1")), vault.PutOptions{Type: recorded})
 		if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
@@ -120,12 +120,12 @@ func TestBoundedListOutlastsAShortPartition(t *testing.T) {
 }
 
 func serveLate(t *testing.T, n *lateNode) *s3Front {
-	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), t.TempDir(), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = store.Close() })
-	if _, err := store.CreateVault(t.Context(), graven.CreateOptions{Vault: "fresh"}); err != nil {
+	if _, err := store.CreateVault(t.Context(), base.CreateOptions{Vault: "fresh"}); err != nil {
 		t.Fatal(err)
 	}
 	n.node = &node{Store: store}

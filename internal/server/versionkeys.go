@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
 // Beyond these bounds an actor has written so much that a walk over all keys soon fills a page.
 const maxActorRecords, maxActorKeys = 1000, 10_000
 
-// list is [graven.View.List], but may leave out keys of which the search selects no version in the records [first, end).
-func (s *versionSearch) list(ctx context.Context, w *graven.View, first, end uint64) iter.Seq2[graven.Entry, error] {
+// list is [ledger.View.List], but may leave out keys of which the search selects no version in the records [first, end).
+func (s *versionSearch) list(ctx context.Context, w *ledger.View, first, end uint64) iter.Seq2[ledger.Entry, error] {
 	q, keys, known := s.keys, s.status.keys, s.status.hasKeys
 	if !known && s.actor != "" && q.To == nil && first < end {
 		keys, known = s.keysOfActor(ctx, w, first, end-1)
@@ -23,13 +23,13 @@ func (s *versionSearch) list(ctx context.Context, w *graven.View, first, end uin
 	if !known {
 		return w.List(q)
 	}
-	return func(yield func(graven.Entry, error) bool) {
+	return func(yield func(ledger.Entry, error) bool) {
 		for _, key := range keys {
 			inRange := key >= string(q.From) && (len(q.To) == 0 || key < string(q.To))
 			if !inRange || !strings.HasPrefix(key, string(q.Prefix)) {
 				continue
 			}
-			for e, err := range w.List(graven.Query{From: []byte(key), To: []byte(key + "\x00"), Deleted: q.Deleted}) {
+			for e, err := range w.List(ledger.Query{From: []byte(key), To: []byte(key + "\x00"), Deleted: q.Deleted}) {
 				if !yield(e, err) {
 					return
 				}
@@ -44,9 +44,9 @@ func (s *versionSearch) matchesActor(actor string) bool {
 
 // keysOfActor returns, in order, the keys that the matching actors have written. It reports false if they are many, or
 // after an error, which the walk meets if it matters.
-func (s *versionSearch) keysOfActor(ctx context.Context, w *graven.View, first, last uint64) ([]string, bool) {
+func (s *versionSearch) keysOfActor(ctx context.Context, w *ledger.View, first, last uint64) ([]string, bool) {
 	var records []uint64
-	for seq, err := range w.Candidates(ctx, graven.RecordQuery{First: first, Last: last, MatchActor: s.matchesActor}) {
+	for seq, err := range w.Candidates(ctx, ledger.RecordQuery{First: first, Last: last, MatchActor: s.matchesActor}) {
 		if records = append(records, seq); err != nil || len(records) > maxActorRecords {
 			return nil, false
 		}

@@ -5,7 +5,8 @@ package server
 import (
 	"errors"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -13,7 +14,7 @@ import (
 	"graven/internal/wire/retentionwire"
 )
 
-// noteOf returns the note for a result of [graven.View.Locate], or nil if there is nothing to say. A failure to locate
+// noteOf returns the note for a result of [ledger.View.LocateEntry], or nil if there is nothing to say. A failure to locate
 // a value must not withhold its proof.
 func noteOf(seq uint64, value record.ID, where retention.Whereabouts, err error) *ledgerpb.VersionNote {
 	if err != nil {
@@ -26,10 +27,10 @@ func noteOf(seq uint64, value record.ID, where retention.Whereabouts, err error)
 }
 
 // entryNote returns the note of a version of a user's key, or nil.
-func entryNote(w *graven.View, e graven.Entry) (note *ledgerpb.VersionNote) {
+func entryNote(w *ledger.View, e ledger.Entry) (note *ledgerpb.VersionNote) {
 	var state retention.State
 	if e.Live {
-		where, err := w.Locate(e)
+		where, err := w.LocateEntry(e)
 		note, state = noteOf(e.Seq, e.Value, where, err), where.State
 	}
 	by, err := w.In(record.SpaceHidden).Get(retain.HiddenKey(e.Key, e.N))
@@ -44,7 +45,7 @@ func entryNote(w *graven.View, e graven.Entry) (note *ledgerpb.VersionNote) {
 }
 
 // newestNote returns the note of a key's newest version, which may be a delete.
-func newestNote(w *graven.View, key []byte) *ledgerpb.VersionNote {
+func newestNote(w *ledger.View, key []byte) *ledgerpb.VersionNote {
 	for e, err := range w.History(key) {
 		if err == nil {
 			return entryNote(w, e)
@@ -54,7 +55,7 @@ func newestNote(w *graven.View, key []byte) *ledgerpb.VersionNote {
 }
 
 // notesOf returns the notes of the versions in the proof of a subject.
-func notesOf(w *graven.View, subject string, pageLength int) (notes []*ledgerpb.VersionNote, err error) {
+func notesOf(w *ledger.View, subject string, pageLength int) (notes []*ledgerpb.VersionNote, err error) {
 	w, entries, err := entriesOf(w, subject, pageLength)
 	if errors.Is(err, errNoEntries) {
 		return nil, nil
@@ -62,7 +63,7 @@ func notesOf(w *graven.View, subject string, pageLength int) (notes []*ledgerpb.
 		return nil, err
 	}
 	for e, err := range entries {
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			break
 		} else if err != nil {
 			return nil, err
@@ -75,7 +76,7 @@ func notesOf(w *graven.View, subject string, pageLength int) (notes []*ledgerpb.
 }
 
 // isGone reports whether a version is known to be erased, written off or missing.
-func isGone(w *graven.View, e graven.Entry) bool {
-	where, err := w.Locate(e)
+func isGone(w *ledger.View, e ledger.Entry) bool {
+	where, err := w.LocateEntry(e)
 	return err == nil && where.Gone()
 }

@@ -19,7 +19,8 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/server/reads"
@@ -36,7 +37,7 @@ const (
 
 // versionSearch is a request to GET /versions/{vault}.
 type versionSearch struct {
-	keys         graven.Query
+	keys         ledger.Query
 	words        []string         // folded; a key must contain all
 	patterns     []*regexp.Regexp // a folded key must match all
 	actor        string           // folded
@@ -168,7 +169,7 @@ func (s *Server) searchVersions(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if search.anonymous = len(d.Scope(read)) > 0; search.anonymous && search.actor != "" {
-		return nil, errreason.NeedsGrant.Errorf("%w: a search by actor requires a grant for the whole vault", graven.ErrDenied)
+		return nil, errreason.NeedsGrant.Errorf("%w: a search by actor requires a grant for the whole vault", base.ErrDenied)
 	}
 	w, err := v.View().AsOf(record.Moment{At: search.at})
 	if err != nil {
@@ -177,7 +178,7 @@ func (s *Server) searchVersions(r *http.Request) (any, error) {
 	if err := reserve(ctx, pageMemory); err != nil {
 		return nil, err
 	}
-	done, err := (&ledger{s: s}).turn(ctx)
+	done, err := (&ledgerService{s: s}).turn(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +195,7 @@ func (s *Server) searchVersions(r *http.Request) (any, error) {
 }
 
 // run returns one page, in the order of keys, and of each key the newest version first.
-func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*foundVersions, error) {
+func (s *versionSearch) run(ctx context.Context, w *ledger.View, work int) (*foundVersions, error) {
 	first, end, err := s.records(w)
 	if err != nil {
 		return nil, err
@@ -270,13 +271,13 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 }
 
 // records returns the range [first, end) of the records that the dates select. Their times never decrease.
-func (s *versionSearch) records(w *graven.View) (first, end uint64, err error) {
+func (s *versionSearch) records(w *ledger.View) (first, end uint64, err error) {
 	firstFrom := func(t time.Time, open uint64) (uint64, error) {
 		if t.IsZero() {
 			return open, nil
 		}
 		earlier, err := w.AtTime(t.Add(-time.Nanosecond))
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			return 0, nil
 		}
 		if err != nil {
@@ -304,25 +305,25 @@ func (s *versionSearch) matchesName(key []byte) bool {
 }
 
 // versions yields the versions of a key that the search covers and that precede a record, the newest first.
-func (s *versionSearch) versions(w *graven.View, newest graven.Entry, below uint64) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (s *versionSearch) versions(w *ledger.View, newest ledger.Entry, below uint64) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		if newest.Seq < below && !yield(newest, nil) || !s.history || newest.Prev == 0 || below == 0 {
 			return
 		}
 		then, err := w.At(min(newest.Prev, below-1))
 		if err != nil {
-			yield(graven.Entry{}, err)
+			yield(ledger.Entry{}, err)
 			return
 		}
 		for e, err := range then.History(newest.Key) {
-			if errors.Is(err, graven.ErrNotFound) || !yield(e, err) { // the key may be younger
+			if errors.Is(err, base.ErrNotFound) || !yield(e, err) { // the key may be younger
 				return
 			}
 		}
 	}
 }
 
-func parsedRecord(w *graven.View, seq uint64) (*record.Record, error) {
+func parsedRecord(w *ledger.View, seq uint64) (*record.Record, error) {
 	line, err := w.Record(seq)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	packverify "graven/internal/oversight/pack/verify"
 	"graven/internal/server"
@@ -54,11 +54,11 @@ func TestSearchVersions(t *testing.T) {
 	for _, change := range [][3]string{
 		{"Ada", "p/a", "1"}, {"Bob", decomposed, "1"}, {"Bob", "p/a", "2"}, {"Eve", "o/a", "1"}, {"Ada", "p/ab", "1"}, {"Ada", "p/a", ""},
 	} {
-		tx := &graven.Tx{Actor: change[0]}
+		tx := &vault.Tx{Actor: change[0]}
 		if change[2] == "" {
-			tx.Delete([]byte(change[1]), graven.DeleteOptions{})
+			tx.Delete([]byte(change[1]), vault.DeleteOptions{})
 		} else {
-			tx.Put([]byte(change[1]), graven.Bytes([]byte(change[2])), graven.PutOptions{})
+			tx.Put([]byte(change[1]), vault.Bytes([]byte(change[2])), vault.PutOptions{})
 		}
 		receipt, err := r.vault.Commit(t.Context(), tx)
 		if err != nil {
@@ -113,9 +113,9 @@ func TestSearchVersions(t *testing.T) {
 	}
 
 	// A long search ends its page before it has a match, and loses none.
-	tx := &graven.Tx{Actor: "Bulk"}
+	tx := &vault.Tx{Actor: "Bulk"}
 	for i := range 10_000 {
-		tx.Put(fmt.Appendf(nil, "b/%d", i), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "b/%d", i), vault.Bytes(nil), vault.PutOptions{})
 	}
 	if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
@@ -123,9 +123,9 @@ func TestSearchVersions(t *testing.T) {
 	if got, pages := r.searchAll(t, token, "actor=eve"); got != "o/a#1:Eve" || pages != 1 {
 		t.Errorf("the search for a rare actor gives %q in %d pages", got, pages)
 	}
-	tx = &graven.Tx{Actor: "Eve"} // too many ops to find her keys from her records
+	tx = &vault.Tx{Actor: "Eve"} // too many ops to find her keys from her records
 	for range 10_000 {
-		tx.Append(graven.Bytes(nil), "")
+		tx.Append(vault.Bytes(nil), "")
 	}
 	if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)

@@ -7,9 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // statusWork is what the status of a version adds to the work of a search. It reads retention facts.
@@ -29,7 +32,7 @@ type versionStatus struct {
 type statusFilter struct {
 	want                   string // empty if the search does not ask for the status
 	erasedFrom, endsBefore time.Time
-	explain                func(graven.Entry) (retention.Version, time.Time, error)
+	explain                func(ledger.Entry) (retention.Version, time.Time, error)
 	keys                   []string // sorted; if hasKeys is set, no other key has a version that is selected
 	hasKeys                bool
 	charged                *record.Tx // the last transaction whose op lines were counted as work
@@ -51,22 +54,22 @@ func parseStatusFilter(q url.Values) (f statusFilter, err error) {
 }
 
 // use makes the filter answer from the newest view of a vault.
-func (f *statusFilter) use(ctx context.Context, v *graven.Vault) {
+func (f *statusFilter) use(ctx context.Context, v *vault.Vault) {
 	now := v.View()
-	f.explain = v.Retention().Explainer(now)
+	f.explain = retentionadmin.New(v).Explainer(now).Explain
 	if f.want == "held" {
-		f.keys, f.hasKeys, _ = v.Retention().HeldKeys(ctx, now) // after an error, the walk meets it if it matters
+		f.keys, f.hasKeys, _ = retentionadmin.New(v).HeldKeys(ctx, now) // after an error, the walk meets it if it matters
 	}
 }
 
 // apply returns the status of a version, and whether the filter selects it. A delete has no status.
-func (f *statusFilter) apply(e graven.Entry) (status *versionStatus, selected bool, err error) {
+func (f *statusFilter) apply(e ledger.Entry) (status *versionStatus, selected bool, err error) {
 	selectsAll := f.want == "" || f.want == "any"
 	if f.want == "" || !e.Live {
 		return nil, selectsAll, nil
 	}
 	v, now, err := f.explain(e)
-	if selectsAll && errors.Is(err, graven.ErrDamaged) { // one unknown status must not hide the list
+	if selectsAll && errors.Is(err, base.ErrDamaged) { // one unknown status must not hide the list
 		return nil, true, nil
 	}
 	if err != nil {

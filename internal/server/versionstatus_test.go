@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -16,7 +17,7 @@ func TestSearchByStatus(t *testing.T) {
 	r, f := startRetaining(t)
 	const day = 24 * time.Hour
 	erase := func(subject string) {
-		_, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: subject})
+		_, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: subject})
 		f.Must(err)
 	}
 	f.Class("month", "30d", retention.Compliance, false)
@@ -31,7 +32,7 @@ func TestSearchByStatus(t *testing.T) {
 	f.Put("new", []byte("5"), "month", "")
 	f.Put("deed", []byte("6"), "forever", "")
 	f.Put("older", []byte("7"), "", "")
-	_, err := f.Vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfKey, Value: "old"}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfKey, Value: "old"}, retentiontest.By)
 	f.Must(err)
 
 	in := func(d time.Duration) string { return f.Clock.Now().Add(d).UTC().Format(time.RFC3339) }
@@ -60,21 +61,21 @@ func TestExplainerAgreesWithExplain(t *testing.T) {
 	_, f := startRetaining(t)
 	f.Class("month", "30d", retention.Compliance, false)
 	for step, class := range []string{"month", "people", "main"} {
-		tx := &graven.Tx{Class: class}
+		tx := &vault.Tx{Class: class}
 		for i := 0; i < 120; i += 3*step + 1 {
-			tx.Put(fmt.Appendf(nil, "k/%03d", i), graven.Bytes([]byte("v")), graven.PutOptions{})
+			tx.Put(fmt.Appendf(nil, "k/%03d", i), vault.Bytes([]byte("v")), vault.PutOptions{})
 		}
 		_, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
 	}
-	_, err := f.Vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix, Value: "k/01"}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix, Value: "k/01"}, retentiontest.By)
 	f.Must(err)
 	w := f.Vault.View()
-	explain := f.Vault.Retention().Explainer(w)
+	explain := retentionadmin.New(f.Vault).Explainer(w).Explain
 	for i := range 120 {
 		for e, err := range w.History(fmt.Appendf(nil, "k/%03d", i)) {
 			f.Must(err)
-			want, _, err := f.Vault.Retention().Explain(w, e)
+			want, _, err := retentionadmin.New(f.Vault).Explain(w, e)
 			f.Must(err)
 			if got, _, err := explain(e); err != nil || !reflect.DeepEqual(got, want) {
 				t.Fatalf("%s of record %d: got %+v, %v; expected %+v", e.Key, e.Seq, got, err, want)

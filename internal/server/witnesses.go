@@ -8,7 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/oversight/cosign"
 )
@@ -18,7 +20,7 @@ const noCosigning = "this server does not contact witnesses"
 
 // cosigned is a view with all that is durable now, and the quorum of its witnesses if that comes
 // within their time limit. Whether it has enough is for the reader's policy to say.
-func (s *Server) cosigned(ctx context.Context, v *graven.Vault) (*graven.View, error) {
+func (s *Server) cosigned(ctx context.Context, v *vault.Vault) (*ledger.View, error) {
 	if c := s.opts.Cosigning; c != nil {
 		ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 		defer cancel()
@@ -35,7 +37,7 @@ const handoverWithin = time.Second
 
 // logView returns the view from which a file of the log is served. A reader with a witness policy requires the quorum
 // under the checkpoint of a handover too.
-func (s *Server) logView(ctx context.Context, v *graven.Vault, path string) *graven.View {
+func (s *Server) logView(ctx context.Context, v *vault.Vault, path string) *ledger.View {
 	if path == "handover" && v.View().Witnesses().Any() {
 		ctx, cancel := context.WithTimeout(ctx, handoverWithin)
 		defer cancel()
@@ -48,7 +50,7 @@ func (s *Server) logView(ctx context.Context, v *graven.Vault, path string) *gra
 
 // witnesses answers with how a vault stands with its witnesses, after a PUT has changed them.
 func (s *Server) witnesses(w http.ResponseWriter, r *http.Request) {
-	v, _, err := (&administration{ledger{s}}).desk(r.Context(), r.PathValue("vault"))
+	v, _, err := (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault"))
 	if err == nil && r.Method == http.MethodPut {
 		err = s.setWitnesses(r, v)
 	}
@@ -63,9 +65,9 @@ func (s *Server) witnesses(w http.ResponseWriter, r *http.Request) {
 	sendJSON(w, r, s.witnessStatus(v))
 }
 
-func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
+func (s *Server) setWitnesses(r *http.Request, v *vault.Vault) error {
 	if !callerOf(r.Context()).root { // they are addresses that this machine then sends requests to
-		return fmt.Errorf("%w: only the server's own token can change a vault's witnesses", graven.ErrDenied)
+		return fmt.Errorf("%w: only the server's own token can change a vault's witnesses", base.ErrDenied)
 	}
 	var change cosign.Change
 	if err := decodeKnown(r, &change); err != nil {
@@ -82,12 +84,12 @@ func (s *Server) setWitnesses(r *http.Request, v *graven.Vault) error {
 	if doc, err := record.ParseWitnesses(p.Text); s.opts.Cosigning == nil && (err != nil || len(doc.Policy) > 1) { // more than `quorum none`
 		return invalid(noCosigning)
 	}
-	_, err = control(r.Context(), s, v, func() (*graven.Receipt, error) { return v.Enact(context.WithoutCancel(r.Context()), p) })
+	_, err = control(r.Context(), s, v, func() (*vault.Receipt, error) { return v.Enact(context.WithoutCancel(r.Context()), p) })
 	return err
 }
 
 // witnessStatus also lets the collector take up a vault that has just got its first witnesses.
-func (s *Server) witnessStatus(v *graven.Vault) cosign.Status {
+func (s *Server) witnessStatus(v *vault.Vault) cosign.Status {
 	if c := s.opts.Cosigning; c != nil {
 		return c.Status(v)
 	}

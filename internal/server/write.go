@@ -10,7 +10,9 @@ import (
 	"fmt"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
@@ -32,11 +34,11 @@ const (
 
 // author returns who writes: the caller, or the actor who signs the request. The caller's grant decides what is allowed.
 func (d *desk) author(ctx context.Context) retention.Change {
-	return signedwire.Author(ctx, d.actor(), graven.ErrDenied)
+	return signedwire.Author(ctx, d.actor(), base.ErrDenied)
 }
 
 // write admits a change that the caller has the right to make, lets apply make it, and counts it.
-func (s *Server) write(ctx context.Context, v *graven.Vault, kind writeKind, apply func() error) error {
+func (s *Server) write(ctx context.Context, v *vault.Vault, kind writeKind, apply func() error) error {
 	if err := s.checkKnowledge(ctx, v); err != nil {
 		return err
 	}
@@ -57,7 +59,7 @@ func (s *Server) write(ctx context.Context, v *graven.Vault, kind writeKind, app
 }
 
 // control is [Server.write] for administration that returns a result.
-func control[T any](ctx context.Context, s *Server, v *graven.Vault, apply func() (T, error)) (result T, err error) {
+func control[T any](ctx context.Context, s *Server, v *vault.Vault, apply func() (T, error)) (result T, err error) {
 	err = s.write(ctx, v, controlWrite, func() (err error) {
 		result, err = apply()
 		return err
@@ -66,7 +68,7 @@ func control[T any](ctx context.Context, s *Server, v *graven.Vault, apply func(
 }
 
 // transact is [Server.write] for a transaction.
-func (s *Server) transact(ctx context.Context, v *graven.Vault, tx *graven.Tx) (receipt *graven.Receipt, err error) {
+func (s *Server) transact(ctx context.Context, v *vault.Vault, tx *vault.Tx) (receipt *vault.Receipt, err error) {
 	err = s.write(ctx, v, dataWrite, func() (err error) {
 		receipt, err = v.Commit(ctx, tx)
 		return err
@@ -75,7 +77,7 @@ func (s *Server) transact(ctx context.Context, v *graven.Vault, tx *graven.Tx) (
 }
 
 // commit takes both steps for a transaction.
-func (s *Server) commit(ctx context.Context, v *graven.Vault, tx *graven.Tx) (*graven.Receipt, error) {
+func (s *Server) commit(ctx context.Context, v *vault.Vault, tx *vault.Tx) (*vault.Receipt, error) {
 	receipt, err := s.transact(ctx, v, tx)
 	if err != nil {
 		return nil, err
@@ -86,7 +88,7 @@ func (s *Server) commit(ctx context.Context, v *graven.Vault, tx *graven.Tx) (*g
 
 // CommitTables commits a SQL transaction under the rules of every other write. The caller has checked its guest's
 // rights, and calls [Server.Witnessed] before it reports success. It is safe for concurrent use.
-func (s *Server) CommitTables(ctx context.Context, v *graven.Vault, tx *graven.Tx) (*graven.Receipt, error) {
+func (s *Server) CommitTables(ctx context.Context, v *vault.Vault, tx *vault.Tx) (*vault.Receipt, error) {
 	if tx.ID == "" && s.Replicated() {
 		tx.ID = "sql-" + rand.Text() // if the leader fails, the next one can say whether the transaction committed
 	}
@@ -94,10 +96,10 @@ func (s *Server) CommitTables(ctx context.Context, v *graven.Vault, tx *graven.T
 }
 
 // CanWait refuses, before anything is written, a vault whose receipts are to wait for witnesses
-// whom this server does not ask. The error is [graven.ErrReadOnly].
-func (s *Server) CanWait(v *graven.Vault) error {
+// whom this server does not ask. The error is [base.ErrReadOnly].
+func (s *Server) CanWait(v *vault.Vault) error {
 	if s.opts.Cosigning == nil && v.View().Witnesses().Wait() > 0 && v.Status().Mirror == "" { // a mirror has a better reason
-		return fmt.Errorf("vault %q: %w: its receipts must wait for witnesses, but %s; serve it with %w, or run: %w", v.Name(), graven.ErrReadOnly, noCosigning, notice.Run("graven serve"), notice.Run("graven witnesses clear"))
+		return fmt.Errorf("vault %q: %w: its receipts must wait for witnesses, but %s; serve it with %w, or run: %w", v.Name(), base.ErrReadOnly, noCosigning, notice.Run("graven serve"), notice.Run("graven witnesses clear"))
 	}
 	return nil
 }
@@ -105,7 +107,7 @@ func (s *Server) CanWait(v *graven.Vault) error {
 // confirm waits until the witnesses have cosigned record seq and the size known, if the vault's receipts wait. The view
 // has their signatures, and is nil if nothing waits. state and advice are for the error: what has happened although the
 // wait failed, and what the caller should do.
-func (s *Server) confirm(ctx context.Context, v *graven.Vault, seq, known uint64, state string, advice notice.Notice) (*graven.View, error) {
+func (s *Server) confirm(ctx context.Context, v *vault.Vault, seq, known uint64, state string, advice notice.Notice) (*ledger.View, error) {
 	now := v.View()
 	wait := now.Witnesses().Wait()
 	if wait == 0 || s.opts.Cosigning == nil {
@@ -122,14 +124,14 @@ func (s *Server) confirm(ctx context.Context, v *graven.Vault, seq, known uint64
 
 // Witnessed waits, if the vault's receipts are to, until its witnesses have cosigned record seq,
 // which is durable, and a size that the caller knows. The view has their signatures; nil: nothing
-// waits here. The error says that the record stays. It is [graven.ErrUnknown], since the caller does
+// waits here. The error says that the record stays. It is [base.ErrUnknown], since the caller does
 // the same: he asks again with his idempotency id.
-func (s *Server) Witnessed(ctx context.Context, v *graven.Vault, seq, known uint64) (*graven.View, error) {
+func (s *Server) Witnessed(ctx context.Context, v *vault.Vault, seq, known uint64) (*ledger.View, error) {
 	return s.confirm(ctx, v, seq, known, "the write IS durable, as", notice.Of("retry only with the same idempotency id"))
 }
 
 // confirmReceipt is [Server.Witnessed] for a receipt, which it returns under the cosigned checkpoint.
-func (s *Server) confirmReceipt(ctx context.Context, v *graven.Vault, receipt *graven.Receipt, known uint64) (*graven.Receipt, *graven.View, error) {
+func (s *Server) confirmReceipt(ctx context.Context, v *vault.Vault, receipt *vault.Receipt, known uint64) (*vault.Receipt, *ledger.View, error) {
 	w, err := s.Witnessed(ctx, v, receipt.Seq, known)
 	if w != nil {
 		receipt = receipt.Under(w)
@@ -142,5 +144,5 @@ type unwitnessedError string
 
 func (e unwitnessedError) Error() string { return string(e) }
 
-// Is makes errors.Is(err, graven.ErrUnknown) hold.
-func (unwitnessedError) Is(target error) bool { return target == graven.ErrUnknown }
+// Is makes errors.Is(err, base.ErrUnknown) hold.
+func (unwitnessedError) Is(target error) bool { return target == base.ErrUnknown }

@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/routes"
 )
 
@@ -46,7 +47,7 @@ func (l *retentionService) putWriteOff(r *http.Request) (any, error) {
 		}
 		return json.RawMessage(text), bodyOf(ctx).showLines(r.URL.RequestURI(), text)
 	}
-	report, err := control(ctx, l.s, v, func() (*retention.WriteOffReport, error) { return v.Retention().WriteOff(ctx, q) })
+	report, err := control(ctx, l.s, v, func() (*retention.WriteOffReport, error) { return retentionadmin.New(v).WriteOff(ctx, q) })
 	if err != nil {
 		return nil, &changeError{error: err}
 	}

@@ -10,11 +10,14 @@ import (
 	"time"
 	"unicode"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/syntax"
@@ -22,12 +25,12 @@ import (
 	"graven/internal/util/typo"
 )
 
-// Bind is [graven.Retention.Bind] for a vault that may have tables. It reads the names of the table and the column as
+// Bind is [disposal.Retention.Bind] for a vault that may have tables. It reads the names of the table and the column as
 // [TableName] does. Existing tables get the class and the subject column in one transaction, which writes their rows
-// again. If one of them cannot be changed, nothing is, and the error matches [graven.ErrDenied].
+// again. If one of them cannot be changed, nothing is, and the error matches [base.ErrDenied].
 //
 // It returns the record of the binding, and warnings about what stays unprotected. After a crash, call it again.
-func Bind(ctx context.Context, v *graven.Vault, b retention.Binding, by retention.Change) (seq uint64, warnings []string, err error) {
+func Bind(ctx context.Context, v *vault.Vault, b retention.Binding, by retention.Change) (seq uint64, warnings []string, err error) {
 	f, err := newFitting(v, by)
 	if err == nil && b.Scope.Kind == retention.OfTable {
 		err = f.resolve(&b)
@@ -41,15 +44,15 @@ func Bind(ctx context.Context, v *graven.Vault, b retention.Binding, by retentio
 // bind is [Bind] with the names of the catalogue.
 func (f *fitting) bind(ctx context.Context, b retention.Binding) (seq uint64, warnings []string, err error) {
 	v, by := f.Vault, f.by
-	names, err := v.Retention().Misfits(b, by)
+	names, err := retentionadmin.New(v.Vault).Misfits(b, by)
 	if err != nil {
 		return 0, nil, err
 	}
-	overview, err := v.Retention().Overview(ctx)
+	overview, err := retentionadmin.New(v.Vault).Overview(ctx)
 	if err != nil {
 		return 0, nil, err
 	}
-	bound, rebinds := graven.Bound{Binding: b}, false
+	bound, rebinds := ledger.Bound{Binding: b}, false
 	var class retention.Class
 	if i := slices.IndexFunc(overview.Classes, func(c retention.Class) bool { return c.Name == b.Class }); i >= 0 {
 		class = overview.Classes[i]
@@ -69,24 +72,24 @@ func (f *fitting) bind(ctx context.Context, b retention.Binding) (seq uint64, wa
 	}
 	if rebinds {
 		// The present binding may forbid the change. A crash between the steps leaves tables that take no rows.
-		if seq, err = v.Retention().Rebind(ctx, b, by); err == nil {
+		if seq, err = retentionadmin.New(v.Vault).Rebind(ctx, b, by); err == nil {
 			err = f.alter(ctx)
 		}
 	} else if err = f.alter(ctx); err == nil {
-		seq, err = v.Retention().Bind(ctx, b, by)
+		seq, err = retentionadmin.New(v.Vault).Bind(ctx, b, by)
 	}
 	return seq, f.warnings, err
 }
 
-// SetClass is [graven.Retention.SetClass] for a vault that may have bound tables. If their class becomes encrypted, it
+// SetClass is [disposal.Retention.SetClass] for a vault that may have bound tables. If their class becomes encrypted, it
 // changes them as [Bind] does, with the same warnings and errors.
-func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retention.Change) (seq uint64, warnings []string, err error) {
+func SetClass(ctx context.Context, v *vault.Vault, c retention.Class, by retention.Change) (seq uint64, warnings []string, err error) {
 	overview := &retention.Overview{}
 	if c.Encrypt && !c.Closed { // no other rules change a table
-		overview, err = v.Retention().Overview(ctx)
+		overview, err = retentionadmin.New(v).Overview(ctx)
 	}
 	if err != nil || !slices.ContainsFunc(overview.Bindings, func(b retention.Binding) bool { return b.Class == c.Name }) {
-		seq, err = v.Retention().SetClass(ctx, c, by)
+		seq, err = retentionadmin.New(v).SetClass(ctx, c, by)
 		return seq, nil, err
 	}
 	f, err := newFitting(v, by)
@@ -105,7 +108,7 @@ func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retent
 			return 0, nil, err
 		}
 	}
-	if seq, err = v.Retention().SetClass(ctx, c, by); err == nil {
+	if seq, err = retentionadmin.New(v).SetClass(ctx, c, by); err == nil {
 		err = f.alter(ctx)
 	}
 	return seq, f.warnings, err
@@ -138,7 +141,7 @@ func (r tableRetention) SetClass(ctx context.Context, c retention.Class, by rete
 
 // TableName returns the name by which bindings and holds know a table that is written as in SQL, such as Orders,
 // public.orders or sales."Orders". The table need not exist. The text is taken literally if only that names a table of
-// w, which may be nil. The error for a malformed name, or for that of a view, matches [graven.ErrInvalid].
+// w, which may be nil. The error for a malformed name, or for that of a view, matches [base.ErrInvalid].
 func TableName(w View, text string) (string, error) {
 	if w == nil {
 		return tableName(&tables.Catalog{}, text)
@@ -162,7 +165,7 @@ func (r tableRetention) CheckTable(name string) error {
 	case err != nil && c.HasRelation(name):
 		return err
 	case err == nil && c.Tables.Get(meant) != nil:
-		return fmt.Errorf("%w: no table has the exact name %q, so nothing would be covered; send the name %q", graven.ErrInvalid, name, meant)
+		return fmt.Errorf("%w: no table has the exact name %q, so nothing would be covered; send the name %q", base.ErrInvalid, name, meant)
 	}
 	return nil
 }
@@ -173,11 +176,11 @@ func tableName(c *tables.Catalog, text string) (string, error) {
 	case c.Tables.Get(text) != nil && (err != nil || c.Tables.Get(name) == nil):
 		return text, nil
 	case err != nil:
-		return "", fmt.Errorf(`%w: %.100q is not the name of a table; write it as in SQL, such as orders or sales."Open Orders"`, graven.ErrInvalid, text)
+		return "", fmt.Errorf(`%w: %.100q is not the name of a table; write it as in SQL, such as orders or sales."Open Orders"`, base.ErrInvalid, text)
 	case slices.Contains(systemSchemas, n.Schema) || tables.TempAlias(n.Schema) == tables.Temp:
-		return "", fmt.Errorf("%w: the tables of schema %q are not stored as rows of the ledger; name a permanent table", graven.ErrInvalid, n.Schema)
+		return "", fmt.Errorf("%w: the tables of schema %q are not stored as rows of the ledger; name a permanent table", base.ErrInvalid, n.Schema)
 	case c.Tables.Get(name) == nil && c.HasRelation(name):
-		return "", fmt.Errorf("%w: %q is a view, a sequence or an index; name the table that has the rows", graven.ErrInvalid, name)
+		return "", fmt.Errorf("%w: %q is a view, a sequence or an index; name the table that has the rows", base.ErrInvalid, name)
 	default:
 		return name, nil
 	}
@@ -193,14 +196,14 @@ type fitting struct {
 	warnings   []string
 }
 
-func newFitting(v *graven.Vault, by retention.Change) (f *fitting, err error) {
+func newFitting(v *vault.Vault, by retention.Change) (f *fitting, err error) {
 	f = &fitting{Vault: Vault{v}, by: by, view: tables.Stored(v.View()).In(record.SpaceSQL)}
 	f.catalog, err = tables.ReadCatalog(tables.NewReader(f.view, false))
 	return f, err
 }
 
 // Commit implements [Ledger] with the signature of the change.
-func (f *fitting) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (f *fitting) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	tx.Sign = f.by.Sign
 	return f.Vault.Commit(ctx, tx)
 }
@@ -235,7 +238,7 @@ func (f *fitting) checkTypo(name string) error {
 		near := typo.Distance(strings.ToLower(name), strings.ToLower(t.Name)) == 1 && letters(name) != letters(t.Name)
 		if t.Class == "" && len(name) > shortName && (near || strings.EqualFold(name, t.Name)) {
 			return fmt.Errorf("%w: there is no table %q, so table %q would stay unprotected; name that one, or create %[2]q before you bind it",
-				graven.ErrInvalid, name, t.Name)
+				base.ErrInvalid, name, t.Name)
 		}
 	}
 	return nil
@@ -245,7 +248,7 @@ func (f *fitting) checkTypo(name string) error {
 const shortName = 3
 
 // plan adds the statement that makes a table fit, unless that would fail.
-func (f *fitting) plan(ctx context.Context, was *tables.Table, b graven.Bound) error {
+func (f *fitting) plan(ctx context.Context, was *tables.Table, b ledger.Bound) error {
 	t := was.Clone()
 	t.Bind(was, b)
 	if err := f.check(ctx, was, t, b); err != nil {
@@ -262,7 +265,7 @@ func (f *fitting) plan(ctx context.Context, was *tables.Table, b graven.Bound) e
 }
 
 // check returns why the rows of was cannot be written again as t says.
-func (f *fitting) check(ctx context.Context, was, t *tables.Table, b graven.Bound) error {
+func (f *fitting) check(ctx context.Context, was, t *tables.Table, b ledger.Bound) error {
 	switch now, err := tables.BindingOf(f.view, was); {
 	case err != nil:
 		return err
@@ -308,7 +311,7 @@ func refusedFitting(what string, err error) error {
 	case e.Cause != nil && !errors.Is(e, errreason.KeyTooLong):
 		return fmt.Errorf("%s: %w", what, e.Cause)
 	}
-	return fmt.Errorf("%w: %s: %s", graven.ErrDenied, what, strings.TrimSuffix(e.Message+". "+e.Hint, ". "))
+	return fmt.Errorf("%w: %s: %s", base.ErrDenied, what, strings.TrimSuffix(e.Message+". "+e.Hint, ". "))
 }
 
 // alter runs the planned statements as one transaction.

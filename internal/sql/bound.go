@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
@@ -19,16 +20,16 @@ import (
 // A bound table has the class and the subject column of its binding in its definition. Bindings are always read at the
 // newest position, whatever a transaction's snapshot is.
 
-func (db *DB) binding(t *tables.Table) (graven.Bound, error) {
+func (db *DB) binding(t *tables.Table) (ledger.Bound, error) {
 	return tables.BindingOf(internalView(db.ledger.View()), t)
 }
 
-// TableBinding implements [tables.Bindings] for a program's own view that has this method of [graven.View].
-func (w givenView) TableBinding(name string, numbers ...int64) (graven.Bound, error) {
+// TableBinding implements [tables.Bindings] for a program's own view that has this method of [ledger.View].
+func (w givenView) TableBinding(name string, numbers ...int64) (ledger.Bound, error) {
 	if known, is := w.View.(tables.Bindings); is {
 		return known.TableBinding(name, numbers...)
 	}
-	return graven.Bound{}, nil
+	return ledger.Bound{}, nil
 }
 
 // chooseClass gives a new table the class of its statement, its binding, the table that it copies, or else the vault.
@@ -45,7 +46,7 @@ func (d *definer) chooseClass(columns []syntax.ColumnDef, t *tables.Table) error
 }
 
 // lacksDefaultClass reports whether a table would be in clear text, although nothing exempts it from an encrypted default class.
-func lacksDefaultClass(t *tables.Table, b graven.Bound) bool {
+func lacksDefaultClass(t *tables.Table, b ledger.Bound) bool {
 	return b.Encrypted && b.Scope.Kind == "" && !t.Encrypted() && !t.DeclaresClearText() && !slices.Contains(positionTables, t.Name)
 }
 
@@ -72,10 +73,10 @@ func (d *definer) applyBinding(was, t *tables.Table) (encrypts bool, err error) 
 		return false, err
 	}
 	if b.Scope.Kind == "" {
-		b = graven.Bound{} // the default class is only for new tables
+		b = ledger.Bound{} // the default class is only for new tables
 	}
 	if t.Bind(was, b); was.Name != "" && was.Name != t.Name {
-		var kept graven.Bound
+		var kept ledger.Bound
 		if kept, err = d.session.db.binding(was); kept.Scope.Kind == retention.OfTable && kept != b && t.Misfit(kept) != nil {
 			err = hinted(sqlstate.BadTableDefinition, fmt.Sprintf("%v, but %v", kept.Binding, b.Binding), "A renamed table keeps its binding. Remove one of the two, or choose another name.")
 		}
@@ -108,11 +109,11 @@ func (s *Session) admitRows(t *tables.Table) error {
 		return err
 	}
 	if now := newest.TableNumbered(t.Identity()); now != nil && s.db.checkBinding(now) != nil {
-		e.Code, e.Cause = sqlstate.NotInState, errreason.With(graven.ErrDenied, errreason.Binding)
+		e.Code, e.Cause = sqlstate.NotInState, errreason.With(base.ErrDenied, errreason.Binding)
 		e.Advise(notice.Sprintf(`Run "%s" for the table again, which changes it to fit.`, notice.Run("graven retention bind CLASS --table TABLE")))
 		return e
 	}
-	return tables.LedgerError(fmt.Errorf("%w: table %q was bound to a class while the transaction was open", graven.ErrConflict, t.Name))
+	return tables.LedgerError(fmt.Errorf("%w: table %q was bound to a class while the transaction was open", base.ErrConflict, t.Name))
 }
 
 // exposedColumns returns the new columns of a bound table whose value in the existing rows would be stored in the

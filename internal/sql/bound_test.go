@@ -6,11 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
 	"graven/internal/testkit/retentiontest"
@@ -61,7 +62,7 @@ func TestBindChangesExistingTables(t *testing.T) {
 		{"pg_temp.a", "", "permanent"},
 	} {
 		_, err := k.tryBind("customers", c[0], c[1])
-		if !errors.Is(err, graven.ErrDenied) && !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), c[2]) || k.vault.View().Seq() != before {
+		if !errors.Is(err, base.ErrDenied) && !errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), c[2]) || k.vault.View().Seq() != before {
 			t.Fatalf("%q: %v", c, err)
 		}
 	}
@@ -152,7 +153,7 @@ func TestRulesFollowTables(t *testing.T) {
 	k.fixture.Class("books", "6y", retention.Compliance, false)
 	k.bind("books", "t", "")
 	k.must(`CREATE TABLE t AS` + manyRows)
-	_, err := k.vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfTable, Value: "t"}, retentiontest.By)
+	_, err := retentionadmin.New(k.vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfTable, Value: "t"}, retentiontest.By)
 	k.fixture.Must(err)
 	k.must(`ALTER TABLE t RENAME TO u; ALTER TABLE u ADD PRIMARY KEY (id); TRUNCATE u; INSERT INTO u VALUES (1); DROP TABLE u; CREATE TABLE t AS SELECT 1`)
 	w, rows := (*ledger.View)(k.vault.View()), 0
@@ -203,7 +204,7 @@ func TestBindingOfAMistypedTable(t *testing.T) {
 	} {
 		before := k.vault.View().Seq()
 		_, err := k.tryBind("customers", name, "")
-		refused := errors.Is(err, graven.ErrInvalid) && strings.Contains(err.Error(), `"`+meant+`" would stay unprotected`) && k.vault.View().Seq() == before
+		refused := errors.Is(err, base.ErrInvalid) && strings.Contains(err.Error(), `"`+meant+`" would stay unprotected`) && k.vault.View().Seq() == before
 		if refused != (meant != "") || !refused && err != nil {
 			t.Errorf("%s: %v", name, err)
 		}

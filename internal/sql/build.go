@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/syntax"
@@ -77,7 +77,7 @@ func (s *Session) buildIndexWithin(ctx context.Context, st *syntax.CreateIndex, 
 			return err
 		})
 		if err == nil && slice != nil {
-			if err = slice.commit(ctx); errors.Is(err, graven.ErrConflict) {
+			if err = slice.commit(ctx); errors.Is(err, base.ErrConflict) {
 				busy, err = slice.rows.To, nil
 				continue
 			}

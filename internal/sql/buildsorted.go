@@ -5,7 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/tables"
 )
@@ -36,7 +37,7 @@ func (d *definer) tooLargeToFill(t *tables.Table) bool {
 		return false
 	}
 	prefix, most, rows := t.RowPrefix(0), record.MaxOps, 0
-	for _, err := range d.reader.View.List(graven.Query{From: prefix, To: tables.After(prefix), Limit: most}) {
+	for _, err := range d.reader.View.List(ledger.Query{From: prefix, To: tables.After(prefix), Limit: most}) {
 		if err != nil {
 			return false
 		}
@@ -53,7 +54,7 @@ type sortedBuild struct {
 	table   *tables.Table
 	index   *tables.Index
 
-	defined graven.Entry // the table's definition
+	defined ledger.Entry // the table's definition
 	rows    tables.Span
 	entries *tables.IndexEntries
 
@@ -86,7 +87,7 @@ func (d *definer) sortSlice(ctx context.Context, t *tables.Table, x *tables.Inde
 }
 
 // read collects the entries, and ends the slice where they reach their bound.
-func (b *sortedBuild) read(ctx context.Context, view *graven.View, began uint64) error {
+func (b *sortedBuild) read(ctx context.Context, view *ledger.View, began uint64) error {
 	type part struct {
 		entries *tables.IndexEntries
 		end     []byte
@@ -143,15 +144,15 @@ func (b *sortedBuild) commit(ctx context.Context) (first error) {
 // commitSome commits the entries with the numbers [from, to), and returns the record.
 func (b *sortedBuild) commitSome(ctx context.Context, from, to int) (seq uint64, err error) {
 	ledger := b.session.db.ledger
-	tx := &graven.Tx{Actor: b.session.actor}
+	tx := &vault.Tx{Actor: b.session.actor}
 	tx.Grow(2 + to - from)
 	tx.In(record.SpaceSQL)
 	tx.RequireUnchanged(b.rows.From, b.rows.To, b.unchanged.Load())
 	tx.Require(b.defined.Key, record.Cond{Kind: record.AtSeq, Seq: b.defined.Seq})
-	empty, absent := graven.Bytes(nil), &record.Cond{Kind: record.Absent}
+	empty, absent := vault.Bytes(nil), &record.Cond{Kind: record.Absent}
 	for i := from; i < to; i++ {
 		key, id := b.entries.At(i)
-		value, options := empty, graven.PutOptions{}
+		value, options := empty, vault.PutOptions{}
 		if len(id) > 0 { // any other key ends with its row's id, and only a change of that row can write it
 			options.If = absent
 			if value, err = ledger.StageBytes(ctx, id, ""); err != nil {

@@ -10,7 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/syntax"
@@ -26,7 +27,7 @@ type interrupted struct {
 	count  int
 }
 
-func (l *interrupted) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (l *interrupted) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.count++
@@ -68,7 +69,7 @@ func (k *kit) entriesOf(name string) (list []string) {
 		k.t.Errorf("index %s is not finished", name)
 	}
 	prefix := t.RowPrefix(x.Number)
-	for e, err := range k.vault.View().In(record.SpaceSQL).List(graven.Query{Prefix: prefix}) {
+	for e, err := range k.vault.View().In(record.SpaceSQL).List(ledger.Query{Prefix: prefix}) {
 		if err != nil {
 			k.t.Fatal(err)
 		}

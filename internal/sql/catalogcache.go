@@ -3,7 +3,7 @@ package sql
 import (
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql/fastpath"
 	"graven/internal/sql/tables"
 )
@@ -63,16 +63,16 @@ func (s *Session) refresh() error {
 		t.base = nil
 		return s.skipReserved()
 	}
-	base, err := s.catalogAt(t.reader.View)
+	first, err := s.catalogAt(t.reader.View)
 	if err != nil {
 		return err
 	}
-	if c == nil || base != t.base {
-		t.base, c, keys = base, base, t.reader.Own(tables.CatalogKeys())
+	if c == nil || first != t.base {
+		t.base, c, keys = first, first, t.reader.Own(tables.CatalogKeys())
 	}
 	if t.catalog, err = c.Updated(t.reader, keys); err != nil {
 		if t.reader.Overtaken() {
-			return tables.LedgerError(fmt.Errorf("%w: another transaction has changed a definition", graven.ErrConflict))
+			return tables.LedgerError(fmt.Errorf("%w: another transaction has changed a definition", base.ErrConflict))
 		}
 		return err
 	}

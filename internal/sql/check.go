@@ -3,7 +3,7 @@ package sql
 import (
 	"bytes"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/sqlstate"
@@ -39,7 +39,7 @@ func checkFunctions(m builtin.Registry) {
 func (s *Session) checkTable(r *tables.Reader, c *tables.Catalog, t *tables.Table) (rows int64, err error) {
 	indexed := make([]int64, len(t.Indexes)) // rows that have an entry
 	erased := map[string]bool{}              // keys of rows, whose entries cannot be checked
-	leaveOut := func(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
+	leaveOut := func(t *tables.Table, row *ledger.Entry, by *retention.ErasedError) error {
 		erased[string(row.Key)] = true
 		return s.leaveOut(t, row, by)
 	}

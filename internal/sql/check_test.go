@@ -3,7 +3,7 @@ package sql
 import (
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -30,12 +30,12 @@ func TestCheck(t *testing.T) {
 	}
 	one, other := []any{int64(1), int64(5), "one"}, []any{int64(4), int64(5), "four"}
 	write := func(key string, text *string) {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		tx.In(record.SpaceSQL)
 		if text == nil {
-			tx.Delete([]byte(key), graven.DeleteOptions{})
+			tx.Delete([]byte(key), vault.DeleteOptions{})
 		} else {
-			tx.Put([]byte(key), graven.Bytes([]byte(*text)), graven.PutOptions{})
+			tx.Put([]byte(key), vault.Bytes([]byte(*text)), vault.PutOptions{})
 		}
 		if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)

@@ -8,7 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/util/fence"
 )
@@ -65,7 +66,7 @@ type fencedLedger struct {
 	node *lockNode
 }
 
-func (l fencedLedger) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (l fencedLedger) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	once := func(hook *func()) {
 		if run := *hook; run != nil {
 			*hook = nil
@@ -76,7 +77,7 @@ func (l fencedLedger) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receip
 	if token := fence.Token(ctx); token != "" {
 		unpin := l.node.cluster.leader.db.PinLocks(token)
 		if unpin == nil {
-			return nil, fmt.Errorf("%w: %w", graven.ErrConflict, fence.ErrLost)
+			return nil, fmt.Errorf("%w: %w", base.ErrConflict, fence.ErrLost)
 		}
 		defer unpin()
 	}

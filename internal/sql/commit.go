@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -51,7 +52,7 @@ func (s *Session) record(ctx context.Context, r *tables.Reader) error {
 		if err == nil {
 			err = s.recordOnce(ctx, r)
 		}
-		if !errors.Is(err, graven.ErrConflict) {
+		if !errors.Is(err, base.ErrConflict) {
 			return err
 		}
 		// Neither another session's reservation, nor its write of the catalogue before a raise, need fail this transaction.
@@ -68,7 +69,7 @@ func (s *Session) record(ctx context.Context, r *tables.Reader) error {
 
 // recordOnce commits the writes of a reader as one transaction.
 func (s *Session) recordOnce(ctx context.Context, r *tables.Reader) error {
-	tx := &graven.Tx{Reason: r.Reason}
+	tx := &vault.Tx{Reason: r.Reason}
 	if r.WritesEarly() {
 		if s.largeTries++; ctx.Err() != nil {
 			return canceled(ctx)
@@ -76,7 +77,7 @@ func (s *Session) recordOnce(ctx context.Context, r *tables.Reader) error {
 		ctx = context.WithoutCancel(ctx) // stopping halfway would leave rows in the log that nothing names
 	}
 	err := r.AddTo(ctx, tx, outlet{s}.Stage)
-	if errors.Is(err, graven.ErrConflict) {
+	if errors.Is(err, base.ErrConflict) {
 		return s.overtaken(r, err)
 	}
 	if err != nil || tx.Len() == 0 {
@@ -91,7 +92,7 @@ func (s *Session) recordOnce(ctx context.Context, r *tables.Reader) error {
 	if errors.Is(err, fence.ErrLost) {
 		return fence.ErrLost
 	}
-	if errors.Is(err, graven.ErrConflict) { // what is in the way may not be seen yet: who tries again is to see it
+	if errors.Is(err, base.ErrConflict) { // what is in the way may not be seen yet: who tries again is to see it
 		soon, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		_ = s.db.ledger.Await(soon, r.View.Seq())
@@ -105,7 +106,7 @@ func (s *Session) recordOnce(ctx context.Context, r *tables.Reader) error {
 func (s *Session) overtaken(r *tables.Reader, err error) error {
 	told := tables.LedgerError(err)
 	var e *sqlstate.Error
-	var c *graven.ConflictError
+	var c *base.ConflictError
 	if !errors.As(err, &c) || !errors.As(told, &e) {
 		return told
 	}

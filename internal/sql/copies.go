@@ -11,7 +11,7 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/subjects"
 	"graven/internal/sql/lineage"
 	"graven/internal/sql/syntax"
@@ -219,7 +219,7 @@ func (s *copySearch) rowHasSubject(stage lineage.Stage, key []byte, column *tabl
 		if err == nil && v.Entry.Live {
 			value, err = v.Value(column)
 		}
-		if err != nil && !errors.Is(err, graven.ErrErased) {
+		if err != nil && !errors.Is(err, retention.ErrErased) {
 			return false, err
 		}
 		if value != nil && subjects.Same(tables.SubjectText(column.Typ, value), s.subject) {

@@ -9,7 +9,8 @@ import (
 	"reflect"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/sql/bind"
 	"graven/internal/sql/builtin"
@@ -57,7 +58,7 @@ func readsPrivate(st syntax.Statement, from readTable, all []readTable) bool {
 
 func deniedCopy(hint, format string, args ...any) error {
 	e := sqlstate.New(sqlstate.NotInState, format, args...)
-	e.Hint, e.Cause = hint, errreason.With(graven.ErrDenied, errreason.NeedsClass)
+	e.Hint, e.Cause = hint, errreason.With(base.ErrDenied, errreason.NeedsClass)
 	return e
 }
 
@@ -129,7 +130,7 @@ func (d *definer) passOnClass(columns []syntax.ColumnDef, t *tables.Table) {
 }
 
 // optionsOfCopy returns the options for the table of a CREATE TABLE AS, which selects columns from encrypted tables.
-func optionsOfCopy(create *syntax.CreateTable, origins []*tables.Table, columns []*bind.Attribute, bound graven.Bound) ([]syntax.Option, error) {
+func optionsOfCopy(create *syntax.CreateTable, origins []*tables.Table, columns []*bind.Attribute, bound ledger.Bound) ([]syntax.Option, error) {
 	options := slices.Clone(create.Options)
 	has := func(name string) bool {
 		return slices.ContainsFunc(options, func(o syntax.Option) bool { return o.Name == name })

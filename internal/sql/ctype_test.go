@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -211,9 +211,9 @@ func TestUnknownCtypeIsRefused(t *testing.T) {
 	for _, key := range [][]byte{[]byte(tables.CatalogKey), tables.DocKey(tables.TablePrefix, "t"), tables.DocKey(tables.DomainPrefix, "small")} {
 		k := newKit(t)
 		k.must(k.chooseLocale("C.UTF-8") + ctypeDefinitions)
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		tx.In(record.SpaceSQL)
-		tx.Put(key, graven.Bytes([]byte(strings.Replace(k.storedDocument(key), "unicode-15.0", "unicode-99.0", 1))), graven.PutOptions{})
+		tx.Put(key, vault.Bytes([]byte(strings.Replace(k.storedDocument(key), "unicode-15.0", "unicode-99.0", 1))), vault.PutOptions{})
 		if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}

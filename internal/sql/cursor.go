@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/sql/bind"
@@ -291,7 +291,7 @@ func (c *portal) noticeErasures() {
 	}
 	now := c.session.db.view()
 	last, err := now.In(record.SpaceSystem).Get([]byte(retain.ErasureKey))
-	if err != nil && !errors.Is(err, graven.ErrNotFound) { // any record may be one
+	if err != nil && !errors.Is(err, base.ErrNotFound) { // any record may be one
 		last.Seq = now.Seq()
 	}
 	if last.Seq != c.erasure {

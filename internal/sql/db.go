@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/engine"
 	"graven/internal/sql/fastpath"
@@ -22,8 +22,8 @@ import (
 // Ledger is what SQL needs of a vault.
 type Ledger interface {
 	View() View
-	Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error)
-	StageBytes(ctx context.Context, b []byte, class string) (graven.Content, error)
+	Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error)
+	StageBytes(ctx context.Context, b []byte, class string) (vault.Content, error)
 	// Await returns when there is a record behind seq.
 	Await(ctx context.Context, seq uint64) error
 }

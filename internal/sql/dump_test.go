@@ -11,7 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/sql"
 	"graven/internal/sql/wire"
 	"graven/internal/storage/fsx"
@@ -21,7 +23,7 @@ import (
 // served is the address of a new database.
 func served(t *testing.T) string {
 	t.Helper()
-	store, err := graven.Create(t.Context(), graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(t.Context(), base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -90,10 +90,10 @@ func (d *definer) setClass(t *tables.Table, name string) error {
 	}
 	facts := d.session.db.view().In(record.SpaceSystem)
 	entry, err := facts.Get([]byte(retain.ClassPrefix + name))
-	if errors.Is(err, graven.ErrNotFound) && name == defaultClass(facts) {
+	if errors.Is(err, base.ErrNotFound) && name == defaultClass(facts) {
 		return d.declareClearText(t, &retention.Class{Name: name})
 	}
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		e := sqlstate.New(sqlstate.UndefinedObject, "retention class %q does not exist", name)
 		create := notice.Run("graven retention set %s --encrypt", name)
 		if vault := d.session.db.opts.Name; vault != "main" { // a class cannot be removed from the wrong vault

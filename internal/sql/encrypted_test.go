@@ -10,10 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
 	"graven/internal/testkit/retentiontest"
@@ -31,7 +34,7 @@ const peopleTable = `CREATE TABLE people (id int PRIMARY KEY, who text, name tex
 	WITH (class = 'customers', data_subject = 'who', public_columns = 'town, code')`
 
 func newSecretKit(t *testing.T) *secretKit {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	f.Class("customers", "0s", retention.Governance, true)
 	db, err := Open(Vault{f.Vault}, Options{Rand: rand.Reader, Now: time.Now})
 	f.Must(err)
@@ -90,7 +93,7 @@ func (k *secretKit) hasNoPlaintext(after string) {
 func (k *secretKit) passesCheck() {
 	k.t.Helper()
 	k.fixture.Reopen()
-	if r, err := k.fixture.Store.Check(k.t.Context(), "main", graven.CheckOptions{}); err != nil || len(r.Findings) > 0 {
+	if r, err := check.Run(k.t.Context(), k.fixture.Store, "main", check.Options{}); err != nil || len(r.Findings) > 0 {
 		k.t.Errorf("the check gives %+v, %v", r, err)
 	}
 }
@@ -186,7 +189,7 @@ func TestShredDeletesRows(t *testing.T) {
 	past := fmt.Sprintf(`SELECT count(*), min(name) FROM people AS OF SYSTEM TIME %d`, first)
 	k.tells("3|s3cr3t 1", "", past)
 
-	_, err := k.vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfDataSubject, Value: "s3cr3t-bob"}, retentiontest.By)
+	_, err := retentionadmin.New(k.vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfDataSubject, Value: "s3cr3t-bob"}, retentiontest.By)
 	k.fixture.Must(err)
 	if _, err := shredWithin(t.Context(), k.vault, erasing("s3cr3t-bob"), 1); !errors.Is(err, retention.ErrRetained) {
 		t.Errorf("the shred of a held subject gives %v", err)
@@ -203,7 +206,7 @@ func TestShredDeletesRows(t *testing.T) {
 		at, err := k.vault.View().In(record.SpaceSQL).At(seq)
 		k.fixture.Must(err)
 		got := 0
-		for range at.List(graven.Query{Prefix: []byte("a1 a0 ")}) {
+		for range at.List(ledger.Query{Prefix: []byte("a1 a0 ")}) {
 			got++
 		}
 		if got != want {
@@ -236,7 +239,7 @@ func TestErasedRowsThatStay(t *testing.T) {
 	for _, q := range queries {
 		k.must(q.text) // caches get their chance
 	}
-	by := k.shredded(k.vault.Retention().Shred(t.Context(), erasing("s3cr3t-ada")))
+	by := k.shredded(retentionadmin.New(k.vault).Shred(t.Context(), erasing("s3cr3t-ada")))
 	for _, q := range queries {
 		k.tells(q.rows, leftOutNotice(q.erased, "people", by), q.text)
 	}
@@ -285,7 +288,7 @@ func TestErasedRowsOfAnOpenJoin(t *testing.T) {
 	k := newSecretKit(t).withPeople()
 	k.must(`INSERT INTO people SELECT i, 's3cr3t-' || CASE i % 4 WHEN 0 THEN 'ada' ELSE 'bob' END, 's3cr3t', 'Bonn' FROM generate_series(101, 140) i`)
 	k.must(`BEGIN; DECLARE c CURSOR FOR SELECT p.id FROM generate_series(101, 140) g LEFT JOIN people p ON p.id + 0 = g; FETCH 9 FROM c`)
-	k.shredded(k.vault.Retention().Shred(t.Context(), erasing("s3cr3t-ada")))
+	k.shredded(retentionadmin.New(k.vault).Shred(t.Context(), erasing("s3cr3t-ada")))
 	k.must(`MOVE 2 FROM c`)
 	rows := k.must(`FETCH 5 FROM c`)
 	if want := []string{`\N`, "113", "114", "115", `\N`}; !slices.Equal(rows, want) {

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -36,7 +36,7 @@ type goneRows struct {
 const maxLeftOut = 1 << 20
 
 // leaveOut implements [tables.LeaveOut].
-func (s *Session) leaveOut(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
+func (s *Session) leaveOut(t *tables.Table, row *ledger.Entry, by *retention.ErasedError) error {
 	s.noteErased(t.Name, row.Value[:], by) // each encrypted value has its own salt
 	return nil
 }
@@ -71,7 +71,7 @@ func (s *Session) noteFate(table string, row []byte, by *retention.ErasedError, 
 	}
 }
 
-// tellErased reports what was left out since the last call. The notices about rows match [graven.ErrErased].
+// tellErased reports what was left out since the last call. The notices about rows match [retention.ErrErased].
 func (s *Session) tellErased() {
 	if s.erased == nil {
 		return
@@ -151,7 +151,7 @@ func isErased(r *tables.Reader, t *tables.Table, key []byte) (bool, error) {
 }
 
 // dropErased is the [tables.LeaveOut] of a rewrite, which cannot copy an erased row.
-func (d *definer) dropErased(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
+func (d *definer) dropErased(t *tables.Table, row *ledger.Entry, by *retention.ErasedError) error {
 	for _, o := range d.catalog.Tables.Values() {
 		for _, f := range o.Foreign {
 			if parent := d.catalog.Tables.Get(f.Table); parent != nil && parent.Identity() == t.Identity() && !f.NotValid {

@@ -3,7 +3,7 @@ package sql
 import (
 	"fmt"
 
-	"graven"
+	"graven/internal/format/record/retention"
 	"graven/internal/sql/sqlstate"
 )
 
@@ -35,6 +35,6 @@ func (e erasedEvents) tell(s *Session) {
 		count = "at least " + count
 	}
 	n := sqlstate.New(sqlstate.Success, "%s left out", count)
-	n.Cause = graven.ErrErased
+	n.Cause = retention.ErrErased
 	s.tell("NOTICE", n)
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -39,12 +39,12 @@ func (k *kit) putSpan(stream, line string, hour int, others ...retention.Dates) 
 	k.t.Helper()
 	b := events.Batch{Stream: stream, Hour: eventHour(hour), Arrived: firstEventHour, Rules: events.Rules{Version: events.StoredTimes}}
 	b.Stored = append(events.Span{eventHours(hour, hour+1)}, others...).Rounded(time.Hour)
-	tx, tag := &graven.Tx{}, fmt.Sprint(k.vault.View().Seq())
+	tx, tag := &vault.Tx{}, fmt.Sprint(k.vault.View().Seq())
 	if s, err := eventlog.Find(k.vault, stream); err == nil && s.Pointers && b.Doubtful() {
 		p := events.Pointer{Stream: stream, Hour: b.Hour, Arrived: b.Arrived, Span: b.Stored}
-		tx.Put(p.Key(tag), graven.Bytes(nil), graven.PutOptions{Type: events.PointerType})
+		tx.Put(p.Key(tag), vault.Bytes(nil), vault.PutOptions{Type: events.PointerType})
 	}
-	tx.Put(b.Key(tag+b.Notes()), graven.Bytes(events.AppendStored(nil, []byte(line), b.Hour, others)), graven.PutOptions{Type: b.MediaType(b.Settings)})
+	tx.Put(b.Key(tag+b.Notes()), vault.Bytes(events.AppendStored(nil, []byte(line), b.Hour, others)), vault.PutOptions{Type: b.MediaType(b.Settings)})
 	if _, err := k.vault.Commit(k.t.Context(), tx); err != nil {
 		k.t.Fatal(err)
 	}
@@ -241,9 +241,9 @@ func TestAStreamWithPointersIsNotListedWhole(t *testing.T) {
 	k.putEvents("app", 9, "text/plain", "a query fails if it lists this key")
 	k.putSpan("app", "first", 1)
 	k.fails(sqlstate.DataCorrupted, "SELECT line FROM graven.events WHERE time < "+hourLiteral(2))
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte("events/app"), graven.Bytes(nil), graven.PutOptions{Type: (&events.Stream{Pointers: true}).DeclaredType()})
+	tx.Put([]byte("events/app"), vault.Bytes(nil), vault.PutOptions{Type: (&events.Stream{Pointers: true}).DeclaredType()})
 	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -112,7 +113,7 @@ func (r *eventReader) touchedRanges(q *events.Query) ([]events.KeyRange, error) 
 		return all, nil
 	}
 	declared, err := r.view.In(record.SpaceSystem).Get([]byte(events.Prefix + q.Stream))
-	if errors.Is(err, graven.ErrNotFound) || errors.Is(err, graven.ErrDenied) || err == nil && !events.HasPointers(declared.Type) {
+	if errors.Is(err, base.ErrNotFound) || errors.Is(err, base.ErrDenied) || err == nil && !events.HasPointers(declared.Type) {
 		return all, nil
 	}
 	if err != nil {
@@ -123,7 +124,7 @@ func (r *eventReader) touchedRanges(q *events.Query) ([]events.KeyRange, error) 
 		return hours.Keys(), nil
 	}
 	for _, keys := range pointers {
-		for e, err := range r.view.List(graven.Query{From: keys.From, To: keys.To, Deleted: true}) {
+		for e, err := range r.view.List(ledger.Query{From: keys.From, To: keys.To, Deleted: true}) {
 			if err == nil {
 				err = cmp.Or(r.session.ctx.Err(), follow(hours, &e))
 			}
@@ -136,7 +137,7 @@ func (r *eventReader) touchedRanges(q *events.Query) ([]events.KeyRange, error) 
 }
 
 // follow adds the hour of a pointer, as if its span had no gaps.
-func follow(hours *events.Hours, e *graven.Entry) error {
+func follow(hours *events.Hours, e *ledger.Entry) error {
 	p, err := events.ParsePointer(e.Key, e.Type)
 	if err = cmp.Or(events.CheckVersion(e.Key, e.N, e.Live), err); err != nil {
 		return err
@@ -148,7 +149,7 @@ func follow(hours *events.Hours, e *graven.Entry) error {
 
 // isEmpty reports whether a range is known to have no key.
 func (r *eventReader) isEmpty(keys events.KeyRange) bool {
-	for range r.view.List(graven.Query{From: keys.From, To: keys.To, Deleted: true, Limit: 1}) {
+	for range r.view.List(ledger.Query{From: keys.From, To: keys.To, Deleted: true, Limit: 1}) {
 		return false
 	}
 	return true

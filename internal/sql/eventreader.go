@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -56,7 +56,7 @@ func (r *eventReader) each(newestFirst bool, found func(*eventsearch.Match) erro
 	}
 	for name, err := range streamNames(r.view, r.stream) {
 		if err == nil {
-			err = r.Scan(r.session.ctx, r.batches(name, false), false, func(_ *graven.Entry, m *eventsearch.Match) error { return found(m) })
+			err = r.Scan(r.session.ctx, r.batches(name, false), false, func(_ *ledger.Entry, m *eventsearch.Match) error { return found(m) })
 		}
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func streamNames(w tables.View, stream any) iter.Seq2[string, error] {
 			return
 		}
 		for from := []byte(events.Prefix); from != nil; {
-			q := graven.Query{Prefix: []byte(events.Prefix), From: from, Limit: 1}
+			q := ledger.Query{Prefix: []byte(events.Prefix), From: from, Limit: 1}
 			from = nil
 			for e, err := range w.List(q) {
 				if err != nil {
@@ -95,8 +95,8 @@ func streamNames(w tables.View, stream any) iter.Seq2[string, error] {
 }
 
 // batches yields those of one stream that can have an event within the reader's bounds.
-func (r *eventReader) batches(stream string, reverse bool) iter.Seq2[*graven.Entry, error] {
-	return func(yield func(*graven.Entry, error) bool) {
+func (r *eventReader) batches(stream string, reverse bool) iter.Seq2[*ledger.Entry, error] {
+	return func(yield func(*ledger.Entry, error) bool) {
 		ranges, err := r.ranges(stream)
 		if err != nil {
 			yield(nil, err)
@@ -107,7 +107,7 @@ func (r *eventReader) batches(stream string, reverse bool) iter.Seq2[*graven.Ent
 		}
 		dates, empty := queryOf(stream, r.bounds.touched).Dates(), true
 		for _, keys := range ranges {
-			for e, err := range r.view.List(graven.Query{From: keys.From, To: keys.To, Deleted: true, Reverse: reverse}) {
+			for e, err := range r.view.List(ledger.Query{From: keys.From, To: keys.To, Deleted: true, Reverse: reverse}) {
 				var b *events.Batch
 				if empty = false; err == nil {
 					b, err = r.batchOf(&e)
@@ -128,7 +128,7 @@ func (r *eventReader) batches(stream string, reverse bool) iter.Seq2[*graven.Ent
 }
 
 // batchOf returns the batch of an entry, or nil if its prefix is not that of a stream. Other data may use the prefix.
-func (r *eventReader) batchOf(e *graven.Entry) (*events.Batch, error) {
+func (r *eventReader) batchOf(e *ledger.Entry) (*events.Batch, error) {
 	b, err := events.ParseBatch(e.Key, e.Type)
 	if errors.Is(err, events.ErrMisfiled) {
 		if isStream, err := hasBatches(r.view, e.Key); err != nil || !isStream {
@@ -158,8 +158,8 @@ func (a absentStreams) tell(s *Session) {
 // or the last key there is one.
 func hasBatches(w tables.View, key []byte) (bool, error) {
 	all := eventsearch.AllHours(events.StreamOf(key))
-	for _, versions := range []iter.Seq2[graven.Entry, error]{
-		w.History(key), w.List(graven.Query{From: all.From, To: all.To, Limit: 1}), w.List(graven.Query{From: all.From, To: all.To, Limit: 1, Reverse: true}),
+	for _, versions := range []iter.Seq2[ledger.Entry, error]{
+		w.History(key), w.List(ledger.Query{From: all.From, To: all.To, Limit: 1}), w.List(ledger.Query{From: all.From, To: all.To, Limit: 1, Reverse: true}),
 	} {
 		for e, err := range versions {
 			if _, notBatch := events.ParseBatch(e.Key, e.Type); err != nil || notBatch == nil {
@@ -171,17 +171,17 @@ func hasBatches(w tables.View, key []byte) (bool, error) {
 }
 
 // Key implements [eventsearch.Reader].
-func (*eventReader) Key(e *graven.Entry) []byte { return e.Key }
+func (*eventReader) Key(e *ledger.Entry) []byte { return e.Key }
 
 // Backwards implements [eventsearch.Reader]. It merges the streams.
-func (r *eventReader) Backwards(context.Context) iter.Seq2[*graven.Entry, error] {
+func (r *eventReader) Backwards(context.Context) iter.Seq2[*ledger.Entry, error] {
 	type head struct {
-		entry *graven.Entry
-		next  func() (*graven.Entry, error, bool)
+		entry *ledger.Entry
+		next  func() (*ledger.Entry, error, bool)
 	}
-	return func(yield func(*graven.Entry, error) bool) {
+	return func(yield func(*ledger.Entry, error) bool) {
 		var heads []head // by ascending hour
-		advance := func(next func() (*graven.Entry, error, bool)) error {
+		advance := func(next func() (*ledger.Entry, error, bool)) error {
 			e, err, more := next()
 			if more && err == nil {
 				at, _ := slices.BinarySearchFunc(heads, eventsearch.HourOf(e.Key), func(h head, hour []byte) int {
@@ -217,7 +217,7 @@ func (r *eventReader) Backwards(context.Context) iter.Seq2[*graven.Entry, error]
 }
 
 // Scan implements [eventsearch.Reader].
-func (r *eventReader) Scan(ctx context.Context, list iter.Seq2[*graven.Entry, error], _ bool, found func(*graven.Entry, *eventsearch.Match) error) error {
+func (r *eventReader) Scan(ctx context.Context, list iter.Seq2[*ledger.Entry, error], _ bool, found func(*ledger.Entry, *eventsearch.Match) error) error {
 	for e, err := range list {
 		if err == nil {
 			err = r.scanBatch(ctx, e, found)
@@ -229,7 +229,7 @@ func (r *eventReader) Scan(ctx context.Context, list iter.Seq2[*graven.Entry, er
 	return nil
 }
 
-func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, found func(*graven.Entry, *eventsearch.Match) error) error {
+func (r *eventReader) scanBatch(ctx context.Context, e *ledger.Entry, found func(*ledger.Entry, *eventsearch.Match) error) error {
 	release, err := takeMemory(&r.session.db.engine.Memory, batchMemory(e))
 	if err != nil {
 		return err
@@ -266,7 +266,7 @@ func (r *eventReader) scanBatch(ctx context.Context, e *graven.Entry, found func
 }
 
 // batchMemory bounds the memory of a value and its lines.
-func batchMemory(e *graven.Entry) int64 {
+func batchMemory(e *ledger.Entry) int64 {
 	size := int64(e.Size)
 	if _, rules, _ := events.ParseRules(e.Type); rules.Compress { // its type was checked
 		return size + min(events.MaxRatio*size, events.MaxBatch)

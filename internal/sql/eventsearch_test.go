@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/record/events"
 	"graven/internal/sql/fastpath"
@@ -24,9 +24,9 @@ func (k *kit) fileEvents(stream string, lines ...string) {
 	for _, line := range lines {
 		filer.Add([]byte(line))
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for _, b := range filer.Finish() {
-		tx.Put(b.Key, graven.Bytes(b.Value), graven.PutOptions{Type: b.Type})
+		tx.Put(b.Key, vault.Bytes(b.Value), vault.PutOptions{Type: b.Type})
 	}
 	if _, err := k.vault.Commit(k.t.Context(), tx); err != nil {
 		k.t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/events"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/testkit/hostile"
@@ -15,8 +15,8 @@ import (
 func (k *kit) putEvents(stream string, hour int, mediaType, lines string) {
 	k.t.Helper()
 	at := time.Date(2027, 3, 1, hour, 0, 0, 0, time.UTC)
-	tx := &graven.Tx{}
-	tx.Put((&events.Batch{Stream: stream, Hour: at, Arrived: at}).Key("A"), graven.Bytes([]byte(lines)), graven.PutOptions{Type: mediaType})
+	tx := &vault.Tx{}
+	tx.Put((&events.Batch{Stream: stream, Hour: at, Arrived: at}).Key("A"), vault.Bytes([]byte(lines)), vault.PutOptions{Type: mediaType})
 	if _, err := k.vault.Commit(k.t.Context(), tx); err != nil {
 		k.t.Fatal(err)
 	}
@@ -55,8 +55,8 @@ func TestAQueryReadsOnlyTheBatchesOfItsTimes(t *testing.T) {
 	k := newKit(t)
 	for hour := range 4 { // a query fails if it reads the first or the last
 		filed := []int{2, 1, 2, 0}[hour]
-		tx, b := &graven.Tx{}, events.Batch{Stream: "app", Hour: eventHour(hour), Arrived: firstEventHour}
-		tx.Put(b.Key("A"+b.Notes()), graven.Bytes(fmt.Appendf(nil, "2027-03-01T0%d:00:00Z\n", filed)), graven.PutOptions{Type: events.MediaType})
+		tx, b := &vault.Tx{}, events.Batch{Stream: "app", Hour: eventHour(hour), Arrived: firstEventHour}
+		tx.Put(b.Key("A"+b.Notes()), vault.Bytes(fmt.Appendf(nil, "2027-03-01T0%d:00:00Z\n", filed)), vault.PutOptions{Type: events.MediaType})
 		if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}

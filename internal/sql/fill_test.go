@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -34,7 +36,7 @@ func (k *kit) lastNumberOf(table string) int {
 
 // keysSince counts the keys of rows and index entries that were written after a record.
 func (k *kit) keysSince(seq uint64) (n int) {
-	for e, err := range k.vault.View().In(record.SpaceSQL).List(graven.Query{From: []byte("a"), Deleted: true}) {
+	for e, err := range k.vault.View().In(record.SpaceSQL).List(ledger.Query{From: []byte("a"), Deleted: true}) {
 		if err != nil {
 			k.t.Fatal(err)
 		}
@@ -110,7 +112,7 @@ func afterKilledIndex(t *testing.T, killAt int64, plant func(*kit, []byte)) (che
 	before := plain.lastNumberOf("t")
 	l.killAt = killAt
 	_, _, err := run(k.Session, "BEGIN; COMMENT ON TABLE t IS 'x'; CREATE INDEX ON t (b) WHERE a < 60; SAVEPOINT s; CREATE INDEX ON t (b) WHERE a > 9; ROLLBACK TO s; COMMIT")
-	if err != nil && !errors.Is(err, graven.ErrClosed) {
+	if err != nil && !errors.Is(err, base.ErrClosed) {
 		t.Fatal(err)
 	}
 	if used := plain.lastNumberOf("t") - before; err == nil && used != 2 {
@@ -132,10 +134,10 @@ func TestAbandonedEntriesReachNoLaterIndex(t *testing.T) {
 		}
 	}
 	check, _ := afterKilledIndex(t, killAt-1, func(k *kit, definition []byte) { // the planted bug: the reservation is lost
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		tx.In(record.SpaceSQL)
-		tx.Put(tables.DocKey(tables.TablePrefix, "t"), graven.Bytes(definition), graven.PutOptions{})
-		tx.Put([]byte(tables.CatalogKey), graven.Bytes([]byte(`{"v":1,"last":2}`)), graven.PutOptions{})
+		tx.Put(tables.DocKey(tables.TablePrefix, "t"), vault.Bytes(definition), vault.PutOptions{})
+		tx.Put([]byte(tables.CatalogKey), vault.Bytes([]byte(`{"v":1,"last":2}`)), vault.PutOptions{})
 		if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}

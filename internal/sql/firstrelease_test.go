@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -36,10 +36,10 @@ func TestTruncateLosesNoConcurrentRow(t *testing.T) {
 // editStored changes the document of a definition behind the back of SQL.
 func (k *kit) editStored(prefix, name string, edit func(doc string) string) {
 	k.t.Helper()
-	tx, key := &graven.Tx{}, tables.DocKey(prefix, name)
+	tx, key := &vault.Tx{}, tables.DocKey(prefix, name)
 	tx.In(record.SpaceSQL)
-	tx.Put(key, graven.Bytes([]byte(edit(k.storedDocument(key)))), graven.PutOptions{})
-	tx.Put([]byte(tables.CatalogKey), graven.Bytes([]byte(k.storedDocument([]byte(tables.CatalogKey)))), graven.PutOptions{})
+	tx.Put(key, vault.Bytes([]byte(edit(k.storedDocument(key)))), vault.PutOptions{})
+	tx.Put([]byte(tables.CatalogKey), vault.Bytes([]byte(k.storedDocument([]byte(tables.CatalogKey)))), vault.PutOptions{})
 	if _, err := k.vault.Commit(k.t.Context(), tx); err != nil {
 		k.t.Fatal(err)
 	}

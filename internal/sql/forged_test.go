@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/proven"
 	"graven/internal/sql/sqlstate"
@@ -43,15 +43,15 @@ func (k *kit) document(key []byte) string {
 // forge writes a key past all rules, or with no text deletes it.
 func (k *kit) forge(key, text string) {
 	k.t.Helper()
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
 	if text == "" {
-		tx.Delete([]byte(key), graven.DeleteOptions{})
+		tx.Delete([]byte(key), vault.DeleteOptions{})
 	} else {
-		tx.Put([]byte(key), graven.Bytes([]byte(text)), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes([]byte(text)), vault.PutOptions{})
 	}
 	catalog := []byte(tables.CatalogKey) // by which sessions see that there is something new
-	tx.Put(catalog, graven.Bytes([]byte(k.document(catalog))), graven.PutOptions{})
+	tx.Put(catalog, vault.Bytes([]byte(k.document(catalog))), vault.PutOptions{})
 	if _, err := k.vault.Commit(k.t.Context(), tx); err != nil {
 		k.t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/sql/lineage"
 	"graven/internal/sql/sqlstate"
@@ -24,7 +24,7 @@ func (s *Session) formerHolder(c *tables.Catalog, name string, identity int64, p
 	}
 	w := s.db.view().In(record.SpaceSQL)
 	for v, err := range w.History(tables.DocKey(tables.TablePrefix, name)) {
-		if errors.Is(err, graven.ErrNotFound) || err == nil && !v.Live {
+		if errors.Is(err, base.ErrNotFound) || err == nil && !v.Live {
 			continue
 		}
 		var text []byte

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/sql/proven"
@@ -306,10 +306,10 @@ func writesGolden(t *testing.T, statements []string) goldenTables {
 // readsGolden requires that the entries of a vector alone give its tables.
 func readsGolden(t *testing.T, want goldenTables) {
 	other := newKit(t) // who reads them alone
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
 	for _, e := range want.Entries {
-		tx.Put([]byte(e.Key), graven.Bytes([]byte(e.Value)), graven.PutOptions{})
+		tx.Put([]byte(e.Key), vault.Bytes([]byte(e.Value)), vault.PutOptions{})
 	}
 	if _, err := other.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)

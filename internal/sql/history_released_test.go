@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/testkit/migrations"
 )
@@ -26,12 +26,12 @@ func (k *kit) repeat(source *kit, actor, statements string, old bool) uint64 {
 	w := source.vault.View()
 	ops, err := w.Ops(source.written)
 	must(err)
-	tx := &graven.Tx{Actor: actor}
+	tx := &vault.Tx{Actor: actor}
 	tx.In(record.SpaceSQL)
 	for _, op := range ops {
 		switch op.Kind {
 		case record.OpDelete:
-			tx.Delete(op.Key, graven.DeleteOptions{})
+			tx.Delete(op.Key, vault.DeleteOptions{})
 		case record.OpPut:
 			value, err := w.ValueOf(&op)
 			must(err)
@@ -40,7 +40,7 @@ func (k *kit) repeat(source *kit, actor, statements string, old bool) uint64 {
 			if old {
 				text = bytes.ReplaceAll(text, []byte(`,"numberedDefaults":true`), nil)
 			}
-			tx.Put(op.Key, graven.Bytes(text), graven.PutOptions{})
+			tx.Put(op.Key, vault.Bytes(text), vault.PutOptions{})
 		}
 	}
 	receipt, err := k.vault.Commit(k.t.Context(), tx)

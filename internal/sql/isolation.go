@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/sql/locks"
 	"graven/internal/sql/sqlstate"
@@ -161,7 +161,7 @@ func differ(a, b tables.View, key []byte) bool {
 	}
 	x, errA := a.Get(key)
 	y, errB := b.Get(key)
-	failed := func(err error) bool { return err != nil && !errors.Is(err, graven.ErrNotFound) }
+	failed := func(err error) bool { return err != nil && !errors.Is(err, base.ErrNotFound) }
 	return x.Seq != y.Seq || failed(errA) || failed(errB)
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/testkit/deploy"
@@ -408,7 +408,7 @@ func TestLostUpdateIsNoticed(t *testing.T) {
 		k.must(transfer, "2")
 		k.reopened(Vault{k.vault}, true).must(transfer, "3")
 		for key := range k.txn.reader.Points {
-			if e, err := k.vault.View().In(record.SpaceSQL).Get([]byte(key)); planted && !errors.Is(err, graven.ErrNotFound) {
+			if e, err := k.vault.View().In(record.SpaceSQL).Get([]byte(key)); planted && !errors.Is(err, base.ErrNotFound) {
 				k.txn.reader.Points[key] = e.Seq
 			}
 		}

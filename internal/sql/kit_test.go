@@ -7,7 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/types"
 	"graven/internal/storage/fsx"
@@ -17,14 +20,14 @@ import (
 type kit struct {
 	t     testing.TB
 	db    *DB
-	vault *graven.Vault
+	vault *vault.Vault
 	*Session
 }
 
 func newKit(t testing.TB) *kit {
 	t.Helper()
-	host := graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}
-	store, err := graven.Create(t.Context(), host, graven.CreateOptions{}, graven.Options{})
+	host := base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}
+	store, err := store.Create(t.Context(), host, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"context"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/scratch"
 	"graven/internal/sql/tables"
 )
@@ -29,11 +30,11 @@ func (o outlet) Context() context.Context { return o.session.ctx }
 func (o outlet) Limits() tables.Limits    { return o.session.db.limits }
 func (o outlet) Newest() tables.View      { return o.session.db.view() }
 
-func (o outlet) Stage(ctx context.Context, value []byte) (graven.Content, error) {
+func (o outlet) Stage(ctx context.Context, value []byte) (vault.Content, error) {
 	return o.session.db.ledger.StageBytes(ctx, value, "")
 }
 
-func (o outlet) Commit(ctx context.Context, tx *graven.Tx) (uint64, error) {
+func (o outlet) Commit(ctx context.Context, tx *vault.Tx) (uint64, error) {
 	tx.Actor = o.session.actor
 	receipt, err := o.session.db.ledger.Commit(ctx, tx)
 	if err != nil {
@@ -130,7 +131,7 @@ func (d *definer) moveRows(t, renewed *tables.Table) error {
 	if err := d.save(tables.TablePrefix, t.Name, renewed); err != nil { // the reader may move while it waits for the table's lock
 		return err
 	}
-	for _, err := range d.reader.View.List(graven.Query{Prefix: t.RowPrefix(0), Limit: 1}) {
+	for _, err := range d.reader.View.List(ledger.Query{Prefix: t.RowPrefix(0), Limit: 1}) {
 		if err != nil {
 			return tables.LedgerError(err)
 		}
@@ -145,7 +146,7 @@ func (d *definer) moveRows(t, renewed *tables.Table) error {
 // small reports whether copying the committed rows of a table costs no more than what the transaction has written so far.
 func (w *writer) small(t *tables.Table) (bool, error) {
 	limits, rows, size := w.session.db.limits, 0, uint64(0)
-	for e, err := range w.reader.View.List(graven.Query{Prefix: t.RowPrefix(0)}) {
+	for e, err := range w.reader.View.List(ledger.Query{Prefix: t.RowPrefix(0)}) {
 		if rows, size = rows+1, size+e.Size; err != nil || rows > limits.Keys || size > uint64(limits.Bytes) {
 			return false, tables.LedgerError(err)
 		}

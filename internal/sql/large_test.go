@@ -8,7 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -22,9 +23,9 @@ type counting struct {
 	killAt           int64 // this commit and all later ones fail; 0: none does
 }
 
-func (c *counting) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (c *counting) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if n := c.records.Add(1); c.killAt > 0 && n >= c.killAt {
-		return nil, graven.ErrClosed
+		return nil, base.ErrClosed
 	}
 	c.largest.Store(max(c.largest.Load(), int64(tx.Len())))
 	return c.Vault.Commit(ctx, tx)
@@ -117,7 +118,7 @@ func inherited(t *testing.T, killAt int64, plant func(*kit)) (rows string, finis
 	l.killAt = killAt
 	_, _, err := run(k.Session, `BEGIN; CREATE TABLE u (a int); INSERT INTO t SELECT generate_series(1, 50);
 		SAVEPOINT s; CREATE TABLE v AS SELECT generate_series(1, 50); INSERT INTO u SELECT generate_series(1, 20); ROLLBACK TO s; COMMIT`)
-	if err != nil && !errors.Is(err, graven.ErrClosed) {
+	if err != nil && !errors.Is(err, base.ErrClosed) {
 		t.Fatal(err)
 	}
 	_, _, _ = run(k.Session, "ROLLBACK")
@@ -140,9 +141,9 @@ func TestKillDuringLargeTransaction(t *testing.T) {
 		}
 	}
 	rows, _ := inherited(t, killAt-1, func(k *kit) { // the planted bug: the reservation is lost
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		tx.In(record.SpaceSQL)
-		tx.Put([]byte(tables.CatalogKey), graven.Bytes([]byte(`{"v":1,"last":1}`)), graven.PutOptions{})
+		tx.Put([]byte(tables.CatalogKey), vault.Bytes([]byte(`{"v":1,"last":1}`)), vault.PutOptions{})
 		if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -34,7 +34,7 @@ func originName(from *tables.Table) string {
 
 // wasEncrypted reports whether a value was decrypted. Encryption adds to the stored size, so this costs no further read,
 // which a verifying client would have to request.
-func wasEncrypted(e *graven.Entry, value []byte) bool { return e.Size != uint64(len(value)) }
+func wasEncrypted(e *ledger.Entry, value []byte) bool { return e.Size != uint64(len(value)) }
 
 // contentWatch follows the encrypted keys and events that one statement reads.
 type contentWatch struct {
@@ -64,7 +64,7 @@ func (w *contentWatch) writeTo(t *tables.Table) error {
 }
 
 // addLedgerCopies adds the tables that may have copies of a subject's keys or events to the report of its erasure.
-func addLedgerCopies(ctx context.Context, w *graven.View, all map[int64]tableVersion, covered []retention.KeyReport, report *retention.Report) error {
+func addLedgerCopies(ctx context.Context, w *ledger.View, all map[int64]tableVersion, covered []retention.KeyReport, report *retention.Report) error {
 	reader := tables.NewReader(tables.Stored(w).In(record.SpaceSQL), false)
 	var warnings []notice.Notice
 	for _, identity := range slices.Sorted(maps.Keys(all)) {
@@ -88,7 +88,7 @@ func addLedgerCopies(ctx context.Context, w *graven.View, all map[int64]tableVer
 var errFound = errors.New("the search has a result")
 
 // hasKeysOrEvents reports whether some data keys encrypt a value that graven.keys or graven.events can show.
-func hasKeysOrEvents(ctx context.Context, w *graven.View, covered []retention.KeyReport) (bool, error) {
+func hasKeysOrEvents(ctx context.Context, w *ledger.View, covered []retention.KeyReport) (bool, error) {
 	keys, err := keyIDs(covered)
 	if err != nil {
 		return false, err
@@ -109,7 +109,7 @@ func hasKeysOrEvents(ctx context.Context, w *graven.View, covered []retention.Ke
 }
 
 // hasSharedEvents reports whether some data keys encrypt a line of a shared batch. Only a fact names them, not the batch's op.
-func hasSharedEvents(ctx context.Context, w *graven.View, keys []encryption.KeyID) (bool, error) {
+func hasSharedEvents(ctx context.Context, w *ledger.View, keys []encryption.KeyID) (bool, error) {
 	records, err := recordsUsing(w, keys)
 	if err != nil {
 		return false, err
@@ -118,7 +118,7 @@ func hasSharedEvents(ctx context.Context, w *graven.View, keys []encryption.KeyI
 	for seq := range records {
 		from, _ := retain.SharedFact(seq, record.ID{}, nil)
 		to, _ := retain.SharedFact(seq+1, record.ID{}, nil)
-		for e, err := range facts.List(graven.Query{From: []byte(from), To: []byte(to)}) {
+		for e, err := range facts.List(ledger.Query{From: []byte(from), To: []byte(to)}) {
 			if err != nil {
 				return false, err
 			}

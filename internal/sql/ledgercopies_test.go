@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/events"
 	"graven/internal/format/retain"
 	"graven/internal/sql/sqlstate"
@@ -25,8 +25,8 @@ func (k *secretKit) putSecretBatch(subject string, lines ...string) {
 	for _, line := range lines {
 		value = events.AppendStored(value, []byte(line), b.Hour, nil)
 	}
-	tx := &graven.Tx{Class: "customers", DataSubject: subject}
-	tx.Put(b.Key(itoa(int(k.vault.View().Seq()))+b.Notes()), graven.Bytes(value), graven.PutOptions{Type: b.MediaType(b.Settings)})
+	tx := &vault.Tx{Class: "customers", DataSubject: subject}
+	tx.Put(b.Key(itoa(int(k.vault.View().Seq()))+b.Notes()), vault.Bytes(value), vault.PutOptions{Type: b.MediaType(b.Settings)})
 	_, err := k.vault.Commit(k.t.Context(), tx)
 	k.fixture.Must(err)
 }

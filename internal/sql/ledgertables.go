@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql/bind"
 	"graven/internal/sql/engine"
@@ -72,7 +72,7 @@ func asText(b []byte) any {
 
 // userKeys are the keys that programs write without SQL.
 func userKeys(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
-	q := graven.Query{Reverse: reverse}
+	q := ledger.Query{Reverse: reverse}
 	if text, ok := from.(string); ok {
 		q.From = tables.KeyBound([]byte(text))
 	}

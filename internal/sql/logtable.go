@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql/engine"
 	"graven/internal/sql/fastpath"
@@ -31,7 +31,7 @@ func logLinesBy(ctx context.Context, r *tables.Reader, actor string, from, to an
 	return logRows(r.View, from, to, func(first, last uint64) iter.Seq2[[]byte, error] {
 		return func(yield func([]byte, error) bool) {
 			// A cursor outlives the statement that opens it, and each of its rows is a point to cancel at.
-			for seq, err := range indexed.Candidates(context.WithoutCancel(ctx), graven.RecordQuery{First: first, Last: last, Reverse: reverse, Actors: []string{actor}}) {
+			for seq, err := range indexed.Candidates(context.WithoutCancel(ctx), ledger.RecordQuery{First: first, Last: last, Reverse: reverse, Actors: []string{actor}}) {
 				var line []byte
 				if err == nil {
 					line, err = r.View.Record(seq)

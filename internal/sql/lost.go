@@ -11,7 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -61,8 +62,8 @@ func (f fate) words(records string) (kind, how string) {
 
 func (l *goneRows) notice(table string, f fate) (severity string, n *sqlstate.Error) {
 	n = sqlstate.New(sqlstate.Success, "%s", l.describe(table, f))
-	if n.Cause = graven.ErrErased; f >= fateLostShred {
-		n.Cause = errors.Join(graven.ErrErased, graven.ErrWrittenOff)
+	if n.Cause = retention.ErrErased; f >= fateLostShred {
+		n.Cause = errors.Join(retention.ErrErased, retention.ErrWrittenOff)
 	}
 	if f == fateDropped {
 		n.Message += "; after this rewrite, a restored key brings such rows back only in the table's history"
@@ -80,7 +81,7 @@ func goneBy(by *retention.ErasedError) string {
 	return records + " erased"
 }
 
-func isLost(err error) bool { return errors.Is(err, graven.ErrWrittenOff) }
+func isLost(err error) bool { return errors.Is(err, retention.ErrWrittenOff) }
 
 const deleteLost = "Restore the data key, or delete lost rows with a DELETE whose condition uses only the primary key."
 
@@ -245,7 +246,7 @@ func (w *writer) replaceLost(t *tables.Table, key []byte, row []any, by *retenti
 }
 
 // unindexed is the [tables.LeaveOut] of a new index, which would lack a lost row once its key is restored.
-func (d *definer) unindexed(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
+func (d *definer) unindexed(t *tables.Table, row *ledger.Entry, by *retention.ErasedError) error {
 	if by.Lost != retention.LostKey {
 		return d.session.leaveOut(t, row, by)
 	}
@@ -259,10 +260,10 @@ func (w *writer) firstLost(t *tables.Table) (*retention.ErasedError, error) {
 	if !t.Encrypted() {
 		return nil, nil
 	}
-	if _, err := w.session.db.view().In(record.SpaceSystem).Get([]byte(retain.WriteOffKey)); errors.Is(err, graven.ErrNotFound) {
+	if _, err := w.session.db.view().In(record.SpaceSystem).Get([]byte(retain.WriteOffKey)); errors.Is(err, base.ErrNotFound) {
 		return nil, nil
 	}
-	for e, err := range w.reader.View.List(graven.Query{Prefix: t.RowPrefix(0)}) {
+	for e, err := range w.reader.View.List(ledger.Query{Prefix: t.RowPrefix(0)}) {
 		if err = errors.Join(err, w.ctx.Err()); err != nil {
 			return nil, tables.LedgerError(err)
 		}

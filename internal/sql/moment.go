@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -65,7 +65,7 @@ func (s *Session) positionOf(w tables.View, text string) (tables.View, error) {
 			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: expected 0 or more", text)
 		}
 		at, err := w.At(uint64(n.(int64)))
-		if errors.Is(err, graven.ErrFuture) {
+		if errors.Is(err, base.ErrFuture) {
 			return nil, sqlstate.New(sqlstate.InvalidParameter, "AS OF record %s: the newest record is %d", text, w.Seq())
 		}
 		return at, tables.LedgerError(err)
@@ -111,7 +111,7 @@ func parseRecord(line []byte, err error) (*record.Record, []byte, error) {
 	}
 	rec, err := record.Parse(line)
 	if err != nil {
-		return nil, nil, tables.LedgerError(errors.Join(graven.ErrDamaged, err))
+		return nil, nil, tables.LedgerError(errors.Join(base.ErrDamaged, err))
 	}
 	return rec, line, nil
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"maps"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/syntax"
 	"graven/internal/sql/tables"
@@ -110,7 +110,7 @@ func (s *Session) Admit(ctx context.Context, st syntax.Statement) (err error) {
 		what = ToWrite
 	}
 	var rights *RestrictedError
-	if err := s.may.ask(ctx, what); errors.Is(err, graven.ErrBusy) { // a replica that cannot catch up
+	if err := s.may.ask(ctx, what); errors.Is(err, base.ErrBusy) { // a replica that cannot catch up
 		return tables.LedgerError(err)
 	} else if err != nil && !errors.As(err, &rights) {
 		return sqlstate.New(sqlstate.InsufficientPrivilege, "permission denied: %v", err)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/testkit/tally"
 )
@@ -168,9 +168,9 @@ func TestHistoryKeys(t *testing.T) {
 func TestOuterPast(t *testing.T) {
 	k := newKit(t)
 	k.must("CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a SELECT i, i FROM generate_series(1, 9) AS i; UPDATE a SET n = n + 1; DELETE FROM a WHERE id = 8; CREATE TABLE b (id int); INSERT INTO b VALUES (7), (8), (99)")
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for _, key := range []string{"1", "7", "8", "9"} {
-		tx.Put([]byte(key), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes(nil), vault.PutOptions{})
 	}
 	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)

@@ -9,7 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 )
@@ -133,13 +134,13 @@ func TestHistoryAcrossKeyChanges(t *testing.T) {
 // commitKeys writes keys of the SQL space in one record, as another program would. A nil value deletes its key.
 func (k *kit) commitKeys(keys map[string]*string) string {
 	k.t.Helper()
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
 	for key, value := range keys {
 		if value == nil {
-			tx.Delete([]byte(key), graven.DeleteOptions{})
+			tx.Delete([]byte(key), vault.DeleteOptions{})
 		} else {
-			tx.Put([]byte(key), graven.Bytes([]byte(*value)), graven.PutOptions{})
+			tx.Put([]byte(key), vault.Bytes([]byte(*value)), vault.PutOptions{})
 		}
 	}
 	receipt, err := k.vault.Commit(k.t.Context(), tx)
@@ -260,13 +261,13 @@ func (w countingView) count(key []byte) {
 
 func (w countingView) In(space byte) View { return countingView{w.View.In(space), w.reads} }
 
-func (w countingView) Get(key []byte) (graven.Entry, error) {
+func (w countingView) Get(key []byte) (ledger.Entry, error) {
 	w.count(key)
 	return w.View.Get(key)
 }
 
-func (w countingView) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (w countingView) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		for e, err := range w.View.List(q) {
 			if w.count(e.Key); !yield(e, err) {
 				return

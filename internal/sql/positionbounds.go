@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql/engine"
 	"graven/internal/sql/fastpath"
 	"graven/internal/sql/tables"
@@ -100,7 +100,7 @@ func recordBefore(w tables.View, moment int64) (int64, error) {
 		return int64(w.Seq()), nil
 	}
 	at, err := w.AtTime(types.Time(moment).Add(-time.Nanosecond))
-	if errors.Is(err, graven.ErrNotFound) { // a server has no proof of a time at which the log had only record 0
+	if errors.Is(err, base.ErrNotFound) { // a server has no proof of a time at which the log had only record 0
 		return 0, nil
 	}
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/sql/bind"
@@ -308,7 +308,7 @@ func (s *Session) proveRange(t *tables.Table, r *tables.Reader, from, to []byte,
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.proveInLedger(r.View, key, graven.Query{From: from, To: to})
+	p, err := s.proveInLedger(r.View, key, ledger.Query{From: from, To: to})
 	switch {
 	case errors.Is(err, errLogGrew):
 		return s.proveOnServer(pinned, t, from, to, p.at)

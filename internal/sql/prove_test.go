@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/proof"
 	"graven/internal/sql/proven"
 	"graven/internal/sql/sqlstate"
@@ -140,9 +140,9 @@ func TestForgedRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	table, err1 := r.Text(it)
-	schema, err2 := r.View.ProveList(graven.Query{From: it.Key, To: tables.After(it.Key)})
+	schema, err2 := r.View.ProveList(ledger.Query{From: it.Key, To: tables.After(it.Key)})
 	rows := proven.RowPrefix(k.table("orders").Number)
-	none, err3 := r.View.ProveList(graven.Query{From: rows, To: rows})
+	none, err3 := r.View.ProveList(ledger.Query{From: rows, To: rows})
 	if err := errors.Join(err1, err2, err3); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/proof"
 	"graven/internal/sql/proven"
 	"graven/internal/sql/sqlstate"
@@ -22,13 +22,13 @@ type ledgerProofs struct {
 
 // proveInLedger proves the key of a table's definition, and a range of its rows, at the position of asked.
 // With errLogGrew, only the position of the result is valid.
-func (s *Session) proveInLedger(asked tables.View, table []byte, rows graven.Query) (*ledgerProofs, error) {
+func (s *Session) proveInLedger(asked tables.View, table []byte, rows ledger.Query) (*ledgerProofs, error) {
 	end, err := committed(s.db.view(), asked)
 	if err != nil {
 		return nil, err
 	}
 	end = tables.NewReader(end, false).View
-	p, definition := &ledgerProofs{}, graven.Query{From: table, To: tables.After(table)}
+	p, definition := &ledgerProofs{}, ledger.Query{From: table, To: tables.After(table)}
 	var again [][]byte
 	if end.Seq() > asked.Seq() {
 		if asked, err = end.At(asked.Seq()); err != nil { // so that both have one checkpoint
@@ -108,7 +108,7 @@ func (s *Session) proveOnServer(query string, t *tables.Table, from, to []byte, 
 
 // writtenSince returns the keys of a range that were written both up to the position of asked, and after it up to that
 // of end. changed reports whether the two positions have different live versions.
-func writtenSince(asked, end tables.View, q graven.Query) (keys [][]byte, changed bool, err error) {
+func writtenSince(asked, end tables.View, q ledger.Query) (keys [][]byte, changed bool, err error) {
 	q.Deleted = true
 	wasLive := map[string]bool{}
 	for e, err := range asked.List(q) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/sql/proven"
@@ -79,7 +79,7 @@ func rowsWithinVectors(t *testing.T) (vkey string, files []goldenRowsAt) {
 	table, row := proven.TableKey("a"), func(id int) []byte { return fmt.Appendf(nil, "a1 a0 a%d ", id) }
 	past := func(key []byte, seq uint64) []byte { return must(view(seq).ProveKey(key)) }
 	list := func(prefix []byte, seq uint64) []byte {
-		return must(view(seq).ProveList(graven.Query{From: prefix, To: proven.After(prefix)}))
+		return must(view(seq).ProveList(ledger.Query{From: prefix, To: proven.After(prefix)}))
 	}
 	doc, schema, all := value(table, at), past(table, at), list(proven.RowPrefix(1), end)
 	one, two, three, old := value(row(1), at), value(row(2), at), value(row(3), at), value(row(2), at-1)

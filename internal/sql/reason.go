@@ -10,7 +10,7 @@ import (
 	"graven/internal/sql/tables"
 )
 
-// ReasonSetting says why a session writes. A transaction has one reason, which becomes [graven.Tx.Reason]: the
+// ReasonSetting says why a session writes. A transaction has one reason, which becomes [vault.Tx.Reason]: the
 // first value under which it writes, or else the value at its commit.
 const ReasonSetting = "graven.reason"
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -28,14 +28,14 @@ func TestArraysNeedOneType(t *testing.T) {
 func TestStoredDefinitionsKeepTheirArrays(t *testing.T) {
 	k := newKit(t)
 	k.must("CREATE TABLE t (a bigint[] CHECK (a <@ ARRAY[1]::bigint[]), b text[] DEFAULT ARRAY[]::text[])")
-	key, tx := tables.DocKey(tables.TablePrefix, "t"), &graven.Tx{}
+	key, tx := tables.DocKey(tables.TablePrefix, "t"), &vault.Tx{}
 	stored := k.storedDocument(key)
 	uncast := strings.NewReplacer("::bigint[]", "", "::text[]", "").Replace(stored)
 	if strings.Count(stored, "::")-strings.Count(uncast, "::") != 2 {
 		t.Fatalf("expected two casts in %s", stored)
 	}
 	tx.In(record.SpaceSQL)
-	tx.Put(key, graven.Bytes([]byte(uncast)), graven.PutOptions{})
+	tx.Put(key, vault.Bytes([]byte(uncast)), vault.PutOptions{})
 	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/sqlstate"
@@ -113,9 +113,9 @@ func (k *kit) withoutMark(mark string) *kit {
 	if err != nil || strings.Count(string(doc), mark) != 1 {
 		t.Fatalf("expected one index with %s in %s: %v", mark, doc, err)
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
-	tx.Put(key, graven.Bytes([]byte(strings.Replace(string(doc), mark, "", 1))), graven.PutOptions{})
+	tx.Put(key, vault.Bytes([]byte(strings.Replace(string(doc), mark, "", 1))), vault.PutOptions{})
 	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}

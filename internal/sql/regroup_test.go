@@ -8,7 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/sql/tables"
@@ -43,7 +44,7 @@ func (f heldFile) Sync() error {
 }
 
 // commitTogether commits the first transaction, and queues the others in order while it syncs.
-func (d *heldDisk) commitTogether(f *retentiontest.Fixture, txs []*graven.Tx) []uint64 {
+func (d *heldDisk) commitTogether(f *retentiontest.Fixture, txs []*vault.Tx) []uint64 {
 	seqs := make([]uint64, len(txs))
 	commit := func(i int) {
 		if receipt, err := f.Vault.Commit(f.T.Context(), txs[i]); err != nil {
@@ -69,7 +70,7 @@ func (d *heldDisk) commitTogether(f *retentiontest.Fixture, txs []*graven.Tx) []
 // regrouped returns a database with the same SQL transactions. Of each size of them, all but the first share a commit.
 // at maps the numbers of their records in k to those in the copy.
 func (k *kit) regrouped(size int) (copied *kit, at map[uint64]uint64) {
-	f := retentiontest.New(k.t, graven.Options{})
+	f := retentiontest.New(k.t, base.Options{})
 	f.Class("customers", "0s", retention.Governance, true)
 	disk := &heldDisk{Disk: f.Disk}
 	f.Disk = disk
@@ -77,7 +78,7 @@ func (k *kit) regrouped(size int) (copied *kit, at map[uint64]uint64) {
 	f.Put("k", []byte("v"), "customers", "someone") // this creates the data key
 
 	w := k.vault.View()
-	var txs []*graven.Tx
+	var txs []*vault.Tx
 	var seqs []uint64
 	for seq := range w.Size() {
 		rec, _, err := recordAt(tables.Stored(w), seq)
@@ -89,22 +90,22 @@ func (k *kit) regrouped(size int) (copied *kit, at map[uint64]uint64) {
 		if f.Must(err); ops[0].Space != record.SpaceSQL {
 			continue
 		}
-		tx := &graven.Tx{Actor: rec.Body.(*record.Tx).Actor}
+		tx := &vault.Tx{Actor: rec.Body.(*record.Tx).Actor}
 		tx.In(record.SpaceSQL)
 		for _, op := range ops {
 			switch op.Kind {
 			case record.OpDelete:
-				tx.Delete(op.Key, graven.DeleteOptions{})
+				tx.Delete(op.Key, vault.DeleteOptions{})
 			case record.OpPut:
 				value, err := w.ValueOf(&op)
 				f.Must(err)
 				text, err := value.Bytes()
 				f.Must(err)
-				content := graven.Bytes(text)
+				content := vault.Bytes(text)
 				if op.Enc != "" {
 					content = content.Encrypted("customers", "someone")
 				}
-				tx.Put(op.Key, content, graven.PutOptions{})
+				tx.Put(op.Key, content, vault.PutOptions{})
 			}
 		}
 		txs, seqs = append(txs, tx), append(seqs, seq)

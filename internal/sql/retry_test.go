@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/testkit/tally"
 )
@@ -19,7 +19,7 @@ type overtaking struct {
 	before func(try int)
 }
 
-func (o *overtaking) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (o *overtaking) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if tx.Actor == "alice" {
 		o.tries++
 		o.before(o.tries)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/bind"
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/sqlstate"
@@ -95,7 +95,7 @@ func (d *definer) tellRewrite(t *tables.Table) error {
 		return nil
 	}
 	large, rows := d.session.db.limits.Keys/10, 0
-	for _, err := range d.reader.View.List(graven.Query{Prefix: t.RowPrefix(0), Limit: large}) {
+	for _, err := range d.reader.View.List(ledger.Query{Prefix: t.RowPrefix(0), Limit: large}) {
 		if err != nil {
 			return tables.LedgerError(err)
 		}

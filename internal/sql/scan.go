@@ -7,7 +7,7 @@ import (
 	"hash/maphash"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/bind"
 	"graven/internal/sql/engine"
 	"graven/internal/sql/tables"
@@ -78,7 +78,7 @@ type cursor struct {
 	members []tables.Member // of the row, if it is loaded
 
 	// A scan of the table itself reads rows ahead. Each slice begins with the row after at.
-	coming []graven.Entry
+	coming []ledger.Entry
 	ahead  [][]tables.Member
 	early  []tables.Member // of at, if it was read ahead
 	loads  int             // rows that were loaded so far
@@ -174,15 +174,15 @@ func (c *cursor) row() (tables.Item, error) {
 
 // announce tells a view that is far away which rows the entries of an index name. In a scan of the table itself it
 // notes the rows that come next.
-func (c *cursor) announce() func([]graven.Entry) error {
+func (c *cursor) announce() func([]ledger.Entry) error {
 	if c.index == 0 {
-		return func(list []graven.Entry) error { c.coming = list; return nil }
+		return func(list []ledger.Entry) error { c.coming = list; return nil }
 	}
 	far, ok := c.reader.View.(tables.Ahead)
 	if !ok {
 		return nil
 	}
-	return func(list []graven.Entry) error {
+	return func(list []ledger.Entry) error {
 		keys := make([][]byte, len(list))
 		for i, e := range list {
 			var err error

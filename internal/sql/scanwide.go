@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/fastpath"
 	"graven/internal/sql/tables"
 )
@@ -16,7 +16,7 @@ type wideRange struct {
 	tables.Range
 	session *Session
 	reader  *tables.Reader
-	view    *graven.View
+	view    *ledger.View
 	notes   bool // the transaction depends on each row that it reads
 	rowKeys int  // the place of the keys of the rows, which are read if notes is true
 
@@ -33,7 +33,7 @@ func (s *source) wide(r *tables.Reader, a access, keys tables.Span, places []int
 	if !local || t.Encrypted() { // kept columns would outlive an erasure
 		return nil
 	}
-	rows, err := view.Estimate(graven.Query{From: keys.From, To: keys.To})
+	rows, err := view.Estimate(ledger.Query{From: keys.From, To: keys.To})
 	if err != nil || int(rows) <= db.fast.Threshold(rowsBeforeKeptChunks) {
 		return nil
 	}

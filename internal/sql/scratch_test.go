@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/scratch"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -202,7 +202,7 @@ type cancelling struct {
 	cancel context.CancelFunc
 }
 
-func (c *cancelling) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (c *cancelling) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	c.cancel()
 	if err := ctx.Err(); err != nil {
 		return nil, err

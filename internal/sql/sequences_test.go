@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
 )
@@ -103,7 +103,7 @@ func TestReadersTakeNoNumbers(t *testing.T) {
 	s := k.beside()
 	s.Guard(func(_ context.Context, what Need) error {
 		if what == ToWrite {
-			return graven.ErrDenied
+			return base.ErrDenied
 		}
 		return nil
 	})

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
 )
@@ -53,7 +53,7 @@ func (q *Series) Cut(ctx context.Context) bool {
 	if s.txn == nil || s.txn.failed || len(s.txn.savepoints) > 0 {
 		return false
 	}
-	var tx *graven.Tx
+	var tx *vault.Tx
 	if s.settle(ctx, true) == nil {
 		tx = q.cutter.Cut(ctx, s.txn.reader, outlet{s}.Stage)
 	}

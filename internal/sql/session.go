@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql/bind"
 	"graven/internal/sql/engine"
 	"graven/internal/sql/hashjoin"
@@ -211,7 +211,7 @@ func (s *Session) catalogOf(r *tables.Reader) (*tables.Catalog, error) {
 // catalogAt is the catalogue as the ledger has it at a view of its space.
 func (s *Session) catalogAt(w tables.View) (*tables.Catalog, error) {
 	e, err := w.Get([]byte(tables.CatalogKey))
-	if err != nil && !errors.Is(err, graven.ErrNotFound) {
+	if err != nil && !errors.Is(err, base.ErrNotFound) {
 		return nil, tables.LedgerError(err)
 	}
 	if c, err := s.catalogWithTemporaries(w, e.Seq); c != nil || err != nil {

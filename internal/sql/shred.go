@@ -9,32 +9,36 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql/tables"
 )
 
-// Shred is [graven.Retention.Shred] for a vault that may have encrypted tables. The transaction that shreds also deletes
+// Shred is [disposal.Retention.Shred] for a vault that may have encrypted tables. The transaction that shreds also deletes
 // the current rows under the shredded keys, with their index entries. Its cost depends on those rows, and on the rows
 // that tables had before their subject columns or that look like copies.
 // Rows that do not fit into that transaction are deleted just before it.
 //
 // A row stays if its table is append-only, if the vault is closed, or if a row that is not erased refers to it. No foreign key action runs. The
 // report's warnings count such rows. They are unreadable all the same, and queries leave them out.
-func Shred(ctx context.Context, v *graven.Vault, request retention.ShredRequest) (*retention.Report, error) {
+func Shred(ctx context.Context, v *vault.Vault, request retention.ShredRequest) (*retention.Report, error) {
 	return shredWithin(ctx, v, request, record.MaxOps/4) // the facts and the conditions need the rest
 }
 
-// Retention returns the vault's [graven.Retention], with [Shred], [Bind] and [SetClass] in place of its own methods.
-func Retention(v *graven.Vault) retention.Manager { return tableRetention{v.Retention(), v} }
+// Retention returns the vault's [disposal.Retention], with [Shred], [Bind] and [SetClass] in place of its own methods.
+func Retention(v *vault.Vault) retention.Manager { return tableRetention{disposal.RetentionOf(v), v} }
 
 type tableRetention struct {
-	*graven.Retention
-	vault *graven.Vault
+	*disposal.Retention
+	vault *vault.Vault
 }
 
 func (r tableRetention) Shred(ctx context.Context, request retention.ShredRequest) (*retention.Report, error) {
@@ -42,10 +46,10 @@ func (r tableRetention) Shred(ctx context.Context, request retention.ShredReques
 }
 
 // shredWithin is Shred with about so many deletes in a transaction.
-func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRequest, deletes int) (*retention.Report, error) {
+func shredWithin(ctx context.Context, v *vault.Vault, request retention.ShredRequest, deletes int) (*retention.Report, error) {
 	search := rowSearch{}
 	kept := map[encryption.KeyID][]string{} // warnings, by the first key of a transaction, which may be planned again
-	report, err := v.Retention().ShredWith(ctx, request, func(w *graven.View, tx *graven.Tx, keys []encryption.KeyID) (err error) {
+	report, err := retentionadmin.New(v).ShredWith(ctx, request, func(w *ledger.View, tx *vault.Tx, keys []encryption.KeyID) (err error) {
 		if len(kept) == 0 && request.DataSubject != "" && !request.Partial {
 			if err := search.refuseRemainingRows(ctx, v, w, request, keys); err != nil {
 				return err
@@ -71,7 +75,7 @@ func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRe
 // eraser deletes the rows that one transaction shreds.
 type eraser struct {
 	*writer
-	vault   *graven.Vault
+	vault   *vault.Vault
 	by      retention.Change
 	deletes int
 	closed  bool // the vault is closed, so all rows stay
@@ -85,7 +89,7 @@ type doomedRow struct {
 }
 
 // run adds the deletes to tx, and returns warnings about the rows that stay.
-func (e *eraser) run(ctx context.Context, w *graven.View, tx *graven.Tx, keys []encryption.KeyID) (warnings []string, err error) {
+func (e *eraser) run(ctx context.Context, w *ledger.View, tx *vault.Tx, keys []encryption.KeyID) (warnings []string, err error) {
 	defer caught(&err)
 	reader := tables.NewReader(tables.Stored(w), true)
 	catalog, err := tables.ReadCatalog(tables.NewReader(reader.View, false))
@@ -127,7 +131,7 @@ func (e *eraser) run(ctx context.Context, w *graven.View, tx *graven.Tx, keys []
 func (e *eraser) pass(rows []doomedRow) (kept []doomedRow, err error) {
 	const maxRanges = 2000 // conditions are costly to add to a long transaction
 	for some := range slices.Chunk(rows, min(256, e.deletes)) {
-		if r := e.reader; len(r.Writes) >= e.deletes || r.Size >= graven.MaxInline/4 || len(r.Ranges) > maxRanges {
+		if r := e.reader; len(r.Writes) >= e.deletes || r.Size >= vault.MaxInline/4 || len(r.Ranges) > maxRanges {
 			err = e.commitEarly()
 		}
 		if err = errors.Join(err, e.ctx.Err()); err != nil {
@@ -161,7 +165,7 @@ func (e *eraser) pass(rows []doomedRow) (kept []doomedRow, err error) {
 // commitEarly commits the deletes so far. After a crash their rows are deleted but not erased, and the same request
 // completes the work.
 func (e *eraser) commitEarly() error {
-	tx := &graven.Tx{Actor: e.by.Actor, Sign: e.by.Sign}
+	tx := &vault.Tx{Actor: e.by.Actor, Sign: e.by.Sign}
 	if err := e.reader.AddTo(e.ctx, tx, nil); err != nil {
 		return err
 	}
@@ -193,7 +197,7 @@ func (e *eraser) examine(d doomedRow) (row []any, stays bool, err error) {
 	if err == nil {
 		stays, err = e.isReferred(touched{table: t, key: d.key, before: row})
 	}
-	if errors.Is(err, graven.ErrNoKey) || errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrDamaged) {
+	if errors.Is(err, retention.ErrNoKey) || errors.Is(err, retention.ErrErased) || errors.Is(err, base.ErrDamaged) {
 		return nil, true, nil // a row that cannot be read must not prevent the shred
 	}
 	return row, stays, err
@@ -243,7 +247,7 @@ func keptWarnings(rows []doomedRow, closed bool) (warnings []string) {
 
 // rowsUnder returns the current rows that are encrypted with some data keys, the newest first. Unlike a call of
 // [retain.Uses] for each key, it reads a transaction with the rows of many subjects only once.
-func rowsUnder(ctx context.Context, w *graven.View, c *tables.Catalog, keys []encryption.KeyID) (rows []doomedRow, err error) {
+func rowsUnder(ctx context.Context, w *ledger.View, c *tables.Catalog, keys []encryption.KeyID) (rows []doomedRow, err error) {
 	byPrefix := map[string]*tables.Table{}
 	for _, t := range c.Tables.All() {
 		if t.Encrypted() {
@@ -261,7 +265,7 @@ func rowsUnder(ctx context.Context, w *graven.View, c *tables.Catalog, keys []en
 		now, err := w.In(record.SpaceSQL).Get(op.Key)
 		if err == nil && now.Seq == seq {
 			rows = append(rows, doomedRow{t, now.Key, seq})
-		} else if err != nil && !errors.Is(err, graven.ErrNotFound) {
+		} else if err != nil && !errors.Is(err, base.ErrNotFound) {
 			return err
 		}
 		return nil
@@ -270,12 +274,12 @@ func rowsUnder(ctx context.Context, w *graven.View, c *tables.Catalog, keys []en
 }
 
 // eachRowUnder calls do for all versions of rows that are encrypted with some data keys, the newest first.
-func eachRowUnder(ctx context.Context, w *graven.View, keys []encryption.KeyID, do func(seq uint64, op *record.Op) error) error {
+func eachRowUnder(ctx context.Context, w *ledger.View, keys []encryption.KeyID, do func(seq uint64, op *record.Op) error) error {
 	return eachOpUnder(ctx, w, keys, record.SpaceSQL, do)
 }
 
 // eachOpUnder is [eachRowUnder] for the ops of any space.
-func eachOpUnder(ctx context.Context, w *graven.View, keys []encryption.KeyID, space byte, do func(seq uint64, op *record.Op) error) error {
+func eachOpUnder(ctx context.Context, w *ledger.View, keys []encryption.KeyID, space byte, do func(seq uint64, op *record.Op) error) error {
 	names := map[string]bool{}
 	for _, id := range keys {
 		names[id.Name()] = true
@@ -309,10 +313,10 @@ func eachOpUnder(ctx context.Context, w *graven.View, keys []encryption.KeyID, s
 }
 
 // recordsUsing returns the records that may use some data keys, and for each whether it may be a wide transaction.
-func recordsUsing(w *graven.View, keys []encryption.KeyID) (map[uint64]bool, error) {
+func recordsUsing(w *ledger.View, keys []encryption.KeyID) (map[uint64]bool, error) {
 	facts, records := w.In(record.SpaceSystem), map[uint64]bool{}
 	for _, id := range keys {
-		for marker, err := range facts.List(graven.Query{Prefix: []byte(retain.MarkerPrefix + id.String() + "/"), Deleted: true}) {
+		for marker, err := range facts.List(ledger.Query{Prefix: []byte(retain.MarkerPrefix + id.String() + "/"), Deleted: true}) {
 			if err != nil {
 				return nil, err
 			}

@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
@@ -18,6 +20,7 @@ import (
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/subjects"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql/lineage"
 	"graven/internal/sql/tables"
 	"graven/internal/sql/types"
@@ -27,16 +30,16 @@ import (
 type rowSearch map[record.ID]*tables.Table
 
 // refuseRemainingRows refuses to shred some keys of a subject if rows of it would stay readable.
-func (r rowSearch) refuseRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, request retention.ShredRequest, keys []encryption.KeyID) error {
+func (r rowSearch) refuseRemainingRows(ctx context.Context, v *vault.Vault, w *ledger.View, request retention.ShredRequest, keys []encryption.KeyID) error {
 	plan := &retention.Report{}
 	for _, id := range keys {
 		plan.Shredded = append(plan.Shredded, retention.KeyReport{DataKey: id.String()})
 	}
 	r.findRemainingRows(ctx, v, w, request.DataSubject, plan)
-	return retain.Incomplete(graven.ErrDenied, request, plan)
+	return retain.Incomplete(base.ErrDenied, request, plan)
 }
 
-func (r rowSearch) findRemainingRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) {
+func (r rowSearch) findRemainingRows(ctx context.Context, v *vault.Vault, w *ledger.View, subject string, report *retention.Report) {
 	warnings, err := r.earlierRows(ctx, v, w, subject, report)
 	if err != nil {
 		report.Readable++
@@ -47,14 +50,14 @@ func (r rowSearch) findRemainingRows(ctx context.Context, v *graven.Vault, w *gr
 
 // addRemainingRows adds [earlierRows] to the result of a subject's erasure. Without a data key of the subject there is no
 // report, so the error names them.
-func (r rowSearch) addRemainingRows(ctx context.Context, v *graven.Vault, request retention.ShredRequest, report *retention.Report, result error) error {
+func (r rowSearch) addRemainingRows(ctx context.Context, v *vault.Vault, request retention.ShredRequest, report *retention.Report, result error) error {
 	const most = 10
-	if report == nil && !errors.Is(result, graven.ErrNotFound) {
+	if report == nil && !errors.Is(result, base.ErrNotFound) {
 		return result
 	}
 	into := cmp.Or(report, &retention.Report{})
 	r.findRemainingRows(ctx, v, v.View(), request.DataSubject, into)
-	switch refusal := retain.Incomplete(graven.ErrDenied, request, into); {
+	switch refusal := retain.Incomplete(base.ErrDenied, request, into); {
 	case report != nil && request.DryRun && refusal != nil:
 		report.Waiting, report.Shredded = append(report.Waiting, report.Shredded...), []retention.KeyReport{}
 		return result
@@ -76,7 +79,7 @@ var decimalText = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 
 // otherScales names the other spellings of a number that have readable values. Rows were once stored under the scale
 // that their subject had.
-func otherScales(ctx context.Context, v *graven.Vault, all map[int64]tableVersion, subject string) (found []string, err error) {
+func otherScales(ctx context.Context, v *vault.Vault, all map[int64]tableVersion, subject string) (found []string, err error) {
 	const usualScale = 6
 	scale := -1
 	for _, t := range all {
@@ -90,7 +93,7 @@ func otherScales(ctx context.Context, v *graven.Vault, all map[int64]tableVersio
 		if other == subject {
 			continue
 		}
-		if has, err := v.Retention().HasSubject(ctx, other); err != nil {
+		if has, err := retentionadmin.New(v).HasSubject(ctx, other); err != nil {
 			return found, err
 		} else if has {
 			found = append(found, fmt.Sprintf("the data subject %q is the same number, and its values stay readable unless you shred it too", other))
@@ -101,7 +104,7 @@ func otherScales(ctx context.Context, v *graven.Vault, all map[int64]tableVersio
 
 // earlierRows warns of tables in the classes of an erasure that had rows before they were encrypted as they are now.
 // It also adds the subject's [readableRows], and the copies of its keys and events, to the report.
-func (r rowSearch) earlierRows(ctx context.Context, v *graven.Vault, w *graven.View, subject string, report *retention.Report) (warnings []string, err error) {
+func (r rowSearch) earlierRows(ctx context.Context, v *vault.Vault, w *ledger.View, subject string, report *retention.Report) (warnings []string, err error) {
 	classes := map[string]bool{}
 	covered := slices.Concat(report.Shredded, report.Earlier, report.Blocked, report.Waiting)
 	for _, k := range covered {
@@ -173,7 +176,7 @@ type tableVersion struct {
 // newestDefinitions returns the last definition of every table by its identity, dropped tables included.
 func newestDefinitions(w tables.View, known map[record.ID]*tables.Table) (map[int64]tableVersion, error) {
 	newest := map[int64]tableVersion{}
-	for name, err := range w.List(graven.Query{Prefix: []byte(tables.TablePrefix), Deleted: true}) {
+	for name, err := range w.List(ledger.Query{Prefix: []byte(tables.TablePrefix), Deleted: true}) {
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -96,7 +97,7 @@ func TestAHoldKeepsRowsFromBeforeTheSubjectColumn(t *testing.T) {
 	if _, err := Shred(t.Context(), k.vault, erasing("bob")); err == nil || !strings.Contains(err.Error(), `(id)=(3) of table "t"`) {
 		t.Errorf("erasing a subject that has only an earlier row gives %v", err)
 	}
-	_, err := k.vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfDataSubject, Value: "ada"}, retentiontest.By)
+	_, err := retentionadmin.New(k.vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfDataSubject, Value: "ada"}, retentiontest.By)
 	k.fixture.Must(err)
 	report, err := Shred(t.Context(), k.vault, retention.ShredRequest{Expired: true, Change: retentiontest.By})
 	k.fixture.Must(err)

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -35,7 +35,7 @@ type readableRows struct {
 	clear   bool     // some of those versions or copies may be in clear text
 }
 
-func newReadableRows(ctx context.Context, w *graven.View, subject string, covered []retention.KeyReport) (*readableRows, error) {
+func newReadableRows(ctx context.Context, w *ledger.View, subject string, covered []retention.KeyReport) (*readableRows, error) {
 	r := &readableRows{subject: subject, erased: map[string]map[string]bool{}, names: map[retain.RowVersion]string{}}
 	keys, err := keyIDs(covered)
 	if err != nil {
@@ -122,7 +122,7 @@ func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, fr
 			continue
 		}
 		subject, err := v.Value(column)
-		if errors.Is(err, graven.ErrErased) {
+		if errors.Is(err, retention.ErrErased) {
 			life.ofSubject = true
 			continue
 		}

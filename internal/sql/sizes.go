@@ -1,7 +1,7 @@
 package sql
 
 import (
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/pgcatalog"
 	"graven/internal/sql/tables"
@@ -24,7 +24,7 @@ func sizeFunctions(m builtin.Registry) {
 		for _, arg := range []string{"name", "oid"} {
 			m.Add("pg_"+kind+"_size", arg, "bigint", inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
 				o, found, err := s.securedObject(c, kind, a)
-				vault, local := s.db.ledger.(interface{ Status() graven.Status })
+				vault, local := s.db.ledger.(interface{ Status() vault.Status })
 				switch {
 				case found && s.db.remote():
 					size, _ := s.serverCall("pg_"+kind+"_size", types.Int8, typedConstant(a[0], arg)) // NULL: the server does not tell

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/sqlstate"
 )
 
@@ -56,9 +56,9 @@ func TestAHistoryRequiresACastAfterAChangeOfType(t *testing.T) {
 func TestASearchOfKeysRefusesValuesThatAreNotText(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
-	tx := &graven.Tx{}
-	tx.Put([]byte("a/utf-8"), graven.Bytes([]byte("invoice for Müller")), graven.PutOptions{Type: "text/plain"})
-	tx.Put([]byte("b/1252"), graven.Bytes([]byte("invoice for M\xfcller")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("a/utf-8"), vault.Bytes([]byte("invoice for Müller")), vault.PutOptions{Type: "text/plain"})
+	tx.Put([]byte("b/1252"), vault.Bytes([]byte("invoice for M\xfcller")), vault.PutOptions{})
 	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
@@ -78,9 +78,9 @@ func TestASearchOfKeysRefusesValuesThatAreNotText(t *testing.T) {
 func TestASearchOfKeysRefusesKeysThatAreNotText(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
-	tx := &graven.Tx{}
-	tx.Put([]byte("a/Müller.pdf"), graven.Bytes([]byte("one")), graven.PutOptions{})
-	tx.Put([]byte("b/M\xfcller.pdf"), graven.Bytes([]byte("two")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("a/Müller.pdf"), vault.Bytes([]byte("one")), vault.PutOptions{})
+	tx.Put([]byte("b/M\xfcller.pdf"), vault.Bytes([]byte("two")), vault.PutOptions{})
 	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/syntax"
@@ -71,7 +71,7 @@ func onlyGrows(t *tables.Table, action string) error {
 		return nil
 	}
 	e := sqlstate.New(sqlstate.InsufficientPrivilege, "cannot %s table %q, because it is append-only", action, t.Name)
-	e.Cause = errreason.With(graven.ErrDenied, errreason.AppendOnly)
+	e.Cause = errreason.With(base.ErrDenied, errreason.AppendOnly)
 	e.Table, e.Hint = t.Name, "No statement can change or remove its rows."
 	if strings.HasPrefix(action, "update") || strings.Contains(action, "delete") {
 		e.Hint += " Insert a row that corrects the earlier one."

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/sql/engine"
 	"graven/internal/sql/sqlstate"
@@ -41,7 +41,7 @@ func (s *Session) catalogWithTemporaries(w tables.View, seq uint64) (*tables.Cat
 		return nil, nil
 	}
 	e, err := w.Get([]byte(tables.TempCatalogKey))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return nil, nil
 	}
 	if err == nil && (t.catalog == nil || t.seq != seq || t.version != e.Value) {

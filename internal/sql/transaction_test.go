@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/sqlstate"
 )
 
@@ -245,8 +245,8 @@ func TestLedgerTables(t *testing.T) {
 	k := newKit(t)
 	put := func(key, value string) {
 		t.Helper()
-		tx := &graven.Tx{Actor: "carol"}
-		tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{Type: "application/json"})
+		tx := &vault.Tx{Actor: "carol"}
+		tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{Type: "application/json"})
 		if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql/pgcatalog"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -128,7 +128,7 @@ func (s *Session) user(ctx context.Context) (User, error) {
 		case s.may != nil:
 			err = s.may.ask(ctx, what)
 		}
-		if errors.Is(err, graven.ErrBusy) {
+		if errors.Is(err, base.ErrBusy) {
 			return u, tables.LedgerError(err)
 		}
 		if !errors.As(err, &u.Restricted) && err == nil {

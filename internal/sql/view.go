@@ -5,7 +5,8 @@ import (
 	"iter"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/sql/sqlstate"
@@ -15,35 +16,35 @@ import (
 // View is a vault at one position, in one key space: all that SQL reads. It may read the ledger's own files,
 // or answers that an untrusted server proves.
 //
-// Errors are those of package graven: [graven.ErrNotFound] for a key without a value.
+// Errors are those of package graven: [base.ErrNotFound] for a key without a value.
 type View interface {
 	// Seq is the newest record that is visible.
 	Seq() uint64
-	// In is the same position in another space; [graven.Vault.View] has that of users' keys.
+	// In is the same position in another space; [vault.Vault.View] has that of users' keys.
 	In(space byte) View
 	At(seq uint64) (View, error)
 	AtTime(t time.Time) (View, error)
 
-	Get(key []byte) (graven.Entry, error)
-	List(q graven.Query) iter.Seq2[graven.Entry, error]
-	History(key []byte) iter.Seq2[graven.Entry, error]
+	Get(key []byte) (ledger.Entry, error)
+	List(q ledger.Query) iter.Seq2[ledger.Entry, error]
+	History(key []byte) iter.Seq2[ledger.Entry, error]
 	// Bytes reads the value of an entry that this view gave.
-	Bytes(e graven.Entry) ([]byte, error)
+	Bytes(e ledger.Entry) ([]byte, error)
 	// Record is a line of the log.
 	Record(seq uint64) ([]byte, error)
 
 	ProveKey(key []byte) ([]byte, error)
-	ProveList(q graven.Query) ([]byte, error)
+	ProveList(q ledger.Query) ([]byte, error)
 }
 
 // ValueKeys is a [View] that also gives the keys of encrypted values. Without it, encrypted rows cannot be proven.
 type ValueKeys interface {
 	// ValueKey returns the key of an entry's value, or nil if that is not encrypted. The entry may be of an earlier position.
-	ValueKey(e graven.Entry) (*encryption.ValueKey, error)
+	ValueKey(e ledger.Entry) (*encryption.ValueKey, error)
 }
 
 // valueKey returns the key of an encrypted row.
-func (db *DB) valueKey(e graven.Entry) (key *encryption.ValueKey, err error) {
+func (db *DB) valueKey(e ledger.Entry) (key *encryption.ValueKey, err error) {
 	var w any = db.ledger.View().In(record.SpaceSQL)
 	if own, is := w.(ownView); is {
 		w = own.View
@@ -59,7 +60,7 @@ func (db *DB) valueKey(e graven.Entry) (key *encryption.ValueKey, err error) {
 }
 
 // Vault is a vault of this process as a [Ledger].
-type Vault struct{ *graven.Vault }
+type Vault struct{ *vault.Vault }
 
 // View implements [Ledger].
 func (v Vault) View() View { return ownView{tables.Stored(v.Vault.View())} }

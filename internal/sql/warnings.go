@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
 )
@@ -19,7 +19,7 @@ type receiptWarnings struct {
 	texts []string // guarded by mu
 }
 
-func (w *receiptWarnings) add(r *graven.Receipt) {
+func (w *receiptWarnings) add(r *vault.Receipt) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, text := range r.Warnings {

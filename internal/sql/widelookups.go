@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/bind"
 	"graven/internal/sql/fastpath"
 	"graven/internal/sql/syntax"
@@ -46,7 +46,7 @@ func (s *Session) isWide(search *partialSearch, args []any) bool {
 	}
 	var rows int64
 	for _, span := range spans {
-		n, err := view.Estimate(graven.Query{From: span.From, To: span.To})
+		n, err := view.Estimate(ledger.Query{From: span.From, To: span.To})
 		if err != nil {
 			return false
 		}

@@ -51,7 +51,7 @@ func readMetadata(project fs.FS, version string) (name string, metadata []byte, 
 			}
 			metadata = append(metadata, "Description-Content-Type: text/markdown\n"...)
 		case !ok || fields[key] == "":
-			return "", nil, fmt.Errorf("pyproject.toml: project.%s = %v is not supported; add it to packaging/wheel", key, table[key])
+			return "", nil, fmt.Errorf("pyproject.toml: project.%s = %v is not supported; add it to deploy/packaging/wheel", key, table[key])
 		default:
 			for _, value := range values {
 				metadata = fmt.Appendf(metadata, "%s: %s\n", fields[key], value)

@@ -113,7 +113,7 @@ func expectEnd(t *testing.T, m *machine, run *link.Run, replies []byte, reason s
 
 func vectors(t *testing.T, m *machine) {
 	var runs []map[string]string
-	must(t, json.Unmarshal([]byte(source(t, "../testdata/format/link/runs.json")), &runs))
+	must(t, json.Unmarshal([]byte(source(t, "../../testdata/format/link/runs.json")), &runs))
 	if len(runs) == 0 {
 		t.Fatal("there are no vectors")
 	}

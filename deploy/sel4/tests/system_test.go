@@ -291,7 +291,7 @@ func TestTheEngineCannotStarveOthers(t *testing.T) {
 }
 
 func TestInboxHoldsWhatAServerSendsAhead(t *testing.T) {
-	ahead := constantIn(t, "../internal/envelope/pending.go", "pendingBytes") + wire.MaxFrame
+	ahead := constantIn(t, "../../internal/envelope/pending.go", "pendingBytes") + wire.MaxFrame
 	if size := loadSystem(t).size(t, "inbox"); size < ahead {
 		t.Errorf("the inbox has %d bytes, but a server may send %d", size, ahead)
 	}

@@ -16,9 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
 	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/server"
@@ -47,9 +49,9 @@ func TestHonest(t *testing.T) {
 		func() { must(l.vault.Rotate(ctx)) },
 		func() { l.putBig(300 << 10) },
 		func() {
-			tx := &graven.Tx{}
-			tx.Delete([]byte("a"), graven.DeleteOptions{})
-			tx.Append(graven.Bytes(nil), "")
+			tx := &vault.Tx{}
+			tx.Delete([]byte("a"), vault.DeleteOptions{})
+			tx.Append(vault.Bytes(nil), "")
 			must(l.vault.Commit(ctx, tx))
 			policy, number := l.vault.Policy()
 			policy.Classes = append(policy.Classes, "other")
@@ -60,8 +62,8 @@ func TestHonest(t *testing.T) {
 			do(l.store.Close())
 			do(os.RemoveAll(filepath.Join(l.dir, "vaults/main/wal")))
 			do(os.Remove(filepath.Join(l.dir, "vaults/main/meta/host/clean")))
-			store := must(local.Open(ctx, l.dir, graven.Options{}))
-			must(store.Adopt(ctx, "main", graven.AdoptOptions{NothingNewer: true}))
+			store := must(local.Open(ctx, l.dir, base.Options{}))
+			must(store.Adopt(ctx, "main", vault.AdoptOptions{NothingNewer: true}))
 			l.serve(store)
 		},
 		func() { must(l.vault.Rotate(ctx)); must(l.vault.Rotate(ctx)); l.put("a") },
@@ -107,7 +109,7 @@ func TestFollow(t *testing.T) {
 						must(l.vault.Rotate(t.Context()))
 					}
 				}
-				must(l.store.CreateVault(t.Context(), graven.CreateOptions{Vault: "late"}))
+				must(l.store.CreateVault(t.Context(), base.CreateOptions{Vault: "late"}))
 			})
 			a := must(audit.Open(o))
 			err := errors.Join(a.Follow(ctx, time.Millisecond), a.Close())
@@ -146,7 +148,7 @@ func TestKeyAfterKey(t *testing.T) {
 	}
 
 	must(l.vault.Rotate(t.Context()))
-	stale := must(l.vault.View().ProveHandover())
+	stale := must(prove.Handover(l.vault.View()))
 	must(l.vault.Rotate(t.Context()))
 	s.show(except(l, "/handover", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(stale) }))
 	finds(t, o, audit.Altered, "bad signature")
@@ -155,7 +157,7 @@ func TestKeyAfterKey(t *testing.T) {
 // behind is a node of a cluster that cannot catch up.
 type behind struct{ server.Cluster }
 
-func (behind) Barrier(context.Context, string) (*graven.Vault, error) { return nil, graven.ErrBusy }
+func (behind) Barrier(context.Context, string) (*vault.Vault, error) { return nil, base.ErrBusy }
 
 // TestAway: whichever request gets no answer, in whichever way, nobody is accused and nothing passes.
 func TestAway(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/server"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/tally"
@@ -21,7 +22,7 @@ func TestForgedBindings(t *testing.T) {
 	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
 	l.setClass("people", "none")
 	l.setClass("other", "none")
-	admin, prefix := l.vault.Retention(), retention.Scope{Kind: retention.OfPrefix, Value: "forged"}
+	admin, prefix := disposal.RetentionOf(l.vault), retention.Scope{Kind: retention.OfPrefix, Value: "forged"}
 	must(admin.Bind(ctx, retention.Binding{Class: "people", Scope: prefix, RequireSubject: true}, officer))
 	must(admin.Bind(ctx, retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfTable, Value: "orders"}}, officer))
 	inSQL := func(key, text string) forgetest.Forgery {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"graven/internal/client/audit"
+	"graven/internal/engine/prove"
 	"graven/internal/format/proof"
 	"graven/internal/testkit/tally"
 )
@@ -52,7 +53,7 @@ func TestProbeCost(t *testing.T) {
 	_ = l.vault.Endorse(head, []proof.NoteSignature{ // the length of what is published tells whether it worked
 		must(newCosigner("w1", proof.TypeMLDSA44).Sign(head, 1)), must(newCosigner("w2", proof.TypeMLDSA44).Sign(head, 1)),
 	})
-	published, _, _ := l.vault.View().Resource("checkpoint")
+	published, _, _ := prove.Resource(l.vault.View(), "checkpoint")
 	bytes.Store(0)
 	r := passes(t, o)
 	growth := bytes.Swap(0)

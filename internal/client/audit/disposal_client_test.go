@@ -7,6 +7,7 @@ import (
 	"graven/internal/client"
 	"graven/internal/client/audit"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
 )
@@ -19,7 +20,7 @@ func TestDisposalThroughTheServer(t *testing.T) {
 	l.setClass("people", "none")
 	l.putIn("people", "dave", "a")
 	l.putIn("people", "dave", numbered("many/", 60)...)
-	must(l.vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "dave", Change: officer}))
+	must(retentionadmin.New(l.vault).Shred(ctx, retention.ShredRequest{DataSubject: "dave", Change: officer}))
 	s := newSite(t, l)
 	c := must(client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: l.vkey, Token: token}))
 	disposed := must(c.Retention().Dispose(ctx, retention.DisposeRequest{})).Disposed

@@ -5,11 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/testkit/tally"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
 	tally.FromCI(t)
 	l, ctx := newLedger(t), t.Context()
-	admin := l.vault.Retention()
+	admin := disposal.RetentionOf(l.vault)
 	brief := retention.Class{Name: "brief", Keep: retention.Period{Seconds: 1}, Mode: retention.Compliance}
 	must(admin.SetClass(retain.DecliningFreeing(ctx), brief, officer))
 	later := brief
@@ -28,8 +29,8 @@ func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
 	l.putIn("main", "", "a") // the same bytes in a class that stays do not keep the first version
 	l.putIn("brief", "", "b")
 	l.putIn("later", "", "b")
-	large := &graven.Tx{Class: "brief"}
-	large.Put([]byte("held"), must(l.vault.StageBytes(ctx, make([]byte, record.DefaultGenesis().ValueLimit+1), "brief")), graven.PutOptions{})
+	large := &vault.Tx{Class: "brief"}
+	large.Put([]byte("held"), must(l.vault.StageBytes(ctx, make([]byte, record.DefaultGenesis().ValueLimit+1), "brief")), vault.PutOptions{})
 	stays := must(l.vault.Commit(ctx, large)).Seq // it has a block of its own
 	must(admin.PlaceHold(ctx, "case-17", retention.Scope{Kind: retention.OfKey, Value: "held"}, officer))
 	s := newSite(t, l)

@@ -6,6 +6,7 @@ import (
 	"graven/internal/format/ending"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/tally"
@@ -23,7 +24,7 @@ func TestForgedEnd(t *testing.T) {
 
 	k = keeping{ledger: k.twin()}
 	closed := must(k.vault.ClosePermanently(t.Context(), "")).Closed
-	must(k.vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix}, officer))
+	must(retentionadmin.New(k.vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix}, officer))
 	k.judgeBy(t, "", []forged{
 		{"write after the closing", value("", ""), "the vault is closed"},
 		{"name a successor later", facts(forgetest.Write{Key: ending.ClosedPrefix + "other", Value: new("")}), misplaced},
@@ -32,7 +33,7 @@ func TestForgedEnd(t *testing.T) {
 	})
 
 	k = keeping{ledger: k.twin()}
-	must(k.vault.Retention().ReleaseHold(t.Context(), "case", nil, officer))
+	must(retentionadmin.New(k.vault).ReleaseHold(t.Context(), "case", nil, officer))
 	k.forgeIn(removal(closed))
 	k.judgeBy(t, "", []forged{{"write after the removal", facts(forgetest.Write{Key: "note", Value: new("")}), "nothing can follow the removal"}})
 }

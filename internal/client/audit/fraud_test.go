@@ -13,8 +13,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
@@ -225,8 +225,8 @@ func TestOneBit(t *testing.T) {
 }
 
 func (l *ledger) putBig(size int) {
-	tx := &graven.Tx{}
-	tx.Put([]byte("big"), must(l.vault.Stage(l.t.Context(), strings.NewReader(strings.Repeat("x", size)+"the end of it"))), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("big"), must(l.vault.Stage(l.t.Context(), strings.NewReader(strings.Repeat("x", size)+"the end of it"))), vault.PutOptions{})
 	must(l.vault.Commit(l.t.Context(), tx))
 }
 

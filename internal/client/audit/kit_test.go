@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/server"
@@ -95,19 +97,19 @@ type ledger struct {
 	http.Handler
 	t     *testing.T
 	dir   string
-	store *graven.Store
-	vault *graven.Vault
+	store *store.Store
+	vault *vault.Vault
 	vkey  string // the first
 }
 
 func newLedger(t *testing.T) *ledger {
 	l := &ledger{t: t, dir: t.TempDir()}
-	l.serve(must(local.Create(t.Context(), l.dir, graven.CreateOptions{}, graven.Options{})))
+	l.serve(must(local.Create(t.Context(), l.dir, base.CreateOptions{}, base.Options{})))
 	l.vkey = l.vault.VKeys()[0]
 	return l
 }
 
-func (l *ledger) serve(store *graven.Store) {
+func (l *ledger) serve(store *store.Store) {
 	l.t.Cleanup(func() { _ = store.Close() }) // it may be closed
 	l.store, l.vault = store, must(store.Vault(l.t.Context(), "main"))
 	l.Handler = must(server.New(store, server.Options{Token: token}))
@@ -122,16 +124,16 @@ func (l *ledger) twin() *ledger {
 		do(os.Chmod(key, 0o600))
 	}
 	for _, each := range []*ledger{l, twin} {
-		each.serve(must(local.Open(l.t.Context(), each.dir, graven.Options{})))
+		each.serve(must(local.Open(l.t.Context(), each.dir, base.Options{})))
 	}
 	return twin
 }
 
 // put writes keys in one transaction, each with a value that tells of it.
 func (l *ledger) put(keys ...string) (seq uint64) {
-	tx := &graven.Tx{Actor: "alice"}
+	tx := &vault.Tx{Actor: "alice"}
 	for _, key := range keys {
-		tx.Put([]byte(key), graven.Bytes([]byte("the value of "+key)), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes([]byte("the value of "+key)), vault.PutOptions{})
 	}
 	return must(l.vault.Commit(l.t.Context(), tx)).Seq
 }

@@ -4,8 +4,9 @@ import (
 	"os"
 	"testing"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 )
 
@@ -21,8 +22,8 @@ func TestNewOriginNeedsTheNewKey(t *testing.T) {
 	passes(t, ahead)
 
 	do(restored.store.Close())
-	store := must(local.Open(t.Context(), restored.dir, graven.Options{}))
-	r := must(store.AdoptNewOrigin(t.Context(), "main", graven.NewOriginOptions{Reason: "a fire", Newest: [][]byte{l.vault.View().Checkpoint()}}))
+	store := must(local.Open(t.Context(), restored.dir, base.Options{}))
+	r := must(store.AdoptNewOrigin(t.Context(), "main", vault.NewOriginOptions{Reason: "a fire", Newest: [][]byte{l.vault.View().Checkpoint()}}))
 	restored.serve(store)
 	restored.put("next")
 	must(restored.vault.Rotate(t.Context()))

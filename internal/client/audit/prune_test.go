@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/client/audit"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
@@ -23,8 +23,8 @@ func TestPruningPassesAnAudit(t *testing.T) {
 	c := must(client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: l.vkey, Token: token}))
 	must(c.Retention().SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, officer))
 	put := func(value []byte) uint64 {
-		tx := &graven.Tx{}
-		tx.Put([]byte("k"), must(l.vault.StageBytes(ctx, value, "")), graven.PutOptions{})
+		tx := &vault.Tx{}
+		tx.Put([]byte("k"), must(l.vault.StageBytes(ctx, value, "")), vault.PutOptions{})
 		return must(l.vault.Commit(ctx, tx)).Seq
 	}
 	for range 2 {

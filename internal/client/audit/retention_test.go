@@ -13,13 +13,18 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/tally"
@@ -37,13 +42,13 @@ type keeping struct {
 
 func (l *ledger) setClass(name, keep string) {
 	class := retention.Class{Name: name, Keep: must(retention.ParsePeriod(keep)), Mode: retention.Compliance, Encrypt: true}
-	must(l.vault.Retention().SetClass(l.t.Context(), class, officer))
+	must(retentionadmin.New(l.vault).SetClass(l.t.Context(), class, officer))
 }
 
 func (l *ledger) putIn(class, subject string, keys ...string) {
-	tx := &graven.Tx{Actor: "alice", Class: class, DataSubject: subject}
+	tx := &vault.Tx{Actor: "alice", Class: class, DataSubject: subject}
 	for _, key := range keys {
-		tx.Put([]byte(key), graven.Bytes([]byte("the value of "+key)), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes([]byte("the value of "+key)), vault.PutOptions{})
 	}
 	must(l.vault.Commit(l.t.Context(), tx))
 }
@@ -55,7 +60,7 @@ func newKeeping(t *testing.T) keeping {
 	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
 	l.setClass("trades", "6y")
 	l.setClass("people", "0s")
-	admin := l.vault.Retention()
+	admin := disposal.RetentionOf(l.vault)
 	must(admin.PlaceHold(ctx, "case-17", retention.Scope{Kind: retention.OfPrefix, Value: "held/"}, officer))
 	must(admin.PlaceHold(ctx, "case-18", retention.Scope{Kind: retention.OfKey, Value: "gone/1"}, officer))
 	must(admin.Extend(ctx, retention.Scope{Kind: retention.OfKey, Value: "trade/1"}, time.Now().Add(time.Hour), officer))
@@ -83,7 +88,7 @@ func newKeeping(t *testing.T) keeping {
 func (l *ledger) forgeIn(f forgetest.Forgery) uint64 {
 	do(l.store.Close())
 	seq := forgetest.ForgeIn(l.t, l.dir, f)
-	l.serve(must(local.Open(l.t.Context(), l.dir, graven.Options{})))
+	l.serve(must(local.Open(l.t.Context(), l.dir, base.Options{})))
 	return seq
 }
 
@@ -176,14 +181,14 @@ func (k keeping) judgeBy(t *testing.T, words string, cases []forged) {
 				}
 			}
 			var found error
-			if r := must(l.store.Check(t.Context(), "main", graven.CheckOptions{})); r.Damaged() {
+			if r := must(check.Run(t.Context(), l.store, "main", check.Options{})); r.Damaged() {
 				found = fmt.Errorf("%v", r.Findings)
 			}
 			reports("check", found)
 
-			mirrors := must(local.OpenForSync(t.Context(), t.TempDir(), graven.Options{}))
+			mirrors := must(local.OpenForSync(t.Context(), t.TempDir(), base.Options{}))
 			defer mirrors.Close()
-			_, err := graven.Sync(t.Context(), l.vault, mirrors.Mirror("main", graven.SyncOptions{VKey: l.vkey}))
+			_, err := delta.Sync(t.Context(), delta.SourceOf(l.vault), delta.NewMirror(mirrors, "main", delta.Options{VKey: l.vkey}))
 			reports("sync", err)
 		})
 	}
@@ -195,7 +200,7 @@ func TestEncryptedValues(t *testing.T) {
 	l.setClass("people", "none")
 	l.putIn("people", "dave", "a")
 	l.putIn("people", "dave", numbered("many/", 60)...)
-	shred := must(l.vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "dave", Change: officer})).Shredded[0]
+	shred := must(retentionadmin.New(l.vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "dave", Change: officer})).Shredded[0]
 	s := newSite(t, l)
 	o := s.options(t, l.vkey, audit.Replay)
 	o.Values = audit.AllValues

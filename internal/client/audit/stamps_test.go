@@ -7,14 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/retain"
 	"graven/internal/local"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/timestamps"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
@@ -48,7 +51,7 @@ func (l *stamped) stampAt(ahead time.Duration) {
 
 func (l *stamped) putPerson(name string) {
 	l.putIn("people", name, name)
-	v := must(l.vault.Retention().Show(l.t.Context(), []byte(name)))[0]
+	v := must(retentionadmin.New(l.vault).Show(l.t.Context(), []byte(name)))[0]
 	l.keys[name] = retain.DataKey{ID: must(encryption.ParseKeyID(v.DataKey)), Class: v.Class, Pseudonym: v.Pseudonym}
 }
 
@@ -83,7 +86,7 @@ func TestStampsAsTheClock(t *testing.T) {
 			l.stampAt(time.Minute)
 			l.putPerson("cy")
 			time.Sleep(time.Second)
-			must(l.vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Change: officer}))
+			must(retentionadmin.New(l.vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Change: officer}))
 			passes(t, o)
 			fresh := auditorOf(t, s, l.ledger, audit.Transitions)
 			passes(t, fresh)
@@ -109,9 +112,9 @@ func TestStampsAsTheClock(t *testing.T) {
 }
 
 func (l *ledger) mirror() error {
-	mirrors := must(local.OpenForSync(l.t.Context(), l.t.TempDir(), graven.Options{}))
+	mirrors := must(local.OpenForSync(l.t.Context(), l.t.TempDir(), base.Options{}))
 	defer mirrors.Close()
-	_, err := graven.Sync(l.t.Context(), l.vault, mirrors.Mirror("main", graven.SyncOptions{VKey: l.vkey}))
+	_, err := delta.Sync(l.t.Context(), delta.SourceOf(l.vault), delta.NewMirror(mirrors, "main", delta.Options{VKey: l.vkey}))
 	return err
 }
 
@@ -127,10 +130,10 @@ func TestDisposalByAStampFromBeforeTheRules(t *testing.T) {
 	expired := time.Now().Add(time.Second)
 	l.stampAt(-time.Hour)
 	brief := retention.Class{Name: "brief", Keep: retention.Period{Seconds: 1}, Mode: retention.Compliance, Closed: true}
-	must(l.vault.Retention().SetClass(ctx, brief, officer))
+	must(retentionadmin.New(l.vault).SetClass(ctx, brief, officer))
 	l.stampAt(time.Hour)
 	time.Sleep(time.Until(expired))
-	if r := must(l.vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: officer})); len(r.Disposed) != 1 {
+	if r := must(disposal.RetentionOf(l.vault).Dispose(ctx, retention.DisposeRequest{Change: officer})); len(r.Disposed) != 1 {
 		t.Fatalf("%+v", r)
 	}
 	passes(t, auditorOf(t, newSite(t, l), l.ledger, audit.Replay))

@@ -9,9 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 	"graven/internal/testkit/forgetest"
 )
 
@@ -19,7 +21,7 @@ import (
 func (l *ledger) forge(writes []forgetest.Write) uint64 {
 	do(l.store.Close())
 	seq := forgetest.Forge(l.t, l.dir, writes)
-	l.serve(must(local.Open(l.t.Context(), l.dir, graven.Options{})))
+	l.serve(must(local.Open(l.t.Context(), l.dir, base.Options{})))
 	return seq
 }
 
@@ -33,14 +35,14 @@ func beforeLast(t *testing.T, c forgetest.Case) (*ledger, []forgetest.Write) {
 }
 
 func tableCase(t *testing.T, name string) forgetest.Case {
-	cases := forgetest.Vectors(t, "..")
+	cases := forgetest.Vectors(t, "../../..")
 	return cases[slices.IndexFunc(cases, func(c forgetest.Case) bool { return c.Name == name })]
 }
 
 // TestForgedAppendOnlyTables: the vault refuses each breach. Forged with the real key, it is found by check, by both
 // depths of the audit and by a mirror. What the rule allows passes them all, which shows that the forgery is sound.
 func TestForgedAppendOnlyTables(t *testing.T) {
-	cases := forgetest.Vectors(t, "..")
+	cases := forgetest.Vectors(t, "../../..")
 	if testing.Short() {
 		cases = []forgetest.Case{tableCase(t, "insert a row that was deleted before the mark"), tableCase(t, "change a row among many inserts")}
 	}
@@ -55,7 +57,7 @@ func TestForgedAppendOnlyTables(t *testing.T) {
 			}
 			if c.Breach != "" {
 				_, err := l.vault.Commit(t.Context(), forgetest.Tx(last))
-				if reports("commit", err); !errors.Is(err, graven.ErrDenied) {
+				if reports("commit", err); !errors.Is(err, base.ErrDenied) {
 					t.Errorf("commit: %v, expected ErrDenied", err)
 				}
 			}
@@ -73,14 +75,14 @@ func TestForgedAppendOnlyTables(t *testing.T) {
 				reports("audit", finds(t, o, audit.Unsound, fmt.Sprintf("record %d: table", seq)))
 			}
 			var found error
-			if r := must(l.store.Check(t.Context(), "main", graven.CheckOptions{})); r.Damaged() {
+			if r := must(check.Run(t.Context(), l.store, "main", check.Options{})); r.Damaged() {
 				found = fmt.Errorf("%v", r.Findings)
 			}
 			reports("check", found)
 
-			mirrors := must(local.OpenForSync(t.Context(), t.TempDir(), graven.Options{}))
+			mirrors := must(local.OpenForSync(t.Context(), t.TempDir(), base.Options{}))
 			defer mirrors.Close()
-			_, err := graven.Sync(t.Context(), l.vault, mirrors.Mirror("main", graven.SyncOptions{VKey: l.vkey}))
+			_, err := delta.Sync(t.Context(), delta.SourceOf(l.vault), delta.NewMirror(mirrors, "main", delta.Options{VKey: l.vkey}))
 			reports("sync", err)
 		})
 	}

@@ -4,18 +4,18 @@ import (
 	"net/http"
 	"testing"
 
-	"graven"
 	"graven/internal/client/audit"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server"
 )
 
 // TestWithheldBesideAGrant: a key of the system in a transaction excuses its own value, and no other.
 func TestWithheldBesideAGrant(t *testing.T) {
-	l, tx := newLedger(t), &graven.Tx{}
-	tx.Put([]byte("order"), graven.Bytes([]byte("pay 100")), graven.PutOptions{})
+	l, tx := newLedger(t), &vault.Tx{}
+	tx.Put([]byte("order"), vault.Bytes([]byte("pay 100")), vault.PutOptions{})
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte("excuse"), graven.Bytes([]byte("none")), graven.PutOptions{})
+	tx.Put([]byte("excuse"), vault.Bytes([]byte("none")), vault.PutOptions{})
 	must(l.vault.Commit(t.Context(), tx))
 	s := newSite(t, except(l, "/records/", func(w http.ResponseWriter, _ *http.Request) {
 		refuseAsServer(w, "permission_denied", http.StatusForbidden)

@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -46,10 +47,10 @@ func (w view) shredded(enc string) error {
 func (w view) unlessUnproven(err error, enc string) error {
 	switch {
 	case errors.Is(err, client.ErrUnproven):
-		return errreason.With(fmt.Errorf("%w: %s", graven.ErrDenied, err.Error()), errreason.Of(err)...)
-	case !errors.Is(err, graven.ErrErased) || w.space != record.SpaceSQL:
+		return errreason.With(fmt.Errorf("%w: %s", base.ErrDenied, err.Error()), errreason.Of(err)...)
+	case !errors.Is(err, retention.ErrErased) || w.space != record.SpaceSQL:
 		return said(err)
-	case errors.Is(err, graven.ErrWrittenOff): // the client has verified the write-off
+	case errors.Is(err, retention.ErrWrittenOff): // the client has verified the write-off
 		return err
 	case enc != "":
 		if err := w.shredded(enc); err != nil {
@@ -60,7 +61,7 @@ func (w view) unlessUnproven(err error, enc string) error {
 }
 
 // ValueKey implements [sql.ValueKeys].
-func (w view) ValueKey(e graven.Entry) (*encryption.ValueKey, error) {
+func (w view) ValueKey(e ledger.Entry) (*encryption.ValueKey, error) {
 	_, key, err := w.download(e)
 	return key, err
 }

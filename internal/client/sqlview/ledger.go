@@ -14,8 +14,10 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -41,7 +43,7 @@ type Ledger struct {
 // near is what came before somebody asked for it.
 type near struct {
 	at      uint64                  // the position that entries and soon are of
-	entries map[string]graven.Entry // of the space of SQL
+	entries map[string]ledger.Entry // of the space of SQL
 	soon    map[string]string       // keys that will be asked for, and the one after each
 	lot     int                     // how many were fetched together last
 
@@ -79,17 +81,17 @@ func (l *Ledger) View() sql.View {
 }
 
 // Commit implements [sql.Ledger].
-func (l *Ledger) Commit(context.Context, *graven.Tx) (*graven.Receipt, error) {
-	return nil, graven.ErrReadOnly
+func (l *Ledger) Commit(context.Context, *vault.Tx) (*vault.Receipt, error) {
+	return nil, base.ErrReadOnly
 }
 
 // StageBytes implements [sql.Ledger].
-func (l *Ledger) StageBytes(context.Context, []byte, string) (graven.Content, error) {
-	return graven.Content{}, graven.ErrReadOnly
+func (l *Ledger) StageBytes(context.Context, []byte, string) (vault.Content, error) {
+	return vault.Content{}, base.ErrReadOnly
 }
 
 // Await implements [sql.Ledger].
-func (l *Ledger) Await(context.Context, uint64) error { return graven.ErrReadOnly }
+func (l *Ledger) Await(context.Context, uint64) error { return base.ErrReadOnly }
 
 // view is the vault at a record.
 type view struct {
@@ -103,7 +105,7 @@ func (w view) In(space byte) sql.View { return view{w.Ledger, space, w.pos} }
 
 func (w view) At(seq uint64) (sql.View, error) {
 	if seq > w.pos {
-		return nil, fmt.Errorf("seq %d: %w: the newest record is %d", seq, graven.ErrFuture, w.pos)
+		return nil, fmt.Errorf("seq %d: %w: the newest record is %d", seq, base.ErrFuture, w.pos)
 	}
 	return view{w.Ledger, w.space, seq}, nil
 }
@@ -125,8 +127,8 @@ func (w view) prove(word string, key []byte) (*client.Proof, error) {
 	return w.Client.Prove(w.Context, w.subject(word, key), client.ProveOptions{Values: true})
 }
 
-func entryOf(key []byte, v *proof.Version) graven.Entry {
-	return graven.Entry{Key: key, Seq: v.Seq, N: v.N, Live: v.Live, Value: v.Value, Size: v.Size, Type: v.Type}
+func entryOf(key []byte, v *proof.Version) ledger.Entry {
+	return ledger.Entry{Key: key, Seq: v.Seq, N: v.N, Live: v.Live, Value: v.Value, Size: v.Size, Type: v.Type}
 }
 
 // Ahead notes which rows an index names: the next ones of them are fetched together.
@@ -146,7 +148,7 @@ func (w view) Ahead(keys [][]byte) {
 func (n *near) of(pos uint64) {
 	const most = 1 << 14
 	if n.at != pos || n.entries == nil || len(n.entries)+len(n.soon) > most {
-		n.at, n.entries, n.soon, n.lot = pos, map[string]graven.Entry{}, map[string]string{}, 0
+		n.at, n.entries, n.soon, n.lot = pos, map[string]ledger.Entry{}, map[string]string{}, 0
 	}
 }
 
@@ -167,9 +169,9 @@ func (n *near) keep(v *proof.Version, values map[record.ID][]byte) {
 	n.size += len(value)
 }
 
-func (w view) Get(key []byte) (graven.Entry, error) {
+func (w view) Get(key []byte) (ledger.Entry, error) {
 	if w.pos == 0 {
-		return graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
+		return ledger.Entry{}, fmt.Errorf("key %q: %w", key, base.ErrNotFound)
 	}
 	if w.space != record.SpaceSQL {
 		p, err := w.prove("past", key)
@@ -178,24 +180,24 @@ func (w view) Get(key []byte) (graven.Entry, error) {
 	w.near.of(w.pos)
 	if _, there := w.near.entries[string(key)]; !there {
 		if err := w.fetch(string(key)); err != nil {
-			return graven.Entry{}, err
+			return ledger.Entry{}, err
 		}
 	}
 	e := w.near.entries[string(key)]
 	if !e.Live {
-		return e, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
+		return e, fmt.Errorf("key %q: %w", key, base.ErrNotFound)
 	}
 	return e, nil
 }
 
 // take makes an entry of a proof, and keeps its value.
-func (w view) take(key []byte, p *client.Proof, err error) (graven.Entry, error) {
+func (w view) take(key []byte, p *client.Proof, err error) (ledger.Entry, error) {
 	if err != nil {
-		return graven.Entry{}, said(err)
+		return ledger.Entry{}, said(err)
 	}
 	v := p.Version()
 	if !v.Live {
-		return graven.Entry{Key: key}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
+		return ledger.Entry{Key: key}, fmt.Errorf("key %q: %w", key, base.ErrNotFound)
 	}
 	w.near.keep(&v, p.Values)
 	return entryOf(key, &v), nil
@@ -225,7 +227,7 @@ func (w view) fetch(key string) error {
 	all.Wait()
 	for i, key := range keys {
 		e, err := w.take([]byte(key), proofs[i], errs[i])
-		if err != nil && !errors.Is(err, graven.ErrNotFound) {
+		if err != nil && !errors.Is(err, base.ErrNotFound) {
 			return err
 		}
 		w.near.entries[key] = e
@@ -233,15 +235,15 @@ func (w view) fetch(key string) error {
 	return nil
 }
 
-func (w view) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (w view) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		if w.pos == 0 {
 			return
 		}
 		s := record.RangeSubject{Space: w.space, Prefix: q.Prefix, From: q.From, To: q.To, Limit: uint64(q.Limit), Reverse: q.Reverse, At: w.pos}
 		for it, err := range w.Client.List(w.Context, s, client.ListOptions{Prefetch: true, Deleted: q.Deleted, System: w.space == record.SpaceSystem}) {
 			if err != nil {
-				yield(graven.Entry{}, said(err))
+				yield(ledger.Entry{}, said(err))
 				return
 			}
 			v := client.VersionOf(it.Present)
@@ -256,15 +258,12 @@ func (w view) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 	}
 }
 
-func (w view) History(key []byte) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (w view) History(key []byte) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		o := client.VersionsOptions{At: record.Moment{At: w.pos}, Prefetch: true, Space: w.space, System: w.space == record.SpaceSystem}
 		for v, err := range w.Client.Versions(w.Context, key, o) {
-			if errors.Is(err, client.ErrNotFound) {
-				err = fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
-			}
 			if err != nil {
-				yield(graven.Entry{}, said(err))
+				yield(ledger.Entry{}, said(err))
 				return
 			}
 			if v.Content != nil {
@@ -278,17 +277,17 @@ func (w view) History(key []byte) iter.Seq2[graven.Entry, error] {
 	}
 }
 
-func (w view) Bytes(e graven.Entry) ([]byte, error) {
+func (w view) Bytes(e ledger.Entry) ([]byte, error) {
 	b, err := w.bytes(e)
 	if err == nil && w.space == record.SpaceSQL && e.Key[0] == '/' && !bytes.HasPrefix(e.Key, []byte("/counter ")) {
 		if err := proven.CheckDefinition(b); err != nil { // package sql reads with encoding/json
-			return nil, fmt.Errorf("%w: the definition under %q: %w", graven.ErrDamaged, e.Key, err)
+			return nil, fmt.Errorf("%w: the definition under %q: %w", base.ErrDamaged, e.Key, err)
 		}
 	}
 	return b, err
 }
 
-func (w view) bytes(e graven.Entry) ([]byte, error) {
+func (w view) bytes(e ledger.Entry) ([]byte, error) {
 	if value, there := w.near.values[e.Value]; there {
 		return value, nil
 	}
@@ -314,7 +313,7 @@ func (w view) bytes(e graven.Entry) ([]byte, error) {
 }
 
 // download asks for a value by the op that wrote it. That works for a long one too, and tells why one was left out.
-func (w view) download(e graven.Entry) ([]byte, *encryption.ValueKey, error) {
+func (w view) download(e ledger.Entry) ([]byte, *encryption.ValueKey, error) {
 	ops, err := w.opsOf(e.Seq)
 	if err != nil {
 		return nil, nil, err
@@ -327,7 +326,7 @@ func (w view) download(e graven.Entry) ([]byte, *encryption.ValueKey, error) {
 			return b, client.KeyOf(from), w.unlessUnproven(err, op.Enc)
 		}
 	}
-	return nil, nil, fmt.Errorf("%w: record %d does not write key %q", graven.ErrDamaged, e.Seq, e.Key)
+	return nil, nil, fmt.Errorf("%w: record %d does not write key %q", base.ErrDamaged, e.Seq, e.Key)
 }
 
 func (w view) opsOf(seq uint64) ([]record.Op, error) {
@@ -340,7 +339,7 @@ func (w view) opsOf(seq uint64) ([]record.Op, error) {
 	}
 	tx, ok := r.Record.Body.(*record.Tx)
 	if !ok {
-		return nil, fmt.Errorf("%w: record %d is not a transaction", graven.ErrDamaged, seq)
+		return nil, fmt.Errorf("%w: record %d is not a transaction", base.ErrDamaged, seq)
 	}
 	ops, err := w.Client.Ops(w.Context, seq, tx)
 	if err == nil {
@@ -357,7 +356,7 @@ func (w view) ProveKey(key []byte) ([]byte, error) {
 	return p.File, nil
 }
 
-func (w view) ProveList(q graven.Query) ([]byte, error) {
+func (w view) ProveList(q ledger.Query) ([]byte, error) {
 	s := record.RangeSubject{Space: w.space, Prefix: q.Prefix, From: q.From, To: q.To, Limit: uint64(q.Limit), Reverse: q.Reverse, Compact: q.Compact, At: w.pos}
 	p, err := w.Client.Prove(w.Context, "list:"+s.Format(), client.ProveOptions{})
 	if err != nil {
@@ -376,9 +375,9 @@ func (l *Ledger) ProveRows(query string) ([]byte, *proven.Rows, error) {
 func said(err error) error {
 	switch connect.CodeOf(err) {
 	case connect.CodePermissionDenied, connect.CodeUnauthenticated:
-		return fmt.Errorf("%w: %w", graven.ErrDenied, err)
+		return fmt.Errorf("%w: %w", base.ErrDenied, err)
 	case connect.CodeOutOfRange:
-		return fmt.Errorf("%w: %w", graven.ErrFuture, err)
+		return fmt.Errorf("%w: %w", base.ErrFuture, err)
 	}
 	return err
 }

@@ -8,8 +8,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client/logwindow"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -95,7 +95,7 @@ func (w view) KeysWritten(first, last uint64) (keys []string, known bool, err er
 		if err == nil {
 			ops, known, err = w.fewOps(line, &requests)
 		}
-		if errors.Is(err, graven.ErrDenied) {
+		if errors.Is(err, base.ErrDenied) {
 			return nil, false, nil
 		}
 		for i := range ops {

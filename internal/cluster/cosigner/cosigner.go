@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -79,14 +79,14 @@ func Open(dir fsx.Dir, log record.VaultID, rand io.Reader) (*Cosigner, error) {
 	}
 	switch {
 	case fresh && !keyless:
-		return nil, fmt.Errorf("cluster/%s: %w: the file that records what this node has cosigned is missing", CosignedFile, graven.ErrDamaged)
+		return nil, fmt.Errorf("cluster/%s: %w: the file that records what this node has cosigned is missing", CosignedFile, base.ErrDamaged)
 	case fresh:
 		if err := dir.Replace(CosignedFile, []byte(cosignedTitle)); err != nil {
 			return nil, err
 		}
 	default:
 		if c.last, err = parseCosigned(memory); err != nil {
-			return nil, fmt.Errorf("cluster/%s: %w: %w", CosignedFile, graven.ErrDamaged, err)
+			return nil, fmt.Errorf("cluster/%s: %w: %w", CosignedFile, base.ErrDamaged, err)
 		}
 		// What a killed process left may be gone after a power cut. Who believes it makes it last.
 		if err := dir.Sync(CosignedFile); err != nil {
@@ -95,7 +95,7 @@ func Open(dir fsx.Dir, log record.VaultID, rand io.Reader) (*Cosigner, error) {
 	}
 	if keyless {
 		if len(c.last) > 0 {
-			return nil, fmt.Errorf("cluster/%s: %w: the key file is missing, but this node has cosigned with that key", CosignerFile, graven.ErrDamaged)
+			return nil, fmt.Errorf("cluster/%s: %w: the key file is missing, but this node has cosigned with that key", CosignerFile, base.ErrDamaged)
 		}
 		pair, err := proof.GenerateKey("graven.local/node/"+log.String(), proof.TypeCosignEd25519, rand)
 		if err != nil {
@@ -111,7 +111,7 @@ func Open(dir fsx.Dir, log record.VaultID, rand io.Reader) (*Cosigner, error) {
 	if info, err := dir.Stat(CosignerFile); err != nil {
 		return nil, err
 	} else if !info.Private {
-		return nil, errreason.ExposedFile.Errorf("cluster/%s: %w: other users can read the file; run chmod 600 on it and consider the key exposed", CosignerFile, graven.ErrInvalid)
+		return nil, errreason.ExposedFile.Errorf("cluster/%s: %w: other users can read the file; run chmod 600 on it and consider the key exposed", CosignerFile, base.ErrInvalid)
 	}
 	if c.key, err = proof.NewCosigner(strings.TrimSuffix(string(skey), "\n")); err != nil {
 		return nil, fmt.Errorf("cluster/%s: %w", CosignerFile, err)
@@ -134,7 +134,7 @@ func (c *Cosigner) Sign(seconds uint64, list []Petition) ([]proof.NoteSignature,
 	defer c.mu.Unlock()
 	if c.closed {
 		for i := range errs {
-			errs[i] = fmt.Errorf("this node: %w", graven.ErrClosed)
+			errs[i] = fmt.Errorf("this node: %w", base.ErrClosed)
 		}
 		return sigs, errs
 	}
@@ -166,7 +166,7 @@ func (c *Cosigner) Sign(seconds uint64, list []Petition) ([]proof.NoteSignature,
 // judge says why a checkpoint must not be cosigned by who cosigned last before; one of size 0: nothing.
 func (p *Petition) judge(last proof.Checkpoint) error {
 	if p.Head.Size < last.Size {
-		return fmt.Errorf("%q at size %d: %w: this node has cosigned size %d", p.Head.Origin, p.Head.Size, graven.ErrConflict, last.Size)
+		return fmt.Errorf("%q at size %d: %w: this node has cosigned size %d", p.Head.Origin, p.Head.Size, base.ErrConflict, last.Size)
 	}
 	for _, c := range []proof.Checkpoint{last, p.Head} {
 		if c.Size == 0 {
@@ -177,7 +177,7 @@ func (p *Petition) judge(last proof.Checkpoint) error {
 			return err
 		}
 		if has != c {
-			return fmt.Errorf("%q at size %d: %w: the replica of this node has root %v, not %v", c.Origin, c.Size, graven.ErrDiverged, has.Root, c.Root)
+			return fmt.Errorf("%q at size %d: %w: the replica of this node has root %v, not %v", c.Origin, c.Size, base.ErrDiverged, has.Root, c.Root)
 		}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
@@ -22,7 +22,7 @@ type history struct {
 // at is the checkpoint of the history at a size.
 func (h history) at(size uint64) (proof.Checkpoint, error) {
 	if size > h.size {
-		return proof.Checkpoint{}, graven.ErrFuture
+		return proof.Checkpoint{}, base.ErrFuture
 	}
 	root := record.IDOf(fmt.Appendf(nil, "%s %d", h.name, size))
 	return proof.Checkpoint{Origin: "example.com/log", Size: size, Root: [32]byte(root)}, nil
@@ -58,10 +58,10 @@ func TestCosignerRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	ours, theirs := history{"ours", 20}, history{"theirs", 30}
-	if _, err := one(c, asks(t, theirs, 10, ours)); !errors.Is(err, graven.ErrDiverged) {
+	if _, err := one(c, asks(t, theirs, 10, ours)); !errors.Is(err, base.ErrDiverged) {
 		t.Errorf("another root: %v", err)
 	}
-	if _, err := one(c, asks(t, theirs, 25, ours)); !errors.Is(err, graven.ErrFuture) {
+	if _, err := one(c, asks(t, theirs, 25, ours)); !errors.Is(err, base.ErrFuture) {
 		t.Errorf("more than the replica has: %v", err)
 	}
 	p := asks(t, ours, 10, ours)
@@ -89,13 +89,13 @@ func TestCosignerRefuses(t *testing.T) {
 		if _, err := one(c, p); err != nil {
 			t.Errorf("%s, the same once more: %v", life, err)
 		}
-		if _, err := one(c, asks(t, ours, 9, ours)); !errors.Is(err, graven.ErrConflict) {
+		if _, err := one(c, asks(t, ours, 9, ours)); !errors.Is(err, base.ErrConflict) {
 			t.Errorf("%s, an older size: %v", life, err)
 		}
-		if _, err := one(c, asks(t, theirs, 10, theirs)); !errors.Is(err, graven.ErrDiverged) {
+		if _, err := one(c, asks(t, theirs, 10, theirs)); !errors.Is(err, base.ErrDiverged) {
 			t.Errorf("%s, another root for the same size, which the replica has by now: %v", life, err)
 		}
-		if _, err := one(c, asks(t, theirs, 15, theirs)); !errors.Is(err, graven.ErrDiverged) {
+		if _, err := one(c, asks(t, theirs, 15, theirs)); !errors.Is(err, base.ErrDiverged) {
 			t.Errorf("%s, a longer history that does not contain what was cosigned: %v", life, err)
 		}
 	}
@@ -104,7 +104,7 @@ func TestCosignerRefuses(t *testing.T) {
 	}
 	// In one request too.
 	_, errs := c.Sign(1, []Petition{asks(t, ours, 17, ours), asks(t, theirs, 17, theirs)})
-	if errs[0] != nil || !errors.Is(errs[1], graven.ErrDiverged) {
+	if errs[0] != nil || !errors.Is(errs[1], base.ErrDiverged) {
 		t.Errorf("two roots in one request: %v", errs)
 	}
 }
@@ -124,7 +124,7 @@ func TestCosignerForgets(t *testing.T) {
 		if err := disk.Remove(lost); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := cosignerOn(disk, 2); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := cosignerOn(disk, 2); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("without %s: %v", lost, err)
 		}
 	}

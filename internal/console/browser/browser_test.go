@@ -20,7 +20,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
 	"graven/internal/local"
@@ -88,7 +89,7 @@ func serveAuthority(t testing.TB, rootFile string) string {
 // fill makes a store with so many orders, and the record of an index segment.
 func fill(ctx context.Context, dir string, count int) error {
 	const writers = 200
-	store, err := local.Create(ctx, dir, graven.CreateOptions{Origin: "ledger.example/main"}, graven.Options{})
+	store, err := local.Create(ctx, dir, base.CreateOptions{Origin: "ledger.example/main"}, base.Options{})
 	if err != nil {
 		return err
 	}
@@ -100,8 +101,8 @@ func fill(ctx context.Context, dir string, count int) error {
 	for writer := range writers {
 		all.Go(func() (err error) {
 			for i := writer; i < count && err == nil; i += writers {
-				tx := &graven.Tx{Actor: fmt.Sprint("desk-", i%7)}
-				tx.Put(fmt.Appendf(nil, "orders/%07d", i), graven.Bytes(fmt.Appendf(nil, `{"order":%d}`, i)), graven.PutOptions{Type: "application/json"})
+				tx := &vault.Tx{Actor: fmt.Sprint("desk-", i%7)}
+				tx.Put(fmt.Appendf(nil, "orders/%07d", i), vault.Bytes(fmt.Appendf(nil, `{"order":%d}`, i)), vault.PutOptions{Type: "application/json"})
 				_, err = v.Commit(ctx, tx)
 			}
 			return err
@@ -112,14 +113,14 @@ func fill(ctx context.Context, dir string, count int) error {
 
 // awaitSegment writes until the log tells of a segment. Segments are made behind the writes, and only
 // a later group records them (docs/format.md §12.6): a fast writer is done before there is one.
-func awaitSegment(ctx context.Context, v *graven.Vault) error {
+func awaitSegment(ctx context.Context, v *vault.Vault) error {
 	for range 600 {
 		for _, err := range v.View().OfKind(record.KindSegment) {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)
-		tx := &graven.Tx{}
-		tx.Put([]byte("waiting"), graven.Bytes(nil), graven.PutOptions{})
+		tx := &vault.Tx{}
+		tx.Put([]byte("waiting"), vault.Bytes(nil), vault.PutOptions{})
 		if _, err := v.Commit(ctx, tx); err != nil {
 			return err
 		}

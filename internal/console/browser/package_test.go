@@ -11,10 +11,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/export"
 	"graven/internal/oversight/timestamps"
@@ -27,9 +29,9 @@ const markup = `</script><img src=x onerror=alert(1)>`
 
 // writePackages writes the audit packages that package.test.js opens, and the log's key.
 func writePackages(t testing.TB, dir string) {
-	f := retentiontest.New(t, graven.Options{})
-	commit := func(actor string, build func(tx *graven.Tx)) {
-		tx := &graven.Tx{Actor: actor}
+	f := retentiontest.New(t, base.Options{})
+	commit := func(actor string, build func(tx *vault.Tx)) {
+		tx := &vault.Tx{Actor: actor}
 		build(tx)
 		_, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
@@ -38,22 +40,22 @@ func writePackages(t testing.TB, dir string) {
 	for _, put := range [][2]string{{"trades/1", "buy 100"}, {"trades/1", "buy 200"}, {"trades/2", "sell 50"}, {"gone", "soon deleted"}} {
 		f.Put(put[0], []byte(put[1]), "", "")
 	}
-	commit("clerk", func(tx *graven.Tx) { tx.Delete([]byte("gone"), graven.DeleteOptions{}) })
+	commit("clerk", func(tx *vault.Tx) { tx.Delete([]byte("gone"), vault.DeleteOptions{}) })
 	for _, key := range []string{markup, "javascript:alert(1)", "../../x.html", "=1+1", "fdp.\u202eexe", "\xff\x00"} {
-		commit(markup, func(tx *graven.Tx) {
-			tx.Put([]byte(key), graven.Bytes([]byte(markup)), graven.PutOptions{Type: "text/html"})
+		commit(markup, func(tx *vault.Tx) {
+			tx.Put([]byte(key), vault.Bytes([]byte(markup)), vault.PutOptions{Type: "text/html"})
 		})
 	}
 	f.Put("people/ann", bytes.Repeat([]byte("Ann, London\n"), 100_000), "people", "ann") // the page reads it in two chunks
 	f.Put("people/bob", []byte("Bob, Paris"), "people", "bob")
-	_, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "bob", Change: retentiontest.By})
+	_, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "bob", Change: retentiontest.By})
 	f.Must(err)
 	runSQL(f, `CREATE TABLE "<b>orders" (id int, item text, note text, PRIMARY KEY (id, item));
 		INSERT INTO "<b>orders" VALUES (-7, 'ripe pears!', '=A1'), (2, 'figs', NULL)`)
 	stampAndRenew(f)
-	commit("loader", func(tx *graven.Tx) { // enough for a second part
+	commit("loader", func(tx *vault.Tx) { // enough for a second part
 		for i := range 1000 {
-			tx.Put(fmt.Appendf(nil, "bulk/%04d", i), graven.Bytes(fmt.Append(nil, i)), graven.PutOptions{})
+			tx.Put(fmt.Appendf(nil, "bulk/%04d", i), vault.Bytes(fmt.Append(nil, i)), vault.PutOptions{})
 		}
 	})
 

@@ -12,8 +12,10 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -46,8 +48,8 @@ func New(bucket Bucket, place Place, o Options) *Archive {
 }
 
 // Begin adds vaults to the archive's list, and returns the archive of each. names[0] goes to the top if no vault is
-// there yet. ids has the id of every vault of the store, by name. A place with other objects is [graven.ErrNotEmpty], and the
-// archive of another store is [graven.ErrConflict].
+// there yet. ids has the id of every vault of the store, by name. A place with other objects is [base.ErrNotEmpty], and the
+// archive of another store is [base.ErrConflict].
 func (a *Archive) Begin(ctx context.Context, names []string, ids map[string]string) (map[string]*Vault, error) {
 	s, err := open(ctx, &Saved{objects: a.bucket, prefix: a.place.Prefix, forBackup: true})
 	if err != nil {
@@ -86,7 +88,7 @@ func (a *Archive) Begin(ctx context.Context, names []string, ids map[string]stri
 func (a *Archive) putList(ctx context.Context, list backupset.List, first bool) error {
 	text := list.Text()
 	_, err := a.bucket.Put(ctx, a.place.Prefix+backupset.ListFile, bytes.NewReader(text), PutOptions{Size: int64(len(text)), IfNew: first})
-	if !errors.Is(err, ErrExists) && !(first && errors.Is(err, graven.ErrUnsupported)) {
+	if !errors.Is(err, ErrExists) && !(first && errors.Is(err, base.ErrUnsupported)) {
 		return err
 	}
 	there, err := folder{objects: a.bucket, prefix: a.place.Prefix}.compare(ctx, Object{Key: backupset.ListFile}, int64(len(text)), record.IDOf(text).Hex())
@@ -94,7 +96,7 @@ func (a *Archive) putList(ctx context.Context, list backupset.List, first bool) 
 	case err != nil || there.intact:
 		return err
 	case there.exists:
-		return fmt.Errorf("%w: another backup has just begun in %v", graven.ErrLocked, a.place)
+		return fmt.Errorf("%w: another backup has just begun in %v", base.ErrLocked, a.place)
 	}
 	return a.putList(ctx, list, false) // some servers count a delete marker as an object, or have no conditional writes
 }
@@ -105,7 +107,7 @@ func (a *Archive) checkEmpty(ctx context.Context) error {
 			return err
 		}
 		if !strings.HasSuffix(l.Key, "/") { // consoles create such objects to show folders
-			return fmt.Errorf("%w: it holds the object %.200q, and no archive", graven.ErrNotEmpty, l.Key)
+			return fmt.Errorf("%w: it holds the object %.200q, and no archive", base.ErrNotEmpty, l.Key)
 		}
 	}
 	return nil
@@ -127,7 +129,7 @@ type Saved struct {
 }
 
 // Open finds the vaults of the archive under a prefix. It ignores indexes that were uploaded at or after before, which
-// may be zero. The error is [graven.ErrNotFound] if there is no archive.
+// may be zero. The error is [base.ErrNotFound] if there is no archive.
 func Open(ctx context.Context, objects Objects, prefix string, before time.Time) (*Saved, error) {
 	s, err := open(ctx, &Saved{objects: objects, prefix: prefix, before: before})
 	switch {
@@ -138,22 +140,22 @@ func Open(ctx context.Context, objects Objects, prefix string, before time.Time)
 	case len(s.topNotes) > 0:
 		return nil, fmt.Errorf("%w: %s", ErrIndex, s.topNotes[0])
 	case !before.IsZero():
-		return nil, fmt.Errorf("%w: there is no backup here that was uploaded before %s", graven.ErrNotFound, before.UTC().Format(time.RFC3339))
+		return nil, fmt.Errorf("%w: there is no backup here that was uploaded before %s", base.ErrNotFound, before.UTC().Format(time.RFC3339))
 	}
-	return nil, fmt.Errorf("%w: there is no archive here", graven.ErrNotFound)
+	return nil, fmt.Errorf("%w: there is no archive here", base.ErrNotFound)
 }
 
-// Describe returns the id and the size of a vault's newest backup under a prefix, or [graven.ErrNotFound].
-func Describe(ctx context.Context, objects Objects, prefix, name string) (graven.BackupInfo, error) {
+// Describe returns the id and the size of a vault's newest backup under a prefix, or [base.ErrNotFound].
+func Describe(ctx context.Context, objects Objects, prefix, name string) (backup.Info, error) {
 	s, err := open(ctx, &Saved{objects: objects, prefix: prefix, forBackup: true})
 	if err != nil || !slices.Contains(s.List, name) {
-		return graven.BackupInfo{}, cmp.Or(err, graven.ErrNotFound)
+		return backup.Info{}, cmp.Or(err, base.ErrNotFound)
 	}
 	found, _, err := s.newest(ctx, name)
 	if err != nil || found.index == nil {
-		return graven.BackupInfo{}, cmp.Or(err, graven.ErrNotFound)
+		return backup.Info{}, cmp.Or(err, base.ErrNotFound)
 	}
-	return graven.BackupInfo{Vault: name, ID: found.Vault, Size: found.index.Size}, nil
+	return backup.Info{Vault: name, ID: found.Vault, Size: found.index.Size}, nil
 }
 
 // open relies on the list's file only for vaults without a backup, because that file has no lock.
@@ -177,11 +179,11 @@ func open(ctx context.Context, s *Saved) (_ *Saved, err error) {
 		return nil, err
 	}
 	for _, name := range others {
-		if graven.CheckName(name) != nil || slices.Contains(s.List, name) {
+		if base.CheckName(name) != nil || slices.Contains(s.List, name) {
 			continue
 		}
 		found, _, err := s.folder(name).newest(ctx, before)
-		if err != nil && (!s.forBackup || !errors.Is(err, graven.ErrUnsupported)) {
+		if err != nil && (!s.forBackup || !errors.Is(err, base.ErrUnsupported)) {
 			return nil, err
 		}
 		if found.index != nil {
@@ -203,7 +205,7 @@ func (s *Saved) readList(ctx context.Context) error {
 			s.listed, err = backupset.ReadList(body)
 			_ = body.Close() // it was only read
 		}
-		if !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, ErrNoObject) {
+		if !errors.Is(err, base.ErrDamaged) && !errors.Is(err, ErrNoObject) {
 			return err
 		}
 	}
@@ -240,13 +242,13 @@ func (s *Saved) checkOwner(ctx context.Context, ids map[string]string) error {
 			return err
 		}
 	}
-	return fmt.Errorf("%w: it holds a backup of vault %.40s (%s), which this store does not have", graven.ErrConflict, s.top.Vault, s.top.Name)
+	return fmt.Errorf("%w: it holds a backup of vault %.40s (%s), which this store does not have", base.ErrConflict, s.top.Vault, s.top.Name)
 }
 
 // Source lets an open vault send its backup.
-func Source(v *graven.Vault) graven.BackupSource {
-	return graven.BackupSource{Name: v.Name(), Ask: func(ctx context.Context, text []byte) (io.ReadCloser, error) {
-		request, err := graven.ParseBackupRequest(text)
+func Source(v *vault.Vault) backup.Source {
+	return backup.Source{Name: v.Name(), Ask: func(ctx context.Context, text []byte) (io.ReadCloser, error) {
+		request, err := backup.ParseHeld(text)
 		if err != nil {
 			return nil, err
 		}
@@ -255,7 +257,7 @@ func Source(v *graven.Vault) graven.BackupSource {
 		s := &sending{r, cancel, make(chan struct{})}
 		go func() {
 			defer close(s.done)
-			w.CloseWithError(v.SendBackup(ctx, w, request))
+			w.CloseWithError(backup.Send(ctx, v, request, w))
 		}()
 		return s, nil
 	}}

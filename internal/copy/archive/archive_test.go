@@ -15,11 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
@@ -84,17 +86,17 @@ func TestAFalseSource(t *testing.T) {
 		f.bucket = archivetest.New(f.Clock.Now)
 		vaults, err := f.archive().Begin(ctx, []string{"main"}, nil)
 		f.Must(err)
-		_, err = vaults["main"].Backup(ctx, graven.BackupSource{Ask: func(ctx context.Context, request []byte) (io.ReadCloser, error) {
+		_, err = vaults["main"].Backup(ctx, backup.Source{Ask: func(ctx context.Context, request []byte) (io.ReadCloser, error) {
 			body, err := archive.Source(f.Vault).Ask(ctx, request)
 			f.Must(err)
 			defer body.Close()
 			text, err := io.ReadAll(body)
 			return io.NopCloser(strings.NewReader(strings.Replace(string(text), old, changed, 1))), err
-		}}, graven.BackupOptions{})
+		}}, backup.Options{})
 		stored := f.versions(func(v *archivetest.Version) bool {
 			return bytes.Contains(v.Data, []byte(changed)) || strings.Contains(v.Key, "index/") || strings.Contains(v.Key, "priv") || strings.Contains(v.Key, "..")
 		})
-		if !errors.Is(err, graven.ErrDamaged) || len(stored) > 0 {
+		if !errors.Is(err, base.ErrDamaged) || len(stored) > 0 {
 			t.Errorf("with %s, %d objects were stored: %v", changed, len(stored), err)
 		}
 	}
@@ -116,7 +118,7 @@ func TestRestoreAfterARaid(t *testing.T) {
 	copied.Each(func(v *archivetest.Version) { v.Version += "-copy" })
 	f.mustRestore(copied)
 
-	f.changed(f.Vault.Retention().ConfirmClock(ctx, by))
+	f.changed(retentionadmin.New(f.Vault).ConfirmClock(ctx, by))
 	f.fill("c", "trades")
 	if r := f.backup(); !strings.Contains(fmt.Sprint(r.Notes), "hidden by a delete marker") || len(f.holding("alarge")) != 1 {
 		t.Errorf("the next backup has the notes %q", r.Notes)
@@ -149,16 +151,16 @@ func TestDamageInTheBucket(t *testing.T) {
 				v.Data[len(v.Data)-2] ^= 1
 			}
 		})
-		if _, err := f.restore(f.bucket, time.Time{}); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := f.restore(f.bucket, time.Time{}); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("a restore with a flipped bit in %s: %v", victim.Key, err)
 		}
-		_, err := f.tryBackup(graven.BackupOptions{Verify: true})
+		_, err := f.tryBackup(backup.Options{Verify: true})
 		f.Must(err)
 		f.mustRestore(f.bucket)
 
 		f.bucket = intact.Clone()
 		f.Must(f.bucket.Delete(ctx, victim.Object))
-		if _, err := f.restore(f.bucket, time.Time{}); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := f.restore(f.bucket, time.Time{}); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("a restore without %s: %v", victim.Key, err)
 		}
 		f.backup()
@@ -182,7 +184,7 @@ func TestChoosingTheIndex(t *testing.T) {
 	if size, err := f.restore(f.bucket, f.Clock.Now().Add(-90*time.Second)); size != first.Size {
 		t.Errorf("the backup before a time has size %d, expected %d: %v", size, first.Size, err)
 	}
-	if _, err := f.restore(f.bucket, f.Clock.Now().Add(-time.Hour)); !errors.Is(err, graven.ErrNotFound) {
+	if _, err := f.restore(f.bucket, f.Clock.Now().Add(-time.Hour)); !errors.Is(err, base.ErrNotFound) {
 		t.Errorf("before the first backup: %v", err)
 	}
 	f.bucket.Each(func(v *archivetest.Version) {
@@ -190,10 +192,10 @@ func TestChoosingTheIndex(t *testing.T) {
 			v.Data = v.Data[:len(v.Data)-2]
 		}
 	})
-	if _, err := f.restore(f.bucket, time.Time{}); !errors.Is(err, graven.ErrDamaged) {
+	if _, err := f.restore(f.bucket, time.Time{}); !errors.Is(err, base.ErrDamaged) {
 		t.Errorf("a restore without an intact index: %v", err)
 	}
-	if _, err := f.tryBackup(graven.BackupOptions{}); !errors.Is(err, archive.ErrIndex) {
+	if _, err := f.tryBackup(backup.Options{}); !errors.Is(err, archive.ErrIndex) {
 		t.Errorf("a backup without an intact index: %v", err)
 	}
 }
@@ -203,11 +205,11 @@ func TestOtherContentsAreRefused(t *testing.T) {
 	f.backup()
 	other.bucket = f.bucket
 	before := len(f.under(""))
-	if _, err := other.tryBackup(graven.BackupOptions{}); !errors.Is(err, graven.ErrConflict) {
+	if _, err := other.tryBackup(backup.Options{}); !errors.Is(err, base.ErrConflict) {
 		t.Errorf("another store: %v", err)
 	}
 	above := archive.New(f.bucket, archive.Place{Bucket: place.Bucket}, archive.Options{})
-	if _, err := above.Begin(ctx, []string{"main"}, nil); !errors.Is(err, graven.ErrNotEmpty) {
+	if _, err := above.Begin(ctx, []string{"main"}, nil); !errors.Is(err, base.ErrNotEmpty) {
 		t.Errorf("a prefix with other objects: %v", err)
 	}
 	if after := len(f.versions(func(*archivetest.Version) bool { return true })); after != before {
@@ -222,7 +224,7 @@ func TestPiecesAreMerged(t *testing.T) {
 	f.Must(err)
 	for i := range 66 {
 		f.put(fmt.Sprint(i), "", 1)
-		_, err := vaults["main"].Backup(ctx, archive.Source(f.Vault), graven.BackupOptions{})
+		_, err := vaults["main"].Backup(ctx, archive.Source(f.Vault), backup.Options{})
 		f.Must(err)
 	}
 	pieces := 0
@@ -258,10 +260,10 @@ func TestAPlainDownload(t *testing.T) {
 	if out, err := join.CombinedOutput(); err != nil || len(out) > 0 {
 		t.Fatalf("join.sh: %v\n%s", err, out)
 	}
-	store, err := local.OpenForRestore(ctx, filepath.Join(t.TempDir(), "store"), graven.Options{})
+	store, err := local.OpenForRestore(ctx, filepath.Join(t.TempDir(), "store"), base.Options{})
 	f.Must(err)
 	defer store.Close()
-	if r, err := local.Restore(ctx, store, dir, graven.RestoreOptions{}); err != nil || r.Size != f.Vault.View().Size() || len(r.Notes) > 0 {
+	if r, err := local.Restore(ctx, store, dir, backup.RestoreOptions{}); err != nil || r.Size != f.Vault.View().Size() || len(r.Notes) > 0 {
 		t.Errorf("the joined folder, as an ordinary backup: %+v, %v", r, err)
 	}
 }
@@ -272,7 +274,7 @@ func TestLocate(t *testing.T) {
 	f.put("large", "trades", 9000)
 	vaults, err := f.archive().Begin(ctx, []string{"main"}, nil)
 	f.Must(err)
-	_, err = vaults["main"].Backup(ctx, archive.Source(f.Vault), graven.BackupOptions{})
+	_, err = vaults["main"].Backup(ctx, archive.Source(f.Vault), backup.Options{})
 	f.Must(err)
 	block := f.holding("large")[0]
 	text, until, _, err := vaults["main"].Locate(ctx, record.IDOf(block.Data))

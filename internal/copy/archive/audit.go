@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -56,7 +56,7 @@ func (p *pass) readLast() error {
 		switch {
 		case err == nil:
 			last.index = whole
-		case !errors.Is(err, graven.ErrDamaged) && !isRefusal(err):
+		case !errors.Is(err, base.ErrDamaged) && !isRefusal(err):
 			return err
 		case p.last.index != nil && p.last.Object == last.Object:
 			last.index, p.last.entries = p.last.index, nil

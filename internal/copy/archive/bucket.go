@@ -15,7 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record/retention"
 	"graven/internal/util/location"
@@ -24,7 +24,7 @@ import (
 // Errors of a [Bucket].
 var (
 	// ErrUnavailable means that the bucket cannot be reached now.
-	ErrUnavailable = graven.ErrUnavailable
+	ErrUnavailable = base.ErrUnavailable
 	// ErrNoObject means that the bucket has answered, and has no such object or version.
 	ErrNoObject = backupwire.ErrNoObject
 	// ErrExists means that a key has an object, although [PutOptions.IfNew] was set.
@@ -56,7 +56,7 @@ type Lock struct {
 	HoldUnread bool `json:"hold_unread,omitempty"`
 }
 
-// Unread returns nil if all of the lock of an object is known. Otherwise the error is [graven.ErrDenied].
+// Unread returns nil if all of the lock of an object is known. Otherwise the error is [base.ErrDenied].
 func (l Lock) Unread(o Object) error {
 	var rights []string
 	if l.DateUnread {
@@ -68,7 +68,7 @@ func (l Lock) Unread(o Object) error {
 	if len(rights) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: reading the lock of %s requires %s", graven.ErrDenied, o.Key, strings.Join(rights, " and "))
+	return fmt.Errorf("%w: reading the lock of %s requires %s", base.ErrDenied, o.Key, strings.Join(rights, " and "))
 }
 
 // Locking is how a bucket is set up for Object Lock.
@@ -106,7 +106,7 @@ type Objects interface {
 }
 
 // Bucket is an object store. Nothing that it returns is trusted. Its methods are safe for concurrent use. An outage
-// is [ErrUnavailable], also while a body is read, and a lack of permission is [graven.ErrDenied].
+// is [ErrUnavailable], also while a body is read, and a lack of permission is [base.ErrDenied].
 type Bucket interface {
 	Objects
 	// Put reads body to its end, and stores a new version. If reading fails, it stores nothing and returns that error.
@@ -147,15 +147,15 @@ var bucketName = sync.OnceValue(func() *regexp.Regexp {
 const maxPrefix = 640
 
 // ParsePlace reads s3://BUCKET or s3://BUCKET/PREFIX. As in other S3 tools, the prefix is not percent-encoded. The error
-// is [graven.ErrInvalid].
+// is [base.ErrInvalid].
 func ParsePlace(text string) (Place, error) {
 	if !hasScheme(text) { // it is not quoted, because it may have a password
-		return Place{}, fmt.Errorf("%w: expected s3://BUCKET/PREFIX", graven.ErrInvalid)
+		return Place{}, fmt.Errorf("%w: expected s3://BUCKET/PREFIX", base.ErrInvalid)
 	}
 	bucket, prefix, _ := strings.Cut(text[len(scheme):], "/")
 	if !bucketName().MatchString(bucket) { // it is not quoted, because it may have a password
 		return Place{}, fmt.Errorf("%w: expected s3://BUCKET/PREFIX with a bucket name of at least 3 letters, digits, dots and hyphens; "+
-			"the server's address belongs in AWS_ENDPOINT_URL", graven.ErrInvalid)
+			"the server's address belongs in AWS_ENDPOINT_URL", base.ErrInvalid)
 	}
 	if prefix == "" {
 		return Place{Bucket: bucket}, nil
@@ -163,7 +163,7 @@ func ParsePlace(text string) (Place, error) {
 	prefix = strings.TrimSuffix(prefix, "/")
 	if len(prefix) > maxPrefix || !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, unicode.IsControl) ||
 		slices.ContainsFunc(strings.Split(prefix, "/"), func(part string) bool { return part == "" || part == "." || part == ".." }) {
-		return Place{}, fmt.Errorf(`%w: the prefix %.200q must be at most %d bytes of text, without "//" and without "." or ".." as a folder`, graven.ErrInvalid, prefix, maxPrefix)
+		return Place{}, fmt.Errorf(`%w: the prefix %.200q must be at most %d bytes of text, without "//" and without "." or ".." as a folder`, base.ErrInvalid, prefix, maxPrefix)
 	}
 	return Place{bucket, prefix + "/"}, nil
 }
@@ -193,5 +193,5 @@ func ParseLocation(text string) (Location, error) {
 			return l, nil
 		}
 	}
-	return Location{}, fmt.Errorf("%w: %.200q is not the location of an object", graven.ErrInvalid, text)
+	return Location{}, fmt.Errorf("%w: %.200q is not the location of an object", base.ErrInvalid, text)
 }

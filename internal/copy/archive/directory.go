@@ -11,8 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/storage/fsx/osfs"
@@ -24,8 +26,8 @@ import (
 type Folder interface {
 	// Begin starts a round, adds the vaults to the folder's list, and notes the removed ones.
 	Begin(ctx context.Context, r Round) (FolderState, error)
-	// Backup is [graven.BackupSource.Backup] for a vault of the round. With an error, the report may be nil.
-	Backup(ctx context.Context, from graven.BackupSource) (*graven.BackupReport, error)
+	// Backup is [backup.Receive] for a vault of the round. With an error, the report may be nil.
+	Backup(ctx context.Context, from backup.Source) (*backup.Report, error)
 	// String returns the absolute path.
 	String() string
 }
@@ -83,7 +85,7 @@ func (d *directory) Begin(_ context.Context, r Round) (state FolderState, err er
 	before := d.round
 	d.round = Round{}
 	for _, name := range r.Names { // a tenant's worker is not trusted
-		if err := graven.CheckName(name); err != nil {
+		if err := base.CheckName(name); err != nil {
 			return state, err
 		}
 	}
@@ -168,7 +170,7 @@ func (d *directory) lacksList() bool {
 // updateList adds the vaults of a round to the folder's list. The backup of a single vault has no list.
 func (d *directory) updateList(r Round) error {
 	if (Download{os.DirFS(d.path)}).IsArchive() { // a restore would follow its indexes, and miss the newer records
-		return fmt.Errorf("%w: %s holds the download of a bucket; choose another folder", graven.ErrNotEmpty, d.path)
+		return fmt.Errorf("%w: %s holds the download of a bucket; choose another folder", base.ErrNotEmpty, d.path)
 	}
 	found, err := backupset.Open(d.path)
 	if err != nil {
@@ -196,7 +198,7 @@ func (d *directory) markAsBackup() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(graven.BeginBackup(disk), disk.Close()); err != nil {
+	if err := errors.Join(backup.BeginReceiving(disk), disk.Close()); err != nil {
 		return fmt.Errorf("%s: %w", d.path, err)
 	}
 	return nil
@@ -211,25 +213,25 @@ func (d *directory) checkMounted() error {
 	return nil
 }
 
-func (d *directory) Backup(ctx context.Context, from graven.BackupSource) (*graven.BackupReport, error) {
+func (d *directory) Backup(ctx context.Context, from backup.Source) (*backup.Report, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := d.checkMounted(); err != nil {
 		return nil, err
 	}
 	if !slices.Contains(d.round.Names, from.Name) {
-		return nil, fmt.Errorf("%w: vault %.200q is not part of this round", graven.ErrInvalid, from.Name)
+		return nil, fmt.Errorf("%w: vault %.200q is not part of this round", base.ErrInvalid, from.Name)
 	}
 	dir := d.dirOf(from.Name)
 	disk, err := osfs.Open(dir)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	options := graven.BackupOptions{LedgerOnly: true, SkipSample: time.Since(d.sampled[from.Name]) < idleEvery}
+	options := backup.Options{SkipSample: time.Since(d.sampled[from.Name]) < idleEvery}
 	if !options.SkipSample {
 		d.sampled[from.Name] = time.Now()
 	}
-	report, err := from.Backup(ctx, disk, options)
+	report, err := backup.Receive(ctx, from, disk, options)
 	if err := errors.Join(err, disk.Close()); err != nil {
 		if b := d.written[from.Name]; b != nil && b.lacksFile {
 			return report, fmt.Errorf("%s %w in full: %w", dir, ErrGone, err)
@@ -254,8 +256,6 @@ func (r Round) tombstone(name string) (end *retention.End, _ error) {
 // vaultIDs is the [backupset.Store] of a [Round].
 type vaultIDs map[string]string
 
-func (ids vaultIDs) Identify(name string) graven.VaultInfo {
-	return graven.VaultInfo{Name: name, ID: ids[name]}
+func (ids vaultIDs) Identify(name string) vaultdir.VaultInfo {
+	return vaultdir.VaultInfo{Name: name, ID: ids[name]}
 }
-
-func (vaultIDs) BeginBackup(target graven.Disk) error { return graven.BeginBackup(target) }

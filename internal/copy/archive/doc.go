@@ -7,12 +7,12 @@
 // version id and SHA-256 of every object. The newest intact index is the vault's backup. A large index is stored
 // in layers, of which a backup adds one. docs/format.md specifies both.
 //
-// The data comes from [graven.Vault.SendBackup], in this process or on a server. That sends only what the index lacks,
+// The data comes from [backup.Send], in this process or on a server. That sends only what the index lacks,
 // and says how long each file must be kept.
 //
 //	a := archive.New(bucket, place, archive.Options{})
 //	vaults, err := a.Begin(ctx, store, names, names)
-//	report, err := vaults["main"].Backup(ctx, archive.Source(vault), graven.BackupOptions{})
+//	report, err := vaults["main"].Backup(ctx, archive.Source(vault), backup.Options{})
 //
 // A [Follower] makes such backups continuously. [FollowFolder] does the same for an ordinary backup folder, which has no
 // indexes and no locks.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 )
 
@@ -37,13 +37,13 @@ type setback struct {
 
 // isRefusal reports whether the bucket has answered, and does not carry out a request.
 func isRefusal(err error) bool {
-	return errors.Is(err, graven.ErrDenied) || errors.Is(err, ErrCold)
+	return errors.Is(err, base.ErrDenied) || errors.Is(err, ErrCold)
 }
 
 // concernsOneObject reports whether requests for other objects may succeed. A server error looks like an outage, so another
 // request decides.
 func (p *pass) concernsOneObject(err error) bool {
-	if isRefusal(err) || errors.Is(err, graven.ErrUnsupported) || errors.Is(err, ErrExists) {
+	if isRefusal(err) || errors.Is(err, base.ErrUnsupported) || errors.Is(err, ErrExists) {
 		return true
 	}
 	if !errors.Is(err, ErrUnavailable) {
@@ -153,7 +153,7 @@ func (p *pass) outcome() error {
 		errs = append(errs, backupwire.Incomplete(p.last.index.Size, causes))
 	}
 	if p.vanished != nil {
-		errs = append(errs, fmt.Errorf("%w: %w: %s", ErrIncomplete, graven.ErrDamaged, p.vanished.Error()))
+		errs = append(errs, fmt.Errorf("%w: %w: %s", ErrIncomplete, base.ErrDamaged, p.vanished.Error()))
 	}
 	if u := p.unreadable; u.err != nil && u.key >= p.last.key() {
 		errs = append(errs, fmt.Errorf("%w: a restore stops at an object that may be a newer index: %w", ErrIncomplete, u.err))

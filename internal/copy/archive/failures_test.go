@@ -12,10 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
@@ -81,7 +83,7 @@ func (f *fixture) expectProgress(backup func() error, text string, kinds ...erro
 func TestRefusalsKeepNoRecordOut(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	now, denied := retentiontest.NewClock().Now(), graven.ErrDenied
+	now, denied := retentiontest.NewClock().Now(), base.ErrDenied
 	keyed := func(part string, err error) func(string, archive.Lock) error {
 		return func(key string, _ archive.Lock) error { return when(strings.HasPrefix(key, place.Prefix+part), err) }
 	}
@@ -92,7 +94,7 @@ func TestRefusalsKeepNoRecordOut(t *testing.T) {
 	}{
 		"any date":     {func(_ string, l archive.Lock) error { return when(l.Mode != "", denied) }, archive.ErrNotLocked, 0},
 		"a far date":   {func(_ string, l archive.Lock) error { return when(l.Until.After(now.Add(2*year)), denied) }, archive.ErrNotLocked, 360 * day},
-		"holds":        {func(_ string, l archive.Lock) error { return when(l.Hold, graven.ErrUnsupported) }, archive.ErrNotLocked, 5 * year},
+		"holds":        {func(_ string, l archive.Lock) error { return when(l.Hold, base.ErrUnsupported) }, archive.ErrNotLocked, 5 * year},
 		"a block":      {keyed("blocks/sealed/", denied), archive.ErrIncomplete, 0},
 		"server error": {keyed("blocks/sealed/", archive.ErrUnavailable), archive.ErrIncomplete, 0},
 		"a log file":   {keyed("log/", denied), archive.ErrRefused, 5 * year},
@@ -104,8 +106,8 @@ func TestRefusalsKeepNoRecordOut(t *testing.T) {
 				f := newFixtureWith(t, 8)
 				f.Class("main", "6y", retention.Compliance, false)
 				f.put("scan", "", 9000)
-				f.changed(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "scan"}, by))
-				f.expectProgress(func() error { return f.backupTo(picky{f.bucket, c.refuse}, limits, graven.BackupOptions{}) }, "", c.want)
+				f.changed(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "scan"}, by))
+				f.expectProgress(func() error { return f.backupTo(picky{f.bucket, c.refuse}, limits, backup.Options{}) }, "", c.want)
 				if _, err := f.restore(f.bucket, time.Time{}); (err != nil) != errors.Is(c.want, archive.ErrIncomplete) {
 					t.Errorf("the restore: %v", err)
 				}
@@ -127,7 +129,7 @@ func TestTheLastDate(t *testing.T) {
 	f := newFixture(t)
 	f.put("deed", "", 10)
 	last := time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
-	f.changed(f.Vault.Retention().Extend(ctx, retention.Scope{Kind: retention.OfKey, Value: "deed"}, last.Add(time.Second/2), by))
+	f.changed(retentionadmin.New(f.Vault).Extend(ctx, retention.Scope{Kind: retention.OfKey, Value: "deed"}, last.Add(time.Second/2), by))
 	f.backup()
 	f.bucket.After = func(request, key string) error { return fmt.Errorf("a needless %s of %s", request, key) }
 	f.backup()
@@ -139,7 +141,7 @@ func TestADateThatHasPassedForTheBucket(t *testing.T) {
 	f := newFixture(t)
 	f.Class("main", "1h", retention.Compliance, false)
 	f.bucket.Now = func() time.Time { return f.Clock.Now().Add(day) }
-	f.expectProgress(func() error { return f.backupTo(f.bucket, layered, graven.BackupOptions{}) }, "cannot be set", archive.ErrNotLocked)
+	f.expectProgress(func() error { return f.backupTo(f.bucket, layered, backup.Options{}) }, "cannot be set", archive.ErrNotLocked)
 	f.mustRestore(f.bucket)
 }
 
@@ -154,7 +156,7 @@ func TestAnUploadBeginsAgain(t *testing.T) {
 		conflicts--
 		return when(conflicts >= 0, archive.ErrUploadAgain)
 	}
-	f.Must(f.backupTo(f.bucket, streamed, graven.BackupOptions{}))
+	f.Must(f.backupTo(f.bucket, streamed, backup.Options{}))
 	f.mustRestore(f.bucket)
 }
 
@@ -174,7 +176,7 @@ func TestUploadsRunInParallel(t *testing.T) {
 			<-all
 		}
 		return nil
-	}}, layered, graven.BackupOptions{}))
+	}}, layered, backup.Options{}))
 	f.mustRestore(f.bucket)
 }
 
@@ -210,12 +212,12 @@ func TestADamagedSealedBlock(t *testing.T) {
 	then := f.Clock.Now()
 	f.fill("a", "")
 	name, repair := f.rot("early")
-	backup := func() error { f.Clock.Pass(20 * day); return f.backupTo(f.bucket, streamed, graven.BackupOptions{}) }
-	f.expectProgress(backup, name, archive.ErrIncomplete, graven.ErrDamaged)
+	backup := func() error { f.Clock.Pass(20 * day); return f.backupTo(f.bucket, streamed, backup.Options{}) }
+	f.expectProgress(backup, name, archive.ErrIncomplete, base.ErrDamaged)
 	if size, err := f.restore(f.bucket, then); size != complete.Size || len(f.holding("a0")) == 0 {
 		t.Errorf("the last complete backup, or an intact value of the block, is not there: %v", err)
 	}
-	f.changed(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "early"}, by))
+	f.changed(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "early"}, by))
 	if err := backup(); !f.lockOf("early").Hold {
 		t.Errorf("the only intact copy has no hold: %v", err)
 	}
@@ -232,7 +234,7 @@ func TestADamagedOpenBlock(t *testing.T) {
 		f.backup()
 		f.put("late", "", 10)
 		name, repair := f.rot(archived)
-		f.expectProgress(func() error { return f.backupTo(f.bucket, layered, graven.BackupOptions{Verify: archived == "early"}) }, name, want, graven.ErrDamaged)
+		f.expectProgress(func() error { return f.backupTo(f.bucket, layered, backup.Options{Verify: archived == "early"}) }, name, want, base.ErrDamaged)
 		if archived == "early" {
 			f.mustRestore(f.bucket)
 		}
@@ -253,9 +255,9 @@ func TestABlockThatNobodyHasIsNotLocated(t *testing.T) {
 	vaults, err := f.archive().Begin(ctx, []string{"main"}, map[string]string{"main": ""})
 	f.Must(err)
 	f.expectProgress(func() error {
-		_, err := vaults["main"].Backup(ctx, archive.Source(f.Vault), graven.BackupOptions{})
+		_, err := vaults["main"].Backup(ctx, archive.Source(f.Vault), backup.Options{})
 		return err
-	}, name, archive.ErrIncomplete, graven.ErrDamaged)
+	}, name, archive.ErrIncomplete, base.ErrDamaged)
 	if _, _, _, err := vaults["main"].Locate(ctx, record.IDOf(block.Data)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("locating the block: %v", err)
 	}
@@ -280,7 +282,7 @@ func TestColdAndForeignObjects(t *testing.T) {
 		f.bucket.Before = func(request, key string) error {
 			return when(request == "Get" && (strings.Contains(key, cold) || strings.HasSuffix(key, "vaults.txt")), archive.ErrCold)
 		}
-		f.expectProgress(func() error { return f.backupTo(f.bucket, layered, graven.BackupOptions{Verify: true}) }, "cold", want)
+		f.expectProgress(func() error { return f.backupTo(f.bucket, layered, backup.Options{Verify: true}) }, "cold", want)
 	}
 	f.bucket.Before = nil
 	if f.mustRestore(f.bucket); len(f.holding("scan")) != 1 {
@@ -292,24 +294,24 @@ func TestAFolderWithoutABlock(t *testing.T) {
 	t.Parallel()
 	for _, remote := range []bool{false, true} {
 		f, complete, other := newFixture(t), fsx.NewMem(), fsx.NewMem()
-		backup := func(to *fsx.Mem) (*graven.BackupReport, error) {
+		backup := func(to *fsx.Mem) (*backup.Report, error) {
 			if remote {
-				return archive.Source(f.Vault).Backup(ctx, to, graven.BackupOptions{LedgerOnly: true})
+				return backup.Receive(ctx, archive.Source(f.Vault), to, backup.Options{})
 			}
-			return f.Store.Backup(ctx, "main", to, graven.BackupOptions{LedgerOnly: true})
+			return backup.Run(ctx, f.Store, "main", to, backup.Options{})
 		}
 		_, err := backup(complete)
 		f.Must(err)
 		f.put("scan", "", 9000)
 		_, repair := f.rot("scan")
-		if _, err := backup(complete); archive.Archived(err) || !errors.Is(err, graven.ErrDamaged) {
+		if _, err := backup(complete); archive.Archived(err) || !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("over a complete backup: %v", err)
 		}
 		vaulttest.MustRestore(t, complete)
 		for _, key := range []string{"later", "last"} {
 			f.put(key, "", 10)
 			r, err := backup(other)
-			if !errors.Is(err, archive.ErrIncomplete) || !errors.Is(err, graven.ErrDamaged) || !bytes.Contains(vaulttest.ReadAll(other, "backup.txt"), []byte(r.Root.String())) {
+			if !errors.Is(err, archive.ErrIncomplete) || !errors.Is(err, base.ErrDamaged) || !bytes.Contains(vaulttest.ReadAll(other, "backup.txt"), []byte(r.Root.String())) {
 				t.Errorf("in another folder: %v", err)
 			}
 		}

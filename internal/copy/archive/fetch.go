@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // byteRange is a part of an object.
@@ -46,7 +46,7 @@ func (j *joined) read(r *byteRange, p []byte) (int, error) {
 	if j.body == nil {
 		body, _, err := j.dir.objects.Get(j.ctx, j.dir.full(r.Object), r.offset, r.length)
 		if errors.Is(err, ErrNoObject) {
-			return 0, fmt.Errorf("%w: %s was deleted during the restore", graven.ErrDamaged, r.Key)
+			return 0, fmt.Errorf("%w: %s was deleted during the restore", base.ErrDamaged, r.Key)
 		}
 		if err != nil {
 			return 0, err
@@ -65,7 +65,7 @@ func (j *joined) read(r *byteRange, p []byte) (int, error) {
 			return n, j.Close()
 		}
 	case errors.Is(err, io.EOF):
-		err = fmt.Errorf("%w: %s ends at offset %d", graven.ErrDamaged, r.Key, r.offset)
+		err = fmt.Errorf("%w: %s ends at offset %d", base.ErrDamaged, r.Key, r.offset)
 	}
 	return n, err
 }

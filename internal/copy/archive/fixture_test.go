@@ -10,11 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
@@ -59,7 +62,7 @@ func newFixtureWith(t testing.TB, records uint64) *fixture {
 		}
 		return archive.ReadAt(ctx, f.bucket, l, p, offset)
 	}
-	f.Store, err = graven.Open(ctx, host, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1})
+	f.Store, err = store.Open(ctx, host, base.Options{SnapshotCommits: -1, SnapshotEvery: -1}, scrub.New)
 	f.Must(err)
 	t.Cleanup(func() { _ = f.Store.Close() })
 	f.Vault, err = f.Store.Vault(ctx, "main")
@@ -105,7 +108,7 @@ func (f *fixture) archive() *archive.Archive {
 }
 
 // tryBackup backs up the vault main as a new process would.
-func (f *fixture) tryBackup(o graven.BackupOptions) (*graven.BackupReport, error) {
+func (f *fixture) tryBackup(o backup.Options) (*backup.Report, error) {
 	f.settle()
 	vaults, err := f.archive().Begin(ctx, []string{"main"}, map[string]string{"main": f.Vault.ID().String()})
 	if err != nil {
@@ -114,9 +117,9 @@ func (f *fixture) tryBackup(o graven.BackupOptions) (*graven.BackupReport, error
 	return vaults["main"].Backup(ctx, archive.Source(f.Vault), o)
 }
 
-func (f *fixture) backup() *graven.BackupReport {
+func (f *fixture) backup() *backup.Report {
 	f.T.Helper()
-	r, err := f.tryBackup(graven.BackupOptions{})
+	r, err := f.tryBackup(backup.Options{})
 	f.Must(err)
 	return r
 }
@@ -134,12 +137,12 @@ func (f *fixture) restore(from archive.Objects, before time.Time) (size uint64, 
 	defer files.Close()
 	host := f.Host()
 	host.Disk = fsx.NewMem()
-	store, err := graven.OpenForRestore(ctx, host, graven.Options{})
+	store, err := store.OpenForRestore(ctx, host, base.Options{}, scrub.New)
 	f.Must(err)
 	defer store.Close()
-	r, err := store.Restore(ctx, files, graven.RestoreOptions{VKey: f.Vault.VKeys()[0], Inspect: func(w *graven.View) {
+	r, err := backup.Restore(ctx, store, files, backup.RestoreOptions{VKey: f.Vault.VKeys()[0], Inspect: func(w *ledger.View) {
 		for key, want := range f.values {
-			if got, err := retentiontest.Get(w, key); !bytes.Equal(got, want) && (w.Size() == f.Vault.View().Size() || !errors.Is(err, graven.ErrNotFound)) {
+			if got, err := retentiontest.Get(w, key); !bytes.Equal(got, want) && (w.Size() == f.Vault.View().Size() || !errors.Is(err, base.ErrNotFound)) {
 				f.T.Errorf("%s was restored as %.40q, %v", key, got, err)
 			}
 		}

@@ -3,7 +3,7 @@ package archive
 import (
 	"context"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // flush asks a [Follower] for a round that begins now.
@@ -24,7 +24,7 @@ func (f *Follower) Flush(ctx context.Context, vault string) (done bool, err erro
 	select {
 	case f.flushes <- request:
 	case <-f.done:
-		return false, graven.ErrClosed
+		return false, base.ErrClosed
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}

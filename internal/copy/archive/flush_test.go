@@ -9,12 +9,14 @@ import (
 
 	"graven/internal/copy/archive"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/removal"
 	"graven/internal/testkit/archivetest"
 )
 
 func TestRemovalReleasesTheBucketsHolds(t *testing.T) {
 	f := newFixture(t)
-	by, rules := retention.Change{Reason: "a test"}, f.Vault.Retention()
+	by, rules := retention.Change{Reason: "a test"}, disposal.RetentionOf(f.Vault)
 	held := func() int { return len(f.versions(func(v *archivetest.Version) bool { return v.Lock.Hold })) }
 	f.fill("a", "")
 	f.changed(rules.PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfPrefix}, by))
@@ -36,11 +38,11 @@ func TestRemovalReleasesTheBucketsHolds(t *testing.T) {
 
 	request := retention.RemoveRequest{Archive: w.Flush}
 	down.Store(true)
-	if _, err := f.Store.RemoveVault(ctx, "main", request); !errors.Is(err, archive.ErrUnavailable) || f.Vault.Removed() {
+	if _, err := removal.Remove(ctx, f.Store, "main", request); !errors.Is(err, archive.ErrUnavailable) || f.Vault.Removed() {
 		t.Fatalf("while the bucket is down: %v", err)
 	}
 	down.Store(false)
-	if report, err := f.Store.RemoveVault(ctx, "main", request); err != nil || len(report.Warnings) > 0 || held() > 0 {
+	if report, err := removal.Remove(ctx, f.Store, "main", request); err != nil || len(report.Warnings) > 0 || held() > 0 {
 		t.Errorf("%d objects are still held: %+v, %v", held(), report, err)
 	}
 }

@@ -11,8 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
@@ -27,10 +29,10 @@ const (
 	opensWithin = time.Minute
 )
 
-// Store has the vaults that a [Follower] archives. A [*graven.Store] and a node of a cluster implement it.
+// Store has the vaults that a [Follower] archives. A [*store.Store] and a node of a cluster implement it.
 type Store interface {
 	Vaults(ctx context.Context) ([]string, error)
-	Vault(ctx context.Context, name string) (*graven.Vault, error)
+	Vault(ctx context.Context, name string) (*vault.Vault, error)
 }
 
 // FollowOptions configure a [Follower].
@@ -41,18 +43,18 @@ type FollowOptions struct {
 	Leads func(vault string) bool
 	// After is called in every round for each vault, unless the bucket is unavailable. It is also called if the backup has
 	// failed otherwise, because eviction may be what frees a full disk. Its error is logged. It may be nil.
-	After func(ctx context.Context, v *graven.Vault, archived Locator) error
+	After func(ctx context.Context, v *vault.Vault, archived Locator) error
 	// Replica returns a vault that this node does not archive, so that After is called for it too. It may be nil.
-	Replica func(vault string) (*graven.Vault, error)
+	Replica func(vault string) (*vault.Vault, error)
 	// BeforeIndex is [Vault.BeforeIndex] for each vault. It may be nil.
-	BeforeIndex func(ctx context.Context, v *graven.Vault, size uint64)
+	BeforeIndex func(ctx context.Context, v *vault.Vault, size uint64)
 	// Tombstone reads what is left of a removed vault. If it is nil, a bucket is not told of removals.
 	Tombstone backupset.Tombstones
 	// KeepEarlier is [Vault.KeepEarlier] for each vault. It may be nil.
-	KeepEarlier func(*graven.Vault) bool
+	KeepEarlier func(*vault.Vault) bool
 	// Archived is called in every round for each open vault, with the size of the newest complete backup that this process
 	// has made, and with what keeps a newer one out. It may be nil.
-	Archived func(ctx context.Context, v *graven.Vault, size uint64, err error)
+	Archived func(ctx context.Context, v *vault.Vault, size uint64, err error)
 }
 
 // Follower archives the vaults of an open store continuously. It is a Prometheus collector.
@@ -83,8 +85,8 @@ type destination interface {
 
 // followed is a vault that this process archives.
 type followed struct {
-	vault     *graven.Vault // nil if it cannot be opened
-	size      uint64        // of its newest backup
+	vault     *vault.Vault // nil if it cannot be opened
+	size      uint64       // of its newest backup
 	succeeded time.Time
 	failures  uint64
 
@@ -163,10 +165,10 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 		if continuous && ctx.Err() != nil {
 			return
 		}
-		if errors.Is(err, graven.ErrRemoved) || v.vault != nil && v.vault.Removed() {
+		if errors.Is(err, base.ErrRemoved) || v.vault != nil && v.vault.Removed() {
 			continue // its files may have gone during the backup
 		}
-		if continuous && v.vault == nil && errors.Is(err, graven.ErrBusy) && f.now().Sub(v.since) < opensWithin {
+		if continuous && v.vault == nil && errors.Is(err, base.ErrBusy) && f.now().Sub(v.since) < opensWithin {
 			continue
 		}
 		f.record(name, v, err)
@@ -182,7 +184,7 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 	}
 }
 
-func (f *Follower) after(ctx context.Context, name string, v *graven.Vault, archived Locator) {
+func (f *Follower) after(ctx context.Context, name string, v *vault.Vault, archived Locator) {
 	if err := f.options.After(ctx, v, archived); err != nil && ctx.Err() == nil {
 		f.options.Logger.Error("the work after archiving failed", "vault", name, "err", err)
 	}
@@ -213,7 +215,7 @@ func topFirst(names []string) []string {
 // archived. Another node may archive a vault that this one does not lead, so all that is known of it is forgotten.
 func (f *Follower) refresh(ctx context.Context, names []string) (failed map[string]error) {
 	failed = map[string]error{}
-	open, ids := map[string]*graven.Vault{}, map[string]string{}
+	open, ids := map[string]*vault.Vault{}, map[string]string{}
 	for _, name := range names {
 		ids[name] = ""
 		v, err := f.store.Vault(ctx, name)
@@ -302,7 +304,7 @@ func (f *toBucket) update(ctx context.Context, v *followed, continuous bool) err
 		v.archived.KeepEarlier = func() bool { return keep(v.vault) }
 	}
 	v.archived.othersEvict = f.options.After != nil && f.options.Replica != nil
-	report, err := v.archived.backup(ctx, Source(v.vault), graven.BackupOptions{}, continuous)
+	report, err := v.archived.backup(ctx, Source(v.vault), backup.Options{}, continuous)
 	if Archived(err) {
 		v.inherited = inherited
 	}
@@ -311,7 +313,7 @@ func (f *toBucket) update(ctx context.Context, v *followed, continuous bool) err
 }
 
 // noteBackup takes the result of a backup that began at a time.
-func (f *Follower) noteBackup(v *followed, began time.Time, report *graven.BackupReport, err error) {
+func (f *Follower) noteBackup(v *followed, began time.Time, report *backup.Report, err error) {
 	for _, note := range report.Notes {
 		f.options.Logger.Warn(note.Text, "archive", f.to.String(), "vault", report.Vault)
 	}

@@ -10,8 +10,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 )
 
@@ -24,14 +26,14 @@ type follower struct {
 
 // gatedStore lets a round begin only when the test says so.
 type gatedStore struct {
-	*graven.Store
+	*store.Store
 	waiting, begin chan struct{}
 	busy           bool // it lists its vaults, but opens none
 }
 
-func (s *gatedStore) Vault(ctx context.Context, name string) (*graven.Vault, error) {
+func (s *gatedStore) Vault(ctx context.Context, name string) (*vault.Vault, error) {
 	if s.busy {
-		return nil, graven.ErrBusy
+		return nil, base.ErrBusy
 	}
 	return s.Store.Vault(ctx, name)
 }
@@ -87,7 +89,7 @@ func TestFollower(t *testing.T) {
 		}
 		return nil
 	}
-	w := f.follow(archive.FollowOptions{After: func(context.Context, *graven.Vault, archive.Locator) error { after++; return nil }})
+	w := f.follow(archive.FollowOptions{After: func(context.Context, *vault.Vault, archive.Locator) error { after++; return nil }})
 	full := archive.Lock{Mode: retention.Compliance, Until: f.Clock.Now().AddDate(6, 0, 0)}
 	w.round()
 	f.put("tail", "", 10)
@@ -108,7 +110,7 @@ func TestFollower(t *testing.T) {
 		t.Errorf("in an outage: %v failures, a lag of %v seconds", w.metric("failures_total"), w.metric("lag_seconds"))
 	}
 	down.Store(false)
-	_, err := f.Store.CreateVault(ctx, graven.CreateOptions{Vault: "second"})
+	_, err := f.Store.CreateVault(ctx, base.CreateOptions{Vault: "second"})
 	f.Must(err)
 	if w.round(); w.metric("lag_seconds") != 0 || len(f.under("other-vaults/second/index/")) != 1 {
 		t.Error("the archive has not caught up")

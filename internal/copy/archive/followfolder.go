@@ -12,8 +12,10 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // FolderOptions configure [FollowFolder]. A folder has one writer and keeps only its newest backup, so Leads, Replica,
@@ -21,7 +23,7 @@ import (
 type FolderOptions struct {
 	FollowOptions
 	// Filled reports whether an earlier process has backed a vault up to the folder; see [Round.Filled].
-	Filled func(v *graven.Vault, folder string) bool
+	Filled func(v *vault.Vault, folder string) bool
 	// SameDisk is called when [FolderState.SameDisk] changes.
 	SameDisk func(bool)
 	// Removed lists the store's tombstones. It may be nil.
@@ -96,7 +98,7 @@ func vanished(lost []string) error {
 		return nil
 	}
 	return fmt.Errorf("%w: vault %s is in the archive, but has vanished from the store without a removal; restore it, or archive to a new place",
-		graven.ErrDamaged, strings.Join(lost, ", "))
+		base.ErrDamaged, strings.Join(lost, ", "))
 }
 
 func (t *toFolder) update(ctx context.Context, v *followed) error {
@@ -109,19 +111,19 @@ func (t *toFolder) update(ctx context.Context, v *followed) error {
 	}
 	report, err := t.folder.Backup(ctx, t.source(v.vault))
 	// After a conflict, the size that the folder had is that of another history.
-	if report != nil && !errors.Is(err, graven.ErrConflict) {
+	if report != nil && !errors.Is(err, base.ErrConflict) {
 		t.follower.noteBackup(v, now, report, err)
 	}
 	return err
 }
 
 // source calls [FollowOptions.BeforeIndex] when the vault has chosen the backup's size, before the folder gets a byte.
-func (t *toFolder) source(v *graven.Vault) graven.BackupSource {
+func (t *toFolder) source(v *vault.Vault) backup.Source {
 	plain := Source(v)
 	if t.options.BeforeIndex == nil {
 		return plain
 	}
-	return graven.BackupSource{Name: plain.Name, Ask: func(ctx context.Context, request []byte) (io.ReadCloser, error) {
+	return backup.Source{Name: plain.Name, Ask: func(ctx context.Context, request []byte) (io.ReadCloser, error) {
 		body, err := plain.Ask(ctx, request)
 		if err != nil {
 			return nil, err

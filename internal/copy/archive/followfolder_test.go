@@ -11,11 +11,17 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
@@ -35,10 +41,10 @@ func (f *fixture) followFolder(dir string, filled bool) *folderFollower {
 	w.Follower = archive.FollowFolder(archive.NewFolder(dir, "", f.T.TempDir()), w.store, archive.FolderOptions{
 		FollowOptions: archive.FollowOptions{
 			Every: time.Nanosecond, Logger: slog.New(slog.DiscardHandler),
-			BeforeIndex: func(_ context.Context, _ *graven.Vault, size uint64) { w.keys = size },
-			Archived:    func(_ context.Context, _ *graven.Vault, size uint64, err error) { w.size, w.err = size, err },
+			BeforeIndex: func(_ context.Context, _ *vault.Vault, size uint64) { w.keys = size },
+			Archived:    func(_ context.Context, _ *vault.Vault, size uint64, err error) { w.size, w.err = size, err },
 		},
-		Filled:   func(*graven.Vault, string) bool { return filled },
+		Filled:   func(*vault.Vault, string) bool { return filled },
 		SameDisk: func(same bool) { w.sameDisk = same },
 	})
 	<-w.store.waiting
@@ -59,10 +65,10 @@ func (w *folderFollower) expect(want error) {
 	}
 	host := f.Host()
 	host.Disk = fsx.NewMem()
-	store, err := graven.OpenForRestore(ctx, host, graven.Options{})
+	store, err := store.OpenForRestore(ctx, host, base.Options{}, scrub.New)
 	f.Must(err)
 	defer store.Close()
-	r, err := local.Restore(ctx, store, w.dir, graven.RestoreOptions{VKey: f.Vault.VKeys()[0]})
+	r, err := local.Restore(ctx, store, w.dir, backup.RestoreOptions{VKey: f.Vault.VKeys()[0]})
 	f.Must(err)
 	if size := f.Vault.View().Size(); r.Size != size || w.size != size || w.keys != size {
 		f.T.Fatalf("of %d records, %d were restored, %d reported, and %d announced to the key backup", size, r.Size, w.size, w.keys)
@@ -91,9 +97,9 @@ func TestDisposalReachesTheFolder(t *testing.T) {
 	if !w.holds("visit") || !w.sameDisk {
 		t.Fatalf("the value is in the folder: %v; the shared disk was noticed: %v", w.holds("visit"), w.sameDisk)
 	}
-	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
+	f.changed(retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
 	f.Clock.Pass(2 * time.Hour)
-	if r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by}); err != nil || len(r.Disposed) == 0 {
+	if r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: by}); err != nil || len(r.Disposed) == 0 {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	w.expect(nil)
@@ -119,7 +125,7 @@ func TestFolderOnAnUnmountedDisk(t *testing.T) {
 	w.expect(archive.ErrUnavailable)
 	f.Must(os.Remove(dir)) // it is still empty
 
-	_, err := local.Backup(ctx, f.Store, "main", dir, graven.BackupOptions{LedgerOnly: true}) // as the error advises
+	_, err := local.Backup(ctx, f.Store, "main", dir, backup.Options{}) // as the error advises
 	f.Must(err)
 	w.expect(nil)
 
@@ -154,7 +160,7 @@ func TestIdleFolderGetsLostFilesAgain(t *testing.T) {
 
 func TestIdleFolderGetsOtherVaultsAgain(t *testing.T) {
 	f, dir := newFixture(t), filepath.Join(t.TempDir(), "ledger")
-	_, err := f.Store.CreateVault(ctx, graven.CreateOptions{Vault: "books"})
+	_, err := f.Store.CreateVault(ctx, base.CreateOptions{Vault: "books"})
 	f.Must(err)
 	w := f.followFolder(dir, false)
 	defer w.Close()
@@ -169,9 +175,9 @@ func TestIdleFolderGetsOtherVaultsAgain(t *testing.T) {
 
 func TestUnfitFolders(t *testing.T) {
 	f, dir := newFixture(t), t.TempDir()
-	_, err := local.Backup(ctx, newFixture(t).Store, "main", filepath.Join(dir, "other"), graven.BackupOptions{LedgerOnly: true})
+	_, err := local.Backup(ctx, newFixture(t).Store, "main", filepath.Join(dir, "other"), backup.Options{})
 	f.Must(err)
-	for name, want := range map[string]error{"other": graven.ErrConflict, ".": graven.ErrNotEmpty, "no/parent": fs.ErrNotExist} {
+	for name, want := range map[string]error{"other": base.ErrConflict, ".": base.ErrNotEmpty, "no/parent": fs.ErrNotExist} {
 		w := f.followFolder(filepath.Join(dir, name), false)
 		w.expect(want)
 		w.Close()
@@ -197,7 +203,7 @@ func TestAVanishedVaultFailsTheRounds(t *testing.T) {
 	f.Must(os.Remove(filepath.Join(dir, backupset.RemovalPrefix+"gone")))
 	w = f.followFolder(dir, false)
 	defer w.Close()
-	w.expect(graven.ErrDamaged)
+	w.expect(base.ErrDamaged)
 	f.Must(os.RemoveAll(filepath.Join(dir, "other-vaults/gone")))
 	w.expect(nil)
 }

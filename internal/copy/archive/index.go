@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record"
 )
@@ -44,7 +44,7 @@ const (
 )
 
 // ErrIndex means that a vault has indexes in the archive, but that none is intact.
-var ErrIndex = fmt.Errorf("%w: no index of the archive is intact", graven.ErrDamaged)
+var ErrIndex = fmt.Errorf("%w: no index of the archive is intact", base.ErrDamaged)
 
 // index is one backup of a vault. Its keys are relative to the vault's folder, so an archive can be copied elsewhere.
 type index struct {
@@ -182,14 +182,14 @@ func (x *index) text() ([]byte, error) {
 	body = append(body, '\n')
 	text := append(fmt.Appendf(nil, "%s%d %x\n", indexMagic, indexVersion, sha256.Sum256(body)), body...)
 	if len(text) > maxIndex {
-		return nil, fmt.Errorf("%w: the index of the archive would have %d bytes, but can have at most %d", graven.ErrUnsupported, len(text), maxIndex)
+		return nil, fmt.Errorf("%w: the index of the archive would have %d bytes, but can have at most %d", base.ErrUnsupported, len(text), maxIndex)
 	}
 	return text, nil
 }
 
 var indexHead = regexp.MustCompile(`^` + indexMagic + `(\d{1,9}) ([0-9a-f]{64})\n$`)
 
-// readIndex reads what [index.text] writes. The error is [graven.ErrDamaged], [graven.ErrUnsupported] or one of r.
+// readIndex reads what [index.text] writes. The error is [base.ErrDamaged], [base.ErrUnsupported] or one of r.
 func readIndex(r io.Reader) (*index, error) {
 	in := bufio.NewReader(io.LimitReader(r, maxIndex))
 	line, err := in.ReadSlice('\n')
@@ -198,17 +198,17 @@ func readIndex(r io.Reader) (*index, error) {
 	}
 	head := indexHead.FindStringSubmatch(string(line))
 	if head == nil {
-		return nil, fmt.Errorf("%w: it does not begin with %q, a version and a hash", graven.ErrDamaged, indexMagic)
+		return nil, fmt.Errorf("%w: it does not begin with %q, a version and a hash", base.ErrDamaged, indexMagic)
 	}
 	body, err := io.ReadAll(in)
 	if err != nil {
 		return nil, err
 	}
 	if got := record.IDOf(body).Hex(); got != head[2] {
-		return nil, fmt.Errorf("%w: it has SHA-256 %s, but its first line says %s", graven.ErrDamaged, got, head[2])
+		return nil, fmt.Errorf("%w: it has SHA-256 %s, but its first line says %s", base.ErrDamaged, got, head[2])
 	}
 	if !slices.Contains([]string{"1", "2", "4"}, head[1]) {
-		return nil, fmt.Errorf("%w: it has version %s, but this program supports only versions 1, 2 and 4", graven.ErrUnsupported, head[1])
+		return nil, fmt.Errorf("%w: it has version %s, but this program supports only versions 1, 2 and 4", base.ErrUnsupported, head[1])
 	}
 	x := &index{}
 	decoder := json.NewDecoder(bytes.NewReader(body))
@@ -217,14 +217,14 @@ func readIndex(r io.Reader) (*index, error) {
 		err = x.check()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %.300s", graven.ErrDamaged, err.Error())
+		return nil, fmt.Errorf("%w: %.300s", base.ErrDamaged, err.Error())
 	}
 	return x, nil
 }
 
 // check refuses an index whose parts do not make up its files, or that names keys outside the vault's folder.
 func (x *index) check() error {
-	if err := graven.CheckName(x.Name); err != nil {
+	if err := base.CheckName(x.Name); err != nil {
 		return err
 	}
 	if x.Complete != "" && !indexKey.MatchString(x.Complete) {
@@ -355,7 +355,7 @@ func (d folder) newestOf(ctx context.Context, list []Listed) (found stored, note
 			if found.unreadable.err == nil {
 				found.unreadable = unreadable{l.Key, err}
 			}
-		case !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, ErrNoObject):
+		case !errors.Is(err, base.ErrDamaged) && !errors.Is(err, ErrNoObject):
 			return found, nil, err
 		case i+1 == len(list) || list[i+1].Key != l.Key:
 			notes = append(notes, fmt.Sprintf("%v; it was ignored", err))
@@ -377,7 +377,7 @@ func (d folder) load(ctx context.Context, o Object, damaged map[string]error) (*
 	x, err := readIndex(body)
 	_ = body.Close() // it was only read
 	if err == nil && x.key() != o.Key {
-		err = fmt.Errorf("%w: it is a copy of %s", graven.ErrDamaged, x.key())
+		err = fmt.Errorf("%w: it is a copy of %s", base.ErrDamaged, x.key())
 	}
 	if err == nil && !d.forBackup {
 		x, err = d.withLayers(ctx, x, damaged)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -38,7 +38,7 @@ func TestIndexVectors(t *testing.T) {
 	if x.key() != "index/00000000000000000014-00000000000000000001.txt" || len(log.Parts) != 2 || log.resumed() == nil || !log.Parts[0].Lock.Hold {
 		t.Errorf("%s has the log %+v", x.key(), log)
 	}
-	if _, err := readIndex(bytes.NewReader(vector(t, "index-3-unknown.txt"))); !errors.Is(err, graven.ErrUnsupported) {
+	if _, err := readIndex(bytes.NewReader(vector(t, "index-3-unknown.txt"))); !errors.Is(err, base.ErrUnsupported) {
 		t.Errorf("a later version: %v", err)
 	}
 }
@@ -68,7 +68,7 @@ func TestInconsistentIndexes(t *testing.T) {
 		`/00000000000000000000-00`: `/00000000000000000001-00`,
 		`"files":[`:                `"release":[{"key":"../else"}],"files":[`,
 	} {
-		if _, err := readIndex(withHead(strings.Replace(body, old, changed, 1))); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := readIndex(withHead(strings.Replace(body, old, changed, 1))); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("with %s: %v", changed, err)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record"
 )
@@ -225,7 +225,7 @@ func (d folder) withLayers(ctx context.Context, root *index, damaged map[string]
 		}
 	}
 	if err := x.inflate(); err != nil {
-		return nil, fmt.Errorf("%w: %.300s", graven.ErrDamaged, err.Error())
+		return nil, fmt.Errorf("%w: %.300s", base.ErrDamaged, err.Error())
 	}
 	return &x, nil
 }
@@ -256,5 +256,5 @@ func (d folder) layer(ctx context.Context, p part) (string, error) {
 			return text, err
 		}
 	}
-	return "", fmt.Errorf("%w: %s is missing, or has other bytes", graven.ErrDamaged, p.Key)
+	return "", fmt.Errorf("%w: %s is missing, or has other bytes", base.ErrDamaged, p.Key)
 }

@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/archivetest"
 )
 
@@ -20,7 +22,7 @@ import (
 func layered(a *archive.Archive) *archive.Archive { return a.SetLimits(0, 1<<20) }
 
 // backupTo backs up through another bucket or with other limits, as a new process would.
-func (f *fixture) backupTo(b archive.Bucket, limits func(*archive.Archive) *archive.Archive, o graven.BackupOptions) error {
+func (f *fixture) backupTo(b archive.Bucket, limits func(*archive.Archive) *archive.Archive, o backup.Options) error {
 	f.settle()
 	vaults, err := limits(archive.New(b, place, archive.Options{Now: f.Clock.Now})).Begin(ctx, []string{"main"}, map[string]string{"main": ""})
 	if err == nil {
@@ -47,7 +49,7 @@ func TestASmallChangeUploadsLittle(t *testing.T) {
 		for i := range objects {
 			f.Put(fmt.Sprint(i), fmt.Appendf(nil, "%4001d", i), "", "")
 		}
-		f.Must(f.backupTo(f.bucket, layered, graven.BackupOptions{}))
+		f.Must(f.backupTo(f.bucket, layered, backup.Options{}))
 		before := len(f.under(""))
 		for i := range 4 {
 			f.Clock.Pass(2 * day) // the locks are extended
@@ -70,8 +72,8 @@ func TestLayersAreLockedHeldAndPruned(t *testing.T) {
 	f.Class("main", "6y", retention.Compliance, false)
 	f.fill("a", "")
 	f.backup() // without layers
-	f.Must(f.backupTo(f.bucket, layered, graven.BackupOptions{}))
-	f.changed(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "a0"}, by))
+	f.Must(f.backupTo(f.bucket, layered, backup.Options{}))
+	f.changed(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "a0"}, by))
 	w := f.follow(archive.FollowOptions{})
 	for i := range 10 {
 		f.Clock.Pass(6 * day)
@@ -81,7 +83,7 @@ func TestLayersAreLockedHeldAndPruned(t *testing.T) {
 	if layers := f.under("layers/"); len(layers) > 9 || !layers[len(layers)-1].Lock.Hold {
 		t.Errorf("%d of 11 layers are left, or the newest has no hold", len(layers))
 	}
-	f.changed(f.Vault.Retention().ReleaseHold(ctx, "case", nil, by))
+	f.changed(retentionadmin.New(f.Vault).ReleaseHold(ctx, "case", nil, by))
 	if w.Close(); len(f.held()) > 0 {
 		t.Errorf("%s is still held", f.held()[0].Key)
 	}
@@ -109,7 +111,7 @@ func TestALostLayerIsWrittenAgain(t *testing.T) {
 	f := newFixture(t)
 	f.Class("main", "6y", retention.Compliance, false)
 	f.fill("a", "")
-	f.Must(f.backupTo(f.bucket, layered, graven.BackupOptions{}))
+	f.Must(f.backupTo(f.bucket, layered, backup.Options{}))
 	w := f.follow(archive.FollowOptions{})
 	defer w.Close()
 	w.round()
@@ -117,7 +119,7 @@ func TestALostLayerIsWrittenAgain(t *testing.T) {
 		for _, v := range f.under("layers/") {
 			f.lose(v.Object)
 		}
-		if _, err := f.restore(f.bucket, time.Time{}); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := f.restore(f.bucket, time.Time{}); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("a restore without layers: %v", err)
 		}
 		f.Clock.Pass(day)
@@ -132,7 +134,7 @@ func TestColdBlocksStayInARebuiltIndex(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.put("scan", "", 9000)
-	f.Must(f.backupTo(f.bucket, layered, graven.BackupOptions{}))
+	f.Must(f.backupTo(f.bucket, layered, backup.Options{}))
 	f.bucket.Before = func(request, key string) error {
 		return when(request == "Get" && !strings.Contains(key, "index/"), archive.ErrCold)
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -90,7 +90,7 @@ func ReadAt(ctx context.Context, from Objects, l Location, p []byte, offset int6
 	}
 	defer body.Close()
 	if _, err = io.ReadFull(body, p); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: %v ends before offset %d", graven.ErrDamaged, l, offset+int64(len(p)))
+		return fmt.Errorf("%w: %v ends before offset %d", base.ErrDamaged, l, offset+int64(len(p)))
 	}
 	return err
 }

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record/retention"
 )
@@ -56,7 +56,7 @@ func (p *pass) prepareLocks() error {
 		p.settings = Locking{Enabled: true, Unread: true}
 		return p.refused(err)
 	case !p.settings.Enabled:
-		p.failure = fmt.Errorf("%w: the vault has retention periods or holds, but the bucket %q does not have Object Lock", graven.ErrDenied, p.place.Bucket)
+		p.failure = fmt.Errorf("%w: the vault has retention periods or holds, but the bucket %q does not have Object Lock", base.ErrDenied, p.place.Bucket)
 	case p.settings.Unread && p.listing != nil:
 		p.note("the bucket's default retention cannot be read, so objects are locked only after their upload; allow s3:GetBucketObjectLockConfiguration")
 	}
@@ -223,7 +223,7 @@ func (p *pass) raise(part *part, group string) error {
 	return p.refused(err)
 }
 
-var errLockIgnored = fmt.Errorf("%w: the bucket has accepted a lock, but does not show it", graven.ErrDenied)
+var errLockIgnored = fmt.Errorf("%w: the bucket has accepted a lock, but does not show it", base.ErrDenied)
 
 // readLockBack fails if an object lacks a part of its lock that can be read.
 func (p *pass) readLockBack(o Object, want Lock) error {
@@ -243,7 +243,7 @@ func (p *pass) placeHold(part *part, actual Lock, standsIn bool) error {
 		part.Lock.Hold = true
 		return nil
 	case actual.Hold && standsIn:
-		return fmt.Errorf("%w: %s keeps its longer lock in governance mode until you release its legal hold, which someone else or an interrupted backup has placed", graven.ErrDenied, o.Key)
+		return fmt.Errorf("%w: %s keeps its longer lock in governance mode until you release its legal hold, which someone else or an interrupted backup has placed", base.ErrDenied, o.Key)
 	case actual.Hold:
 		return nil
 	case actual.HoldUnread && standsIn:
@@ -280,7 +280,7 @@ func (p *pass) retain(part *part, want Lock) error {
 		return err
 	}
 	err := set(want.Until)
-	if !errors.Is(err, graven.ErrDenied) {
+	if !errors.Is(err, base.ErrDenied) {
 		return err
 	}
 	for i, days := range shorterLocks {
@@ -289,7 +289,7 @@ func (p *pass) retain(part *part, want Lock) error {
 		if !until.Before(want.Until) || p.tooLong[i].Load() >= parallel {
 			continue
 		}
-		if part.Lock.Until.After(p.now().Add(span/2)) || !errors.Is(set(until), graven.ErrDenied) {
+		if part.Lock.Until.After(p.now().Add(span/2)) || !errors.Is(set(until), base.ErrDenied) {
 			break
 		}
 		p.tooLong[i].Add(1)

@@ -9,9 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/archivetest"
 )
 
@@ -33,7 +37,7 @@ func (f *fixture) expectShared(want archive.Lock) {
 
 func TestLocksFollowTheLedger(t *testing.T) {
 	f := newFixture(t)
-	start, rules := f.Clock.Now(), f.Vault.Retention()
+	start, rules := f.Clock.Now(), disposal.RetentionOf(f.Vault)
 	inYears := func(mode retention.Mode, years int) archive.Lock {
 		return archive.Lock{Mode: mode, Until: start.AddDate(years, 0, 0)}
 	}
@@ -75,7 +79,7 @@ func TestLocksFollowTheLedger(t *testing.T) {
 
 	f.Must(f.bucket.Hold(ctx, f.holding("tlarge")[0].Object, true)) // by someone else
 	f.changed(rules.ReleaseHold(ctx, "case", nil, by))
-	_, err := f.tryBackup(graven.BackupOptions{Verify: true})
+	_, err := f.tryBackup(backup.Options{Verify: true})
 	f.Must(err)
 	if still := f.versions(func(v *archivetest.Version) bool { return v.Lock.Hold }); len(still) != 1 || !f.lockOf("tlarge").Hold {
 		t.Errorf("after the release, %d versions are held", len(still))
@@ -101,8 +105,8 @@ func TestLocksOfSingleVersions(t *testing.T) {
 	f.backup()
 	version, lock := retention.VersionScope([]byte("a"), 1), retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(year)}
 	for _, held := range []bool{true, false} {
-		tx := &graven.Tx{}
-		f.Must(errors.Join(tx.Lock(version, lock), tx.Hold(version, held)))
+		tx := &vault.Tx{}
+		f.Must(errors.Join(retentionadmin.Lock(tx, version, lock), retentionadmin.Hold(tx, version, held)))
 		_, err := f.Vault.Commit(ctx, tx)
 		f.Must(err)
 		f.backup()
@@ -113,7 +117,7 @@ func TestLocksOfSingleVersions(t *testing.T) {
 
 func TestPeriodsWithoutAnEnd(t *testing.T) {
 	f := newFixture(t)
-	start, rules := f.Clock.Now(), f.Vault.Retention()
+	start, rules := f.Clock.Now(), disposal.RetentionOf(f.Vault)
 	f.Class("deeds", "unlimited", retention.Governance, false)
 	f.changed(rules.SetClass(ctx, retention.Class{Name: "accounts", Keep: retention.Period{Months: 12}, FromEvent: true, Mode: retention.Governance}, by))
 	f.put("deed", "deeds", 9000)
@@ -135,11 +139,11 @@ func TestLocksThatFail(t *testing.T) {
 	want := archive.Lock{Mode: retention.Compliance, Until: f.Clock.Now().AddDate(1, 0, 0)}
 	f.bucket.Before = func(request, _ string) error {
 		if request == "Retain" {
-			return fmt.Errorf("%w: no permission", graven.ErrDenied)
+			return fmt.Errorf("%w: no permission", base.ErrDenied)
 		}
 		return nil
 	}
-	if _, err := f.tryBackup(graven.BackupOptions{}); !errors.Is(err, archive.ErrNotLocked) {
+	if _, err := f.tryBackup(backup.Options{}); !errors.Is(err, archive.ErrNotLocked) {
 		t.Errorf("without permission: %v", err)
 	}
 	f.mustRestore(f.bucket)
@@ -151,13 +155,13 @@ func TestLocksThatFail(t *testing.T) {
 	f.expectLock("after the next backup, the block", f.lockOf("large"), want)
 
 	f.bucket.Each(func(v *archivetest.Version) { v.Lock = archive.Lock{} })
-	_, err := f.tryBackup(graven.BackupOptions{Verify: true})
+	_, err := f.tryBackup(backup.Options{Verify: true})
 	f.Must(err)
 	f.expectLock("after a verification, the block", f.lockOf("large"), want)
 
 	f.bucket = archivetest.New(f.Clock.Now)
 	f.bucket.Plain = true
-	if _, err := f.tryBackup(graven.BackupOptions{}); !errors.Is(err, archive.ErrNotLocked) {
+	if _, err := f.tryBackup(backup.Options{}); !errors.Is(err, archive.ErrNotLocked) {
 		t.Errorf("without Object Lock: %v", err)
 	}
 	f.mustRestore(f.bucket)
@@ -171,9 +175,9 @@ func TestDisposalReachesTheBucket(t *testing.T) {
 	f.put("visit", "visits", 100)
 	f.put("large", "visits", 9000)
 	f.backup()
-	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
+	f.changed(retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
 	f.Clock.Pass(2 * time.Hour)
-	if r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by}); err != nil || len(r.Disposed) != 2 {
+	if r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: by}); err != nil || len(r.Disposed) != 2 {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	delete(f.values, "visit")
@@ -216,16 +220,16 @@ func TestPostponedDeletions(t *testing.T) {
 	f.Class("visits", "1h", retention.Compliance, false)
 	f.put("large", "visits", 9000)
 	f.backup()
-	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
+	f.changed(retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
 	f.Clock.Pass(2 * time.Hour)
-	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by})
+	_, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: by})
 	f.Must(err)
 	f.settle()
 	vaults, err := archive.New(f.bucket, place, archive.Options{Now: f.Clock.Now}).Begin(ctx, []string{"main"}, map[string]string{"main": ""})
 	f.Must(err)
 	for _, keep := range []bool{true, true, false} {
 		vaults["main"].KeepEarlier = func() bool { return keep }
-		_, err = vaults["main"].Backup(ctx, archive.Source(f.Vault), graven.BackupOptions{})
+		_, err = vaults["main"].Backup(ctx, archive.Source(f.Vault), backup.Options{})
 		f.Must(err)
 		if left := len(f.holding("large")); (left > 0) != keep {
 			t.Errorf("with KeepEarlier %v, %d objects hold the disposed value", keep, left)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
@@ -40,7 +40,7 @@ func (f *Follower) Collect(out chan<- prometheus.Metric) {
 }
 
 // ageOf returns the age of a record, or 0 if there is none with that number yet.
-func ageOf(w *graven.View, seq uint64, now time.Time) (time.Duration, error) {
+func ageOf(w *ledger.View, seq uint64, now time.Time) (time.Duration, error) {
 	if seq >= w.Size() {
 		return 0, nil
 	}

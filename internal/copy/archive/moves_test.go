@@ -6,19 +6,21 @@ import (
 
 	"graven/internal/copy/archive"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestAHoldFollowsAMovedValue(t *testing.T) {
 	f := newFixture(t)
-	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, by))
+	f.changed(retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, by))
 	f.put("held", "", 100)
 	for _, size := range []int{2000, 3900, 10} { // the first two fill the block
 		f.put("replaced", "", size)
 	}
-	f.changed(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "held"}, by))
+	f.changed(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "held"}, by))
 	f.backup()
 	f.Clock.Pass(day)
-	r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by})
+	r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: by})
 	if err != nil || len(r.Disposed) != 1 || r.Disposed[0].Moved != 1 {
 		t.Fatalf("%+v, %v", r, err)
 	}

@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/tally"
 )
@@ -26,7 +28,7 @@ func failFrom(n int) (hook func(_, _ string) error, failed *bool) {
 }
 
 func isOutage(err error) bool {
-	return errors.Is(err, graven.ErrUnavailable) && !errors.Is(err, graven.ErrDamaged)
+	return errors.Is(err, base.ErrUnavailable) && !errors.Is(err, base.ErrDamaged)
 }
 
 // TestOutageDuringABackup cuts a backup off at each request, before and after the bucket has carried it out. The bucket
@@ -38,7 +40,7 @@ func TestOutageDuringABackup(t *testing.T) {
 	earlier := f.backup().Size
 	f.Class("main", "2y", retention.Compliance, false)
 	f.fill("b", "")
-	f.changed(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "a"}, by))
+	f.changed(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "a"}, by))
 	begun, cases := f.bucket, 0
 	for _, lostReply := range []bool{false, true} {
 		for n := 0; ; n += tally.Cases(9, 1, 1) {
@@ -48,7 +50,7 @@ func TestOutageDuringABackup(t *testing.T) {
 			} else {
 				f.bucket.Before = hook
 			}
-			_, err := f.tryBackup(graven.BackupOptions{})
+			_, err := f.tryBackup(backup.Options{})
 			if !*failed {
 				f.Must(err)
 				break

@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/tally"
 )
@@ -23,7 +25,7 @@ func (f *fixture) override(class, keep string, mode retention.Mode) {
 	f.Must(err)
 	change := by
 	change.Override = true
-	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: class, Keep: period, Mode: mode}, change))
+	f.changed(retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: class, Keep: period, Mode: mode}, change))
 }
 
 func (f *fixture) held() []archivetest.Version {
@@ -100,9 +102,9 @@ func withAMatter(t *testing.T, before func(*fixture)) *fixture {
 	f.put("scan", "", 9000)
 	f.backup()
 	before(f)
-	f.changed(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "scan"}, by))
+	f.changed(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "scan"}, by))
 	f.backup()
-	f.changed(f.Vault.Retention().ReleaseHold(ctx, "case", nil, by))
+	f.changed(retentionadmin.New(f.Vault).ReleaseHold(ctx, "case", nil, by))
 	return f
 }
 
@@ -139,7 +141,7 @@ func TestAnInterruptedReleaseIsFinished(t *testing.T) {
 		hook, failed := failFrom(n)
 		f.bucket = begun.Clone()
 		f.bucket.After = hook
-		if _, err := f.tryBackup(graven.BackupOptions{}); !*failed {
+		if _, err := f.tryBackup(backup.Options{}); !*failed {
 			if err != nil || n < 10 {
 				t.Fatalf("after %d changes: %v", n, err)
 			}
@@ -158,20 +160,20 @@ func TestARefusedReleaseIsTriedAgain(t *testing.T) {
 	f := withAMatter(t, func(*fixture) {})
 	f.bucket.Before = func(request, _ string) error {
 		if request == "Hold" {
-			return graven.ErrDenied
+			return base.ErrDenied
 		}
 		return nil
 	}
-	if _, err := f.tryBackup(graven.BackupOptions{}); !errors.Is(err, archive.ErrNotLocked) {
+	if _, err := f.tryBackup(backup.Options{}); !errors.Is(err, archive.ErrNotLocked) {
 		t.Fatalf("without permission: %v", err)
 	}
 	f.bucket.Before = nil
 	f.Clock.Pass(time.Hour)
-	f.changed(f.Vault.Retention().PlaceHold(ctx, "again", retention.Scope{Kind: retention.OfKey, Value: "scan"}, by))
+	f.changed(retentionadmin.New(f.Vault).PlaceHold(ctx, "again", retention.Scope{Kind: retention.OfKey, Value: "scan"}, by))
 	if f.backup(); !f.lockOf("scan").Hold {
 		t.Error("the earlier release has ended the hold of a new matter")
 	}
-	f.changed(f.Vault.Retention().ReleaseHold(ctx, "again", nil, by))
+	f.changed(retentionadmin.New(f.Vault).ReleaseHold(ctx, "again", nil, by))
 	if f.backup(); len(f.held()) > 0 {
 		t.Errorf("%s is still held", f.held()[0].Key)
 	}
@@ -216,7 +218,7 @@ func TestTheOwnersHoldStandsInForNothing(t *testing.T) {
 	block := f.holding("scan")[0]
 	f.Must(f.bucket.Hold(ctx, block.Object, true))
 	f.override("main", "2d", retention.Compliance)
-	if _, err := f.tryBackup(graven.BackupOptions{}); !errors.Is(err, archive.ErrNotLocked) {
+	if _, err := f.tryBackup(backup.Options{}); !errors.Is(err, archive.ErrNotLocked) {
 		t.Errorf("under the owner's hold: %v", err)
 	}
 	f.Must(f.bucket.Hold(ctx, block.Object, false))
@@ -228,11 +230,11 @@ func TestTheOwnersHoldStandsInForNothing(t *testing.T) {
 // noHolds is a bucket for credentials without s3:PutObjectLegalHold.
 type noHolds struct{ archive.Bucket }
 
-func (b noHolds) Hold(context.Context, archive.Object, bool) error { return graven.ErrDenied }
+func (b noHolds) Hold(context.Context, archive.Object, bool) error { return base.ErrDenied }
 
 func (b noHolds) Put(ctx context.Context, key string, body io.Reader, o archive.PutOptions) (archive.Object, error) {
 	if o.Lock.Hold {
-		return archive.Object{}, graven.ErrDenied
+		return archive.Object{}, base.ErrDenied
 	}
 	return b.Bucket.Put(ctx, key, body, o)
 }
@@ -245,7 +247,7 @@ func TestWithoutTheRightToHoldTheDataIsArchived(t *testing.T) {
 	limited := archive.New(noHolds{f.bucket}, place, archive.Options{Now: f.Clock.Now})
 	vaults, err := limited.Begin(ctx, []string{"main"}, map[string]string{"main": f.Vault.ID().String()})
 	f.Must(err)
-	if _, err := vaults["main"].Backup(ctx, archive.Source(f.Vault), graven.BackupOptions{}); !errors.Is(err, archive.ErrNotLocked) {
+	if _, err := vaults["main"].Backup(ctx, archive.Source(f.Vault), backup.Options{}); !errors.Is(err, archive.ErrNotLocked) {
 		t.Fatalf("without the right: %v", err)
 	}
 	f.mustRestore(f.bucket)
@@ -258,7 +260,7 @@ func TestBoundValuesAreLockedByTheirClass(t *testing.T) {
 	f := newFixture(t)
 	f.Class("trades", "1y", retention.Compliance, false)
 	f.put("t/before", "", 9000)
-	f.changed(f.Vault.Retention().Bind(ctx, retention.Binding{Class: "trades", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "t/"}}, by))
+	f.changed(retentionadmin.New(f.Vault).Bind(ctx, retention.Binding{Class: "trades", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "t/"}}, by))
 	f.backup()
 	f.put("t/refiled", "", 9000)
 	f.put("t/in the default class", "main", 9000)

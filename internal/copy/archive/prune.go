@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // maxRefusals ends the deletion of old objects if so many in a row are locked, or if deleting is not permitted.
@@ -88,18 +88,18 @@ func (p *pass) oldObjects() (list []Object, err error) {
 	if !slices.ContainsFunc(p.listing, func(l Listed) bool { return l.Written.Before(limit) }) {
 		return nil, nil
 	}
-	base, _, err := p.dir.newest(p.ctx, limit)
-	if err != nil || base.index == nil {
+	first, _, err := p.dir.newest(p.ctx, limit)
+	if err != nil || first.index == nil {
 		return nil, err
 	}
 	// A later backup uses what this one does, or what was uploaded after it.
-	then, now := base.objects(), p.last.objects()
+	then, now := first.objects(), p.last.objects()
 	for _, l := range p.listing { // the last complete backup stays too
 		if l.Key != p.last.Complete {
 			continue
 		}
 		complete, err := p.dir.index(p.ctx, l.Object)
-		if err != nil && !errors.Is(err, graven.ErrDamaged) {
+		if err != nil && !errors.Is(err, base.ErrDamaged) {
 			return nil, err
 		}
 		maps.Copy(then, complete.objects())
@@ -107,7 +107,7 @@ func (p *pass) oldObjects() (list []Object, err error) {
 	}
 	for i, l := range p.listing {
 		own := isReleasable(l.Key) || l.Key == releaseFile && !l.Current || isSpent(p.listing, i)
-		if own && !isFinal(l.Key) && l.Written.Before(base.Written) && then[l.Object] == nil && now[l.Object] == nil && l.Object != p.last.Object &&
+		if own && !isFinal(l.Key) && l.Written.Before(first.Written) && then[l.Object] == nil && now[l.Object] == nil && l.Object != p.last.Object &&
 			(l.Version != "" || p.last.file(l.Key) == nil) { // without a version, the key has been written again since
 			list = append(list, l.Object)
 		}
@@ -125,7 +125,7 @@ func (p *pass) delete(list []Object) (left []string, err error) {
 				refusals.Store(0)
 				return nil
 			}
-			if !errors.Is(err, graven.ErrDenied) && p.tolerate(err) != nil {
+			if !errors.Is(err, base.ErrDenied) && p.tolerate(err) != nil {
 				return err
 			}
 			refusals.Add(1)

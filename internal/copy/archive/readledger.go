@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 )
 
@@ -41,7 +41,7 @@ func (v *Vault) inheritance() knownKeep {
 
 // readsOf returns the name of a read ledger's vault, or "".
 func (v *Vault) readsOf() string {
-	if name, is := strings.CutSuffix(v.name, graven.ReadsSuffix); is {
+	if name, is := strings.CutSuffix(v.name, base.ReadsSuffix); is {
 		return name
 	}
 	return ""

@@ -20,7 +20,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -30,10 +31,10 @@ import (
 var joinScript string
 
 func unexpected(format string, args ...any) error {
-	return fmt.Errorf("%w: the backup that the vault sends: %s", graven.ErrDamaged, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: the backup that the vault sends: %s", base.ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-// response is the output of [graven.Vault.SendBackup].
+// response is the output of [backup.Send].
 type response struct {
 	in          *bufio.Reader
 	progress    func(done, total int64) // may be nil
@@ -92,7 +93,7 @@ func (f *incoming) read(p []byte) (int, error) {
 }
 
 // receive uploads the files that the source sends, and fills p.next.
-func (p *pass) receive(from graven.BackupSource, source *backupwire.Watched, partial bool) error {
+func (p *pass) receive(from backup.Source, source *backupwire.Watched, partial bool) error {
 	request, err := p.request(partial)
 	if err != nil {
 		return err
@@ -163,14 +164,14 @@ func backingUp(name string, err error) error {
 }
 
 // begin reads what precedes the files.
-func (p *pass) begin(r *response, from graven.BackupSource) (*backupwire.ArchiveHead, error) {
+func (p *pass) begin(r *response, from backup.Source) (*backupwire.ArchiveHead, error) {
 	var head backupwire.Head
 	if err := r.line(&head); err != nil {
 		return nil, err
 	}
 	h := head.Archive
 	if head.Version != backupwire.Version || h == nil {
-		return nil, fmt.Errorf("%w: the server does not send backups for an archive in version %d", graven.ErrUnsupported, backupwire.Version)
+		return nil, fmt.Errorf("%w: the server does not send backups for an archive in version %d", base.ErrUnsupported, backupwire.Version)
 	}
 	manifest, err := io.ReadAll(io.LimitReader(r.in, min(head.Manifest, maxIndex)))
 	if err != nil {
@@ -190,7 +191,7 @@ func (p *pass) begin(r *response, from graven.BackupSource) (*backupwire.Archive
 	p.next.Missing = map[string]string{}
 	if last := p.last.index; last != nil {
 		if last.Vault != h.Vault || last.Size > checkpoint.Size { // the source checks that too, but is not trusted
-			return nil, fmt.Errorf("%w: the archive has size %d of vault %.40s, but this is size %d of vault %.40s", graven.ErrConflict, last.Size, last.Vault, checkpoint.Size, h.Vault)
+			return nil, fmt.Errorf("%w: the archive has size %d of vault %.40s, but this is size %d of vault %.40s", base.ErrConflict, last.Size, last.Vault, checkpoint.Size, h.Vault)
 		}
 		if !h.Survey || len(h.Keeps) == 0 {
 			p.next.Surveyed = last.Surveyed
@@ -204,7 +205,7 @@ func (p *pass) begin(r *response, from graven.BackupSource) (*backupwire.Archive
 	}
 	if h.Unsurveyed != "" {
 		p.next.Surveyed = time.Time{} // so that the next backup reads the whole log
-		p.first(&p.failure, fmt.Errorf("%w: the periods of new values cannot be read: %s", graven.ErrDamaged, h.Unsurveyed))
+		p.first(&p.failure, fmt.Errorf("%w: the periods of new values cannot be read: %s", base.ErrDamaged, h.Unsurveyed))
 	}
 	r.total, p.source, p.copiedNode = h.Sent, h.Copy, h.CopiedNode
 	p.report.ID, p.report.Origin, p.report.Size, p.report.Root, p.report.Time = h.Vault, checkpoint.Origin, checkpoint.Size, checkpoint.Root, h.Time
@@ -222,7 +223,7 @@ func (p *pass) take(r *response, sent backupwire.File) (err error) {
 	if had != nil {
 		f.Group = had.Group
 		if had.SHA256 != f.SHA256 && isFinal(f.Name) && (had.State == nil || f.Size <= had.Size) {
-			return fmt.Errorf("%w: the file differs from the one in the archive; they are two different histories", graven.ErrConflict)
+			return fmt.Errorf("%w: the file differs from the one in the archive; they are two different histories", base.ErrConflict)
 		}
 	}
 	if p.last.index != nil {
@@ -239,7 +240,7 @@ func (p *pass) take(r *response, sent backupwire.File) (err error) {
 	case f.Name == noteFile: // it is uploaded last
 		_, err = io.CopyN(io.Discard, body, body.left)
 	case a.From == a.Size && isExtra && extra.Size != f.Size:
-		p.leaveOut(f, fmt.Errorf("%w: the object in the bucket has %d bytes, expected %d", graven.ErrDamaged, extra.Size, f.Size))
+		p.leaveOut(f, fmt.Errorf("%w: the object in the bucket has %d bytes, expected %d", base.ErrDamaged, extra.Size, f.Size))
 	case a.From == a.Size && isExtra:
 		f.Parts = []part{extra}
 		p.add(f)
@@ -262,7 +263,7 @@ func (p *pass) take(r *response, sent backupwire.File) (err error) {
 
 // takeFault notes that the source cannot read a block. f is that block, or the stub that stands in for it.
 func (p *pass) takeFault(f file, fault *backupwire.Fault) error {
-	cause := fault.Err(graven.ErrDamaged, ErrUnavailable)
+	cause := fault.Err(base.ErrDamaged, ErrUnavailable)
 	if fault.Earlier && !fault.Omitted && p.has(f.Name) {
 		p.first(&p.flaw, cause)
 		return nil
@@ -277,7 +278,7 @@ func (p *pass) takeFault(f file, fault *backupwire.Fault) error {
 		f.Group = cmp.Or(f.Group, p.last.Missing[f.Name])
 	}
 	if !fault.Damaged && p.last.index != nil && slices.ContainsFunc(p.last.Spare, func(s file) bool { return s.Name == f.Name }) || p.lacks[f.Name] {
-		cause = fmt.Errorf("%w: the copy in the bucket is missing or damaged, and the vault has no other: %s", graven.ErrDamaged, fault.Text)
+		cause = fmt.Errorf("%w: the copy in the bucket is missing or damaged, and the vault has no other: %s", base.ErrDamaged, fault.Text)
 	}
 	if fault.Omitted {
 		p.leaveOut(f, cause)
@@ -302,7 +303,7 @@ func (p *pass) takePiece(f file, had *file, body *incoming) error {
 				return err
 			}
 			if hex.EncodeToString(sum.Sum(nil)) != kept.SHA256 {
-				return fmt.Errorf("%w: the file differs from %s in the archive; they are two different histories", graven.ErrConflict, kept.Key)
+				return fmt.Errorf("%w: the file differs from %s in the archive; they are two different histories", base.ErrConflict, kept.Key)
 			}
 			f.Parts, from = append(f.Parts, kept), from+kept.Size
 		}

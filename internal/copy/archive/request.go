@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 )
 
 // transfer fills p.next. It asks the source again if that could not read a file, or if a large upload has another step.
-func (p *pass) transfer(from graven.BackupSource) error {
+func (p *pass) transfer(from backup.Source) error {
 	partial := p.last.index != nil && len(p.last.Missing) > 0
 	for {
 		p.nextStep = noStep
@@ -22,7 +23,7 @@ func (p *pass) transfer(from graven.BackupSource) error {
 			return p.ctx.Err()
 		case errors.Is(err, errAgain):
 			p.step = p.nextStep
-		case !partial && source.Caused(err) && !errors.Is(err, graven.ErrConflict):
+		case !partial && source.Caused(err) && !errors.Is(err, base.ErrConflict):
 			partial = true
 		default:
 			return err

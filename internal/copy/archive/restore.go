@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
-// Reader is the newest backup of a vault, for [graven.Store.Restore], which hashes every byte. Close it after use.
+// Reader is the newest backup of a vault, for [backup.Restore], which hashes every byte. Close it after use.
 type Reader struct {
 	// Notes say which newer indexes were ignored.
 	Notes []string
@@ -30,7 +30,7 @@ type Reader struct {
 	skipped  []byte
 }
 
-// Reader opens the backup of a vault of the list. The error is [graven.ErrNotFound] if its first backup has not finished.
+// Reader opens the backup of a vault of the list. The error is [base.ErrNotFound] if its first backup has not finished.
 func (s *Saved) Reader(ctx context.Context, name string) (*Reader, error) {
 	r, err := s.Remains(ctx, name)
 	switch {
@@ -41,7 +41,7 @@ func (s *Saved) Reader(ctx context.Context, name string) (*Reader, error) {
 	case r.index == nil && !s.before.IsZero() && r.hasIndexes():
 		return nil, fmt.Errorf("%w: all backups of vault %q were uploaded at or after %s", ErrSuperseded, name, s.before.UTC().Format(time.RFC3339))
 	case r.index == nil:
-		return nil, fmt.Errorf("%w: the archive has no complete backup of vault %q", graven.ErrNotFound, name)
+		return nil, fmt.Errorf("%w: the archive has no complete backup of vault %q", base.ErrNotFound, name)
 	}
 	return r, nil
 }
@@ -67,7 +67,7 @@ func (r *Reader) list(ctx context.Context, before time.Time) error {
 	return err
 }
 
-// Next implements [graven.BackupReader]. It leaves out a file that the bucket lacks, and the restore names it.
+// Next implements [backup.Reader]. It leaves out a file that the bucket lacks, and the restore names it.
 func (r *Reader) Next() (string, io.Reader, error) {
 	r.Close()
 	if r.index == nil {
@@ -120,7 +120,7 @@ func (r *Reader) find(ctx context.Context, f *file) (objects []Object, err error
 			return nil, ErrNoObject
 		}
 		if versions[i].Size != p.Size {
-			return nil, fmt.Errorf("%w: %s has %d bytes, but the index says %d", graven.ErrDamaged, p.Key, versions[i].Size, p.Size)
+			return nil, fmt.Errorf("%w: %s has %d bytes, but the index says %d", base.ErrDamaged, p.Key, versions[i].Size, p.Size)
 		}
 		objects = append(objects, versions[i].Object)
 	}
@@ -161,7 +161,7 @@ func (r *Reader) OpenRange(ctx context.Context, name string, offset, length int6
 // Location returns the [Location] of a sealed block, and whether the index says that it is locked now.
 func (r *Reader) Location(ctx context.Context, name string) (location string, locked bool, err error) {
 	if r.Bucket == "" {
-		return "", false, fmt.Errorf("%w: blocks can be left only in a bucket", graven.ErrInvalid)
+		return "", false, fmt.Errorf("%w: blocks can be left only in a bucket", base.ErrInvalid)
 	}
 	f := r.fileOf(name)
 	objects, err := r.find(ctx, f)

@@ -12,10 +12,15 @@ import (
 	"testing/iotest"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
@@ -56,7 +61,7 @@ func (f *fixture) elsewhere() *fixture {
 }
 
 // restoreHere restores the vault main as a new process would. It also returns the keys that are reported as lost.
-func (f *fixture) restoreHere(from archive.Objects, o graven.RestoreOptions) (*graven.RestoreReport, map[string]bool, error) {
+func (f *fixture) restoreHere(from archive.Objects, o backup.RestoreOptions) (*backup.RestoreReport, map[string]bool, error) {
 	saved, err := archive.OpenDamaged(ctx, from, place.Prefix, time.Time{})
 	if err != nil {
 		return nil, nil, err
@@ -70,13 +75,13 @@ func (f *fixture) restoreHere(from archive.Objects, o graven.RestoreOptions) (*g
 	return f.restoreFiles(files, o)
 }
 
-func (f *fixture) restoreFiles(files graven.BackupReader, o graven.RestoreOptions) (*graven.RestoreReport, map[string]bool, error) {
-	store, err := graven.OpenForRestore(ctx, f.Host(), graven.Options{})
+func (f *fixture) restoreFiles(files backup.Reader, o backup.RestoreOptions) (*backup.RestoreReport, map[string]bool, error) {
+	store, err := store.OpenForRestore(ctx, f.Host(), base.Options{}, scrub.New)
 	f.Must(err)
 	defer store.Close()
 	lost := map[string]bool{}
 	o.Update, o.Resume, o.Lost = true, true, func(_ uint64, op *record.Op) { lost[string(op.Key)] = true }
-	r, err := store.Restore(ctx, files, o)
+	r, err := backup.Restore(ctx, store, files, o)
 	return r, lost, err
 }
 
@@ -93,11 +98,11 @@ func (f *fixture) openRestored(keysOf *fixture) {
 		}
 		return err
 	}
-	store, err := graven.Open(ctx, host, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1})
+	store, err := store.Open(ctx, host, base.Options{SnapshotCommits: -1, SnapshotEvery: -1}, scrub.New)
 	f.Must(err)
 	f.T.Cleanup(func() { _ = store.Close() })
 	if f.Store = store; keysOf != nil {
-		o := graven.AdoptOptions{NothingNewer: true}
+		o := vault.AdoptOptions{NothingNewer: true}
 		for _, key := range retentiontest.Files(f.T, fsx.Under(keysOf.Disk, "vaults/main/meta/keys/priv")) {
 			o.Keys = append(o.Keys, strings.TrimSpace(string(key)))
 		}
@@ -113,7 +118,7 @@ func (f *fixture) expectValues(lost map[string]bool) {
 	f.T.Helper()
 	for key, want := range f.values {
 		got, err := retentiontest.Get(f.Vault.View(), key)
-		if lost[key] && (!errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrNotFound)) || !lost[key] && !bytes.Equal(got, want) {
+		if lost[key] && (!errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrNotFound)) || !lost[key] && !bytes.Equal(got, want) {
 			f.T.Fatalf("%s, lost %v, reads as %.30q, %v", key, lost[key], got, err)
 		}
 	}
@@ -121,18 +126,18 @@ func (f *fixture) expectValues(lost map[string]bool) {
 
 func (f *fixture) expectCheck(damaged bool) {
 	f.T.Helper()
-	if r, err := f.Store.Check(ctx, "main", graven.CheckOptions{}); err != nil || r.Damaged() != damaged {
+	if r, err := check.Run(ctx, f.Store, "main", check.Options{}); err != nil || r.Damaged() != damaged {
 		f.T.Fatalf("the check gives %+v, %v", r, err)
 	}
 }
 
 // putWide writes so many keys at once that the op lines are in a block.
 func (f *fixture) putWide() {
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for i := range 6 {
 		key := fmt.Sprint(strings.Repeat("wide", 200), i)
 		f.values[key] = []byte(marker(fmt.Sprint("wide", i%2)))
-		tx.Put([]byte(key), graven.Bytes(f.values[key]), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes(f.values[key]), vault.PutOptions{})
 	}
 	_, err := f.Vault.Commit(ctx, tx)
 	f.changed(0, err)
@@ -153,11 +158,11 @@ func TestARestoreResumes(t *testing.T) {
 		g, from := f.elsewhere(), &metered{Objects: early, breakAfter: 2500}
 		hook, failed := failFrom(n)
 		early.Before = hook
-		if _, _, err := g.restoreHere(from, graven.RestoreOptions{}); *failed != isOutage(err) || !*failed && err != nil {
+		if _, _, err := g.restoreHere(from, backup.RestoreOptions{}); *failed != isOutage(err) || !*failed && err != nil {
 			t.Fatalf("request %d: %v", n, err)
 		}
 		from.Objects = f.bucket
-		r, _, err := g.restoreHere(from, graven.RestoreOptions{})
+		r, _, err := g.restoreHere(from, backup.RestoreOptions{})
 		// A finished restore does not lend its open blocks to sealed ones.
 		if f.Must(err); r.Size != size || *failed && from.bytes != whole.bytes || from.bytes > whole.bytes+3000 {
 			t.Fatalf("request %d: size %d of %d, with %d bytes downloaded instead of %d", n, r.Size, size, from.bytes, whole.bytes)
@@ -180,12 +185,12 @@ func TestPowerCutDuringARestore(t *testing.T) {
 	g := f.elsewhere()
 	mem := g.Disk.(*fsx.Mem)
 	mem.Record()
-	_, _, err := g.restoreHere(f.bucket, graven.RestoreOptions{})
+	_, _, err := g.restoreHere(f.bucket, backup.RestoreOptions{})
 	f.Must(err)
 	vaulttest.EachCrash(t, mem, 1, func(state *fsx.CrashState, _ int) error {
 		after := f.elsewhere()
 		after.Disk = state.Disk
-		_, _, err := after.restoreHere(f.bucket, graven.RestoreOptions{})
+		_, _, err := after.restoreHere(f.bucket, backup.RestoreOptions{})
 		return err
 	})
 }
@@ -196,14 +201,14 @@ func TestKeptDownloadsAreNotTrusted(t *testing.T) {
 	f.fill("a", "")
 	f.backup()
 	g := f.elsewhere()
-	if _, _, err := g.restoreHere(&metered{Objects: f.bucket, breakAfter: -1}, graven.RestoreOptions{}); !isOutage(err) {
+	if _, _, err := g.restoreHere(&metered{Objects: f.bucket, breakAfter: -1}, backup.RestoreOptions{}); !isOutage(err) {
 		t.Fatalf("with bodies that never begin: %v", err)
 	}
 	stage := fsx.NewDir(fsx.Under(g.Disk, "vaults/.new-copy-main"), fsx.Rules{{Pattern: "**", Verbs: fsx.Replace}})
 	for i, v := range f.under("") {
 		f.Must(stage.Replace(strings.TrimPrefix(v.Key, place.Prefix), make([]byte, len(v.Data)+i%3-1)))
 	}
-	_, _, err := g.restoreHere(f.bucket, graven.RestoreOptions{})
+	_, _, err := g.restoreHere(f.bucket, backup.RestoreOptions{})
 	f.Must(err)
 	g.openRestored(nil)
 	g.expectValues(nil)
@@ -249,7 +254,7 @@ func TestLeaveBlocks(t *testing.T) {
 	f.backup()
 	whole, ranges, g := &metered{Objects: f.bucket}, &metered{Objects: f.bucket}, f.elsewhere()
 	f.mustRestore(whole)
-	r, _, err := g.restoreHere(ranges, graven.RestoreOptions{LeaveBlocks: true})
+	r, _, err := g.restoreHere(ranges, backup.RestoreOptions{LeaveBlocks: true})
 	if f.Must(err); r.LeftBlocks < 4 || int64(whole.bytes-ranges.bytes) < r.LeftBytes*9/10 {
 		t.Fatalf("%d of %d bytes were downloaded for %+v", ranges.bytes, whole.bytes, r)
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // maxNote bounds a signed checkpoint, in bytes.
@@ -38,7 +38,7 @@ func (r *Reader) Rewind(ctx context.Context, size uint64) error {
 		return err
 	}
 	if found.index == nil {
-		return fmt.Errorf("%w: the archive has no intact backup with at most %d records", graven.ErrInvalid, size)
+		return fmt.Errorf("%w: the archive has no intact backup with at most %d records", base.ErrInvalid, size)
 	}
 	r.index, r.Notes = found.index, notes
 	return nil

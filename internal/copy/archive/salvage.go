@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record"
 )
@@ -34,7 +34,7 @@ func OpenDamaged(ctx context.Context, objects Objects, prefix string, before tim
 		s.List = backupset.NewList(name)
 	}
 	others, err := objects.Folders(ctx, prefix+backupset.Others+"/")
-	others = slices.DeleteFunc(others, func(name string) bool { return graven.CheckName(name) != nil || !before.IsZero() })
+	others = slices.DeleteFunc(others, func(name string) bool { return base.CheckName(name) != nil || !before.IsZero() })
 	s.List = backupset.NewList(s.List[0], append(others, s.List...)...)
 	return s, err
 }
@@ -51,7 +51,7 @@ func (s *Saved) firstName(ctx context.Context) (string, error) {
 		}
 		in := &joined{ctx: ctx, dir: r.dir, left: []byteRange{{l.Object, 0, min(l.Size, record.MaxLine)}}}
 		text, err := io.ReadAll(in)
-		if err = errors.Join(err, in.Close()); err != nil && !errors.Is(err, graven.ErrDamaged) {
+		if err = errors.Join(err, in.Close()); err != nil && !errors.Is(err, base.ErrDamaged) {
 			return "", err
 		}
 		line, _, _ := strings.Cut(string(text), "\n")
@@ -103,7 +103,7 @@ func (r *Reader) Manifests(ctx context.Context, above, atMost uint64) iter.Seq2[
 				continue
 			}
 			switch x, err := r.dir.index(ctx, l.Object); {
-			case errors.Is(err, graven.ErrDamaged), errors.Is(err, ErrNoObject):
+			case errors.Is(err, base.ErrDamaged), errors.Is(err, ErrNoObject):
 			case err != nil:
 				yield("", err)
 				return

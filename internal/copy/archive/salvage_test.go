@@ -10,16 +10,22 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/copy/repair"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 )
 
-var salvage = graven.RestoreOptions{Salvage: true}
+var salvage = backup.RestoreOptions{Salvage: true}
 
 // bucketHas reports whether each chunk of a value is in some object.
 func (f *fixture) bucketHas(value []byte) bool {
@@ -79,7 +85,7 @@ func TestSalvageOfEachObject(t *testing.T) {
 				if harm == 0 {
 					g.Must(g.bucket.Delete(ctx, victim.Object))
 				}
-				r, lost, err := g.restoreHere(g.bucket, graven.RestoreOptions{Salvage: true, LeaveBlocks: harm == 0 && i%2 == 0, VKey: f.Vault.VKeys()[0]})
+				r, lost, err := g.restoreHere(g.bucket, backup.RestoreOptions{Salvage: true, LeaveBlocks: harm == 0 && i%2 == 0, VKey: f.Vault.VKeys()[0]})
 				ofLog := strings.Contains(victim.Key, "/log-") || bytes.Contains(victim.Data, []byte(" log 0\n"))
 				if g.Must(err); r.Size < size && (!ofLog || r.Size < sizeBefore[victim.Object] || r.Newest != size) || valuesAt[r.Size] == nil {
 					t.Fatalf("of size %d, it salvaged %+v", size, r)
@@ -113,7 +119,7 @@ func TestSalvageWithoutIndexes(t *testing.T) {
 	f.fill("b", "")
 	size := f.backup().Size
 	f.Must(f.bucket.Delete(ctx, f.under("index/")[1].Object))
-	if r, _, err := f.elsewhere().restoreHere(f.bucket, graven.RestoreOptions{}); err != nil || r.Size != first || r.Newest != size {
+	if r, _, err := f.elsewhere().restoreHere(f.bucket, backup.RestoreOptions{}); err != nil || r.Size != first || r.Newest != size {
 		t.Fatalf("a plain restore without the newest index: %+v, %v", r, err)
 	}
 	for _, v := range slices.Concat(f.under("index/"), f.under("vaults.txt"), f.under("meta/"), f.under("backup.txt")) {
@@ -144,7 +150,7 @@ func TestSalvageWithoutIndexes(t *testing.T) {
 func (f *fixture) folderBackup(disk fsx.Disk) fsx.Disk {
 	f.T.Helper()
 	f.settle()
-	_, err := f.Store.Backup(ctx, "main", disk, graven.BackupOptions{LedgerOnly: true})
+	_, err := backup.Run(ctx, f.Store, "main", disk, backup.Options{})
 	f.Must(err)
 	return disk
 }
@@ -163,7 +169,7 @@ func TestASalvagedVaultGoesOn(t *testing.T) {
 		f.Must(f.bucket.Delete(ctx, f.holding(key)[0].Object))
 	}
 	g := f.elsewhere()
-	if _, _, err := g.restoreHere(f.bucket, graven.RestoreOptions{}); !errors.Is(err, graven.ErrDamaged) {
+	if _, _, err := g.restoreHere(f.bucket, backup.RestoreOptions{}); !errors.Is(err, base.ErrDamaged) {
 		t.Fatalf("a plain restore: %v", err)
 	}
 	_, lost, err := g.restoreHere(f.bucket, salvage)
@@ -176,10 +182,10 @@ func TestASalvagedVaultGoesOn(t *testing.T) {
 		g.expectValues(lost)
 		g.expectCheck(len(lost) > 0)
 		g.backup()
-		o := graven.RestoreOptions{Salvage: len(lost) > 0}
+		o := backup.RestoreOptions{Salvage: len(lost) > 0}
 		_, fromBucket, err := g.elsewhere().restoreHere(g.bucket, o)
 		f.Must(err)
-		_, fromFolder, err := g.elsewhere().restoreFiles(graven.BackupIn(g.folderBackup(folder)), o)
+		_, fromFolder, err := g.elsewhere().restoreFiles(backup.In(g.folderBackup(folder)), o)
 		if f.Must(err); !maps.Equal(fromBucket, lost) || !maps.Equal(fromFolder, lost) {
 			t.Fatalf("the vault has lost %v, its archive %v, and its backup %v", lost, fromBucket, fromFolder)
 		}
@@ -194,9 +200,9 @@ func TestASalvagedVaultGoesOn(t *testing.T) {
 	roundTrip()
 
 	f.Must(g.Store.Close())
-	store, err := graven.Open(ctx, g.Host(), graven.Options{})
+	store, err := store.Open(ctx, g.Host(), base.Options{}, scrub.New)
 	f.Must(err)
-	if r, err := store.Repair(ctx, "main", intact, graven.RepairOptions{}); err != nil || r.Failed() {
+	if r, err := repair.Run(ctx, store, "main", intact, repair.Options{}); err != nil || r.Failed() {
 		t.Fatalf("the repair: %+v, %v", r, err)
 	}
 	f.Must(store.Close())
@@ -218,7 +224,7 @@ func TestSalvageOfAFolder(t *testing.T) {
 		}
 		folder := whole.Clone()
 		f.Must(folder.Remove(name))
-		r, lost, err := f.elsewhere().restoreFiles(graven.BackupIn(folder), graven.RestoreOptions{Salvage: true, Checkpoints: [][]byte{earlier}})
+		r, lost, err := f.elsewhere().restoreFiles(backup.In(folder), backup.RestoreOptions{Salvage: true, Checkpoints: [][]byte{earlier}})
 		if err != nil || strings.HasPrefix(name, "log/") != (r.Size == size) {
 			t.Fatalf("without %s: %+v, %v", name, r, err)
 		}
@@ -238,9 +244,9 @@ func TestSalvageWithoutTheStubsOfDisposals(t *testing.T) {
 	f.put("kept", "", 10)
 	f.Put("small", []byte("small"), "visits", "")
 	f.Put("large", make([]byte, 9000), "visits", "")
-	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
+	f.changed(retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
 	f.Clock.Pass(day)
-	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by})
+	_, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: by})
 	f.Must(err)
 	folder := f.folderBackup(fsx.NewMem())
 	for name := range retentiontest.Files(t, fsx.Under(folder, "blocks/disposed")) {
@@ -248,7 +254,7 @@ func TestSalvageWithoutTheStubsOfDisposals(t *testing.T) {
 	}
 	for range 2 {
 		g := f.elsewhere()
-		if _, lost, err := g.restoreFiles(graven.BackupIn(folder), salvage); err != nil || len(lost) != 1 || !lost["large"] {
+		if _, lost, err := g.restoreFiles(backup.In(folder), salvage); err != nil || len(lost) != 1 || !lost["large"] {
 			t.Fatalf("lost %v, %v", lost, err)
 		}
 		g.openRestored(f)

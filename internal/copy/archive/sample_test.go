@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/testkit/archivetest"
 )
@@ -37,7 +38,7 @@ func TestAVanishedVaultFailsTheRoundsToABucket(t *testing.T) {
 	round := func(end *retention.End, leads func(string) bool) (result error) {
 		w := f.follow(archive.FollowOptions{
 			Leads: leads, Tombstone: func(string) (*retention.End, error) { return end, nil },
-			Archived: func(_ context.Context, _ *graven.Vault, _ uint64, err error) { result = err },
+			Archived: func(_ context.Context, _ *vault.Vault, _ uint64, err error) { result = err },
 		})
 		w.round()
 		w.Close()
@@ -45,7 +46,7 @@ func TestAVanishedVaultFailsTheRoundsToABucket(t *testing.T) {
 	}
 	expectVanished := func() {
 		t.Helper()
-		if err := round(nil, nil); !errors.Is(err, graven.ErrDamaged) || !strings.Contains(err.Error(), "vault gone is in the archive") {
+		if err := round(nil, nil); !errors.Is(err, base.ErrDamaged) || !strings.Contains(err.Error(), "vault gone is in the archive") {
 			t.Errorf("without a tombstone, the round gives %v", err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // The hash of a growing file is continued from its state, so the earlier bytes need not be read again. A state that does
@@ -59,7 +59,7 @@ func (d folder) fetchTail(ctx context.Context, f *file) error {
 			_, err = io.ReadFull(body, tail[int64(len(tail))-n:])
 			_ = body.Close() // it was only read
 		}
-		if err != nil && !slices.ContainsFunc([]error{ErrNoObject, graven.ErrDamaged, io.EOF, io.ErrUnexpectedEOF}, func(e error) bool { return errors.Is(err, e) }) {
+		if err != nil && !slices.ContainsFunc([]error{ErrNoObject, base.ErrDamaged, io.EOF, io.ErrUnexpectedEOF}, func(e error) bool { return errors.Is(err, e) }) {
 			return err
 		}
 		tail = tail[:int64(len(tail))-n]

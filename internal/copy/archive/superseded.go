@@ -8,17 +8,17 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // ErrSuperseded means that an earlier backup cannot be restored because later ones have deleted some of its objects, as
-// they should. It is no damage, and matches [graven.ErrNotFound].
-var ErrSuperseded = fmt.Errorf("%w: the archive does not keep that recovery point", graven.ErrNotFound)
+// they should. It is no damage, and matches [base.ErrNotFound].
+var ErrSuperseded = fmt.Errorf("%w: the archive does not keep that recovery point", base.ErrNotFound)
 
 // Explain returns the error for a restore from r that has failed. It replaces damage by [ErrSuperseded] if objects of
 // the backup are gone, and later indexes account for every one of them.
 func (r *Reader) Explain(ctx context.Context, failure error, now time.Time) error {
-	if r.index == nil || !errors.Is(failure, graven.ErrDamaged) {
+	if r.index == nil || !errors.Is(failure, base.ErrDamaged) {
 		return failure
 	}
 	why, err := r.whySuperseded(ctx, now)

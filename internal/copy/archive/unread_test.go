@@ -7,18 +7,22 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/evict"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func (f *fixture) holdKey(key string) {
-	f.changed(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: key}, by))
+	f.changed(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: key}, by))
 }
 
-func (f *fixture) backupLacks(permission string, o graven.BackupOptions) {
+func (f *fixture) backupLacks(permission string, o backup.Options) {
 	f.T.Helper()
 	if _, err := f.tryBackup(o); !errors.Is(err, archive.ErrNotLocked) || !strings.Contains(err.Error(), permission) {
 		f.T.Errorf("without %s: %v", permission, err)
@@ -29,11 +33,11 @@ func (f *fixture) backupLacks(permission string, o graven.BackupOptions) {
 func (f *fixture) evictAll(unlocked bool) (int, error) {
 	vaults, err := f.archive().Begin(ctx, []string{"main"}, map[string]string{"main": f.Vault.ID().String()})
 	f.Must(err)
-	_, err = vaults["main"].Backup(ctx, archive.Source(f.Vault), graven.BackupOptions{})
+	_, err = vaults["main"].Backup(ctx, archive.Source(f.Vault), backup.Options{})
 	f.Must(err)
-	e, err := f.Vault.Evictor()
+	e, err := evict.New(f.Vault)
 	f.Must(err)
-	r, err := e.Run(ctx, graven.EvictOptions{AllowUnlocked: unlocked, Locate: func(ctx context.Context, id record.ID) (b graven.ArchivedBlock, err error) {
+	r, err := e.Run(ctx, evict.Options{AllowUnlocked: unlocked, Locate: func(ctx context.Context, id record.ID) (b evict.Copy, err error) {
 		b.Location, b.LockedUntil, b.Held, err = vaults["main"].Locate(ctx, id)
 		return b, err
 	}})
@@ -47,8 +51,8 @@ func TestUnreadHoldIsNotReleased(t *testing.T) {
 	f.Must(f.bucket.Hold(ctx, f.holding("scan")[0].Object, true))
 	f.bucket.HidesHolds = true
 	f.holdKey("scan")
-	f.backupLacks("s3:GetObjectLegalHold", graven.BackupOptions{})
-	f.changed(f.Vault.Retention().ReleaseHold(ctx, "case", nil, by))
+	f.backupLacks("s3:GetObjectLegalHold", backup.Options{})
+	f.changed(retentionadmin.New(f.Vault).ReleaseHold(ctx, "case", nil, by))
 	f.backup()
 	if !f.lockOf("scan").Hold {
 		t.Error("the owner's hold was released")
@@ -63,9 +67,9 @@ func TestUnreadDateIsNotShortened(t *testing.T) {
 	owners := archive.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(10 * year)}
 	f.Must(f.bucket.Retain(ctx, f.holding("scan")[0].Object, owners, false))
 	f.bucket.HidesDates = true
-	f.backupLacks("s3:GetObjectRetention", graven.BackupOptions{Verify: true})
+	f.backupLacks("s3:GetObjectRetention", backup.Options{Verify: true})
 	f.Class("scans", "1y", retention.Compliance, false)
-	f.backupLacks("s3:GetObjectRetention", graven.BackupOptions{})
+	f.backupLacks("s3:GetObjectRetention", backup.Options{})
 	if got := f.lockOf("scan"); got != owners {
 		t.Errorf("the owner's lock has become %+v", got)
 	}
@@ -91,7 +95,7 @@ func TestUnreadLockAndEviction(t *testing.T) {
 	f := newFixture(t)
 	f.put("scan", "", 9000)
 	f.bucket.HidesDates = true
-	if n, err := f.evictAll(false); n != 0 || !errors.Is(err, graven.ErrDenied) {
+	if n, err := f.evictAll(false); n != 0 || !errors.Is(err, base.ErrDenied) {
 		t.Errorf("%d blocks were evicted: %v", n, err)
 	}
 	if n, err := f.evictAll(true); n != 1 || err != nil {
@@ -103,7 +107,7 @@ func TestOnlyCopyKeepsItsHold(t *testing.T) {
 	for name, end := range map[string]func(*fixture){
 		"a period": func(f *fixture) { f.Class("main", "1y", retention.Governance, false) },
 		"a recall": func(f *fixture) {
-			_, _, err := f.Vault.Recall(ctx)
+			_, _, err := evict.Recall(ctx, f.Vault)
 			f.Must(err)
 		},
 	} {
@@ -113,7 +117,7 @@ func TestOnlyCopyKeepsItsHold(t *testing.T) {
 		if n, err := f.evictAll(false); n != 1 || err != nil {
 			t.Fatalf("%d blocks were evicted: %v", n, err)
 		}
-		f.changed(f.Vault.Retention().ReleaseHold(ctx, "case", nil, by))
+		f.changed(retentionadmin.New(f.Vault).ReleaseHold(ctx, "case", nil, by))
 		for range 2 {
 			notes := strings.Join(notice.Texts(f.backup().Notes), "\n")
 			if !f.lockOf("scan").Hold || !strings.Contains(notes, "only copies") {
@@ -130,7 +134,7 @@ func TestOnlyCopyKeepsItsHold(t *testing.T) {
 
 func (f *fixture) mustBeSuperseded(before time.Time) {
 	f.T.Helper()
-	if _, err := f.restore(f.bucket, before); !errors.Is(err, archive.ErrSuperseded) || errors.Is(err, graven.ErrDamaged) {
+	if _, err := f.restore(f.bucket, before); !errors.Is(err, archive.ErrSuperseded) || errors.Is(err, base.ErrDamaged) {
 		f.T.Errorf("the earlier backup: %v", err)
 	}
 }
@@ -143,14 +147,14 @@ func TestDisposalSupersedesABackup(t *testing.T) {
 	f.put("other", "", 9000)
 	f.backup()
 	before := f.Clock.Now().Add(time.Hour)
-	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Governance, Closed: true}, by))
+	f.changed(retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Governance, Closed: true}, by))
 	f.Clock.Pass(2 * time.Hour)
-	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by})
+	_, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: by})
 	f.Must(err)
 	f.backup()
 	f.mustBeSuperseded(before)
 	f.Must(f.bucket.Delete(ctx, f.holding("other")[0].Object))
-	if _, err := f.restore(f.bucket, before); !errors.Is(err, graven.ErrDamaged) {
+	if _, err := f.restore(f.bucket, before); !errors.Is(err, base.ErrDamaged) {
 		t.Errorf("a block that no disposal names is lost too: %v", err)
 	}
 }

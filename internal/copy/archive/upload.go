@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/util/syncx"
 )
 
@@ -101,9 +101,9 @@ func (p *pass) put(u upload) (part, error) {
 func (p *pass) stepAfter(s step, u upload, err error) step {
 	given := p.settings.Default(p.now())
 	switch {
-	case s < overwriting && (isFinal(u.key) || !errors.Is(err, graven.ErrDenied)):
+	case s < overwriting && (isFinal(u.key) || !errors.Is(err, base.ErrDenied)):
 		return overwriting
-	case s < withoutHold && p.settings.Unread && errors.Is(err, graven.ErrDenied): // a policy may demand a lock
+	case s < withoutHold && p.settings.Unread && errors.Is(err, base.ErrDenied): // a policy may demand a lock
 		return withoutHold
 	case s < withoutHold && p.settings.Unread:
 		return withoutLock

@@ -13,7 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
@@ -61,18 +62,18 @@ type Vault struct {
 }
 
 // Backup uploads what the archive lacks, brings the locks up to date, and deletes what is no longer needed. It has the
-// errors of [graven.Store.Backup] and of a [Bucket]. It goes on past failures that concern single objects; see
+// errors of [backup.Run] and of a [Bucket]. It goes on past failures that concern single objects; see
 // [Archived]. It never saves keys.
-func (v *Vault) Backup(ctx context.Context, from graven.BackupSource, o graven.BackupOptions) (*graven.BackupReport, error) {
+func (v *Vault) Backup(ctx context.Context, from backup.Source, o backup.Options) (*backup.Report, error) {
 	return v.backup(ctx, from, o, false)
 }
 
 // backup with continuous set gives only a short lock to what the next backup replaces.
-func (v *Vault) backup(ctx context.Context, from graven.BackupSource, o graven.BackupOptions, continuous bool) (*graven.BackupReport, error) {
+func (v *Vault) backup(ctx context.Context, from backup.Source, o backup.Options, continuous bool) (*backup.Report, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	p := &pass{
-		Vault: v, ctx: ctx, options: o, continuous: continuous, report: &graven.BackupReport{Vault: v.name, Notes: notice.Plain(v.notes)},
+		Vault: v, ctx: ctx, options: o, continuous: continuous, report: &backup.Report{Vault: v.name, Notes: notice.Plain(v.notes)},
 		lacks: map[string]bool{}, extra: map[string]part{}, postponed: map[string]bool{}, stored: map[[2]string]part{},
 		known: sync.OnceValue(func() map[Object]*part { return v.last.objects() }),
 	}
@@ -94,7 +95,7 @@ func (v *Vault) backup(ctx context.Context, from graven.BackupSource, o graven.B
 
 // Locate prepares an eviction. It returns the [Location] of a sealed block in the newest backup that v has made or read, and the lock that the
 // bucket reports for it. The error matches [fs.ErrNotExist] if that backup or the bucket lacks the block. If it is
-// [graven.ErrDenied], the location is valid, and it is unknown whether the block is locked.
+// [base.ErrDenied], the location is valid, and it is unknown whether the block is locked.
 func (v *Vault) Locate(ctx context.Context, block record.ID) (location string, lockedUntil time.Time, held bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -114,7 +115,7 @@ func (v *Vault) Locate(ctx context.Context, block record.ID) (location string, l
 	if err == nil && !held && !lock.Until.After(v.now()) {
 		err = lock.Unread(o)
 	}
-	if err == nil || errors.Is(err, graven.ErrDenied) {
+	if err == nil || errors.Is(err, base.ErrDenied) {
 		if err := v.claim(ctx); err != nil {
 			return "", time.Time{}, false, fmt.Errorf("%w: writing %s: %v", ErrUnavailable, evictorFile, err)
 		}
@@ -126,10 +127,10 @@ func (v *Vault) Locate(ctx context.Context, block record.ID) (location string, l
 type pass struct {
 	*Vault
 	ctx        context.Context
-	options    graven.BackupOptions
+	options    backup.Options
 	continuous bool
 	copiedNode bool // see [backupwire.NodeFolderFile]
-	report     *graven.BackupReport
+	report     *backup.Report
 
 	listing        []Listed                // of the vault's folder; nil unless this pass has audited it
 	lacks          map[string]bool         // files of the last backup that are missing or damaged
@@ -153,7 +154,7 @@ func (p *pass) note(format string, args ...any) {
 	p.report.Notes = notice.Add(p.report.Notes, notice.Sprintf(format, args...))
 }
 
-func (p *pass) run(from graven.BackupSource) error {
+func (p *pass) run(from backup.Source) error {
 	every := auditEvery
 	if len(p.setbacks) > 0 || p.unreadable.err != nil { // the bucket's owner may put that right
 		every = idleEvery

@@ -16,6 +16,7 @@ import (
 	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 	"graven/internal/util/iox"
@@ -220,7 +221,7 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, held *H
 }
 
 func warningsOf(s Store, name string, v *vault.Vault) []notice.Notice {
-	warnings := append(retentionadmin.New(forWarnings(s, v)).Warnings(), CapacityWarnings(v.Ledger())...)
+	warnings := append(retentionadmin.New(forWarnings(s, v)).Warnings(), check.CapacityWarnings(v.Ledger())...)
 	if warning := s.Unrecovered(name); warning != "" {
 		warnings = append(warnings, notice.Backup.Of(warning))
 	}

@@ -5,14 +5,15 @@ import (
 	"maps"
 	"testing"
 
-	"graven"
 	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -27,12 +28,12 @@ func TestANewHoldAddsWhatTheWholeLogGives(t *testing.T) {
 		{retention.Scope{Kind: retention.OfTable, Value: "orders"}, false},
 		{retention.Scope{Kind: retention.OfClass, Value: "people"}, true},
 	} {
-		f := retentiontest.New(t, graven.Options{})
+		f := retentiontest.New(t, base.Options{})
 		endBlocks := func() { f.Must((*vault.Vault)(f.Vault).SealBlocks(t.Context(), []string{"main", "people"})) }
 		f.Class("people", "none", retention.Governance, true)
 		f.Put("people/ann/before the binding", []byte("0"), "", "")
 		endBlocks()
-		_, err := f.Vault.Retention().Bind(t.Context(), retention.Binding{
+		_, err := retentionadmin.New(f.Vault).Bind(t.Context(), retention.Binding{
 			Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "people/"}, SubjectSegment: 2,
 		}, retentiontest.By)
 		f.Must(err)
@@ -42,10 +43,10 @@ func TestANewHoldAddsWhatTheWholeLogGives(t *testing.T) {
 		}
 		f.Put("elsewhere", []byte("5"), "people", "ann")
 		endBlocks()
-		rows := &graven.Tx{}
+		rows := &vault.Tx{}
 		rows.In(record.SpaceSQL)
-		rows.Put(retain.DefinitionKey("orders"), graven.Bytes([]byte(`{"name":"orders","table":12}`)), graven.PutOptions{})
-		rows.Put(append(retain.TableKeys(12), "a0 1"...), graven.Bytes([]byte("{}")), graven.PutOptions{})
+		rows.Put(retain.DefinitionKey("orders"), vault.Bytes([]byte(`{"name":"orders","table":12}`)), vault.PutOptions{})
+		rows.Put(append(retain.TableKeys(12), "a0 1"...), vault.Bytes([]byte("{}")), vault.PutOptions{})
 		_, err = f.Vault.Commit(t.Context(), rows)
 		f.Must(err)
 		endBlocks()
@@ -56,7 +57,7 @@ func TestANewHoldAddsWhatTheWholeLogGives(t *testing.T) {
 		}
 		before, _ := keepsSince(0)
 		since := f.Vault.View().Size()
-		_, err = f.Vault.Retention().PlaceHold(t.Context(), "case", c.scope, retentiontest.By)
+		_, err = retentionadmin.New(f.Vault).PlaceHold(t.Context(), "case", c.scope, retentiontest.By)
 		f.Must(err)
 		added, whole := keepsSince(since)
 		got := maps.Clone(before)

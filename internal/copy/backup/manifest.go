@@ -54,7 +54,7 @@ const (
 
 	// What a manifest may cost before anything in it is verified. In memory a file
 	// is 64 bytes, for the moment when the list grows almost twice that.
-	maxBackupFiles  = 2 << 20
+	maxBackupFiles  = vaultdir.MaxBackupFiles
 	maxManifestLine = 64 << 10
 	MaxManifest     = maxBackupFiles*192 + 2*vaultdir.MaxCheckpoint // bytes: no file has longer lines on an average
 )

@@ -22,10 +22,12 @@ import (
 	"graven/internal/storage/fsx"
 )
 
-// Receive is [Run] for a vault on another machine. Only the bytes that the folder lacks are transferred. owner names this
-// process in the folder's lock.
-func Receive(ctx context.Context, from Source, target fsx.Disk, owner string, o Options) (*Report, error) {
-	return receiveWith(ctx, from, target, owner, o, resumeFrom, sampleBudget)
+// fetchOwner names a process without a store in the lock of a backup.
+const fetchOwner = "a backup from another machine"
+
+// Receive is [Run] for a vault on another machine. Only the bytes that the folder lacks are transferred.
+func Receive(ctx context.Context, from Source, target fsx.Disk, o Options) (*Report, error) {
+	return receiveWith(ctx, from, target, fetchOwner, o, resumeFrom, sampleBudget)
 }
 
 func receiveWith(ctx context.Context, from Source, target fsx.Disk, owner string, o Options, resumeFrom int64, budget budgetFunc) (report *Report, err error) {
@@ -48,8 +50,8 @@ func receiveWith(ctx context.Context, from Source, target fsx.Disk, owner string
 }
 
 // BeginReceiving is [Begin] without a store.
-func BeginReceiving(target fsx.Disk, owner string) error {
-	return Begin(ownerOnly{owner: owner}, target)
+func BeginReceiving(target fsx.Disk) error {
+	return Begin(ownerOnly{owner: fetchOwner}, target)
 }
 
 // ownerOnly stands in for a store where only the name of this process is needed.

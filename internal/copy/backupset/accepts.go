@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io"
 
-	"graven"
+	"graven/internal/storage/fsx"
 )
 
 // Accepts refuses a folder with the backup of another store, or with files that are no backup, as [Begin] would. It locks
@@ -21,7 +21,7 @@ func Accepts(s Store, dir string, all []string) (err error) {
 	if len(f.List) > 0 {
 		return nil
 	}
-	if err := s.BeginBackup(untilLock{f.disk}); !errors.Is(err, errAccepted) {
+	if err := markUnfinished(s, untilLock{f.disk}); !errors.Is(err, errAccepted) {
 		return err
 	}
 	return nil
@@ -30,6 +30,6 @@ func Accepts(s Store, dir string, all []string) (err error) {
 var errAccepted = errors.New("the folder is fit for a backup")
 
 // untilLock ends a backup at its lock, which it takes after it has judged the folder and before it writes.
-type untilLock struct{ graven.Disk }
+type untilLock struct{ fsx.Disk }
 
 func (untilLock) Lock(string, string) (io.Closer, error) { return nil, errAccepted }

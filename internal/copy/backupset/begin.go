@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/storage/fsx"
 )
 
@@ -22,7 +22,7 @@ type Writer struct {
 
 // Begin locks a folder and adds vaults of a store to its list. names[0] goes to the top if no vault is
 // there yet. all names every vault of the store. A folder that holds anything but a backup of this store
-// is refused unchanged, with [graven.ErrNotEmpty], [graven.ErrConflict] or [graven.ErrDamaged].
+// is refused unchanged, with [base.ErrNotEmpty], [base.ErrConflict] or [base.ErrDamaged].
 func Begin(s Store, dir string, names, all []string) (_ *Writer, err error) {
 	f, err := Open(dir)
 	if err != nil {
@@ -30,8 +30,8 @@ func Begin(s Store, dir string, names, all []string) (_ *Writer, err error) {
 	}
 	w := &Writer{Folder: f}
 	if err := w.begin(s, names, all); err != nil {
-		if errors.Is(err, fsx.ErrNoSpace) && !errors.Is(err, graven.ErrFull) {
-			err = fmt.Errorf("%w: %w", graven.ErrFull, err)
+		if errors.Is(err, fsx.ErrNoSpace) && !errors.Is(err, base.ErrFull) {
+			err = fmt.Errorf("%w: %w", base.ErrFull, err)
 		}
 		return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), w.Close())
 	}
@@ -43,7 +43,7 @@ func (w *Writer) begin(s Store, names, all []string) (err error) {
 		return err // before anything is written
 	}
 	if len(w.List) == 0 {
-		if err := s.BeginBackup(w.disk); err != nil {
+		if err := markUnfinished(s, w.disk); err != nil {
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ func (w *Writer) plan(s Store, names, all []string) (List, error) {
 		return id != "" && id == identify(fsx.Under(w.disk, w.List.Path(name))).ID
 	}) {
 		top := w.top()
-		return nil, fmt.Errorf("%w: the target holds a backup of vault %s (%s), which this store does not have; choose another directory", graven.ErrConflict, top.ID, top.Name)
+		return nil, fmt.Errorf("%w: the target holds a backup of vault %s (%s), which this store does not have; choose another directory", base.ErrConflict, top.ID, top.Name)
 	}
 	switch {
 	case len(w.List) > 0:

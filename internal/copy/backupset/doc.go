@@ -1,6 +1,6 @@
 // Package backupset keeps the backups of several vaults in one folder.
 //
-// The folder itself is the backup of one vault, exactly as [graven.Store.Backup] writes it, so every
+// The folder itself is the backup of one vault, exactly as [backup.Run] writes it, so every
 // tool that reads such a backup keeps working. Each other vault is a backup of the same kind in a
 // subfolder. A list names them all:
 //
@@ -15,7 +15,7 @@
 //	folder, err := backupset.Begin(store, dir, names, names)
 //	defer folder.Close()
 //	for _, name := range names {
-//		report, err := local.Backup(ctx, store, name, folder.Dir(name), graven.BackupOptions{LedgerOnly: true})
+//		report, err := local.Backup(ctx, store, name, folder.Dir(name), backup.Options{LedgerOnly: true})
 //	}
 //
 // docs/format.md specifies the list.

@@ -10,7 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
 )
@@ -56,7 +58,7 @@ func (f *Folder) load() error {
 	for _, e := range entries {
 		_, err := f.disk.Stat(Others + "/" + e.Name + "/backup.txt")
 		absent := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fsx.ErrNotFolder) || err != nil && !e.Dir
-		if !absent && graven.CheckName(e.Name) == nil {
+		if !absent && base.CheckName(e.Name) == nil {
 			found = append(found, e.Name)
 		}
 	}
@@ -70,7 +72,7 @@ func (f *Folder) load() error {
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		f.ListErr = damaged("the file is missing")
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		f.ListErr = err
 	default:
 		return err
@@ -95,13 +97,13 @@ func (f *Folder) readList() (List, error) {
 }
 
 // top identifies the vault at the top of the folder; the zero value means that nothing there tells.
-func (f *Folder) top() graven.VaultInfo { return identify(f.disk) }
+func (f *Folder) top() vaultdir.VaultInfo { return identify(f.disk) }
 
-func identify(disk fsx.Disk) graven.VaultInfo {
-	if b, err := graven.DescribeBackup(disk); err == nil {
-		return graven.VaultInfo{ID: b.ID, Name: b.Vault}
+func identify(disk fsx.Disk) vaultdir.VaultInfo {
+	if b, err := backup.Describe(disk); err == nil {
+		return vaultdir.VaultInfo{ID: b.ID, Name: b.Vault}
 	}
-	return graven.DescribeVault(disk)
+	return vaultdir.DescribeVault(disk)
 }
 
 // Has reports whether the list names a vault.
@@ -116,8 +118,8 @@ func (f *Folder) Dir(name string) string {
 }
 
 // Describe reads the manifest of a vault's backup.
-func (f *Folder) Describe(name string) (graven.BackupInfo, error) {
-	return graven.DescribeBackup(fsx.Under(f.disk, f.List.Path(name)))
+func (f *Folder) Describe(name string) (backup.Info, error) {
+	return backup.Describe(fsx.Under(f.disk, f.List.Path(name)))
 }
 
 // Owner returns the vault of a store whose backup is at the top of the folder. It returns "" if the

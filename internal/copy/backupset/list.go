@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/util/textfile"
 )
 
@@ -52,7 +52,7 @@ func (l List) Text() []byte {
 }
 
 // ReadList reads a list, also one that an editor has saved in another form. The error matches
-// [graven.ErrDamaged] for any other change, and [graven.ErrUnsupported] for a newer version.
+// [base.ErrDamaged] for any other change, and [base.ErrUnsupported] for a newer version.
 func ReadList(r io.Reader) (List, error) {
 	text, err := textfile.Read(r, maxList)
 	if long := (*textfile.LimitError)(nil); errors.As(err, &long) || errors.Is(err, textfile.ErrEncoding) {
@@ -65,7 +65,7 @@ func ReadList(r io.Reader) (List, error) {
 	if !ok {
 		first, _, _ := strings.Cut(rest, "\n")
 		if version, ok := strings.CutPrefix(first, listPrefix); ok && endsWithItsHash(text) {
-			return nil, fmt.Errorf("%w: a newer release wrote %s in version %.20q, and this program supports only version 1; upgrade Graven", graven.ErrUnsupported, ListFile, version)
+			return nil, fmt.Errorf("%w: a newer release wrote %s in version %.20q, and this program supports only version 1; upgrade Graven", base.ErrUnsupported, ListFile, version)
 		}
 		return nil, damaged("the file does not begin with %q", strings.TrimSpace(listHead))
 	}
@@ -78,7 +78,7 @@ func ReadList(r io.Reader) (List, error) {
 			return list, nil
 		}
 		name, _, _ := strings.Cut(line, " ")
-		if graven.CheckName(name) != nil {
+		if base.CheckName(name) != nil {
 			return nil, damaged("line %d: expected a vault's name and its folder, got %.100q", len(list)+2, line)
 		}
 		list = append(list, name)
@@ -93,5 +93,5 @@ func endsWithItsHash(text []byte) bool {
 }
 
 func damaged(format string, args ...any) error {
-	return fmt.Errorf("%w: %s: %s", graven.ErrDamaged, ListFile, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s: %s", base.ErrDamaged, ListFile, fmt.Sprintf(format, args...))
 }

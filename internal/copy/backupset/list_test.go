@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 func TestList(t *testing.T) {
@@ -27,12 +27,12 @@ func TestList(t *testing.T) {
 		changed := []byte(text)
 		changed[i] ^= 1
 		for _, bad := range []string{text[:i], string(changed), text[:i] + text[i+1:]} {
-			if _, err := ReadList(strings.NewReader(bad)); !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrUnsupported) {
+			if _, err := ReadList(strings.NewReader(bad)); !errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrUnsupported) {
 				t.Errorf("%q: %v", bad, err)
 			}
 		}
 	}
-	if _, err := ReadList(bytes.NewReader(List{"main", "../up"}.Text())); !errors.Is(err, graven.ErrDamaged) {
+	if _, err := ReadList(bytes.NewReader(List{"main", "../up"}.Text())); !errors.Is(err, base.ErrDamaged) {
 		t.Errorf("a name that leaves the folder: %v", err)
 	}
 }

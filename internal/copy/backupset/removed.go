@@ -17,7 +17,7 @@ type Removal struct {
 	Seq uint64 // of the record; 0 for a mirror that lacked it
 }
 
-// Tombstones returns what is left of a removed vault, or nil, as [graven.Store.Tombstone] does.
+// Tombstones returns what is left of a removed vault, or nil, as [store.Store.Tombstone] does.
 type Tombstones func(name string) (*retention.End, error)
 
 // RemovalPrefix and a vault's name are the path of its [Removal]. No vault's name begins with an underscore.

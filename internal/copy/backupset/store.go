@@ -4,19 +4,30 @@ import (
 	"errors"
 	"slices"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
 )
 
-// Store is what a backup needs of a store, which may be on a server. [graven.Store] documents the methods.
+// Store is what a backup needs of a store, which may be on a server. [store.Store] documents the methods.
 type Store interface {
-	Identify(name string) graven.VaultInfo
-	BeginBackup(target graven.Disk) error
+	Identify(name string) vaultdir.VaultInfo
+}
+
+// markUnfinished marks an empty folder as an unfinished backup. Its lock names a local store's owner.
+func markUnfinished(s Store, target fsx.Disk) error {
+	if local, is := s.(backup.Store); is {
+		return backup.Begin(local, target)
+	}
+	return backup.BeginReceiving(target)
 }
 
 // MissingFrom returns the vaults that have a backup in the folder but are not among the store's names.
 // A vault that the store has under another name, as a mirror may, is not missing.
-func (f *Folder) MissingFrom(s *graven.Store, names []string) (missing []string) {
+func (f *Folder) MissingFrom(s *store.Store, names []string) (missing []string) {
 	ids := map[string]bool{}
 	for _, name := range names {
 		ids[s.Identify(name).ID] = true
@@ -43,7 +54,7 @@ func HasWriter(dir string) bool {
 	defer disk.Close()
 	lock, err := disk.LockShared("lock")
 	if err != nil {
-		return errors.Is(err, graven.ErrLocked)
+		return errors.Is(err, base.ErrLocked)
 	}
 	defer lock.Close()
 	return false

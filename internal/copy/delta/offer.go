@@ -207,12 +207,9 @@ func grownFrom(w *ledger.View, size uint64, to goal) (p proof.ConsistencyProof, 
 	return p, w.Ledger().Damaged(err)
 }
 
-// ReadsSuffix ends the names of read ledgers (package reads).
-const ReadsSuffix = ".reads"
-
 // checkNewName refuses that of the read ledger of a vault that is written here.
 func (m *Mirror) checkNewName() error {
-	of, is := strings.CutSuffix(m.name, ReadsSuffix)
+	of, is := strings.CutSuffix(m.name, base.ReadsSuffix)
 	if there, err := m.s.Dir().Exists(vaultdir.VaultsName + "/" + of); !is || !there {
 		return err
 	}

@@ -11,12 +11,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 )
 
@@ -26,9 +27,9 @@ const (
 	listEvery = 60 // rounds between two listings of the place
 )
 
-var errNoBatch = errreason.KeyringIncomplete.Errorf(`%w: the keyring lacks this file; restore it from another backup, or run "%w"`, graven.ErrNoKey, notice.Run("graven keyring write-off"))
+var errNoBatch = errreason.KeyringIncomplete.Errorf(`%w: the keyring lacks this file; restore it from another backup, or run "%w"`, retention.ErrNoKey, notice.Run("graven keyring write-off"))
 
-var errBatchLags = fmt.Errorf("%w: this node has not received the file from its cluster yet; try again, or back up another node", graven.ErrBusy)
+var errBatchLags = fmt.Errorf("%w: this node has not received the file from its cluster yet; try again, or back up another node", base.ErrBusy)
 
 // batchProgress is what a saver remembers of the data keys.
 type batchProgress struct {
@@ -115,11 +116,11 @@ func (s *saver) judge(w *ledger.View, ids []datakeys.BatchID, outcomes []outcome
 			found.unshredded = true
 			found.problem = fmt.Errorf("%s is damaged, so no shred reaches it; restore what it has, or delete it: %w", name, o.unsaved)
 		case errors.Is(o.unsaved, errNoBatch) && o.before.intact && slices.Contains(needed, ids[i]):
-			found.problem = errreason.KeyringIncomplete.Errorf(`%w: only this backup has %s, under other recovery keys; run "%w" with one of them`, graven.ErrNoKey, name, notice.Run("graven keyring restore"))
+			found.problem = errreason.KeyringIncomplete.Errorf(`%w: only this backup has %s, under other recovery keys; run "%w" with one of them`, retention.ErrNoKey, name, notice.Run("graven keyring restore"))
 		case o.unsaved != nil && slices.Contains(needed, ids[i]):
 			found.problem = fmt.Errorf("%s cannot be saved: %w", name, o.unsaved)
 		case o.ahead:
-			found.problem = fmt.Errorf(`%w: %s marks keys as shredded that this keyring still has; run "%w" with this backup to erase them here too`, graven.ErrConflict, name, notice.Run("graven keyring restore"))
+			found.problem = fmt.Errorf(`%w: %s marks keys as shredded that this keyring still has; run "%w" with this backup to erase them here too`, base.ErrConflict, name, notice.Run("graven keyring restore"))
 		case o.differences.Has(datakeys.Lacking | datakeys.Spared):
 			found.problem = fmt.Errorf("%s: %w", name, o.differences.Err())
 		case o.differences.Has(datakeys.Withheld) && !o.before.intact:
@@ -177,7 +178,7 @@ func (s *saver) changed(ctx context.Context, w *ledger.View) ([]datakeys.BatchID
 	}
 	if id, err := s.keys.PseudonymKey(); err == nil { // it has no marker
 		ids = append(ids, datakeys.BatchOf(id))
-	} else if !errors.Is(err, graven.ErrNotFound) {
+	} else if !errors.Is(err, base.ErrNotFound) {
 		return nil, err
 	}
 	since, err := w.At(s.done - 1)

@@ -8,8 +8,8 @@ import (
 	"path"
 	"slices"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
@@ -21,7 +21,7 @@ import (
 
 // Unsaved names the keys of a vault that no key backup has and no signer holds, or returns "". signingCopied says
 // that the ledger's backup has the files of the signing keys. readAll is as for [Vanished]. A mirror needs no keys.
-func Unsaved(ctx context.Context, v *graven.Vault, signingCopied, readAll bool) (string, error) {
+func Unsaved(ctx context.Context, v *vault.Vault, signingCopied, readAll bool) (string, error) {
 	e := (*vault.Vault)(v)
 	if e.Mirror() != "" {
 		return "", nil
@@ -44,7 +44,7 @@ func Unsaved(ctx context.Context, v *graven.Vault, signingCopied, readAll bool) 
 }
 
 // CanSign reports whether a vault has a file for the log's signing key, or a signer that holds the key.
-func CanSign(v *graven.Vault) (bool, error) {
+func CanSign(v *vault.Vault) (bool, error) {
 	e := (*vault.Vault)(v)
 	if there, err := e.Ledger().Dir.Exists(vaultdir.LogKey); there || err != nil {
 		return there, err
@@ -66,14 +66,14 @@ func NameKeys(signing, data bool) string {
 }
 
 // CheckRecipients returns [ErrDropsKey] if [Save] would.
-func CheckRecipients(ctx context.Context, v *graven.Vault, place Place, to Recipients) error {
+func CheckRecipients(ctx context.Context, v *vault.Vault, place Place, to Recipients) error {
 	s := newSaver(v, place, to)
 	f, _ := s.read(ctx, datakeys.KeyBackupState) // the backup reports a place that cannot be read
 	return s.checkDrop(stateOf(f))
 }
 
 // ErrTestCopy refuses a store that would continue the backup of another, which could then no longer use it.
-var ErrTestCopy = fmt.Errorf("%w: the backup belongs to another copy of this store", graven.ErrConflict)
+var ErrTestCopy = fmt.Errorf("%w: the backup belongs to another copy of this store", base.ErrConflict)
 
 // HoldsVault reports whether a directory has the vault with an id, and may write to it.
 func HoldsVault(dir, id string) bool {
@@ -92,9 +92,9 @@ func HasUsersFiles(dir string) bool {
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !drive.IsSystemEntry(e.Name()) })
 }
 
-// CheckDestroyed refuses with [graven.ErrConflict] a backup that a vault knows under a name, and that still has its data
+// CheckDestroyed refuses with [base.ErrConflict] a backup that a vault knows under a name, and that still has its data
 // keys. The backup of another copy, whose shred marks the vault has refused, may stay.
-func CheckDestroyed(ctx context.Context, v *graven.Vault, name string, getenv func(string) string) error {
+func CheckDestroyed(ctx context.Context, v *vault.Vault, name string, getenv func(string) string) error {
 	known := (*vault.Vault)(v).Ledger().DataKeys.Copy(name)
 	if known.Name == "" || known.Refused != "" {
 		return nil
@@ -104,11 +104,11 @@ func CheckDestroyed(ctx context.Context, v *graven.Vault, name string, getenv fu
 		return err
 	}
 	files, err := place.List(ctx, v.ID().String())
-	if err != nil && !errors.Is(err, graven.ErrNotFound) {
+	if err != nil && !errors.Is(err, base.ErrNotFound) {
 		return fmt.Errorf("it is unknown whether %v still exists: %w", place, err)
 	}
 	if slices.ContainsFunc(files, func(file string) bool { return path.Ext(file) == ".keys" }) {
-		return fmt.Errorf("%w: %v/%v still has data keys, which erasure reports must name; destroy it first", graven.ErrConflict, place, v.ID())
+		return fmt.Errorf("%w: %v/%v still has data keys, which erasure reports must name; destroy it first", base.ErrConflict, place, v.ID())
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
@@ -77,7 +77,7 @@ func TestUnsavedKeys(t *testing.T) {
 	expect(false, "data keys")
 
 	// A vault without its keyring has nothing unsaved to count, but its values are lost.
-	if got := must(Unsaved(f.ctx, f.ledgerCopy(graven.Options{}).Vault, true, false)); got != "data keys" {
+	if got := must(Unsaved(f.ctx, f.ledgerCopy(base.Options{}).Vault, true, false)); got != "data keys" {
 		t.Errorf("without a keyring, the unsaved keys are %q", got)
 	}
 }
@@ -174,10 +174,10 @@ func TestDropRemoved(t *testing.T) {
 		want    error
 	}{
 		"the owner":                 {end: end, claim: Claim{Sole: true}, dropped: true},
-		"a copy":                    {end: end, want: graven.ErrConflict},
-		"a shared place":            {end: end, claim: Claim{Sole: true}, guest: true, want: graven.ErrConflict},
-		"a shorter history":         {end: shorter, claim: Claim{Sole: true}, want: graven.ErrConflict},
-		"another origin":            {end: other, claim: Claim{Sole: true}, want: graven.ErrConflict},
+		"a copy":                    {end: end, want: base.ErrConflict},
+		"a shared place":            {end: end, claim: Claim{Sole: true}, guest: true, want: base.ErrConflict},
+		"a shorter history":         {end: shorter, claim: Claim{Sole: true}, want: base.ErrConflict},
+		"another origin":            {end: other, claim: Claim{Sole: true}, want: base.ErrConflict},
 		"a take-over":               {end: shorter, claim: Claim{TakeOver: true}, guest: true, dropped: true},
 		"a mirror without a record": {end: mirror, claim: Claim{Sole: true}},
 	} {
@@ -209,10 +209,10 @@ func TestALaggingNodeAdvisesNoWriteOff(t *testing.T) {
 		f.Options.ReadOnly = true
 		f.Reopen()
 		_, err := Save(f.ctx, f.Vault, f.place.clone(), f.to)
-		if !errors.Is(err, want) || strings.Contains(err.Error(), "write-off") != errors.Is(want, graven.ErrNoKey) {
+		if !errors.Is(err, want) || strings.Contains(err.Error(), "write-off") != errors.Is(want, retention.ErrNoKey) {
 			t.Errorf("got %v, expected %v", err, want)
 		}
-		if _, err := retentiontest.Get(f.Vault.View(), "ann"); !errors.Is(err, graven.ErrNoKey) || strings.Contains(err.Error(), "write-off") != errors.Is(want, graven.ErrNoKey) {
+		if _, err := retentiontest.Get(f.Vault.View(), "ann"); !errors.Is(err, retention.ErrNoKey) || strings.Contains(err.Error(), "write-off") != errors.Is(want, retention.ErrNoKey) {
 			t.Errorf("a read gives %v", err)
 		}
 		_ = f.Disk.Mkdir(vaultdir.ClusterName, false) // it exists in the second round

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/util/platform"
 )
@@ -20,7 +20,7 @@ func (s Saved) HasSigningKeys() bool {
 }
 
 // LostVaults returns those of the vaults that were backed up which are neither present nor removed.
-func LostVaults(s *graven.Store, backedUp, present []string) []string {
+func LostVaults(s *store.Store, backedUp, present []string) []string {
 	return slices.DeleteFunc(slices.Clone(backedUp), func(name string) bool {
 		if slices.Contains(present, name) {
 			return true
@@ -41,13 +41,13 @@ func MayBeUnmounted(note recovery.BackedUp, dir string) bool {
 }
 
 // WasFilled is [MayBeUnmounted] for an open vault, which also knows what a server has archived. dir is an absolute path.
-func WasFilled(v *graven.Vault, dir string) bool {
+func WasFilled(v *vault.Vault, dir string) bool {
 	note, _ := recovery.ReadBackedUp((*vault.Vault)(v).Ledger().Host.Disk) // a user who cannot read it can still back up
 	return recovery.Filled(v, dir) || MayBeUnmounted(note, dir)
 }
 
 // Recall gives a restored store the recovery key of its backup, unless the store knows one. It reports whether it has.
-func Recall(ctx context.Context, s *graven.Store, place Place, ids Identities, vaults []Vault) (bool, error) {
+func Recall(ctx context.Context, s *store.Store, place Place, ids Identities, vaults []Vault) (bool, error) {
 	if known, err := Known(s); err != nil || known.ids != "" {
 		return false, err
 	}

@@ -12,10 +12,14 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 )
@@ -101,7 +105,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Parallel()
-	f := &fixture{Fixture: retentiontest.New(t, graven.Options{}), ctx: t.Context(), place: &memory{files: map[string]string{}}, key: must(age.GenerateX25519Identity())}
+	f := &fixture{Fixture: retentiontest.New(t, base.Options{}), ctx: t.Context(), place: &memory{files: map[string]string{}}, key: must(age.GenerateX25519Identity())}
 	f.to = must(ParseRecipients([]byte(f.key.Recipient().String())))
 	f.Class("people", "none", retention.Governance, true)
 	f.add("ann")
@@ -113,7 +117,7 @@ func (f *fixture) add(name string) { f.Put(name, []byte(name), "people", name) }
 
 // shred returns what the report says of backups.
 func (f *fixture) shred(name string) string {
-	r := must(f.Vault.Retention().Shred(f.ctx, retention.ShredRequest{DataSubject: name, Change: retentiontest.By}))
+	r := must(retentionadmin.New(f.Vault).Shred(f.ctx, retention.ShredRequest{DataSubject: name, Change: retentiontest.By}))
 	return strings.Join(slices.DeleteFunc(notice.Texts(r.Pending), func(line string) bool { return !strings.Contains(line, "backup") }), "\n")
 }
 
@@ -124,13 +128,13 @@ func (f *fixture) restore(from Place) Restored {
 }
 
 // ledgerCopy returns a store that was restored from a backup of the ledger.
-func (f *fixture) ledgerCopy(o graven.Options) *fixture {
-	backup, other := fsx.NewMem(), *f
-	must(f.Store.Backup(f.ctx, "main", backup, graven.BackupOptions{LedgerOnly: true}))
+func (f *fixture) ledgerCopy(o base.Options) *fixture {
+	saved, other := fsx.NewMem(), *f
+	must(backup.Run(f.ctx, f.Store, "main", saved, backup.Options{}))
 	other.Fixture = &retentiontest.Fixture{T: f.T, Disk: fsx.NewMem(), Clock: f.Clock, Options: o}
-	other.Store = must(graven.OpenForRestore(f.ctx, other.Host(), o))
+	other.Store = must(store.OpenForRestore(f.ctx, other.Host(), o, scrub.New))
 	f.T.Cleanup(func() { _ = other.Store.Close() })
-	must(other.Store.Restore(f.ctx, graven.BackupIn(backup), graven.RestoreOptions{}))
+	must(backup.Restore(f.ctx, other.Store, backup.In(saved), backup.RestoreOptions{}))
 	other.Vault = must(other.Store.Vault(f.ctx, "main"))
 	return &other
 }
@@ -138,7 +142,7 @@ func (f *fixture) ledgerCopy(o graven.Options) *fixture {
 // adopt runs an adoption while the vault is closed.
 func (f *fixture) adopt(run func() error) {
 	f.Must(f.Store.Close())
-	f.Store = must(graven.Open(f.ctx, f.Host(), f.Options))
+	f.Store = must(store.Open(f.ctx, f.Host(), f.Options, scrub.New))
 	f.Must(run())
 	f.Reopen()
 }
@@ -153,7 +157,7 @@ func (f *fixture) expect(name string, want error) {
 // expectAll restores the vault as it is now, and reads some values.
 func (f *fixture) expectAll(names ...string) {
 	f.T.Helper()
-	again := f.ledgerCopy(graven.Options{})
+	again := f.ledgerCopy(base.Options{})
 	if r := again.restore(f.place); len(r.Problems) > 0 || r.SigningKeys[0].State != KeyInstalled || r.Newest > 0 {
 		f.T.Errorf("the restore says %q", r.Lines())
 	}

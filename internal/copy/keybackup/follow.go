@@ -11,10 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 const (
@@ -78,7 +79,7 @@ type archiveResult struct {
 
 // request asks for the keys of a vault's first records.
 type request struct {
-	vault *graven.Vault
+	vault *vault.Vault
 	size  uint64
 	done  chan struct{}
 }
@@ -152,7 +153,7 @@ func (f *Follower) Unfinished() error {
 
 // BeforeIndex is [archive.FollowOptions.BeforeIndex]. It returns when the keys for a size are saved, when that has
 // failed, or when it takes too long.
-func (f *Follower) BeforeIndex(ctx context.Context, v *graven.Vault, size uint64) {
+func (f *Follower) BeforeIndex(ctx context.Context, v *vault.Vault, size uint64) {
 	if f.stuck.Load() {
 		return
 	}
@@ -176,13 +177,13 @@ func (f *Follower) BeforeIndex(ctx context.Context, v *graven.Vault, size uint64
 
 // KeepEarlier is [archive.FollowOptions.KeepEarlier]. While the place lacks the signing keys in force, only an earlier
 // backup of the ledger could be adopted.
-func (f *Follower) KeepEarlier(v *graven.Vault) bool {
+func (f *Follower) KeepEarlier(v *vault.Vault) bool {
 	return recovery.MissesRotation(v)
 }
 
 // Archived is [archive.FollowOptions.Archived].
-func (f *Follower) Archived(ctx context.Context, v *graven.Vault, size uint64, err error) {
-	lostBlock := errors.Is(err, archive.ErrIncomplete) && errors.Is(err, graven.ErrDamaged)
+func (f *Follower) Archived(ctx context.Context, v *vault.Vault, size uint64, err error) {
+	lostBlock := errors.Is(err, archive.ErrIncomplete) && errors.Is(err, base.ErrDamaged)
 	result := archiveResult{size: size, damaged: lostBlock || errors.Is(err, archive.ErrGone)}
 	if err != nil {
 		result.failure = "archiving fails: " + err.Error()
@@ -225,7 +226,7 @@ func (f *Follower) round(ctx context.Context, last bool) {
 }
 
 // visit does what is due for a vault. size is the number of records whose keys are wanted now.
-func (f *Follower) visit(ctx context.Context, v *graven.Vault, size uint64) {
+func (f *Follower) visit(ctx context.Context, v *vault.Vault, size uint64) {
 	name := v.Name()
 	leads := f.options.Leads == nil || f.options.Leads(name)
 	f.mu.Lock()

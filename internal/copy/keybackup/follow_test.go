@@ -10,10 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/delta"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/proctest"
@@ -117,7 +122,7 @@ func TestOtherNodesFollowTheLeader(t *testing.T) {
 	leader, size := newFollowed(f.Vault, f.options(time.Hour), true), f.Vault.View().Size()
 	leader.step(f.ctx, 0, archiveResult{size: size})
 	f.shred("ann")
-	replica, apart := f.ledgerCopy(graven.Options{}), f.ledgerCopy(graven.Options{})
+	replica, apart := f.ledgerCopy(base.Options{}), f.ledgerCopy(base.Options{})
 	apart.place = f.place.clone() // a folder that only this node has
 	node, lonely := newFollowed(replica.Vault, f.options(time.Hour), false), newFollowed(apart.Vault, apart.options(time.Hour), false)
 	step := func(n *followed, pending bool) {
@@ -137,14 +142,14 @@ func TestOtherNodesFollowTheLeader(t *testing.T) {
 		t.Error("the shred has not reached the folder of a former leader")
 	}
 
-	next := f.ledgerCopy(graven.Options{})
+	next := f.ledgerCopy(base.Options{})
 	step(newFollowed(next.Vault, f.options(time.Hour), true), false)
 	next.expectPoint(size, "")
 }
 
 func TestTheSamePlaceAfterANewOrigin(t *testing.T) {
 	f := newFixture(t)
-	next, stale := f.ledgerCopy(graven.Options{}), f.ledgerCopy(graven.Options{})
+	next, stale := f.ledgerCopy(base.Options{}), f.ledgerCopy(base.Options{})
 	for i := range 9 {
 		f.add(fmt.Sprint(i))
 	}
@@ -154,7 +159,7 @@ func TestTheSamePlaceAfterANewOrigin(t *testing.T) {
 
 	next.restore(f.place)
 	next.newOrigin("second.example")
-	must(next.Vault.Retention().ConfirmHolds(f.ctx, retentiontest.By))
+	must(retentionadmin.New(next.Vault).ConfirmHolds(f.ctx, retentiontest.By))
 	next.add("cy")
 	next.shred("ann")
 	newFollowed(next.Vault, f.options(0), false).step(f.ctx, 0, archiveResult{})
@@ -180,7 +185,7 @@ func TestTheSamePlaceAfterANewOrigin(t *testing.T) {
 
 func (f *fixture) newOrigin(origin string) {
 	f.adopt(func() error {
-		_, err := f.Store.AdoptNewOrigin(f.ctx, "main", graven.NewOriginOptions{Origin: origin, Reason: "a fire"})
+		_, err := f.Store.AdoptNewOrigin(f.ctx, "main", vault.NewOriginOptions{Origin: origin, Reason: "a fire"})
 		return err
 	})
 }
@@ -188,18 +193,18 @@ func (f *fixture) newOrigin(origin string) {
 func TestAnEndedOriginIsNotAdoptedAgain(t *testing.T) {
 	f := newFixture(t)
 	f.save()
-	second, equal := f.ledgerCopy(graven.Options{}), f.ledgerCopy(graven.Options{})
+	second, equal := f.ledgerCopy(base.Options{}), f.ledgerCopy(base.Options{})
 	for range 4 {
 		f.add("ann")
 	}
-	longer := f.ledgerCopy(graven.Options{})
+	longer := f.ledgerCopy(base.Options{})
 	second.restore(f.place)
 	second.newOrigin("second.example")
 	second.save()
 	for _, old := range []*fixture{equal, longer} {
 		old.restore(f.place)
 		old.adopt(func() error {
-			if _, err := old.Store.Adopt(f.ctx, "main", graven.AdoptOptions{NothingNewer: true}); !errors.Is(err, graven.ErrLost) {
+			if _, err := old.Store.Adopt(f.ctx, "main", vault.AdoptOptions{NothingNewer: true}); !errors.Is(err, base.ErrLost) {
 				t.Errorf("adopting the ended origin gives %v", err)
 			}
 			return nil
@@ -207,7 +212,7 @@ func TestAnEndedOriginIsNotAdoptedAgain(t *testing.T) {
 	}
 	equal.newOrigin("third.example")
 	equal.save()
-	if r := equal.ledgerCopy(graven.Options{}).restore(f.place); r.Successors != nil {
+	if r := equal.ledgerCopy(base.Options{}).restore(f.place); r.Successors != nil {
 		t.Errorf("an abandoned recovery counts as a successor: %q", r.Lines())
 	}
 }
@@ -226,9 +231,9 @@ func TestAFolderOnTheStoresDiskWarns(t *testing.T) {
 
 func TestAMirrorWithoutDataKeysWarns(t *testing.T) {
 	f := newFixture(t)
-	store := must(graven.OpenForSync(f.ctx, graven.Host{Disk: fsx.NewMem(), Now: f.Clock.Now, Rand: rand.Reader}, graven.Options{}))
+	store := must(store.OpenForSync(f.ctx, base.Host{Disk: fsx.NewMem(), Now: f.Clock.Now, Rand: rand.Reader}, base.Options{}, scrub.New))
 	defer store.Close()
-	must(graven.Sync(f.ctx, f.Vault, store.Mirror("copy", graven.SyncOptions{})))
+	must(delta.Sync(f.ctx, delta.SourceOf(f.Vault), delta.NewMirror(store, "copy", delta.Options{})))
 	mirror := must(store.Vault(f.ctx, "copy"))
 	if got := recovery.Warnings(mirror); got != nil {
 		t.Errorf("without a recovery point the warnings are %q", got)

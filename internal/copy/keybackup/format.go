@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
@@ -64,7 +64,7 @@ func (d vaultFiles) read(ctx context.Context, name string) (file, error) {
 	version, _, _ := strings.Cut(strings.TrimPrefix(header, magic), " ")
 	f.line, f.rest, _ = strings.Cut(body, "\n")
 	if f.tag, f.intact = tag, header == f.header(version); f.intact && version != "1" {
-		return f, fmt.Errorf("%w: %s has version %.10q; use a newer release", graven.ErrUnsupported, f.name, version)
+		return f, fmt.Errorf("%w: %s has version %.10q; use a newer release", base.ErrUnsupported, f.name, version)
 	}
 	return f, ctx.Err()
 }
@@ -90,7 +90,7 @@ func (d vaultFiles) update(ctx context.Context, name string, change func(*file) 
 func (d vaultFiles) list(ctx context.Context) (batches map[datakeys.BatchID]bool, exists bool, err error) {
 	names, err := d.place.List(ctx, d.vault)
 	if slices.Contains(names, d.vault+"/master") {
-		return nil, true, fmt.Errorf("%w: it holds a keyring backup that uses no recovery key; restore it without --recovery-key, and save new keys in another place", graven.ErrInvalid)
+		return nil, true, fmt.Errorf("%w: it holds a keyring backup that uses no recovery key; restore it without --recovery-key, and save new keys in another place", base.ErrInvalid)
 	}
 	batches = map[datakeys.BatchID]bool{}
 	for _, name := range names {

@@ -6,10 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/backupwire"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 )
@@ -44,7 +46,7 @@ func (b shared) copied(id fsx.Identity, others fsx.Occupant) *fixture {
 	id.Created = cmp.Or(id.Created, b.Clock.Now())
 	other.Fixture = &retentiontest.Fixture{T: b.T, Disk: placedDisk{files.Clone(), id, others}, Clock: b.Clock, Options: b.Options}
 	for _, f := range []*fixture{b.fixture, &other} {
-		f.Store = must(graven.Open(b.ctx, f.Host(), f.Options))
+		f.Store = must(store.Open(b.ctx, f.Host(), f.Options, scrub.New))
 		f.Vault = must(f.Store.Vault(b.ctx, "main"))
 	}
 	b.T.Cleanup(func() { b.Must(other.Store.Close()) })
@@ -93,7 +95,7 @@ func TestACopiedFolderDoesNotGetABackupWithoutAnOwner(t *testing.T) {
 		b.swapOwner("")
 		b.saveFrom(other, nil) // that destroys nothing
 		other.shred("ann")
-		b.saveFrom(other, graven.ErrConflict)
+		b.saveFrom(other, base.ErrConflict)
 		b.expectMarks(1)
 		if !other.warns("--take-over") {
 			b.T.Error("the copy does not say that its shreds stay pending")
@@ -129,7 +131,7 @@ func testCopiedNode(t *testing.T, id fsx.Identity) {
 		b.Clock.Pass(time.Hour)
 		b.saveFrom(b.fixture, nil)
 		other.shred("ann")
-		b.saveFrom(other, graven.ErrConflict)
+		b.saveFrom(other, base.ErrConflict)
 		b.saveFrom(b.fixture, nil)
 		b.expectMarks(1)
 		warned := other.warns(backupwire.NodeFolderFile)
@@ -185,6 +187,6 @@ func TestACopiedNodeWithAnUnreadableNoteRemovesNoKey(t *testing.T) {
 	b.Clock.Pass(time.Hour)
 	b.saveFrom(b.fixture, nil)
 	other.shred("ann")
-	b.saveFrom(other, graven.ErrConflict)
+	b.saveFrom(other, base.ErrConflict)
 	b.expectMarks(1)
 }

@@ -13,9 +13,10 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 )
@@ -44,11 +45,11 @@ func isInBackup(p Place) bool {
 }
 
 // ErrRotated means that a backup of the ledger ends before a rotation, and so needs signing keys that the vault no longer has.
-var ErrRotated = fmt.Errorf("%w: the vault's authority changed while its ledger was copied; run the backup again", graven.ErrBusy)
+var ErrRotated = fmt.Errorf("%w: the vault's authority changed while its ledger was copied; run the backup again", base.ErrBusy)
 
 // SaveInBackup is [Save] for the place that [InBackup] names. The ledger there is about to have size records, and the
 // vault must have been opened after they were read. A key is durable before its first use, so the keys then cover them.
-func SaveInBackup(ctx context.Context, v *graven.Vault, place Place, to Recipients, size uint64) (Saved, error) {
+func SaveInBackup(ctx context.Context, v *vault.Vault, place Place, to Recipients, size uint64) (Saved, error) {
 	saved, err := Save(ctx, v, place, to)
 	if err != nil {
 		advice := datakeys.Copy{InBackup: true}
@@ -71,14 +72,14 @@ func (r Recipients) PublicKeys() (texts []string) {
 }
 
 // Known returns the recovery keys that a store knows, or the zero value.
-func Known(s *graven.Store) (Recipients, error) {
+func Known(s *store.Store) (Recipients, error) {
 	texts, err := recovery.PublicKeys(s)
 	if err != nil || len(texts) == 0 {
 		return Recipients{}, err
 	}
 	to, err := ParseRecipients([]byte(strings.Join(texts, "\n")))
 	if err != nil {
-		return Recipients{}, fmt.Errorf("%w: the store's file %s has something else than a public recovery key", graven.ErrDamaged, recovery.KeyFile)
+		return Recipients{}, fmt.Errorf("%w: the store's file %s has something else than a public recovery key", base.ErrDamaged, recovery.KeyFile)
 	}
 	to.ofStore = true
 	return to, nil
@@ -86,10 +87,10 @@ func Known(s *graven.Store) (Recipients, error) {
 
 // Choose returns the recovery keys for a backup of a store, given those that the user has named, if any. They must not
 // leave out a key that the store knows, unless they are all known.
-func Choose(s *graven.Store, given Recipients) (Recipients, error) {
+func Choose(s *store.Store, given Recipients) (Recipients, error) {
 	known, err := Known(s)
 	switch {
-	case given.ids == "", errors.Is(err, graven.ErrUnsupported), err == nil && known.includes(given.ids):
+	case given.ids == "", errors.Is(err, base.ErrUnsupported), err == nil && known.includes(given.ids):
 		return known, err
 	case !given.includes(known.ids):
 		return Recipients{}, fmt.Errorf("%w: --recovery-key leaves out %s, which the store knows; name both keys to add one, or replace the store's key with: "+
@@ -100,9 +101,9 @@ func Choose(s *graven.Store, given Recipients) (Recipients, error) {
 }
 
 // Remember makes a store know recovery keys. It returns those that it knew before and no longer knows.
-func Remember(s *graven.Store, to Recipients) (dropped []string, changed bool, err error) {
+func Remember(s *store.Store, to Recipients) (dropped []string, changed bool, err error) {
 	before, unusable := Known(s)
-	if errors.Is(unusable, graven.ErrUnsupported) {
+	if errors.Is(unusable, base.ErrUnsupported) {
 		return nil, false, unusable
 	}
 	if unusable == nil && before.ids == to.ids {

@@ -7,15 +7,15 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/storage/fsx"
 )
 
 // Keys that are saved after the ledger was read cover it, also if a writer has come between.
 func TestKeysCoverAnEarlierLedger(t *testing.T) {
 	f := newFixture(t)
-	copied, size := f.ledgerCopy(graven.Options{}), f.Vault.View().Size()
+	copied, size := f.ledgerCopy(base.Options{}), f.Vault.View().Size()
 	f.add("cy")
 	f.shred("bob")
 	must(SaveInBackup(f.ctx, f.Vault, f.place, f.to, size))
@@ -49,12 +49,12 @@ func TestNoteOfTheRecoveryKey(t *testing.T) {
 	}
 	for text, want := range map[string]error{
 		stored:                          nil,
-		"":                              graven.ErrDamaged,
-		"{}":                            graven.ErrDamaged,
-		stored[:60]:                     graven.ErrDamaged,
-		stored[:60] + "x" + stored[61:]: graven.ErrDamaged,
-		`{"version":1,"publicKeys":[]}`: graven.ErrDamaged,
-		`{"version":2}`:                 graven.ErrUnsupported,
+		"":                              base.ErrDamaged,
+		"{}":                            base.ErrDamaged,
+		stored[:60]:                     base.ErrDamaged,
+		stored[:60] + "x" + stored[61:]: base.ErrDamaged,
+		`{"version":1,"publicKeys":[]}`: base.ErrDamaged,
+		`{"version":2}`:                 base.ErrUnsupported,
 	} {
 		f.Must(top.Replace(recovery.KeyFile, []byte(text)))
 		if _, err := Known(f.Store); !errors.Is(err, want) {

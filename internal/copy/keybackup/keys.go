@@ -11,7 +11,7 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/util/textfile"
 )
@@ -20,7 +20,7 @@ import (
 const MaxKeyFile = 64 << 10
 
 // ErrWrongKey means that a backup is not encrypted to any of the given recovery keys.
-var ErrWrongKey = fmt.Errorf("%w: it is encrypted to another recovery key", graven.ErrInvalid)
+var ErrWrongKey = fmt.Errorf("%w: it is encrypted to another recovery key", base.ErrInvalid)
 
 // Recipients are public recovery keys. The private key of any one of them decrypts a backup.
 type Recipients struct {
@@ -41,7 +41,7 @@ func fingerprint(recipient any) string { return record.IDOf(fmt.Append(nil, reci
 func keyLines(file []byte) (lines []string, err error) {
 	text, err := textfile.Read(bytes.NewReader(file), MaxKeyFile)
 	if err != nil {
-		return nil, fmt.Errorf("%w: it is not a recovery key: %w", graven.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: it is not a recovery key: %w", base.ErrInvalid, err)
 	}
 	for line := range strings.Lines(string(text)) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
@@ -59,10 +59,10 @@ func ParseRecipients(file []byte) (r Recipients, err error) {
 	}
 	text := strings.Join(slices.Compact(slices.Sorted(slices.Values(lines))), "\n")
 	if strings.Contains(strings.ToUpper(text), "AGE-SECRET-KEY-") {
-		return r, fmt.Errorf("%w: it holds a private recovery key, which must stay off this machine; give a file with only the public key, which begins with age1", graven.ErrInvalid)
+		return r, fmt.Errorf("%w: it holds a private recovery key, which must stay off this machine; give a file with only the public key, which begins with age1", base.ErrInvalid)
 	}
 	if r.keys, err = age.ParseRecipients(strings.NewReader(text)); err != nil {
-		return r, fmt.Errorf("%w: expected one public recovery key on each line, as graven keygen --type recovery prints it", graven.ErrInvalid)
+		return r, fmt.Errorf("%w: expected one public recovery key on each line, as graven keygen --type recovery prints it", base.ErrInvalid)
 	}
 	var ids []string
 	for _, key := range r.keys {
@@ -71,7 +71,7 @@ func ParseRecipients(file []byte) (r Recipients, err error) {
 	slices.Sort(ids)
 	r.ids = strings.Join(ids, ",")
 	if _, err := r.seal(nil); err != nil { // age does not mix post-quantum keys with others
-		return r, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return r, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	return r, nil
 }
@@ -87,9 +87,9 @@ func ParseIdentities(file []byte) (Identities, error) {
 		return ids, nil
 	}
 	if _, err := ParseRecipients(file); err == nil {
-		return nil, fmt.Errorf("%w: it holds a public recovery key; a restore requires the private key, which graven keygen wrote to --out", graven.ErrInvalid)
+		return nil, fmt.Errorf("%w: it holds a public recovery key; a restore requires the private key, which graven keygen wrote to --out", base.ErrInvalid)
 	}
-	return nil, fmt.Errorf("%w: expected a private recovery key, which begins with AGE-SECRET-KEY-; decrypt an encrypted file with age -d first", graven.ErrInvalid)
+	return nil, fmt.Errorf("%w: expected a private recovery key, which begins with AGE-SECRET-KEY-; decrypt an encrypted file with age -d first", base.ErrInvalid)
 }
 
 // seal returns the line that holds a secret.
@@ -117,7 +117,7 @@ func (ids Identities) open(line string) (secret []byte, err error) {
 		secret, err = io.ReadAll(r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: it cannot be decrypted", graven.ErrDamaged)
+		return nil, fmt.Errorf("%w: it cannot be decrypted", base.ErrDamaged)
 	}
 	return secret, nil
 }

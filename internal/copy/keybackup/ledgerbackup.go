@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
 	"graven/internal/copy/backup"
 	"graven/internal/engine/store"
 	"graven/internal/storage/fsx/osfs"
 )
 
-// BackUpLedger is [graven.Store.Backup] to an existing directory, with the step of [backup.RunWith], in which the caller
+// BackUpLedger is [backup.Run] to an existing directory, with the step of [backup.RunWith], in which the caller
 // runs [SaveInBackup].
-func BackUpLedger(ctx context.Context, s *graven.Store, name, dir string, o graven.BackupOptions, beforeCommit func(size uint64) (keysSaved bool, err error)) (*graven.BackupReport, error) {
+func BackUpLedger(ctx context.Context, s *store.Store, name, dir string, o backup.Options, beforeCommit func(size uint64) (keysSaved bool, err error)) (*backup.Report, error) {
 	disk, err := osfs.Open(dir)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
@@ -22,5 +21,5 @@ func BackUpLedger(ctx context.Context, s *graven.Store, name, dir string, o grav
 	if err = errors.Join(err, disk.Close()); err != nil {
 		err = fmt.Errorf("%s: %w", dir, err)
 	}
-	return (*graven.BackupReport)(r), err
+	return (*backup.Report)(r), err
 }

@@ -7,8 +7,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/retentiontest"
@@ -18,7 +20,7 @@ import (
 func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 	t.Parallel()
 	ctx, dir := t.Context(), t.TempDir()
-	s, err := local.Create(ctx, filepath.Join(t.TempDir(), "store"), graven.CreateOptions{Vault: "main"}, graven.Options{})
+	s, err := local.Create(ctx, filepath.Join(t.TempDir(), "store"), base.CreateOptions{Vault: "main"}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +33,7 @@ func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 		return text
 	}
 	var told uint64
-	first, err := keybackup.BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) (bool, error) {
+	first, err := keybackup.BackUpLedger(ctx, s, "main", dir, backup.Options{}, func(size uint64) (bool, error) {
 		told = size
 		return false, nil
 	})
@@ -44,13 +46,13 @@ func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tx := &graven.Tx{}
-	tx.Put([]byte("a"), graven.Bytes([]byte("1")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("a"), vault.Bytes([]byte("1")), vault.PutOptions{})
 	if _, err := v.Commit(ctx, tx); err != nil {
 		t.Fatal(err)
 	}
 	crash := errors.New("crash")
-	_, err = keybackup.BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(size uint64) (bool, error) {
+	_, err = keybackup.BackUpLedger(ctx, s, "main", dir, backup.Options{}, func(size uint64) (bool, error) {
 		told = size
 		return false, crash
 	})
@@ -65,7 +67,7 @@ func TestBackUpLedgerCommitsAfterItsStep(t *testing.T) {
 func TestUnprotectedSigningKeysGoOnceTheyAreSaved(t *testing.T) {
 	t.Parallel()
 	ctx, dir := t.Context(), t.TempDir()
-	s, err := local.Create(ctx, t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	s, err := local.Create(ctx, t.TempDir(), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +80,7 @@ func TestUnprotectedSigningKeysGoOnceTheyAreSaved(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, saved := range []bool{false, true} {
-		r, err := keybackup.BackUpLedger(ctx, s, "main", dir, graven.BackupOptions{}, func(uint64) (bool, error) { return saved, nil })
+		r, err := keybackup.BackUpLedger(ctx, s, "main", dir, backup.Options{}, func(uint64) (bool, error) { return saved, nil })
 		files, _ := filepath.Glob(filepath.Join(dir, "meta", "keys", "priv", "*.skey"))
 		if err != nil || r.Keys == saved || (len(files) == 0) != saved {
 			t.Fatalf("backup %d leaves %q: %+v, %v", i+1, files, r, err)

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/archive/s3bucket"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
@@ -24,14 +24,14 @@ import (
 )
 
 // ErrUnfit means that a place must not hold keys.
-var ErrUnfit = fmt.Errorf("%w: unfit for a key backup", graven.ErrInvalid)
+var ErrUnfit = fmt.Errorf("%w: unfit for a key backup", base.ErrInvalid)
 
 // Open returns the place that a directory or s3://BUCKET/PREFIX names. It makes no request and creates nothing. getenv
 // supplies the AWS variables.
 func Open(text string, getenv func(string) string) (Place, error) {
 	if !archive.IsURL(text) {
 		if text == "" || text == "-" || strings.Contains(text, "://") {
-			return nil, fmt.Errorf("%w: expected a directory or s3://BUCKET/PREFIX", graven.ErrInvalid)
+			return nil, fmt.Errorf("%w: expected a directory or s3://BUCKET/PREFIX", base.ErrInvalid)
 		}
 		dir, err := filepath.Abs(text)
 		return folder(dir), err

@@ -12,11 +12,14 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/removal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
@@ -76,7 +79,7 @@ func (b shared) text() string {
 func (b shared) refuses(f *fixture) {
 	b.T.Helper()
 	before := b.text()
-	b.saveFrom(f, graven.ErrConflict)
+	b.saveFrom(f, base.ErrConflict)
 	if b.text() != before {
 		b.T.Error("a refused copy has changed the backup")
 	}
@@ -88,7 +91,7 @@ func (b shared) onlyAdds(f *fixture) {
 	marks := strings.Count(b.text(), " shredded ")
 	f.Reopen() // so that the next key is in a new file
 	f.add("newcomer")
-	b.saveFrom(f, graven.ErrConflict)
+	b.saveFrom(f, base.ErrConflict)
 	b.expectMarks(marks)
 	shared{f, b.plain}.restored().expect("newcomer", nil)
 }
@@ -112,7 +115,7 @@ func (b shared) adopted() *fixture {
 	other := b.restored()
 	b.Clock.Pass(time.Second)
 	other.Adopt()
-	must(other.Vault.Retention().ConfirmHolds(b.ctx, retentiontest.By))
+	must(retentionadmin.New(other.Vault).ConfirmHolds(b.ctx, retentiontest.By))
 	return other
 }
 
@@ -144,11 +147,11 @@ func (b shared) shredAsEarlierRelease(name string) {
 }
 
 func (f *fixture) hold(name string) {
-	must(f.Vault.Retention().PlaceHold(f.ctx, "case", retention.Scope{Kind: retention.OfDataSubject, Value: name}, retentiontest.By))
+	must(retentionadmin.New(f.Vault).PlaceHold(f.ctx, "case", retention.Scope{Kind: retention.OfDataSubject, Value: name}, retentiontest.By))
 }
 
 func (f *fixture) warns(text string) bool {
-	return strings.Contains(fmt.Sprint(f.Vault.Warnings()), text)
+	return strings.Contains(fmt.Sprint(check.Warnings(f.Vault)), text)
 }
 
 func TestAPracticeCopyRemovesNoKey(t *testing.T) {
@@ -161,7 +164,7 @@ func TestAPracticeCopyRemovesNoKey(t *testing.T) {
 		guest.add("test")
 		b.saveFrom(guest, nil)
 		guest.shred("ann")
-		b.saveFrom(guest, graven.ErrConflict)
+		b.saveFrom(guest, base.ErrConflict)
 		b.expectMarks(0)
 		if guest.shred("ann") == "" {
 			t.Error("a withheld shred is not pending")
@@ -183,7 +186,7 @@ func TestAReplacedServerRemovesAndRevivesNoKey(t *testing.T) {
 		old, next := b.fixture, b.adopted()
 		b.saveFrom(next, nil)
 		old.shred("bob")
-		b.saveFrom(old, graven.ErrConflict)
+		b.saveFrom(old, base.ErrConflict)
 		b.expectMarks(0)
 		if !next.warns("--take-over") || !old.warns("--take-over") {
 			t.Error("a copy does not warn of the other")
@@ -194,7 +197,7 @@ func TestAReplacedServerRemovesAndRevivesNoKey(t *testing.T) {
 		b.refuses(old)
 		b.expectMarks(1)
 		if next.warns("--take-over") || next.shred("ann") != "" {
-			t.Errorf("the new owner has the warnings %q, and %q pending", next.Vault.Warnings(), next.shred("ann"))
+			t.Errorf("the new owner has the warnings %q, and %q pending", check.Warnings(next.Vault), next.shred("ann"))
 		}
 	})
 }
@@ -205,13 +208,13 @@ func TestForeignMarksAreRefusedAndUndone(t *testing.T) {
 		b.restoreInto(b.fixture)
 		b.expect("ann", nil)
 		if !b.warns("marks were refused") {
-			t.Errorf("the warnings are %q", b.Vault.Warnings())
+			t.Errorf("the warnings are %q", check.Warnings(b.Vault))
 		}
 		b.hold("ann")
 		harmed := b.restored()
-		harmed.expect("ann", graven.ErrNoKey)
+		harmed.expect("ann", retention.ErrNoKey)
 		b.saveFrom(b.fixture, nil)
-		b.saveFrom(harmed, graven.ErrConflict)
+		b.saveFrom(harmed, base.ErrConflict)
 		b.expectMarks(0)
 		b.restoreInto(harmed)
 		harmed.expect("ann", nil)
@@ -227,14 +230,14 @@ func TestARestoredVaultTakesOnlyLostShreds(t *testing.T) {
 		rewritten.add("ann")
 		b.shred("ann")
 		b.saveFrom(b.fixture, nil)
-		for f, want := range map[*fixture]error{honest: graven.ErrErased, holding: nil, rewritten: nil} {
+		for f, want := range map[*fixture]error{honest: retention.ErrErased, holding: nil, rewritten: nil} {
 			b.restoreInto(f)
 			f.expect("ann", want)
 		}
 		holding.shred("bob")
 		b.takeOver(holding)
 		b.restoreInto(honest)
-		honest.expect("ann", graven.ErrErased)
+		honest.expect("ann", retention.ErrErased)
 		honest.expect("bob", nil)
 	})
 }
@@ -251,7 +254,7 @@ func TestABackupWithoutAnOwner(t *testing.T) {
 
 		b.swapOwner("")
 		b.shredAsEarlierRelease("ann") // which may have been the successor
-		b.saveFrom(b.fixture, graven.ErrConflict)
+		b.saveFrom(b.fixture, base.ErrConflict)
 		b.expectMarks(2)
 		b.takeOver(b.fixture)
 		b.expectMarks(1)
@@ -286,7 +289,7 @@ func TestAServerNotesRemovals(t *testing.T) {
 	o.Tombstone, o.NoteInArchive = f.Store.Tombstone, records.NoteRemovals
 	o.Removed = func() ([]string, error) { return []string{"main"}, nil }
 	must(f.Vault.ClosePermanently(f.ctx, ""))
-	end := must(f.Store.RemoveVault(f.ctx, "main", retention.RemoveRequest{Change: retentiontest.By}))
+	end := must(removal.Remove(f.ctx, f.Store, "main", retention.RemoveRequest{Change: retentiontest.By}))
 	Follow(f.Store, *o).Close()
 	inArchive := must(must(archive.Open(f.ctx, bucket, "", time.Time{})).Removal(f.ctx, "main"))
 	inKeys := must(Vaults(f.ctx, f.place, Identities{f.key}))[0]

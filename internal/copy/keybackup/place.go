@@ -12,7 +12,7 @@ var ErrChanged = errors.New("the file was changed by another writer")
 const MaxFile = 1 << 20
 
 // A Place stores the small files of a key backup, and keeps no earlier versions of them. Names are paths with slashes,
-// as in [io/fs]. Its methods are safe for concurrent use, also by several processes. An outage is graven.ErrUnavailable.
+// as in [io/fs]. Its methods are safe for concurrent use, also by several processes. An outage is base.ErrUnavailable.
 type Place interface {
 	// Read returns a file, and a tag that changes with its content. The error matches [io/fs.ErrNotExist] if there is none.
 	Read(ctx context.Context, name string) (content []byte, tag string, err error)

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 // followed is an open vault while this node leads it, or while it does not.
 type followed struct {
 	*saver
-	public  *graven.Vault
+	public  *vault.Vault
 	store   archive.Store // of the vault; may be nil
 	options *FollowOptions
 	leads   bool
@@ -48,7 +48,7 @@ type progress struct {
 	report    recovery.Progress // also has what earlier runs achieved
 }
 
-func newFollowed(v *graven.Vault, o *FollowOptions, leads bool) *followed {
+func newFollowed(v *vault.Vault, o *FollowOptions, leads bool) *followed {
 	t := &followed{saver: newSaver(v, o.Place, o.Recipients), public: v, options: o, leads: leads}
 	t.report = o.resume(v)
 	t.continuous, t.every, t.point = true, o.Every, t.report.Note

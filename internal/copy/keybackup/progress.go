@@ -3,13 +3,13 @@ package keybackup
 import (
 	"time"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/vault"
 )
 
 // Progress returns what the archive and the key backup have achieved for a vault. It does not wait for either, so it
 // also answers while one hangs.
-func (f *Follower) Progress(v *graven.Vault) recovery.Progress {
+func (f *Follower) Progress(v *vault.Vault) recovery.Progress {
 	var p recovery.Progress
 	f.mu.Lock()
 	t, archived := f.vaults[v.Name()], f.archived[v.Name()]
@@ -28,7 +28,7 @@ func (f *Follower) Progress(v *graven.Vault) recovery.Progress {
 }
 
 // resume returns what an earlier run has stored, as far as it concerns the same places.
-func (o *FollowOptions) resume(v *graven.Vault) recovery.Progress {
+func (o *FollowOptions) resume(v *vault.Vault) recovery.Progress {
 	p := recovery.Progress{Note: recovery.Note{Archive: o.Archive, EverySeconds: o.Every.Seconds()}, Since: time.Now()}
 	p.KeyBackup = o.Place.String()
 	stored := recovery.ProgressOf(v)

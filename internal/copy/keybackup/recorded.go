@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 )
@@ -41,7 +41,7 @@ func OpenRecorded(name string) Place {
 
 // recordedPlaces returns the key backups that a vault was saved to or restored from, by name. own may be nil. It is used
 // for its name, and open for the others.
-func recordedPlaces(v *graven.Vault, own Place, open Opener) map[string]Place {
+func recordedPlaces(v *vault.Vault, own Place, open Opener) map[string]Place {
 	names := recovery.Places(v)
 	for _, c := range (*vault.Vault)(v).Ledger().DataKeys.Copies() {
 		if c.Files > 0 {
@@ -60,7 +60,7 @@ func recordedPlaces(v *graven.Vault, own Place, open Opener) map[string]Place {
 }
 
 // SeparatePlaces returns the names of the key backups that a vault has recorded, apart from those in backups of its ledger.
-func SeparatePlaces(v *graven.Vault) []string {
+func SeparatePlaces(v *vault.Vault) []string {
 	keys := (*vault.Vault)(v).Ledger().DataKeys
 	return slices.DeleteFunc(recovery.Places(v), func(name string) bool { return keys.Copy(name).InBackup || isInBackup(folder(name)) })
 }
@@ -68,7 +68,7 @@ func SeparatePlaces(v *graven.Vault) []string {
 // Vanished says which kinds of keys a vault has recorded as saved, although none of those places still has them. The
 // record of a place that cannot be reached is trusted. own is the caller's key backup, or nil. Without readAll, it
 // reads a sample of the data keys. Damage is recorded, so that the status and later samples know of it.
-func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener, readAll bool) (signing, data bool) {
+func Vanished(ctx context.Context, v *vault.Vault, own Place, open Opener, readAll bool) (signing, data bool) {
 	keys, id := (*vault.Vault)(v).Ledger().DataKeys, v.ID().String()
 	places, recorded, found := recordedPlaces(v, own, open), 0, 0
 	signing = len(places) > 0 && recovery.HadKeyBackup(v)
@@ -77,7 +77,7 @@ func Vanished(ctx context.Context, v *graven.Vault, own Place, open Opener, read
 		recorded = max(recorded, files)
 		batches, hasSigning := files, true
 		if place != nil {
-			if n, has, err := (vaultFiles{place, id}).survey(ctx, v, readAll); err == nil || errors.Is(err, graven.ErrNotFound) {
+			if n, has, err := (vaultFiles{place, id}).survey(ctx, v, readAll); err == nil || errors.Is(err, base.ErrNotFound) {
 				batches, hasSigning = n, has
 			} else if errors.Is(err, errDamagedKeys) {
 				batches, hasSigning = 0, has
@@ -98,7 +98,7 @@ const surveyed = 64
 
 // survey counts the files of data keys, and looks for the signing keys. It also counts a copy of a keyring. Any error
 // but errDamagedKeys says that the place did not answer.
-func (d vaultFiles) survey(ctx context.Context, v *graven.Vault, readAll bool) (batches int, signing bool, _ error) {
+func (d vaultFiles) survey(ctx context.Context, v *vault.Vault, readAll bool) (batches int, signing bool, _ error) {
 	look, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
 	st, err := d.read(look, datakeys.KeyBackupState)
@@ -142,7 +142,7 @@ func (d vaultFiles) intact(ctx context.Context, names []string) bool {
 	for i := 0; i < len(names) && each.Err() == nil; i++ {
 		g.Go(func() error {
 			if f, err := d.read(each, strings.TrimPrefix(names[i], d.vault+"/")); (err != nil || !f.intact) && ctx.Err() == nil {
-				return graven.ErrDamaged
+				return base.ErrDamaged
 			}
 			return nil
 		})

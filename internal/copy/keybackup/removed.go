@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record/retention"
@@ -24,7 +24,7 @@ type Claim struct {
 }
 
 // DropRemoved records a vault's removal in a key backup, and destroys the vault's keys there. It refuses with
-// [graven.ErrConflict] if another copy of the vault may still need them. A mirror without the record changes nothing.
+// [base.ErrConflict] if another copy of the vault may still need them. A mirror without the record changes nothing.
 func DropRemoved(ctx context.Context, place Place, end *retention.End, claim Claim) error {
 	d := vaultFiles{place, end.ID}
 	names, err := place.List(ctx, d.vault)
@@ -41,7 +41,7 @@ func DropRemoved(ctx context.Context, place Place, end *retention.End, claim Cla
 		ownHistory := o.Line == "" || o.Origin == head.Origin && o.Size <= head.Size
 		if !claim.TakeOver && o.Removed != end.Removed && (!ownHistory || !claim.Sole || len(o.Guests) > 0) {
 			return fmt.Errorf("%w: %v keeps the keys of the removed vault %q, because another copy of the store may use them; "+
-				"only if this is the store in service, repeat its backup with --take-over", graven.ErrConflict, place, end.Vault)
+				"only if this is the store in service, repeat its backup with --take-over", base.ErrConflict, place, end.Vault)
 		}
 		o.Removed = end.Removed
 		return putOwner(f, o)

@@ -12,9 +12,10 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/shellword"
 )
@@ -40,7 +41,7 @@ func (r Recipients) includes(fingerprints string) bool {
 }
 
 // ErrDropsKey refuses to lock out a recovery key unasked.
-var ErrDropsKey = fmt.Errorf("%w: a recovery key would be dropped", graven.ErrConflict)
+var ErrDropsKey = fmt.Errorf("%w: a recovery key would be dropped", base.ErrConflict)
 
 // Unfinished is the error of a command that ends with [Saved.Waiting].
 func Unfinished(place Place) error {
@@ -65,7 +66,7 @@ func (s *saver) checkDrop(st state) error {
 		"or replace them with: %w", ErrDropsKey, notice.Run("%s --forget-recovery-key --recovery-key PUBLIC_KEY_FILE", command))
 }
 
-func (s *saver) asPublic() *graven.Vault { return (*graven.Vault)(s.v) }
+func (s *saver) asPublic() *vault.Vault { return (*vault.Vault)(s.v) }
 
 // saveAndReplace saves the keys, in two rounds if that drops a recovery key. In a read-only store, its notes are left out.
 func (s *saver) saveAndReplace(ctx context.Context) error {

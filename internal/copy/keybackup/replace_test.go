@@ -9,8 +9,8 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 )
 
@@ -21,7 +21,7 @@ func newRecoveryKey() (*age.X25519Identity, Recipients) {
 
 // opens reports whether one key restores everything.
 func (f *fixture) opens(place Place, key age.Identity) bool {
-	r, err := Restore(f.ctx, f.ledgerCopy(graven.Options{}).Vault, place, Identities{key})
+	r, err := Restore(f.ctx, f.ledgerCopy(base.Options{}).Vault, place, Identities{key})
 	return err == nil && len(r.Problems) == 0 && r.Added == 2
 }
 
@@ -78,7 +78,7 @@ func TestAServerThatStopsDuringAReplacementFails(t *testing.T) {
 		return keys.Unfinished()
 	}
 	f.Must(recovery.NoteRecipients(f.Vault, f.place.String(), recovery.Recipients{PublicKeys: f.to.PublicKeys(), Replacing: to.ids}))
-	f.place.down = graven.ErrUnavailable
+	f.place.down = base.ErrUnavailable
 	if err := stop(); err == nil || !strings.Contains(err.Error(), "replacement of the recovery key is unfinished") {
 		t.Errorf("while the place is down, the server ends with %v", err)
 	}
@@ -98,7 +98,7 @@ func TestAServerLooksAtItsKeyBackupWhenItStops(t *testing.T) {
 	}
 	f.Must(stop(func() { clear(f.place.files) }))
 	f.expectAll("ann", "bob")
-	fail := func() { f.place.down = graven.ErrUnavailable }
+	fail := func() { f.place.down = base.ErrUnavailable }
 	if err := stop(fail); err == nil || !strings.Contains(err.Error(), "the keys of vault main may not be saved") {
 		t.Errorf("while the place is down, the server ends with %v", err)
 	}

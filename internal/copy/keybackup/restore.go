@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
@@ -47,7 +46,7 @@ func (d vaultFiles) open(ctx context.Context, ids Identities) (Vault, state, err
 	return Vault{d.vault, st.Name, st.Keys.Size, st.Point.Size, st.Archive, ownerOf(owner).Removed}, st, cmp.Or(err, ownerErr)
 }
 
-// Vaults lists the vaults of a backup. One whose state is lost has only its id. The error is [graven.ErrNotFound] if there
+// Vaults lists the vaults of a backup. One whose state is lost has only its id. The error is [base.ErrNotFound] if there
 // is none, and [ErrWrongKey] if the keys fit none.
 func Vaults(ctx context.Context, place Place, ids Identities) (vaults []Vault, err error) {
 	names, err := place.List(ctx, ".")
@@ -69,7 +68,7 @@ func Vaults(ctx context.Context, place Place, ids Identities) (vaults []Vault, e
 	}
 	switch {
 	case len(vaults) == 0:
-		return nil, fmt.Errorf("%w: %v holds no key backup that was made with a recovery key", graven.ErrNotFound, place)
+		return nil, fmt.Errorf("%w: %v holds no key backup that was made with a recovery key", base.ErrNotFound, place)
 	case !fits:
 		return nil, fmt.Errorf("key backup %v: %w; %s", place, ErrWrongKey, BothKeysAdvice)
 	}
@@ -137,17 +136,17 @@ func (r Restored) Lines() []notice.Notice {
 // adoption also gets the signing keys that fit its log, and the backup's checkpoint if its log lacks that. Those keys are
 // protected as the vault's options say. A store without a key for S3 secrets gets that of the backup.
 //
-// The error is [graven.ErrNotFound] if the place has nothing of the vault. A single unusable file is no error.
-func Restore(ctx context.Context, v *graven.Vault, place Place, ids Identities) (Restored, error) {
+// The error is [base.ErrNotFound] if the place has nothing of the vault. A single unusable file is no error.
+func Restore(ctx context.Context, v *vault.Vault, place Place, ids Identities) (Restored, error) {
 	return restore(ctx, v, place, ids, false)
 }
 
 // RestoreForDrill is [Restore], but only decrypts the key for S3 secrets, whose file would be unprotected.
-func RestoreForDrill(ctx context.Context, v *graven.Vault, place Place, ids Identities) (Restored, error) {
+func RestoreForDrill(ctx context.Context, v *vault.Vault, place Place, ids Identities) (Restored, error) {
 	return restore(ctx, v, place, ids, true)
 }
 
-func restore(ctx context.Context, v *graven.Vault, place Place, ids Identities, drill bool) (Restored, error) {
+func restore(ctx context.Context, v *vault.Vault, place Place, ids Identities, drill bool) (Restored, error) {
 	r := &restorer{saver: newSaver(v, place, Recipients{}), ids: ids, drill: drill}
 	if err := r.run(ctx); err != nil {
 		return r.report, fmt.Errorf("key backup %v: %w", place, err)
@@ -157,10 +156,10 @@ func restore(ctx context.Context, v *graven.Vault, place Place, ids Identities, 
 }
 
 // TakeShreds destroys the data keys of a vault that a longer copy of its ledger has shredded. No process may be writing the vault.
-func TakeShreds(v *graven.Vault, later *graven.View) error {
+func TakeShreds(v *vault.Vault, later *ledger.View) error {
 	own, w := (*vault.Vault)(v), (*ledger.View)(later)
 	if head := own.View().Head(); !(position{head.Size, head.Root.String()}).in(w) {
-		return fmt.Errorf("%w: the later records belong to another history", graven.ErrConflict)
+		return fmt.Errorf("%w: the later records belong to another history", base.ErrConflict)
 	}
 	return own.Ledger().DataKeys.TakeShreds(w.Ledger().DataKeys.Ring)
 }
@@ -181,7 +180,7 @@ func (r *restorer) problem(name string, err error) {
 func (r *restorer) run(ctx context.Context) error {
 	batches, exists, err := r.list(ctx)
 	if err != nil || !exists {
-		return cmp.Or(err, fmt.Errorf("%w: it has no keys of vault %s", graven.ErrNotFound, r.vault))
+		return cmp.Or(err, fmt.Errorf("%w: it has no keys of vault %s", base.ErrNotFound, r.vault))
 	}
 	if r.report.Vault, r.state, err = r.open(ctx, r.ids); errors.Is(err, ErrWrongKey) {
 		return fmt.Errorf("%w; %s", err, BothKeysAdvice)
@@ -287,9 +286,9 @@ func (r *restorer) takeBatch(id datakeys.BatchID, f file, source *datakeys.Sourc
 	if err == nil {
 		lacked, err = r.keys.ImportFrom(source, id, append(key, f.rest...))
 	}
-	if errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrInvalid) {
+	if errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrInvalid) {
 		if !f.intact {
-			err = graven.ErrDamaged
+			err = base.ErrDamaged
 		}
 		r.problem(f.name, err)
 		return r.keys.TakeMarks(id, []byte(f.rest), source)
@@ -323,7 +322,7 @@ func (r *restorer) takeSigningKeys(ctx context.Context) error {
 	if !complete {
 		return nil
 	}
-	return recovery.NoteKeyBackup((*graven.Vault)(r.v), vkeys)
+	return recovery.NoteKeyBackup((*vault.Vault)(r.v), vkeys)
 }
 
 // findEarlierKey finds the first of the rotations that the backup has missed.

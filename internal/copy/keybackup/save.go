@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
@@ -41,7 +41,7 @@ const DroppedKeyNote = "the recovery key is replaced, and the earlier one no lon
 
 // Save brings the backup of a vault's keys up to date, and compares every file. Another process may be writing the vault.
 // If some keys cannot be saved, it saves the others and returns an error.
-func Save(ctx context.Context, v *graven.Vault, place Place, to Recipients) (Saved, error) {
+func Save(ctx context.Context, v *vault.Vault, place Place, to Recipients) (Saved, error) {
 	s := newSaver(v, place, to)
 	err := s.save(ctx)
 	if err == nil {
@@ -51,7 +51,7 @@ func Save(ctx context.Context, v *graven.Vault, place Place, to Recipients) (Sav
 }
 
 // Warnings returns what the last backup to a place, or restore from it, has left for an operator to do.
-func Warnings(v *graven.Vault, place string) []notice.Notice {
+func Warnings(v *vault.Vault, place string) []notice.Notice {
 	return (*vault.Vault)(v).Ledger().DataKeys.Copy(place).Warnings()
 }
 
@@ -81,7 +81,7 @@ type saver struct {
 	batchProgress
 }
 
-func newSaver(v *graven.Vault, place Place, to Recipients) *saver {
+func newSaver(v *vault.Vault, place Place, to Recipients) *saver {
 	e := (*vault.Vault)(v)
 	return &saver{vaultFiles: vaultFiles{place, v.ID().String()}, v: e, keys: e.Ledger().DataKeys, wanted: to, to: to, signed: map[uint64]bool{}}
 }
@@ -171,7 +171,7 @@ func (s *saver) changeState(ctx context.Context, change func(*state)) error {
 	var st state
 	err := s.update(ctx, datakeys.KeyBackupState, func(f *file) error {
 		if st = stateOf(*f); st.ID == "" || st.ID != s.state.ID {
-			return fmt.Errorf("%w: it was emptied or replaced just now; try again", graven.ErrBusy)
+			return fmt.Errorf("%w: it was emptied or replaced just now; try again", base.ErrBusy)
 		}
 		if f.line != s.text {
 			s.done = 0
@@ -190,7 +190,7 @@ func (s *saver) noted() datakeys.Copy { return s.keys.Copy(s.place.String()) }
 
 // noteCopy changes that. It creates no keyring folder for a vault that needs none.
 func (s *saver) noteCopy(id string, change func(*datakeys.Copy)) error {
-	if _, err := s.keys.PseudonymKey(); errors.Is(err, graven.ErrNotFound) {
+	if _, err := s.keys.PseudonymKey(); errors.Is(err, base.ErrNotFound) {
 		if batches, err := s.keys.Batches(); len(batches) == 0 { // beside a writer, the keyring can be ahead of the view
 			return err
 		}
@@ -235,7 +235,7 @@ func (s *saver) note(w *ledger.View, st state) error {
 	}); err != nil || !covers || st.Keys.Size <= w.Authority().Seq {
 		return err
 	}
-	return recovery.NoteKeyBackup((*graven.Vault)(s.v), w.Authority().Vkeys)
+	return recovery.NoteKeyBackup((*vault.Vault)(s.v), w.Authority().Vkeys)
 }
 
 // lastShred returns the newest shred record among the first records of a log, or 0.

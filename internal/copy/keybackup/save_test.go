@@ -10,12 +10,14 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 )
 
@@ -24,18 +26,18 @@ func (f *fixture) dir() fsx.Dir { return (*vault.Vault)(f.Vault).Ledger().Dir }
 func TestRestoreFitsTheLedgerAndTheOptions(t *testing.T) {
 	f := newFixture(t)
 	f.save()
-	old := f.ledgerCopy(graven.Options{
+	old := f.ledgerCopy(base.Options{
 		MasterKey: func(record.VaultID) ([32]byte, error) { return [32]byte{1}, nil },
 		SealKey:   func(text []byte) ([]byte, error) { return append([]byte("sealed "), text...), nil },
 	})
 	oldKey := must(f.dir().ReadFile(vaultdir.LogKey, MaxKeyFile))
 	must(f.Vault.Rotate(f.ctx))
-	if r := f.ledgerCopy(graven.Options{}).restore(f.place); r.SigningKeys[0].State != KeyMissing || recovery.Warnings(f.Vault) == nil {
+	if r := f.ledgerCopy(base.Options{}).restore(f.place); r.SigningKeys[0].State != KeyMissing || recovery.Warnings(f.Vault) == nil {
 		t.Errorf("an outdated backup gives %q, and the warnings %q", r.Lines(), recovery.Warnings(f.Vault))
 	}
 	f.shred("ann")
-	if f.save(); recovery.Warnings(f.Vault) != nil || f.Vault.Warnings() != nil || strings.Contains(fmt.Sprint(f.place.files), "PRIVATE") {
-		t.Errorf("a key is in clear text, or warnings remain: %q, %q", recovery.Warnings(f.Vault), f.Vault.Warnings())
+	if f.save(); recovery.Warnings(f.Vault) != nil || check.Warnings(f.Vault) != nil || strings.Contains(fmt.Sprint(f.place.files), "PRIVATE") {
+		t.Errorf("a key is in clear text, or warnings remain: %q, %q", recovery.Warnings(f.Vault), check.Warnings(f.Vault))
 	}
 
 	writes, r := f.place.writes, old.restore(f.place)
@@ -45,13 +47,13 @@ func TestRestoreFitsTheLedgerAndTheOptions(t *testing.T) {
 	if string(must(old.dir().ReadFile(vaultdir.LogKey, MaxKeyFile))) != "sealed "+string(oldKey) || must(old.Vault.Keyring().Describe()).Master != "external" {
 		t.Error("the keys are not those of the older ledger, or not protected as the options say")
 	}
-	old.expect("ann", graven.ErrErased)
+	old.expect("ann", retention.ErrErased)
 	old.expect("bob", nil)
 
-	again := f.ledgerCopy(graven.Options{})
+	again := f.ledgerCopy(base.Options{})
 	again.restore(f.place)
 	again.adopt(func() error {
-		_, err := again.Store.Adopt(f.ctx, "main", graven.AdoptOptions{NothingNewer: true})
+		_, err := again.Store.Adopt(f.ctx, "main", vault.AdoptOptions{NothingNewer: true})
 		return err
 	})
 	again.add("cy")
@@ -62,7 +64,7 @@ func TestRestoreFitsTheLedgerAndTheOptions(t *testing.T) {
 func TestAShreddedKeyNeverReturns(t *testing.T) {
 	f := newFixture(t)
 	f.save()
-	old := f.ledgerCopy(graven.Options{})
+	old := f.ledgerCopy(base.Options{})
 	old.restore(f.place)
 	f.shred("ann")
 	f.save()
@@ -78,14 +80,14 @@ func TestAShreddedKeyNeverReturns(t *testing.T) {
 	}
 	for name, place := range map[string]*memory{"intact": f.place.clone(), "damaged": damaged, "racing": racing} {
 		for _, to := range []Recipients{f.to, other} {
-			if _, err := Save(f.ctx, old.Vault, place, to); !errors.Is(err, graven.ErrConflict) || place.marks() != 1 {
+			if _, err := Save(f.ctx, old.Vault, place, to); !errors.Is(err, base.ErrConflict) || place.marks() != 1 {
 				t.Errorf("saving an older keyring to the %s backup leaves %d marks: %v", name, place.marks(), err)
 			}
 		}
 	}
 	old.expect("ann", nil) // only a restore changes the keyring
 	old.restore(f.place)
-	old.expect("ann", graven.ErrErased)
+	old.expect("ann", retention.ErrErased)
 	if old.save(); old.restore(f.place).Newest != f.Vault.View().Size() {
 		t.Error("the older ledger has replaced the newer checkpoint")
 	}
@@ -97,7 +99,7 @@ func TestShredsNeedNoKeyring(t *testing.T) {
 	if pending := f.shred("ann"); !strings.Contains(pending, "/keys") {
 		t.Errorf("pending: %q", pending)
 	}
-	bare := f.ledgerCopy(graven.Options{})
+	bare := f.ledgerCopy(base.Options{})
 	if bare.save(); f.place.marks() != 1 {
 		t.Error("the shred has not reached a batch that the keyring lacks")
 	}
@@ -186,7 +188,7 @@ func TestChangingTheRecoveryKey(t *testing.T) {
 		f.expectAll("ann")
 	}
 	for _, text := range []string{"", a.String(), "age1x", fmt.Sprintln(a.Recipient()) + strings.ToLower(a.String())} {
-		if _, err := ParseRecipients([]byte(text)); !errors.Is(err, graven.ErrInvalid) || strings.Contains(strings.ToUpper(err.Error()), a.String()) {
+		if _, err := ParseRecipients([]byte(text)); !errors.Is(err, base.ErrInvalid) || strings.Contains(strings.ToUpper(err.Error()), a.String()) {
 			t.Errorf("%.20q gives %v", text, err)
 		}
 	}
@@ -206,7 +208,7 @@ func TestRestoringIntoAVaultInUse(t *testing.T) {
 
 // listing is a signer that only lists keys.
 type listing struct {
-	graven.Signer
+	base.Signer
 	vkeys []string
 }
 
@@ -214,7 +216,7 @@ func (l listing) VKeys() ([]string, error) { return l.vkeys, nil }
 
 func TestKeysOfASigner(t *testing.T) {
 	f := newFixture(t)
-	again := f.ledgerCopy(graven.Options{})
+	again := f.ledgerCopy(base.Options{})
 	f.Must(f.dir().Discard(vaultdir.LogKey))
 	f.Options.ReadOnly, f.Options.Signer = true, listing{vkeys: f.Vault.VKeys()[:1]}
 	f.Reopen()

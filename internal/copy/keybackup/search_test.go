@@ -9,20 +9,21 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestWriteOffSearchesTheServersBackup(t *testing.T) {
 	f := newFixture(t)
 	f.save()
-	lost := f.ledgerCopy(graven.Options{})
+	lost := f.ledgerCopy(base.Options{})
 	writeOff := func() (*retention.WriteOffReport, error) {
-		return lost.Vault.Retention().WriteOff(f.ctx, retention.WriteOffRequest{DryRun: true})
+		return retentionadmin.New(lost.Vault).WriteOff(f.ctx, retention.WriteOffRequest{DryRun: true})
 	}
 	Follow(lost.Store, *f.options(time.Hour)).Close()
-	if _, err := writeOff(); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "/keys has it") {
+	if _, err := writeOff(); !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), "/keys has it") {
 		t.Errorf("a write-off of saved keys gives %v", err)
 	}
 	other := must(ParseRecipients([]byte(must(age.GenerateX25519Identity()).Recipient().String())))

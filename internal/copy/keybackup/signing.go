@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vault"
@@ -95,7 +95,7 @@ func (s *saver) saveSigningKeys(ctx context.Context, w *ledger.View) error {
 				return fmt.Errorf("the %s's signing key: %w", keyFiles[i].role, err)
 			}
 			if s.saved.SigningKeys = append(s.saved.SigningKeys, key); i == 0 && key.State == KeyMissing { // a vault works without its cosigner
-				return fmt.Errorf("%w: the log's signing key was not saved, because %s does not hold it; if a signer does, pass --signer-socket", graven.ErrReadOnly, vaultdir.LogKey)
+				return fmt.Errorf("%w: the log's signing key was not saved, because %s does not hold it; if a signer does, pass --signer-socket", base.ErrReadOnly, vaultdir.LogKey)
 			}
 		}
 	}

@@ -12,10 +12,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -42,7 +43,7 @@ const (
 )
 
 // standingIn also returns the refusal for a stranger. A place that cannot be read decides nothing.
-func standingIn(ctx context.Context, v *graven.Vault, me datakeys.History, place Place) (standing, error) {
+func standingIn(ctx context.Context, v *vault.Vault, me datakeys.History, place Place) (standing, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()
 	f, _ := vaultFiles{place, v.ID().String()}.read(ctx, datakeys.OwnerFile)
@@ -66,14 +67,14 @@ func standingIn(ctx context.Context, v *graven.Vault, me datakeys.History, place
 }
 
 // historyOf reports false for a mirror, which is nobody's successor, and for a vault whose backup will report damage.
-func historyOf(v *graven.Vault) (datakeys.History, bool) {
+func historyOf(v *vault.Vault) (datakeys.History, bool) {
 	e := (*vault.Vault)(v)
 	me, err := e.Ledger().DataKeys.History()
 	return me, err == nil && e.Mirror() == ""
 }
 
 // CheckOwner returns [ErrTestCopy] if the owner of a key backup is another copy of the vault, which may be in service.
-func CheckOwner(ctx context.Context, v *graven.Vault, place Place) (err error) {
+func CheckOwner(ctx context.Context, v *vault.Vault, place Place) (err error) {
 	if me, judged := historyOf(v); judged {
 		_, err = standingIn(ctx, v, me, place)
 	}
@@ -84,20 +85,20 @@ func CheckOwner(ctx context.Context, v *graven.Vault, place Place) (err error) {
 type Destination struct {
 	Name string // an absolute path, or s3://BUCKET/PREFIX
 	Keys Place  // where the keys go; may be nil
-	// describe fails with [graven.ErrNotFound] if the vault has no backup there.
-	describe func(ctx context.Context, name string) (graven.BackupInfo, error)
+	// describe fails with [base.ErrNotFound] if the vault has no backup there.
+	describe func(ctx context.Context, name string) (backup.Info, error)
 }
 
 // ToFolder returns a directory, with the place of the keys in it. dir is an absolute path.
 func ToFolder(dir string) Destination {
-	return Destination{dir, InFolder(dir), func(_ context.Context, name string) (info graven.BackupInfo, _ error) {
+	return Destination{dir, InFolder(dir), func(_ context.Context, name string) (info backup.Info, _ error) {
 		folder, err := backupset.Open(dir)
 		if err == nil {
 			info, err = folder.Describe(name)
 			err = errors.Join(err, folder.Close())
 		}
 		if err != nil { // the backup reports a folder that cannot be read
-			return info, graven.ErrNotFound
+			return info, base.ErrNotFound
 		}
 		return info, nil
 	}}
@@ -105,13 +106,13 @@ func ToFolder(dir string) Destination {
 
 // ToBucket returns an archive.
 func ToBucket(objects archive.Objects, at archive.Place) Destination {
-	return Destination{Name: at.String(), describe: func(ctx context.Context, name string) (graven.BackupInfo, error) {
+	return Destination{Name: at.String(), describe: func(ctx context.Context, name string) (backup.Info, error) {
 		return archive.Describe(ctx, objects, at.Prefix, name)
 	}}
 }
 
 // Check returns [ErrTestCopy] if a vault may be a test copy of the one whose backup is at the destination. It changes nothing.
-func (d Destination) Check(ctx context.Context, v *graven.Vault) error {
+func (d Destination) Check(ctx context.Context, v *vault.Vault) error {
 	me, judged := historyOf(v)
 	if !judged {
 		return nil
@@ -147,7 +148,7 @@ func (d Destination) Check(ctx context.Context, v *graven.Vault) error {
 		return nil
 	}
 	switch there, err := d.describe(ctx, v.Name()); {
-	case errors.Is(err, graven.ErrNotFound), err == nil && there.ID != id:
+	case errors.Is(err, base.ErrNotFound), err == nil && there.ID != id:
 		return nil
 	case err != nil:
 		return fmt.Errorf("this store was restored or copied, and it is unknown whether %s holds the backup of its original: %w", d.Name, err)
@@ -158,7 +159,7 @@ func (d Destination) Check(ctx context.Context, v *graven.Vault) error {
 }
 
 // IsUsual reports whether [Destination.Check] would pass because this store made the last backup. It opens no vault.
-func (d Destination) IsUsual(ctx context.Context, s *graven.Store, name string) bool {
+func (d Destination) IsUsual(ctx context.Context, s *store.Store, name string) bool {
 	noted, _, own := d.noted((*store.Store)(s).Host().Disk)
 	if !own || d.Keys == nil {
 		return own
@@ -177,7 +178,7 @@ func (d Destination) noted(disk fsx.Disk) (noted recovery.Folder, familiar, own 
 }
 
 // Claim notes that a server archives the store of a vault at the destination. A read-only store gets no note.
-func (d Destination) Claim(v *graven.Vault) {
+func (d Destination) Claim(v *vault.Vault) {
 	disk := (*vault.Vault)(v).Ledger().Host.Disk
 	if _, _, own := d.noted(disk); !own {
 		_ = recovery.NoteBackedUp(disk, nil, recovery.Folder{Path: d.Name, Served: true}.By(disk), false)

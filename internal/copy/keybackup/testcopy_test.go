@@ -6,15 +6,17 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx"
 )
 
 // bucketWith is a destination that has a backup of a vault's present size, or answers with an error.
-func bucketWith(v *graven.Vault, answer error) Destination {
-	info := graven.BackupInfo{ID: v.ID().String(), Size: v.View().Size()}
-	return Destination{Name: "s3://records/ledger", describe: func(context.Context, string) (graven.BackupInfo, error) { return info, answer }}
+func bucketWith(v *vault.Vault, answer error) Destination {
+	info := backup.Info{ID: v.ID().String(), Size: v.View().Size()}
+	return Destination{Name: "s3://records/ledger", describe: func(context.Context, string) (backup.Info, error) { return info, answer }}
 }
 
 func expectRefusal(t *testing.T, what string, err error, why string) {
@@ -53,7 +55,7 @@ func TestTheNoteOfADestinationTellsACopyOnAnotherMachine(t *testing.T) {
 	other, to := b.copied(fsx.Identity{Inode: 1, Path: "/live", Machine: "b", Mounts: "b"}, fsx.Nothing), bucketWith(b.Vault, nil)
 	b.Must(recovery.NoteBackedUp(other.Disk, nil, recovery.Folder{Path: to.Name}.By(b.Disk), false))
 	expectRefusal(t, "the copy", to.Check(b.ctx, other.Vault), "on another machine")
-	expectRefusal(t, "an empty bucket", bucketWith(b.Vault, graven.ErrNotFound).Check(b.ctx, other.Vault), "")
+	expectRefusal(t, "an empty bucket", bucketWith(b.Vault, base.ErrNotFound).Check(b.ctx, other.Vault), "")
 	to.Claim(other.Vault)
 	expectRefusal(t, "its own bucket", to.Check(b.ctx, other.Vault), "")
 }
@@ -68,10 +70,10 @@ func TestARestoredVaultIsRefusedUntilItHasWrittenThere(t *testing.T) {
 	expectRefusal(t, "after the adoption", original.Check(f.ctx, other.Vault), "was restored")
 	expectRefusal(t, "a backup with the adoption", bucketWith(other.Vault, nil).Check(f.ctx, other.Vault), "")
 	foreign := original
-	foreign.describe = func(context.Context, string) (graven.BackupInfo, error) { return graven.BackupInfo{ID: "another"}, nil }
+	foreign.describe = func(context.Context, string) (backup.Info, error) { return backup.Info{ID: "another"}, nil }
 	expectRefusal(t, "the backup of another vault, which no take-over could continue", foreign.Check(f.ctx, other.Vault), "")
-	silent := bucketWith(f.Vault, graven.ErrUnavailable)
-	if copied, live := silent.Check(f.ctx, other.Vault), silent.Check(f.ctx, f.Vault); !errors.Is(copied, graven.ErrUnavailable) || live != nil {
+	silent := bucketWith(f.Vault, base.ErrUnavailable)
+	if copied, live := silent.Check(f.ctx, other.Vault), silent.Check(f.ctx, f.Vault); !errors.Is(copied, base.ErrUnavailable) || live != nil {
 		t.Errorf("while the bucket is down, the copy gets %v, and the original %v", copied, live)
 	}
 	_, _ = Save(f.ctx, other.Vault, f.place, f.to) // it lacks the data keys, but begins a key backup of its own

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -53,12 +53,12 @@ func TestVectors(t *testing.T) {
 	if err := ring.Import(datakeys.BatchOf(id), append(must(ids.open(batch.line)), batch.rest...)); err != nil || hex.EncodeToString(must(ring.Key(id)).Secret[:]) != v.DataKey {
 		t.Errorf("the data key differs: %v", err)
 	}
-	if _, err := ring.Key(must(encryption.ParseKeyID(v.ShreddedID))); !errors.Is(err, graven.ErrErased) {
+	if _, err := ring.Key(must(encryption.ParseKeyID(v.ShreddedID))); !errors.Is(err, retention.ErrErased) {
 		t.Errorf("the shredded key gives %v", err)
 	}
 
 	v.Files[f.name] = f.header("2") + "\n" + f.line + "\n"
-	if _, err := d.read(ctx, datakeys.KeyBackupState); !errors.Is(err, graven.ErrUnsupported) {
+	if _, err := d.read(ctx, datakeys.KeyBackupState); !errors.Is(err, base.ErrUnsupported) {
 		t.Errorf("version 2 gives %v", err)
 	}
 }

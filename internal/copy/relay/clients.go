@@ -8,9 +8,9 @@ import (
 	"io"
 	"iter"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -57,7 +57,7 @@ func (b bucket) Lock(ctx context.Context, o archive.Object) (archive.Lock, error
 
 func (b bucket) Retain(ctx context.Context, o archive.Object, l archive.Lock, override bool) error {
 	_, err := b.do(ctx, request{Op: opRetain, Object: o, PutOptions: archive.PutOptions{Lock: l}}, nil)
-	if override && errors.Is(err, graven.ErrDenied) {
+	if override && errors.Is(err, base.ErrDenied) {
 		return fmt.Errorf("%w; a tenant's worker cannot override a lock in governance mode, so run once: %w", err, notice.Run("graven --server URL/t/NAME backup s3://BUCKET/PREFIX/NAME"))
 	}
 	return err

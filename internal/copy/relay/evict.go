@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 // A worker reads a block back from the archive before it evicts it. The server hashes those bytes on their way, and so
@@ -73,7 +73,7 @@ func (g *guard) protected(key string) (hash string, is bool) {
 // mayDelete refuses to delete or hide a block that may be evicted, on this machine or on another node.
 func (g *guard) mayDelete(key string) error {
 	if _, is := g.protected(key); is {
-		return fmt.Errorf("%w: the worker of a tenant that evicts cannot delete blocks from the archive", graven.ErrDenied)
+		return fmt.Errorf("%w: the worker of a tenant that evicts cannot delete blocks from the archive", base.ErrDenied)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (v *verified) Read(p []byte) (int, error) {
 	n, err := v.from.Read(p)
 	v.sum.Write(p[:n])
 	if errors.Is(err, io.EOF) && hex.EncodeToString(v.sum.Sum(nil)) != v.want {
-		return 0, fmt.Errorf("%w: the upload is not block sha256:%s", graven.ErrDamaged, v.want)
+		return 0, fmt.Errorf("%w: the upload is not block sha256:%s", base.ErrDamaged, v.want)
 	}
 	return n, err
 }
@@ -176,7 +176,7 @@ func (g *guard) permit(ctx context.Context, bucket archive.Bucket, block string)
 			why = errors.New("no lock or legal hold protects the archive's copy")
 		}
 	}
-	return "", fmt.Errorf("%w: %w", graven.ErrDenied, why)
+	return "", fmt.Errorf("%w: %w", base.ErrDenied, why)
 }
 
 // Evicted is a worker's access to its evicted blocks. It is safe for concurrent use.
@@ -197,7 +197,7 @@ func (e *Evicted) ReadAt(ctx context.Context, location string, p []byte, offset 
 		return err
 	}
 	if l.Bucket != e.place.Bucket { // the server checks the prefix, and has no other bucket
-		return fmt.Errorf("%w: it is not in this tenant's archive %v", graven.ErrDenied, e.place)
+		return fmt.Errorf("%w: it is not in this tenant's archive %v", base.ErrDenied, e.place)
 	}
 	return archive.ReadAt(ctx, e.bucket, l, p, offset)
 }

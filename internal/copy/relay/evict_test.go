@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/testkit/archivetest"
@@ -32,10 +32,10 @@ func TestPermitNeedsAProtectedCopy(t *testing.T) {
 		"locked":            {block, locked, whole, false, nil},
 		"held":              {block, archive.Lock{Hold: true}, whole, false, nil},
 		"unlocked, allowed": {block, archive.Lock{}, whole, true, nil},
-		"unlocked":          {block, archive.Lock{}, whole, false, graven.ErrDenied},
-		"not read":          {block, locked, nil, true, graven.ErrDenied},
-		"read in part":      {block, locked, [][2]int{{0, 50_000}, {50_001, len(block)}}, true, graven.ErrDenied},
-		"with other bytes":  {append([]byte("a"), block[1:]...), locked, whole, true, graven.ErrDenied},
+		"unlocked":          {block, archive.Lock{}, whole, false, base.ErrDenied},
+		"not read":          {block, locked, nil, true, base.ErrDenied},
+		"read in part":      {block, locked, [][2]int{{0, 50_000}, {50_001, len(block)}}, true, base.ErrDenied},
+		"with other bytes":  {append([]byte("a"), block[1:]...), locked, whole, true, base.ErrDenied},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := archivetest.New(time.Now)
@@ -53,7 +53,7 @@ func TestPermitNeedsAProtectedCopy(t *testing.T) {
 				t.Errorf("the permit is %q", permit)
 			}
 			for _, outside := range []string{"s3://others/" + key, "s3://records/all/other/blocks/sealed/00/" + hash + ".blk"} {
-				expect(t, e.ReadAt(ctx, outside, make([]byte, 1), 0), graven.ErrDenied)
+				expect(t, e.ReadAt(ctx, outside, make([]byte, 1), 0), base.ErrDenied)
 			}
 		})
 	}
@@ -67,8 +67,8 @@ func TestWorkerCannotDestroyAnEvictedBlock(t *testing.T) {
 		Eviction
 		overwrite, delete error
 	}{
-		"while evicting":  {Eviction{Permit: func(string) string { return "" }}, graven.ErrDamaged, graven.ErrDenied},
-		"evicted earlier": {Eviction{HasStub: func(h string) bool { return h == hash }}, graven.ErrDamaged, graven.ErrDenied},
+		"while evicting":  {Eviction{Permit: func(string) string { return "" }}, base.ErrDamaged, base.ErrDenied},
+		"evicted earlier": {Eviction{HasStub: func(h string) bool { return h == hash }}, base.ErrDamaged, base.ErrDenied},
 		"never evicted":   {Eviction{HasStub: func(string) bool { return false }}, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {

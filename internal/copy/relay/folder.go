@@ -12,8 +12,9 @@ import (
 	"math"
 	"sync"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 )
 
 // The supervisor writes a tenant's folder itself, as it would for an untrusted server, so a worker has no access to the
@@ -29,10 +30,10 @@ type folderCall struct {
 }
 
 type folderReply struct {
-	Ask []byte // the request for [graven.BackupSource.Ask]; nil in the last reply
+	Ask []byte // the request for [backup.Source.Ask]; nil in the last reply
 
 	State  archive.FolderState
-	Report *graven.BackupReport
+	Report *backup.Report
 	Error  *failure
 }
 
@@ -45,13 +46,13 @@ func (s *Server) useFolder(ctx context.Context, x *exchange) (err error) {
 	peer := streams{ctx, x.in, x.out}
 	var c folderCall
 	if err := peer.receiveJSON(&c, maxFolderCall); err != nil {
-		return fmt.Errorf("%w: the request to the supervisor is malformed", graven.ErrInvalid)
+		return fmt.Errorf("%w: the request to the supervisor is malformed", base.ErrInvalid)
 	}
 	var reply folderReply
 	if c.Begin != nil {
 		reply.State, err = s.folder.Begin(ctx, *c.Begin)
 	} else {
-		reply.Report, err = s.folder.Backup(ctx, graven.BackupSource{Name: c.Backup, Ask: func(_ context.Context, request []byte) (io.ReadCloser, error) {
+		reply.Report, err = s.folder.Backup(ctx, backup.Source{Name: c.Backup, Ask: func(_ context.Context, request []byte) (io.ReadCloser, error) {
 			return io.NopCloser(peer.receive()), peer.sendJSON(folderReply{Ask: request})
 		}})
 	}
@@ -70,17 +71,17 @@ type folder struct {
 func (f folder) String() string { return f.name }
 
 func (f folder) Begin(ctx context.Context, r archive.Round) (archive.FolderState, error) {
-	reply, err := f.call(ctx, folderCall{Begin: &r}, graven.BackupSource{})
+	reply, err := f.call(ctx, folderCall{Begin: &r}, backup.Source{})
 	return reply.State, err
 }
 
-func (f folder) Backup(ctx context.Context, from graven.BackupSource) (*graven.BackupReport, error) {
+func (f folder) Backup(ctx context.Context, from backup.Source) (*backup.Report, error) {
 	reply, err := f.call(ctx, folderCall{Backup: from.Name}, from)
 	return reply.Report, err
 }
 
 // call returns the last reply, and its error.
-func (f folder) call(ctx context.Context, c folderCall, from graven.BackupSource) (folderReply, error) {
+func (f folder) call(ctx context.Context, c folderCall, from backup.Source) (folderReply, error) {
 	conn, err := f.dial(ctx)
 	if err != nil {
 		return folderReply{}, broken(ctx, err)

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 )
 
 // TestFolderErrors sends bad names and bad backups. cmd/graven tests those that succeed.
@@ -25,12 +26,12 @@ func TestFolderErrors(t *testing.T) {
 	wait()
 	s.OfferFolder(archive.NewFolder(root, "acme", root))
 	backup := func(name string, output io.Reader) error {
-		return errOf(f.Backup(ctx, graven.BackupSource{Name: name, Ask: func(context.Context, []byte) (io.ReadCloser, error) { return io.NopCloser(output), nil }}))
+		return errOf(f.Backup(ctx, backup.Source{Name: name, Ask: func(context.Context, []byte) (io.ReadCloser, error) { return io.NopCloser(output), nil }}))
 	}
-	expect(t, errOf(f.Begin(ctx, archive.Round{Names: []string{"main", "../../beta"}})), graven.ErrInvalid)
+	expect(t, errOf(f.Begin(ctx, archive.Round{Names: []string{"main", "../../beta"}})), base.ErrInvalid)
 	expect(t, errOf(f.Begin(ctx, round)), nil)
-	expect(t, backup("../../beta", nil), graven.ErrInvalid)
-	expect(t, backup("main", iotest.ErrReader(graven.ErrBusy)), graven.ErrBusy)                   // it is asked twice
-	expect(t, backup("main", strings.NewReader(strings.Repeat("x\n", 2<<20))), graven.ErrDamaged) // the reply comes early
+	expect(t, backup("../../beta", nil), base.ErrInvalid)
+	expect(t, backup("main", iotest.ErrReader(base.ErrBusy)), base.ErrBusy)                     // it is asked twice
+	expect(t, backup("main", strings.NewReader(strings.Repeat("x\n", 2<<20))), base.ErrDamaged) // the reply comes early
 	expect(t, errOf(os.Stat(filepath.Join(root, "beta"))), os.ErrNotExist)
 }

@@ -18,9 +18,9 @@ import (
 	"testing/iotest"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 	"graven/internal/testkit/archivetest"
 )
@@ -93,7 +93,7 @@ func TestBucket(t *testing.T) {
 	lock.Until, lock.Hold = lock.Until.Add(time.Hour), true
 	expect(t, errors.Join(b.Retain(ctx, o, lock, false), b.Hold(ctx, o, true), b.Delete(ctx, empty)), nil)
 	expect(t, errOf(b.Lock(ctx, empty)), archive.ErrNoObject)
-	expect(t, b.Retain(ctx, o, archive.Lock{Mode: retention.Compliance, Until: time.Now().Add(time.Minute)}, true), graven.ErrDenied)
+	expect(t, b.Retain(ctx, o, archive.Lock{Mode: retention.Compliance, Until: time.Now().Add(time.Minute)}, true), base.ErrDenied)
 	if got, err := b.Lock(ctx, o); err != nil || got != lock {
 		t.Errorf("the lock is %+v: %v", got, err)
 	}
@@ -110,12 +110,12 @@ func TestRelayKeepsToItsPrefix(t *testing.T) {
 	} {
 		for op := opGet; op <= opSite; op++ {
 			if op != opLocking {
-				expect(t, errOf(c.do(ctx, request{Op: op, Object: archive.Object{Key: key}}, nil)), graven.ErrDenied)
+				expect(t, errOf(c.do(ctx, request{Op: op, Object: archive.Object{Key: key}}, nil)), base.ErrDenied)
 			}
 		}
 	}
-	expect(t, errOf(c.do(ctx, request{Op: opGet, Object: archive.Object{Key: own.Key, Version: "../a"}}, nil)), graven.ErrDenied)
-	expect(t, errOf(NewBucket(dial).Put(ctx, "a", bytes.NewReader(make([]byte, 4<<20)), archive.PutOptions{Size: 4 << 20})), graven.ErrDenied)
+	expect(t, errOf(c.do(ctx, request{Op: opGet, Object: archive.Object{Key: own.Key, Version: "../a"}}, nil)), base.ErrDenied)
+	expect(t, errOf(NewBucket(dial).Put(ctx, "a", bytes.NewReader(make([]byte, 4<<20)), archive.PutOptions{Size: 4 << 20})), base.ErrDenied)
 	for _, r := range []request{
 		{Object: own},
 		{Op: opGet, Object: own, Offset: -1},
@@ -126,7 +126,7 @@ func TestRelayKeepsToItsPrefix(t *testing.T) {
 		{Op: opGet, Object: archive.Object{Key: prefix + strings.Repeat("a", maxName)}},
 		{Op: opGet, Object: archive.Object{Key: strings.Repeat("a", maxLine)}},
 	} {
-		expect(t, errOf(c.do(ctx, r, nil)), graven.ErrInvalid)
+		expect(t, errOf(c.do(ctx, r, nil)), base.ErrInvalid)
 	}
 }
 
@@ -205,11 +205,11 @@ func TestPlace(t *testing.T) {
 	}
 	expect(t, p.Replace(ctx, "v/a", []byte("two"), tag), nil)
 	expect(t, p.Replace(ctx, "v/a", []byte("three"), tag), keybackup.ErrChanged)
-	expect(t, p.Replace(ctx, "v/b", make([]byte, keybackup.MaxFile+1), ""), graven.ErrInvalid)
+	expect(t, p.Replace(ctx, "v/b", make([]byte, keybackup.MaxFile+1), ""), base.ErrInvalid)
 	for _, name := range []string{"../beta/a", "/a", ".", "v/.lock"} {
-		expect(t, p.Replace(ctx, name, nil, ""), graven.ErrDenied)
+		expect(t, p.Replace(ctx, name, nil, ""), base.ErrDenied)
 	}
-	expect(t, errOf(NewBucket(dial).Locking(ctx)), graven.ErrDenied)
+	expect(t, errOf(NewBucket(dial).Locking(ctx)), base.ErrDenied)
 	if names, err := p.List(ctx, "."); err != nil || !slices.Equal(names, []string{"v/a"}) {
 		t.Errorf("listed %v: %v", names, err)
 	}

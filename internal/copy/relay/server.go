@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/archive/s3bucket"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 )
 
@@ -65,7 +65,7 @@ func (s *Server) Serve(ctx context.Context, conn io.ReadWriteCloser) {
 
 func (s *Server) answer(ctx context.Context, x *exchange) error {
 	if err := receive(x.in, &x.request); err != nil {
-		return fmt.Errorf("%w: the request to the supervisor is malformed", graven.ErrInvalid)
+		return fmt.Errorf("%w: the request to the supervisor is malformed", base.ErrInvalid)
 	}
 	if x.Op == opFolder && s.folder != nil {
 		return s.useFolder(ctx, x)
@@ -101,12 +101,12 @@ func (s *Server) check(r request) error {
 	}
 	// Some object stores use a version id as a file name.
 	if version := r.Object.Version; !inside || strings.ContainsFunc(version, isSpecial) || strings.Contains("/"+version+"/", "/../") {
-		return fmt.Errorf("%w: %.200q is not in this tenant's archive or key backup", graven.ErrDenied, r.Object.Key)
+		return fmt.Errorf("%w: %.200q is not in this tenant's archive or key backup", base.ErrDenied, r.Object.Key)
 	}
 	maxBody := map[operation]int64{opPut: maxObject, opReplaceFile: keybackup.MaxFile}[r.Op]
 	if mode := r.Lock.Mode; max(len(r.Object.Key), len(r.Object.Version)) > maxName || r.Size < 0 || r.Size > maxBody ||
 		r.Offset < 0 || max(r.Offset, r.Length) > maxObject || mode != "" && mode != retention.Governance && mode != retention.Compliance {
-		return fmt.Errorf("%w: the request for %.200q has a name, size, range or lock that the supervisor does not accept", graven.ErrInvalid, r.Object.Key)
+		return fmt.Errorf("%w: the request for %.200q has a name, size, range or lock that the supervisor does not accept", base.ErrInvalid, r.Object.Key)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (s *Server) put(ctx context.Context, x *exchange) (err error) {
 	return err
 }
 
-var errOperation = fmt.Errorf("%w: the supervisor does not know this request", graven.ErrInvalid)
+var errOperation = fmt.Errorf("%w: the supervisor does not know this request", base.ErrInvalid)
 
 func (s *Server) useBucket(ctx context.Context, x *exchange) (err error) {
 	switch x.Op {

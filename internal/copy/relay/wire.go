@@ -17,9 +17,9 @@ import (
 	"io"
 	"io/fs"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
 )
 
 // maxLine bounds a line of JSON, in bytes.
@@ -81,8 +81,8 @@ func receive(r *bufio.Reader, message any) error {
 // kinds are the errors that the users of a bucket or a place tell apart.
 var kinds = []error{
 	archive.ErrUnavailable, archive.ErrCold, archive.ErrUploadAgain, archive.ErrNoObject, archive.ErrExists, archive.ErrGone, keybackup.ErrChanged,
-	graven.ErrDenied, graven.ErrInvalid, graven.ErrUnsupported, graven.ErrNotFound, graven.ErrDamaged, graven.ErrLimit,
-	keybackup.ErrUnfit, fs.ErrNotExist, fs.ErrPermission, archive.ErrIncomplete, graven.ErrBusy, graven.ErrRemoved, graven.ErrConflict,
+	base.ErrDenied, base.ErrInvalid, base.ErrUnsupported, base.ErrNotFound, base.ErrDamaged, base.ErrLimit,
+	keybackup.ErrUnfit, fs.ErrNotExist, fs.ErrPermission, archive.ErrIncomplete, base.ErrBusy, base.ErrRemoved, base.ErrConflict,
 }
 
 // failure is an error with all its kinds.

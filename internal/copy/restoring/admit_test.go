@@ -7,20 +7,20 @@ import (
 	"path/filepath"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup"
 )
 
 func TestAdmit(t *testing.T) {
-	plain, signed := graven.BackupInfo{Vault: "v", ID: "1", Size: 8}, graven.BackupInfo{Vault: "v", ID: "1", Size: 8, Keys: true}
+	plain, signed := backup.Info{Vault: "v", ID: "1", Size: 8}, backup.Info{Vault: "v", ID: "1", Size: 8, Keys: true}
 	removedAt := func(id string, seq uint64) *KeyBackup {
 		return &KeyBackup{Vaults: []keybackup.Vault{{ID: id, Removed: seq}}}
 	}
 	for name, c := range map[string]struct {
 		run      Run
 		storedAs string
-		info     graven.BackupInfo
+		info     backup.Info
 		named    bool
 		want     error
 	}{
@@ -48,7 +48,7 @@ func TestAdmitReadsTheNoteOfARemoval(t *testing.T) {
 	}
 	for note, want := range map[backupset.Removal]error{{ID: "1", Seq: 8}: ErrRemoved, {ID: "1"}: ErrRemoved, {ID: "1", Seq: 7}: nil, {ID: "2", Seq: 8}: nil} {
 		err := os.WriteFile(filepath.Join(run.Source, backupset.RemovalPrefix+"v"), note.Text(), 0o600)
-		if err = cmp.Or(err, run.Admit(t.Context(), "v", graven.BackupInfo{Vault: "v", ID: "1", Size: 8}, false)); !errors.Is(err, want) {
+		if err = cmp.Or(err, run.Admit(t.Context(), "v", backup.Info{Vault: "v", ID: "1", Size: 8}, false)); !errors.Is(err, want) {
 			t.Errorf("%+v: got %v, expected %v", note, err, want)
 		}
 	}

@@ -8,10 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
-	"graven/internal/server/reads"
+	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // Drill is the state of a restore that only tests the backups.
@@ -26,7 +28,7 @@ type Drill struct {
 func (d *Drill) file(vault, name string) string { return filepath.Join(d.Store, "vaults", vault, name) }
 
 // drillVault decrypts a vault's values, and tests its signing keys.
-func (r *Run) drillVault(ctx context.Context, v *graven.Vault, f *Findings) (err error) {
+func (r *Run) drillVault(ctx context.Context, v *vault.Vault, f *Findings) (err error) {
 	if f.Newest, err = v.View().Time(); err != nil {
 		return err
 	}
@@ -37,19 +39,19 @@ func (r *Run) drillVault(ctx context.Context, v *graven.Vault, f *Findings) (err
 	} else {
 		signingErr = r.testSigningKeys(ctx, v, f)
 	}
-	inv, err := v.Retention().DecryptAll(ctx)
+	inv, err := retentionadmin.New(v).DecryptAll(ctx)
 	if err != nil || inv.PseudonymKey == "" {
 		return errors.Join(signingErr, err)
 	}
 	f.Inventory = inv
 	switch {
 	case inv.Locked.Cause != "":
-		err = errreason.With(fmt.Errorf("%w: %s", graven.ErrNoKey, inv.Locked.Cause), errreason.Of(inv.Locked.Err)...)
+		err = errreason.With(fmt.Errorf("%w: %s", retention.ErrNoKey, inv.Locked.Cause), errreason.Of(inv.Locked.Err)...)
 	case isMirror(v) || r.LedgerOnly || !inv.Incomplete():
 		f.Conclusion = append(f.Conclusion, "decrypted "+countValues(inv.Readable.Values))
 	case r.Keys == nil && r.HasKeys:
 		err = loss("it has encrypted classes, and the data keys in the backup are encrypted; give the private key with --recovery-key")
-	case r.Keys == nil && errors.Is(signingErr, graven.ErrPassphrase): // the passphrase decides the exit code
+	case r.Keys == nil && errors.Is(signingErr, base.ErrPassphrase): // the passphrase decides the exit code
 		f.Conclusion = append(f.Conclusion, "name the backup of the data keys with --key-backup")
 	case r.Keys == nil:
 		err = loss("it has encrypted classes, and a backup of the ledger holds no data keys; name their backup with --key-backup")
@@ -62,7 +64,7 @@ func (r *Run) drillVault(ctx context.Context, v *graven.Vault, f *Findings) (err
 // MissingLedgers returns a shortfall for each audited vault whose read ledger is not among the vaults of the backup.
 func MissingLedgers(audited, inBackup []string) (shortfalls []string) {
 	for _, name := range audited {
-		if ledger := name + reads.Suffix; !slices.Contains(inBackup, ledger) {
+		if ledger := name + base.ReadsSuffix; !slices.Contains(inBackup, ledger) {
 			shortfalls = append(shortfalls, fmt.Sprintf("the backup lacks the read ledger %s; if that has a backup of its own, name each with --vault", ledger))
 		}
 	}

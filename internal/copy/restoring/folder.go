@@ -6,14 +6,16 @@ import (
 	"os"
 	"path/filepath"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/local"
 )
 
 // FromFolder restores one vault from a folder that a server may be writing. A newer backup removes the blocks that it has sealed
 // or disposed of, which looks like damage to a reader of the older manifest. The restore then takes the newer backup.
-func FromFolder(ctx context.Context, store *graven.Store, dir string, o graven.RestoreOptions) (report *graven.RestoreReport, err error) {
+func FromFolder(ctx context.Context, store *store.Store, dir string, o backup.RestoreOptions) (report *backup.RestoreReport, err error) {
 	const attempts = 3
 	manifest := filepath.Join(dir, "backup.txt")
 	for range attempts {
@@ -21,7 +23,7 @@ func FromFolder(ctx context.Context, store *graven.Store, dir string, o graven.R
 		report, err = local.Restore(ctx, store, dir, o)
 		after, gone := os.Stat(manifest)
 		same := os.SameFile(before, after) && after.ModTime().Equal(before.ModTime())
-		if same || missing != nil || gone != nil || !errors.Is(err, graven.ErrDamaged) {
+		if same || missing != nil || gone != nil || !errors.Is(err, base.ErrDamaged) {
 			break
 		}
 	}

@@ -5,8 +5,10 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 )
 
@@ -19,22 +21,22 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 		}
 	}
 	folder := filepath.Join(dir, "ledger")
-	live, err := local.Create(ctx, filepath.Join(dir, "live"), graven.CreateOptions{}, graven.Options{})
+	live, err := local.Create(ctx, filepath.Join(dir, "live"), base.CreateOptions{}, base.Options{})
 	must(err)
 	defer live.Close()
 	v, err := live.Vault(ctx, "main")
 	must(err)
 	backUp := func() {
-		_, err := local.Backup(ctx, live, "main", folder, graven.BackupOptions{LedgerOnly: true})
+		_, err := local.Backup(ctx, live, "main", folder, backup.Options{})
 		must(err)
 	}
-	tx := &graven.Tx{}
-	tx.Put([]byte("trade"), graven.Bytes([]byte("buy 100")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("trade"), vault.Bytes([]byte("buy 100")), vault.PutOptions{})
 	_, err = v.Commit(ctx, tx)
 	must(err)
 	backUp()
 
-	store, err := local.OpenForRestore(ctx, filepath.Join(dir, "restored"), graven.Options{})
+	store, err := local.OpenForRestore(ctx, filepath.Join(dir, "restored"), base.Options{})
 	must(err)
 	defer store.Close()
 	nextRound := sync.OnceFunc(func() {
@@ -42,7 +44,7 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 		must(err)
 		backUp()
 	})
-	report, err := FromFolder(ctx, store, folder, graven.RestoreOptions{Accept: func(graven.BackupInfo) error {
+	report, err := FromFolder(ctx, store, folder, backup.RestoreOptions{Accept: func(backup.Info) error {
 		nextRound()
 		return nil
 	}})

@@ -7,11 +7,16 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/local"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // KeyBackup is the source of a restore's keys.
@@ -36,11 +41,11 @@ func (k *KeyBackup) find(id string) (keybackup.Vault, bool) {
 var ErrShredsSkipped = errors.New("the shreds of the skipped records were not applied, so erased values may be readable")
 
 // Complete gives a restored vault its keys, and finds out what can be read. It returns findings also with an error.
-func (r *Run) Complete(ctx context.Context, v *graven.Vault) (*Findings, error) {
+func (r *Run) Complete(ctx context.Context, v *vault.Vault) (*Findings, error) {
 	f := &Findings{}
 	r.findRemoval(ctx, v, f)
 	err := r.takeKeys(ctx, v, f)
-	if err != nil && !errors.Is(err, graven.ErrDamaged) { // the keys were not reached, so they must not be called missing
+	if err != nil && !errors.Is(err, base.ErrDamaged) { // the keys were not reached, so they must not be called missing
 		return f, fmt.Errorf("the ledger is verified, but its keys were not taken; correct this and repeat the command: %w", err)
 	}
 	if failed := r.takeSkippedShreds(ctx, v, f); failed != nil {
@@ -57,11 +62,11 @@ func (r *Run) Complete(ctx context.Context, v *graven.Vault) (*Findings, error) 
 }
 
 // ErrNoKeys refuses a restore that would have no keys.
-var ErrNoKeys = fmt.Errorf("%w: nothing was restored, because the keys would be missing, which encrypted values and new writes need", graven.ErrDenied)
+var ErrNoKeys = fmt.Errorf("%w: nothing was restored, because the keys would be missing, which encrypted values and new writes need", base.ErrDenied)
 
 // Admit refuses a vault before it is restored: with [ErrNoKeys], or with [ErrRemoved] unless the user has named it. name is
 // the vault's name in its store.
-func (r *Run) Admit(ctx context.Context, name string, info graven.BackupInfo, named bool) error {
+func (r *Run) Admit(ctx context.Context, name string, info backup.Info, named bool) error {
 	if !named && r.wasRemoved(ctx, name, info) {
 		return ErrRemoved
 	}
@@ -75,7 +80,7 @@ func (r *Run) Admit(ctx context.Context, name string, info graven.BackupInfo, na
 }
 
 // requireLogKey fails unless an adoption would find the log's signing key, in the vault or with a signer.
-func (r *Run) requireLogKey(v *graven.Vault, f *Findings) error {
+func (r *Run) requireLogKey(v *vault.Vault, f *Findings) error {
 	if f.LogKey() == keybackup.KeyMissing {
 		return loss("the key backup lacks the log's signing key")
 	}
@@ -91,8 +96,8 @@ func (r *Run) requireLogKey(v *graven.Vault, f *Findings) error {
 // NeedsOtherKey reports whether keys were left in the key backup for want of another recovery key. They are not lost.
 func (f *Findings) NeedsOtherKey() bool { return f.Taken != nil && f.Taken.OtherRecoveryKey }
 
-func (r *Run) countKeys(ctx context.Context, v *graven.Vault, f *Findings) error {
-	inv, err := v.Retention().Inventory(ctx, true)
+func (r *Run) countKeys(ctx context.Context, v *vault.Vault, f *Findings) error {
+	inv, err := retentionadmin.New(v).Inventory(ctx, true)
 	if err != nil || inv.PseudonymKey == "" {
 		return err
 	}
@@ -110,7 +115,7 @@ func (r *Run) countKeys(ctx context.Context, v *graven.Vault, f *Findings) error
 }
 
 // takeKeys restores what the key backup has of a vault.
-func (r *Run) takeKeys(ctx context.Context, v *graven.Vault, f *Findings) error {
+func (r *Run) takeKeys(ctx context.Context, v *vault.Vault, f *Findings) error {
 	if r.Keys == nil {
 		return nil
 	}
@@ -124,7 +129,7 @@ func (r *Run) takeKeys(ctx context.Context, v *graven.Vault, f *Findings) error 
 	switch taken, err := take(ctx, v, r.Keys.Place, r.Keys.Identities); {
 	case err == nil:
 		r.judgeTaken(v.Name(), &taken, f)
-	case !errors.Is(err, graven.ErrNotFound):
+	case !errors.Is(err, base.ErrNotFound):
 		return err
 	case !isMirror(v):
 		f.Lines = append(f.Lines, notice.Of("the key backup has no keys of it"))
@@ -132,7 +137,7 @@ func (r *Run) takeKeys(ctx context.Context, v *graven.Vault, f *Findings) error 
 	return nil
 }
 
-func (k *KeyBackup) takePlain(ctx context.Context, v *graven.Vault, f *Findings) error {
+func (k *KeyBackup) takePlain(ctx context.Context, v *vault.Vault, f *Findings) error {
 	if _, known := k.find(v.ID().String()); !known {
 		return nil
 	}
@@ -166,7 +171,7 @@ func (r *Run) judgeTaken(name string, taken *keybackup.Restored, f *Findings) {
 
 // takeSkippedShreds applies the shreds in the records that --up-to has skipped, which the key backup may have missed. It
 // verifies the newest backup in a temporary store, which gets no keys.
-func (r *Run) takeSkippedShreds(ctx context.Context, v *graven.Vault, f *Findings) (err error) {
+func (r *Run) takeSkippedShreds(ctx context.Context, v *vault.Vault, f *Findings) (err error) {
 	if !slices.Contains(r.Rewound, v.Name()) {
 		return nil
 	}
@@ -187,19 +192,19 @@ func (r *Run) takeSkippedShreds(ctx context.Context, v *graven.Vault, f *Finding
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	store, err := local.OpenForRestore(ctx, dir, graven.Options{})
+	store, err := local.OpenForRestore(ctx, dir, base.Options{})
 	if err != nil {
 		return err
 	}
 	var failed error
-	_, err = store.Restore(ctx, files, graven.RestoreOptions{
-		LeaveBlocks: r.Bucket != "", Inspect: func(later *graven.View) { failed = keybackup.TakeShreds(v, later) },
+	_, err = backup.Restore(ctx, store, files, backup.RestoreOptions{
+		LeaveBlocks: r.Bucket != "", Inspect: func(later *ledger.View) { failed = keybackup.TakeShreds(v, later) },
 	})
 	return errors.Join(err, failed, store.Close())
 }
 
 // compareRecoveryPoint finds an archive that has lost its newest backups without a trace.
-func (r *Run) compareRecoveryPoint(v *graven.Vault, f *Findings) {
+func (r *Run) compareRecoveryPoint(v *vault.Vault, f *Findings) {
 	saved, known := r.Keys.find(v.ID().String())
 	sameArchive := known && saved.Name == v.Name() && r.isArchive(saved.Archive)
 	if size := v.View().Size(); sameArchive && !r.Earlier && size < saved.RecoveryPoint {
@@ -209,7 +214,7 @@ func (r *Run) compareRecoveryPoint(v *graven.Vault, f *Findings) {
 
 // AbsentVaults names each vault of which there are only keys, unless its restore has failed. That is a shortfall if the
 // keys were saved with this backup, and in a drill. A separate key backup may have vaults that an older or a partial backup never had.
-func (r *Run) AbsentVaults(ctx context.Context, store *graven.Store, failed []string) (shortfalls, warnings []string) {
+func (r *Run) AbsentVaults(ctx context.Context, store *store.Store, failed []string) (shortfalls, warnings []string) {
 	if r.Keys == nil || r.Earlier {
 		return nil, nil
 	}

@@ -6,13 +6,14 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/util/timex"
 )
 
 // LaterBackups says what follows from choosing an earlier backup.
-func (r *Run) LaterBackups(ctx context.Context, files *archive.Reader, v *graven.RestoreReport) (warnings []string, _ error) {
+func (r *Run) LaterBackups(ctx context.Context, files *archive.Reader, v *backup.RestoreReport) (warnings []string, _ error) {
 	indexed, err := files.Indexed(ctx)
 	if indexed > v.Size {
 		warnings = append(warnings, fmt.Sprintf("vault %s: the archive has a later backup of size %d; unless that is forged, adopt the vault only with --new-origin; "+
@@ -26,7 +27,7 @@ func (r *Run) LaterBackups(ctx context.Context, files *archive.Reader, v *graven
 }
 
 // WhyOlder explains a restore that has not reached the newest backup of the archive.
-func (r *Run) WhyOlder(ctx context.Context, files *archive.Reader, v *graven.RestoreReport) ([]string, error) {
+func (r *Run) WhyOlder(ctx context.Context, files *archive.Reader, v *backup.RestoreReport) ([]string, error) {
 	if r.Salvage {
 		if indexed, err := files.Indexed(ctx); err != nil || indexed <= v.Size {
 			return nil, err
@@ -49,16 +50,16 @@ func (r *Run) WhyOlder(ctx context.Context, files *archive.Reader, v *graven.Res
 }
 
 // LostRecords names the signed records that a salvage has not reached. It is empty if there are none.
-func (r *Run) LostRecords(v *graven.RestoreReport) string {
+func (r *Run) LostRecords(v *backup.RestoreReport) string {
 	if !r.Salvage || v.Newest == 0 {
 		return ""
 	}
 	return fmt.Sprintf("records %d to %d", v.Size, v.Newest-1)
 }
 
-// Verdict returns an error that matches [graven.ErrDamaged] if a vault was restored with losses. older says that
+// Verdict returns an error that matches [base.ErrDamaged] if a vault was restored with losses. older says that
 // [Run.WhyOlder] has found a cause. That alone does not fail an ordinary restore.
-func (r *Run) Verdict(v *graven.RestoreReport, older bool, lostValues int) error {
+func (r *Run) Verdict(v *backup.RestoreReport, older bool, lostValues int) error {
 	var losses []string
 	records := r.LostRecords(v)
 	uncounted := r.Salvage && records == ""
@@ -75,5 +76,5 @@ func (r *Run) Verdict(v *graven.RestoreReport, older bool, lostValues int) error
 	if len(losses) == 0 {
 		return nil
 	}
-	return fmt.Errorf("vault %q: %w: it was restored without %s", v.Vault, graven.ErrDamaged, strings.Join(losses, " and "))
+	return fmt.Errorf("vault %q: %w: it was restored without %s", v.Vault, base.ErrDamaged, strings.Join(losses, " and "))
 }

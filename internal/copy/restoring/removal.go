@@ -4,23 +4,25 @@ import (
 	"context"
 	"fmt"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 )
 
 // ErrRemoved means that a vault was removed from its store after its last backup.
-var ErrRemoved = fmt.Errorf("%w: the vault was removed from its store, so it is restored only if --vault names it", graven.ErrNoVault)
+var ErrRemoved = fmt.Errorf("%w: the vault was removed from its store, so it is restored only if --vault names it", base.ErrNoVault)
 
 // wasRemoved ignores the removal of a test copy whose original has grown past that record.
-func (r *Run) wasRemoved(ctx context.Context, name string, info graven.BackupInfo) bool {
+func (r *Run) wasRemoved(ctx context.Context, name string, info backup.Info) bool {
 	saved, _ := r.Keys.find(info.ID)
 	noted, _ := r.notedRemoval(ctx, name) // findRemoval reports the error
 	return saved.Removed != 0 && saved.Removed >= info.Size || noted != nil && noted.ID == info.ID && (noted.Seq == 0 || noted.Seq >= info.Size)
 }
 
 // findRemoval finds out whether a restored vault was removed, or may have been.
-func (r *Run) findRemoval(ctx context.Context, v *graven.Vault, f *Findings) {
+func (r *Run) findRemoval(ctx context.Context, v *vault.Vault, f *Findings) {
 	name, id := v.Name(), v.ID().String()
 	saved, _ := r.Keys.find(id)
 	noted, err := r.notedRemoval(ctx, name)
@@ -45,7 +47,7 @@ func (r *Run) findRemoval(ctx context.Context, v *graven.Vault, f *Findings) {
 
 // mayEndAt reports whether a later record can be the removal of this history, and not only that of a test copy. seq is 0
 // if it is unknown.
-func mayEndAt(v *graven.Vault, seq uint64) bool {
+func mayEndAt(v *vault.Vault, seq uint64) bool {
 	const closing = 2 // records, with the commit line
 	earliest := v.View().Size()
 	if policy, _ := v.Policy(); !policy.Closed() {

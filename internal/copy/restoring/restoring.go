@@ -1,7 +1,7 @@
 // Package restoring makes the decisions of a restore and of its drill: which vaults to restore, which keys each one gets,
 // and what counts as a loss. It prints nothing and reads no flags.
 //
-// The caller selects vaults with [Select], and restores each with [graven.Store.Restore]. Keys follow the ledgers,
+// The caller selects vaults with [Select], and restores each with [backup.Restore]. Keys follow the ledgers,
 // because a server saves keys before their records:
 //
 //	found, err := run.Complete(ctx, vault) // for each restored vault
@@ -16,10 +16,11 @@ import (
 	"os"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 )
@@ -36,12 +37,12 @@ type Run struct {
 	// LedgerOnly says that keys are neither taken nor missed.
 	LedgerOnly bool
 
-	Keys       *KeyBackup     // may be nil
-	HasKeys    bool           // the source is a folder with a key backup in it
-	KeyOptions graven.Options // open and protect the keys
-	Passphrase bool           // one was given
-	TempDir    string         // the parent of temporary stores; empty for the system's
-	Drill      *Drill         // nil for a real restore
+	Keys       *KeyBackup   // may be nil
+	HasKeys    bool         // the source is a folder with a key backup in it
+	KeyOptions base.Options // open and protect the keys
+	Passphrase bool         // one was given
+	TempDir    string       // the parent of temporary stores; empty for the system's
+	Drill      *Drill       // nil for a real restore
 }
 
 // ErrLoss means that the backups lack something that they should hold.
@@ -95,7 +96,7 @@ func countValues[N int | uint64](n N) string {
 	return fmt.Sprintf("%d values", n)
 }
 
-func isMirror(v *graven.Vault) bool { return v.Status().Mirror != "" }
+func isMirror(v *vault.Vault) bool { return v.Status().Mirror != "" }
 
 func isDirectory(name string) bool {
 	info, err := os.Stat(name)

@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/lanes"
-	"graven/internal/server/reads"
 )
 
 // Selection is the vaults of a backup that are to be restored.
@@ -25,7 +28,7 @@ func Select(list backupset.List, only string) (s Selection, ok bool) {
 		return Selection{Names: list}, true
 	}
 	s = Selection{Names: []string{only}, named: true}
-	if ledger := only + reads.Suffix; slices.Contains(list, ledger) {
+	if ledger := only + base.ReadsSuffix; slices.Contains(list, ledger) {
 		s.Names = append(s.Names, ledger)
 	}
 	return s, slices.Contains(list, only)
@@ -33,13 +36,13 @@ func Select(list backupset.List, only string) (s Selection, ok bool) {
 
 // accompanies reports whether name is the read ledger of a selected vault.
 func (s *Selection) accompanies(name string) bool {
-	of, isLedger := reads.Of(name)
+	of, isLedger := strings.CutSuffix(name, base.ReadsSuffix)
 	return isLedger && slices.Contains(s.Names, of)
 }
 
 // Blocked reports whether the first vault is in use in a store with the present vaults. If an earlier run may have
 // restored it, the restore of that vault finds out.
-func (s *Selection) Blocked(store *graven.Store, present []string) bool {
+func (s *Selection) Blocked(store *store.Store, present []string) bool {
 	first := s.Names[0]
 	info := store.Identify(first)
 	renamedMirror := info.Mirror && info.Name != first
@@ -47,11 +50,11 @@ func (s *Selection) Blocked(store *graven.Store, present []string) bool {
 }
 
 // Options returns the options for one vault. The restore describes the vault's backup in *backup.
-func (s *Selection) Options(name, vkey string, backup *graven.BackupInfo) graven.RestoreOptions {
-	o := graven.RestoreOptions{Resume: true, Accept: func(info graven.BackupInfo) error {
-		*backup = info
-		if of, isLedger := reads.Of(name); isLedger && slices.Contains(s.refused, of) {
-			return fmt.Errorf("%w: this read ledger does not belong to the store's vault %q", graven.ErrConflict, of)
+func (s *Selection) Options(name, vkey string, saved *backup.Info) backup.RestoreOptions {
+	o := backup.RestoreOptions{Resume: true, Accept: func(info backup.Info) error {
+		*saved = info
+		if of, isLedger := strings.CutSuffix(name, base.ReadsSuffix); isLedger && slices.Contains(s.refused, of) {
+			return fmt.Errorf("%w: this read ledger does not belong to the store's vault %q", base.ErrConflict, of)
 		}
 		return nil
 	}}
@@ -76,9 +79,9 @@ const (
 )
 
 // Judge decides whether an error fails a vault. present describes what the store has under its name.
-func (s *Selection) Judge(name string, err error, backup graven.BackupInfo, present graven.VaultInfo) Outcome {
+func (s *Selection) Judge(name string, err error, backup backup.Info, present vaultdir.VaultInfo) Outcome {
 	switch same := present.ID == backup.ID; {
-	case !errors.Is(err, graven.ErrVaultExists):
+	case !errors.Is(err, base.ErrVaultExists):
 		return Failed
 	case same && s.accompanies(name):
 		return LedgerKept

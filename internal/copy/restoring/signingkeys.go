@@ -12,8 +12,9 @@ import (
 
 	"filippo.io/age/armor"
 
-	"graven"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/saved"
@@ -45,7 +46,7 @@ func (r *Run) verifierOf(ctx context.Context, file string) (string, error) {
 	}
 	if strings.Contains(string(text), armor.Header) {
 		if text, err = r.KeyOptions.OpenKey(filepath.Base(file), text); err != nil {
-			return "", fmt.Errorf("%w: %s: %w", graven.ErrPassphrase, filepath.Base(file), err)
+			return "", fmt.Errorf("%w: %s: %w", base.ErrPassphrase, filepath.Base(file), err)
 		}
 	}
 	skey, _ := saved.ReadSigningKey(strings.NewReader(string(text))) // both parsers refuse the empty text
@@ -73,15 +74,15 @@ type KeyTest struct {
 	Detail string `json:"detail"`
 }
 
-func (r *Run) testSigningKeys(ctx context.Context, v *graven.Vault, f *Findings) (failures error) {
+func (r *Run) testSigningKeys(ctx context.Context, v *vault.Vault, f *Findings) (failures error) {
 	for i, vkey := range v.VKeys() {
 		t := KeyTest{Role: []string{"log", "cosigner"}[min(i, 1)], VKey: vkey}
 		var err error
 		t.Result, t.Detail, err = r.testSigningKey(ctx, v.Name(), t, f.keyState(i))
 		switch {
-		case errors.Is(err, graven.ErrPassphrase):
+		case errors.Is(err, base.ErrPassphrase):
 			t.Result, t.Detail = keyFails, "it is locked"
-			if errors.Is(failures, graven.ErrPassphrase) {
+			if errors.Is(failures, base.ErrPassphrase) {
 				err = nil
 			}
 		case err != nil:

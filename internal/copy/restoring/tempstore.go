@@ -13,7 +13,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/storage/fsx/osfs"
 )
 
@@ -74,7 +74,7 @@ func removeKilledDrills(parent string) {
 
 // WithEphemeralSeal makes a store encrypt its keys with one that exists only in this process. So a drill that is killed
 // leaves no usable key from the key backup.
-func WithEphemeralSeal(o graven.Options) (graven.Options, error) {
+func WithEphemeralSeal(o base.Options) (base.Options, error) {
 	id, err := age.GenerateX25519Identity()
 	o.SealKey = func(text []byte) ([]byte, error) {
 		var file bytes.Buffer

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 func TestDrillsKeepEachOthersFolders(t *testing.T) {
@@ -29,7 +29,7 @@ func TestDrillsKeepEachOthersFolders(t *testing.T) {
 
 func TestOnlyOneDrillOpensItsKeys(t *testing.T) {
 	t.Parallel()
-	o := graven.Options{OpenKey: func(string, []byte) ([]byte, error) { return nil, graven.ErrPassphrase }}
+	o := base.Options{OpenKey: func(string, []byte) ([]byte, error) { return nil, base.ErrPassphrase }}
 	own, err := WithEphemeralSeal(o)
 	must(t, err)
 	other, err := WithEphemeralSeal(o)
@@ -40,7 +40,7 @@ func TestOnlyOneDrillOpensItsKeys(t *testing.T) {
 	if text, err := own.OpenKey("", file); !bytes.Equal(text, secret) || bytes.Contains(file, secret) {
 		t.Errorf("the file %q opens as %q, %v", file, text, err)
 	}
-	if _, err := other.OpenKey("", file); !errors.Is(err, graven.ErrPassphrase) {
+	if _, err := other.OpenKey("", file); !errors.Is(err, base.ErrPassphrase) {
 		t.Errorf("another drill gets %v", err)
 	}
 }

@@ -15,12 +15,12 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/storage/fsx"
 	"graven/internal/util/timex"
 )
 
-// Disk is the vault's log and blocks as a copy for [graven.Store.Repair], which reads of it only
+// Disk is the vault's log and blocks as a copy for [repair.Run], which reads of it only
 // what it needs, and verifies that. It works until ctx ends. A request whose line breaks is sent again a few times.
 func (r *Remote) Disk(ctx context.Context) fsx.Disk {
 	return fsx.ReadOnly(&disk{Disk: fsx.NewMem(), ctx: ctx, remote: r})
@@ -43,13 +43,13 @@ func (d *disk) get(name, part string, most int64) ([]byte, http.Header, error) {
 	for try := 1; ; try++ {
 		var body bytes.Buffer
 		h, err := d.remote.ask(d.ctx, request{path: "files/" + (&url.URL{Path: name}).EscapedPath(), bytes: part, answer: &body, most: most})
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			err = &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 		}
 		if most == window && body.Len() > 0 {
 			err = nil // a shorter one will do
 		}
-		if !errors.Is(err, graven.ErrInterrupted) || try == getTries {
+		if !errors.Is(err, base.ErrInterrupted) || try == getTries {
 			return body.Bytes(), h, err
 		}
 		_ = timex.Sleep(d.ctx, shortestPause*time.Duration(try)) // the next attempt sees that the context has ended
@@ -75,7 +75,7 @@ func (d *disk) Stat(name string) (fsx.Info, error) {
 	}
 	size, err := strconv.ParseUint(strings.TrimPrefix(h.Get("Content-Range"), "bytes 0-0/"), 10, 53)
 	if err != nil {
-		return fsx.Info{}, fmt.Errorf("%w: %s did not report the size of %s; a proxy may be dropping the Range header", graven.ErrInvalid, d.remote.URL, name)
+		return fsx.Info{}, fmt.Errorf("%w: %s did not report the size of %s; a proxy may be dropping the Range header", base.ErrInvalid, d.remote.URL, name)
 	}
 	return fsx.Info{Regular: true, Size: int64(size)}, nil
 }

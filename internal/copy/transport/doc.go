@@ -3,7 +3,7 @@
 //
 // # Model
 //
-//	graven.Source ◀── position ── graven.Target
+//	delta.Source ◀── position ── delta.Target
 //	              ─── delta ────▶
 //
 // Either end may be a vault or mirror of this process, a [Remote] or a [Folder]. Nothing here verifies

@@ -15,7 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/util/oserr"
 	"graven/internal/util/textfile"
 	"graven/internal/util/timex"
@@ -27,7 +28,7 @@ import (
 //	<name>.position    what the mirror had when the folder was there last; without it, nothing
 //	<name>.delta       what the source has put there for that position
 //
-// At the source it is a [graven.Target]. At the mirror see [Folder.Deliver].
+// At the source it is a [delta.Target]. At the mirror see [Folder.Deliver].
 type Folder struct {
 	Dir  string
 	Name string // of the mirror
@@ -40,7 +41,7 @@ func Names(dir string) (names []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		suffix := filepath.Ext(e.Name())
-		if name := strings.TrimSuffix(e.Name(), suffix); (suffix == positionSuffix || suffix == deltaSuffix) && graven.CheckName(name) == nil {
+		if name := strings.TrimSuffix(e.Name(), suffix); (suffix == positionSuffix || suffix == deltaSuffix) && base.CheckName(name) == nil {
 			names = append(names, name)
 		}
 	}
@@ -52,11 +53,11 @@ func (f Folder) path(suffix string) string { return filepath.Join(f.Dir, f.Name+
 
 // open opens a plain file. A stick may have been anywhere, and hold links and pipes.
 func (f Folder) open(suffix string) (*os.File, error) {
-	if err := graven.CheckName(f.Name); err != nil {
+	if err := base.CheckName(f.Name); err != nil {
 		return nil, err
 	}
 	if info, err := os.Lstat(f.path(suffix)); err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%w: %s is not a regular file; remove it", graven.ErrInvalid, f.path(suffix))
+		return nil, fmt.Errorf("%w: %s is not a regular file; remove it", base.ErrInvalid, f.path(suffix))
 	}
 	return os.Open(f.path(suffix))
 }
@@ -73,13 +74,13 @@ func (f Folder) write(suffix string, from io.Reader) error {
 	}
 	_, err = io.Copy(file, from)
 	if err = errors.Join(err, file.Sync(), file.Close()); oserr.Is(err, syscall.ENOSPC) || oserr.Is(err, syscall.EFBIG) {
-		return fmt.Errorf("%w: %w; the part that fit can be delivered, and the next transfer resumes after it", graven.ErrFull, err)
+		return fmt.Errorf("%w: %w; the part that fit can be delivered, and the next transfer resumes after it", base.ErrFull, err)
 	}
 	return err
 }
 
-// Position implements [graven.Target].
-func (f Folder) Position(context.Context) (at graven.Position, err error) {
+// Position implements [delta.Target].
+func (f Folder) Position(context.Context) (at delta.Position, err error) {
 	file, err := f.open(positionSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		return at, nil
@@ -87,11 +88,11 @@ func (f Folder) Position(context.Context) (at graven.Position, err error) {
 		return at, err
 	}
 	defer file.Close()
-	text, err := textfile.Read(file, graven.MaxPosition+1)
+	text, err := textfile.Read(file, delta.MaxPosition+1)
 	if errors.Is(err, textfile.ErrEncoding) || errors.As(err, new(*textfile.LimitError)) {
-		err = fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		err = fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	} else if err == nil {
-		at, err = graven.ParsePosition(strings.TrimSpace(string(text)))
+		at, err = delta.ParsePosition(strings.TrimSpace(string(text)))
 	}
 	if err != nil {
 		return at, fmt.Errorf("%s: %w; without that file, the entire vault is written", f.path(positionSuffix), err)
@@ -99,20 +100,20 @@ func (f Folder) Position(context.Context) (at graven.Position, err error) {
 	return at, nil
 }
 
-// ReadDelta implements [graven.Target]. The delta takes the place of one that is there.
-func (f Folder) ReadDelta(_ context.Context, delta io.Reader) (graven.SyncReport, error) {
-	return graven.SyncReport{Vault: f.Name}, f.write(deltaSuffix, delta)
+// ReadDelta implements [delta.Target]. The delta takes the place of one that is there.
+func (f Folder) ReadDelta(_ context.Context, sent io.Reader) (delta.Report, error) {
+	return delta.Report{Vault: f.Name}, f.write(deltaSuffix, sent)
 }
 
 // Deliver gives a mirror the delta, if there is one, and removes it if all went well. Whatever has
 // happened, it leaves the mirror's position for the next trip.
-func (f Folder) Deliver(ctx context.Context, to graven.Target) (Report, error) {
+func (f Folder) Deliver(ctx context.Context, to delta.Target) (Report, error) {
 	return f.DeliverWith(ctx, to, Options{})
 }
 
 // DeliverWith is [Folder.Deliver] with options. A delta in a file fits only one position, so after a
 // break it is sent again from its start.
-func (f Folder) DeliverWith(ctx context.Context, to graven.Target, o Options) (r Report, err error) {
+func (f Folder) DeliverWith(ctx context.Context, to delta.Target, o Options) (r Report, err error) {
 	file, err := f.open(deltaSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -134,10 +135,10 @@ func (f Folder) DeliverWith(ctx context.Context, to graven.Target, o Options) (r
 
 // deliver sends the delta in a file. It retries after an interruption on the way to a server, but not
 // after the mirror's own verdict, such as that the file ends early.
-func deliver(ctx context.Context, file *os.File, to graven.Target, o Options) (r Report, err error) {
+func deliver(ctx context.Context, file *os.File, to delta.Target, o Options) (r Report, err error) {
 	t := &tracked{Target: to, progress: o.Progress, records: o.Records}
 	for since, pause := time.Now(), shortestPause; ; {
-		r.SyncReport, err = t.ReadDelta(ctx, io.NewSectionReader(file, 0, math.MaxInt64))
+		r.Report, err = t.ReadDelta(ctx, io.NewSectionReader(file, 0, math.MaxInt64))
 		r.Carried = t.carried.Load()
 		if errors.As(err, new(*retryInParts)) {
 			continue

@@ -15,7 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/storage/fsx"
 )
@@ -29,7 +33,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func check(t testing.TB, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -38,13 +42,13 @@ func check(t testing.TB, err error) {
 
 // site is a store, which stays open until the test ends.
 type site struct {
-	*graven.Store
+	*store.Store
 	t    testing.TB
 	disk fsx.Disk
 }
 
 func siteOn(t testing.TB, disk fsx.Disk) *site {
-	s := must(graven.OpenForSync(t.Context(), graven.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}, graven.Options{}))
+	s := must(store.OpenForSync(t.Context(), base.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}, base.Options{}, scrub.New))
 	t.Cleanup(func() { _ = s.Close() })
 	return &site{s, t, disk}
 }
@@ -52,18 +56,18 @@ func siteOn(t testing.TB, disk fsx.Disk) *site {
 // newEdge is a site with the vault "main".
 func newEdge(t testing.TB, disk fsx.Disk) *site {
 	s := siteOn(t, disk)
-	must(s.CreateVault(t.Context(), graven.CreateOptions{}))
+	must(s.CreateVault(t.Context(), base.CreateOptions{}))
 	return s
 }
 
-func (s *site) main() *graven.Vault    { return must(s.Vault(s.t.Context(), "main")) }
-func (s *site) mirror() *graven.Mirror { return s.Mirror("main", graven.SyncOptions{}) }
+func (s *site) main() *vault.Vault    { return must(s.Vault(s.t.Context(), "main")) }
+func (s *site) mirror() *delta.Mirror { return delta.NewMirror(s.Store, "main", delta.Options{}) }
 
 // write commits values of so many random bytes, each in a group of its own.
 func (s *site) write(n, size int) {
 	for i := range n {
-		tx := &graven.Tx{Actor: "sensor"}
-		tx.Put(fmt.Append(nil, "reading/", i), must(s.main().Stage(s.t.Context(), io.LimitReader(rand.Reader, int64(size)))), graven.PutOptions{})
+		tx := &vault.Tx{Actor: "sensor"}
+		tx.Put(fmt.Append(nil, "reading/", i), must(s.main().Stage(s.t.Context(), io.LimitReader(rand.Reader, int64(size)))), vault.PutOptions{})
 		must(s.main().Commit(s.t.Context(), tx))
 	}
 }
@@ -177,9 +181,9 @@ func (c *conn) Write(p []byte) (int, error) {
 }
 
 // ends are those of a push or a pull between two sites.
-func ends(way string, edge, centre *site, l *line) (graven.Source, graven.Target) {
+func ends(way string, edge, centre *site, l *line) (delta.Source, delta.Target) {
 	if way == "push" {
-		return edge.main(), centre.serve(l, server.Options{})
+		return delta.SourceOf(edge.main()), centre.serve(l, server.Options{})
 	}
 	return edge.serve(l, server.Options{}), centre.mirror()
 }

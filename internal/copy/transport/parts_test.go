@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/server"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/proxytest"
@@ -37,7 +38,7 @@ func TestSyncBehindProxy(t *testing.T) {
 	t.Run("push and pull", func(t *testing.T) {
 		centre, second := siteOn(t, fsx.NewMem()), siteOn(t, fsx.NewMem())
 		remote := behindProxy(t, centre, nil)
-		if r := must(Sync(t.Context(), edge.main(), remote, Options{})); r.Breaks != 0 || r.Records != edge.main().View().Size() {
+		if r := must(Sync(t.Context(), delta.SourceOf(edge.main()), remote, Options{})); r.Breaks != 0 || r.Records != edge.main().View().Size() {
 			t.Errorf("%+v", r)
 		}
 		must(Sync(t.Context(), remote, second.mirror(), Options{}))
@@ -56,14 +57,14 @@ func TestSyncBehindProxy(t *testing.T) {
 	}
 	t.Run("a lost part", func(t *testing.T) {
 		centre := siteOn(t, fsx.NewMem())
-		if r := must(Sync(t.Context(), edge.main(), behindProxy(t, centre, failOnce()), Options{Patience: time.Minute})); r.Breaks != 1 {
+		if r := must(Sync(t.Context(), delta.SourceOf(edge.main()), behindProxy(t, centre, failOnce()), Options{Patience: time.Minute})); r.Breaks != 1 {
 			t.Errorf("%+v", r)
 		}
 		same(t, edge, centre)
 	})
 	t.Run("from a folder", func(t *testing.T) {
 		centre, stick := siteOn(t, fsx.NewMem()), Folder{t.TempDir(), "main"}
-		must(Sync(t.Context(), edge.main(), stick, Options{}))
+		must(Sync(t.Context(), delta.SourceOf(edge.main()), stick, Options{}))
 		if r := must(stick.DeliverWith(t.Context(), behindProxy(t, centre, failOnce()), Options{Patience: time.Minute})); r.Breaks != 1 {
 			t.Errorf("%+v", r)
 		}
@@ -77,14 +78,14 @@ func TestPartsOutOfOrder(t *testing.T) {
 		query string
 		want  error
 	}{
-		{"transfer=a&offset=5", graven.ErrInterrupted},
+		{"transfer=a&offset=5", base.ErrInterrupted},
 		{"transfer=a&offset=0", nil},
-		{"transfer=b&offset=6", graven.ErrInterrupted},
-		{"transfer=a&offset=7", graven.ErrInterrupted},
-		{"transfer=a&offset=6", graven.ErrInterrupted}, // the gap has ended it
-		{"transfer=a", graven.ErrInvalid},
-		{"offset=0", graven.ErrInvalid},
-		{"transfer=a&offset=0&last=no", graven.ErrInvalid},
+		{"transfer=b&offset=6", base.ErrInterrupted},
+		{"transfer=a&offset=7", base.ErrInterrupted},
+		{"transfer=a&offset=6", base.ErrInterrupted}, // the gap has ended it
+		{"transfer=a", base.ErrInvalid},
+		{"offset=0", base.ErrInvalid},
+		{"transfer=a&offset=0&last=no", base.ErrInvalid},
 	} {
 		if _, err := remote.ask(t.Context(), request{path: "delta?" + c.query, body: strings.NewReader("graven"), answer: io.Discard}); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, expected %v", c.query, err, c.want)
@@ -99,7 +100,7 @@ func TestRecordsProgress(t *testing.T) {
 		edge.write(1, 300_000)
 		edge.write(5, 10)
 		var counts, totals []uint64
-		r := must(Sync(t.Context(), edge.main(), centre.mirror(), Options{Records: func(done, total uint64) { counts, totals = append(counts, done), append(totals, total) }}))
+		r := must(Sync(t.Context(), delta.SourceOf(edge.main()), centre.mirror(), Options{Records: func(done, total uint64) { counts, totals = append(counts, done), append(totals, total) }}))
 		if len(counts) < 3 || counts[0] != 0 || counts[len(counts)-1] != r.Records || totals[0] != r.Records || totals[len(totals)-1] != r.Records {
 			t.Errorf("%d records were moved, but the progress was %v of %v", r.Records, counts, totals)
 		}
@@ -108,17 +109,17 @@ func TestRecordsProgress(t *testing.T) {
 
 func TestSavedPosition(t *testing.T) {
 	edge, centre, stick := newEdge(t, fsx.NewMem()), siteOn(t, fsx.NewMem()), Folder{t.TempDir(), "main"}
-	must(graven.Sync(t.Context(), edge.main(), centre.mirror()))
+	must(delta.Sync(t.Context(), delta.SourceOf(edge.main()), centre.mirror()))
 	want := must(centre.mirror().Position(t.Context())).String()
 	utf16 := "\xff\xfe" + strings.Join(strings.Split(want+"\r\n", ""), "\x00") + "\x00"
 	for _, text := range []string{want, want + "\r\n\r\n", "\ufeff" + want + "\n", utf16} {
-		check(t, os.WriteFile(stick.path(positionSuffix), []byte(text), 0o600))
+		noError(t, os.WriteFile(stick.path(positionSuffix), []byte(text), 0o600))
 		if got, err := stick.Position(t.Context()); err != nil || got.String() != want {
 			t.Errorf("%.20q: %v, %v", text, got, err)
 		}
 	}
-	check(t, os.WriteFile(stick.path(positionSuffix), []byte(want+strings.Repeat(" ", graven.MaxPosition)+"x"), 0o600))
-	if _, err := stick.Position(t.Context()); !errors.Is(err, graven.ErrInvalid) {
+	noError(t, os.WriteFile(stick.path(positionSuffix), []byte(want+strings.Repeat(" ", delta.MaxPosition)+"x"), 0o600))
+	if _, err := stick.Position(t.Context()); !errors.Is(err, base.ErrInvalid) {
 		t.Errorf("a file over the limit: %v", err)
 	}
 }

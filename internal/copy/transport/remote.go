@@ -17,7 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/util/cleartext"
 	"graven/internal/util/iox"
@@ -25,11 +26,11 @@ import (
 	"graven/internal/wire/errkind"
 )
 
-// Remote is a vault of a server: a [graven.Source] for who may audit it, and if it is a mirror, or
-// not there yet, a [graven.Target] for its edge. It is safe for concurrent use.
+// Remote is a vault of a server: a [delta.Source] for who may audit it, and if it is a mirror, or
+// not there yet, a [delta.Target] for its edge. It is safe for concurrent use.
 //
 // What the server refuses wraps the error of package graven that it has met. A server that cannot be
-// reached, is busy or falls silent is [graven.ErrInterrupted].
+// reached, is busy or falls silent is [base.ErrInterrupted].
 type Remote struct {
 	URL   string // of the server
 	Vault string // the name there
@@ -47,20 +48,20 @@ type Remote struct {
 	partSize atomic.Int64
 }
 
-// Position implements [graven.Target].
-func (r *Remote) Position(ctx context.Context) (graven.Position, error) {
+// Position implements [delta.Target].
+func (r *Remote) Position(ctx context.Context) (delta.Position, error) {
 	var text strings.Builder
-	if _, err := r.ask(ctx, request{path: "position", answer: &text, most: graven.MaxPosition}); err != nil {
-		return graven.Position{}, err
+	if _, err := r.ask(ctx, request{path: "position", answer: &text, most: delta.MaxPosition}); err != nil {
+		return delta.Position{}, err
 	}
-	return graven.ParsePosition(strings.TrimSuffix(text.String(), "\n"))
+	return delta.ParsePosition(strings.TrimSuffix(text.String(), "\n"))
 }
 
-// ReadDelta implements [graven.Target]. If a proxy refuses the delta as too large, the error is
-// [graven.ErrInterrupted], and later calls send their deltas in parts.
-func (r *Remote) ReadDelta(ctx context.Context, delta io.Reader) (report graven.SyncReport, err error) {
+// ReadDelta implements [delta.Target]. If a proxy refuses the delta as too large, the error is
+// [base.ErrInterrupted], and later calls send their deltas in parts.
+func (r *Remote) ReadDelta(ctx context.Context, sent io.Reader) (report delta.Report, err error) {
 	// The source may read for long before it comes to the first byte that is missing, and no server waits so long.
-	body := bufio.NewReader(delta)
+	body := bufio.NewReader(sent)
 	if _, err := body.Peek(1); err != nil {
 		return report, broken(err)
 	}
@@ -76,13 +77,13 @@ func (r *Remote) ReadDelta(ctx context.Context, delta io.Reader) (report graven.
 		return report, err
 	}
 	if err := json.Unmarshal(text.Bytes(), &report); err != nil || report.Vault != r.Vault {
-		return graven.SyncReport{}, fmt.Errorf("%w: %s answers %.80q, expected a report about the mirror %q", graven.ErrInvalid, r.URL, text.Bytes(), r.Vault)
+		return delta.Report{}, fmt.Errorf("%w: %s answers %.80q, expected a report about the mirror %q", base.ErrInvalid, r.URL, text.Bytes(), r.Vault)
 	}
 	return report, nil
 }
 
-// WriteDelta implements [graven.Source].
-func (r *Remote) WriteDelta(ctx context.Context, w io.Writer, at graven.Position) error {
+// WriteDelta implements [delta.Source].
+func (r *Remote) WriteDelta(ctx context.Context, w io.Writer, at delta.Position) error {
 	_, err := r.ask(ctx, request{path: "delta?position=" + url.QueryEscape(at.String()), answer: w, most: math.MaxInt64})
 	return err
 }
@@ -118,11 +119,11 @@ func (r *Remote) ask(ctx context.Context, q request) (http.Header, error) {
 	}
 	out, err := http.NewRequestWithContext(line, method, strings.TrimSuffix(r.URL, "/")+"/sync/"+url.PathEscape(r.Vault)+"/"+q.path, q.body)
 	if err != nil || out.URL.Host == "" {
-		return nil, fmt.Errorf("%w: the address %q, expected a URL such as https://ledger.example:7410", graven.ErrInvalid, r.URL)
+		return nil, fmt.Errorf("%w: the address %q, expected a URL such as https://ledger.example:7410", base.ErrInvalid, r.URL)
 	}
 	if r.Token != "" {
 		if err := cleartext.Check(r.URL); err != nil {
-			return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+			return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 		}
 		out.Header.Set("Authorization", "Bearer "+r.Token)
 	}
@@ -138,7 +139,7 @@ func (r *Remote) ask(ctx context.Context, q request) (http.Header, error) {
 		var n int64
 		if n, err = io.Copy(q.answer, watched(io.LimitReader(a.Body, q.most))); err == nil {
 			if q.bytes == "" && n == q.most && hasMore(a.Body) {
-				return nil, fmt.Errorf("%w: the answer from %s is larger than %d bytes; check that it is a Graven server", graven.ErrInvalid, r.URL, q.most)
+				return nil, fmt.Errorf("%w: the answer from %s is larger than %d bytes; check that it is a Graven server", base.ErrInvalid, r.URL, q.most)
 			}
 			return a.Header, nil
 		}
@@ -159,12 +160,12 @@ type brokenLine struct{ error }
 
 func (e *brokenLine) Unwrap() error { return e.error }
 
-func broken(err error) error { return &brokenLine{fmt.Errorf("%w: %v", graven.ErrInterrupted, err)} }
+func broken(err error) error { return &brokenLine{fmt.Errorf("%w: %v", base.ErrInterrupted, err)} }
 
 // onTheWay reports whether err is an interruption by the network or a proxy, not by the server.
 func onTheWay(err error) bool {
 	e, ok := errors.AsType[*refused](err)
-	return errors.As(err, new(*brokenLine)) || ok && e.status != 0 && errors.Is(err, graven.ErrInterrupted)
+	return errors.As(err, new(*brokenLine)) || ok && e.status != 0 && errors.Is(err, base.ErrInterrupted)
 }
 
 // refused is what a server has said, and what that is in package graven.
@@ -191,13 +192,13 @@ func (r *Remote) refusal(a *http.Response) error {
 		e.text, e.status = e.text+proxy.ReadError(a).Error(), a.StatusCode
 	}
 	switch kind := errkind.Named(a.Header.Get(errkind.Header)); {
-	case kind != nil && !errors.Is(kind, graven.ErrBusy): // a busy server only interrupts a sync
+	case kind != nil && !errors.Is(kind, base.ErrBusy): // a busy server only interrupts a sync
 		e.kind = kind
 	case a.StatusCode == http.StatusUnauthorized:
-		e.kind = graven.ErrDenied
+		e.kind = base.ErrDenied
 	case a.StatusCode >= http.StatusBadGateway, a.StatusCode == http.StatusTooManyRequests, a.StatusCode == http.StatusRequestTimeout,
 		a.StatusCode == http.StatusRequestEntityTooLarge, errors.Is(err, io.ErrUnexpectedEOF):
-		e.kind = graven.ErrInterrupted
+		e.kind = base.ErrInterrupted
 	}
 	e.kind = errreason.With(e.kind, reasons...)
 	return e

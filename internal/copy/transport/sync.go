@@ -7,7 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/util/iox"
 	"graven/internal/util/timex"
 )
@@ -29,7 +30,7 @@ type Options struct {
 // Report says what a sync has done in all of its tries. Artifacts and Bytes lack what a server took
 // in tries that broke off.
 type Report struct {
-	graven.SyncReport
+	delta.Report
 	Carried int64 `json:"carried"` // bytes of deltas that left the source, or came from it
 	Breaks  int   `json:"breaks"`  // tries before the last one
 }
@@ -37,17 +38,17 @@ type Report struct {
 // Pauses between tries that bring nothing grow from the first to the second.
 const shortestPause, longestPause = 50 * time.Millisecond, 30 * time.Second
 
-// Sync is [graven.Sync] until it comes to its end, or meets another error than
-// [graven.ErrInterrupted]. That one it returns when its patience is over.
-func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) (r Report, err error) {
+// Sync is [delta.Sync] until it comes to its end, or meets another error than
+// [base.ErrInterrupted]. That one it returns when its patience is over.
+func Sync(ctx context.Context, from delta.Source, to delta.Target, o Options) (r Report, err error) {
 	t := &tracked{Target: to, progress: o.Progress, records: o.Records}
 	for since, pause := time.Now(), time.Duration(0); ; r.Breaks++ {
 		t.moved = false
-		try, err := graven.Sync(ctx, from, t)
+		try, err := delta.Sync(ctx, from, t)
 		try.Artifacts, try.Bytes = r.Artifacts+try.Artifacts, r.Bytes+try.Bytes
 		try.From, try.Size = t.from, max(try.Size, t.size)
 		try.Records, try.Created = try.Size-try.From, try.From == 0 && try.Size > 0
-		r.SyncReport, r.Carried = try, t.carried.Load()
+		r.Report, r.Carried = try, t.carried.Load()
 		if t.moved {
 			since, pause = time.Now(), 0
 		}
@@ -55,7 +56,7 @@ func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) 
 			r.Breaks--
 			continue
 		}
-		if !errors.Is(err, graven.ErrInterrupted) || !t.moved && time.Since(since) >= o.Patience {
+		if !errors.Is(err, base.ErrInterrupted) || !t.moved && time.Since(since) >= o.Patience {
 			return r, err
 		}
 		if o.Broke != nil {
@@ -70,7 +71,7 @@ func Sync(ctx context.Context, from graven.Source, to graven.Target, o Options) 
 
 // tracked is a target of which it is noted how far it has come.
 type tracked struct {
-	graven.Target
+	delta.Target
 	progress   func(int64)
 	records    func(done, total uint64)
 	carried    atomic.Int64 // a request's body is read by another goroutine
@@ -80,7 +81,7 @@ type tracked struct {
 	moved      bool   // that is the newest one
 }
 
-func (t *tracked) Position(ctx context.Context) (graven.Position, error) {
+func (t *tracked) Position(ctx context.Context) (delta.Position, error) {
 	at, err := t.Target.Position(ctx)
 	if err != nil {
 		return at, err
@@ -94,7 +95,7 @@ func (t *tracked) Position(ctx context.Context) (graven.Position, error) {
 	return at, nil
 }
 
-func (t *tracked) ReadDelta(ctx context.Context, r io.Reader) (graven.SyncReport, error) {
+func (t *tracked) ReadDelta(ctx context.Context, r io.Reader) (delta.Report, error) {
 	count, asked, from := &counter{}, t.asked, t.from
 	return t.Target.ReadDelta(ctx, iox.ReaderFunc(func(p []byte) (int, error) {
 		n, err := r.Read(p)

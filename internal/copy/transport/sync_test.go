@@ -19,8 +19,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/copy/repair"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 	"graven/internal/server"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
@@ -31,8 +35,8 @@ import (
 func TestCutAtEveryOffset(t *testing.T) {
 	edge, before := newEdge(t, fsx.NewMem()), fsx.NewMem()
 	centre := siteOn(t, before)
-	must(graven.Sync(t.Context(), edge.main(), centre.mirror()))
-	check(t, centre.Close())
+	must(delta.Sync(t.Context(), delta.SourceOf(edge.main()), centre.mirror()))
+	noError(t, centre.Close())
 	edge.write(2, 100)
 	for _, way := range []string{"push", "pull"} {
 		cutAt := func(offset int) (bytes int) {
@@ -62,10 +66,10 @@ func TestWithinFivePercent(t *testing.T) {
 	const readings, small, large = 3000, 40, 3 << 20
 	for _, way := range []string{"push", "pull"} {
 		edge, centre := newEdge(t, fsx.NewMem()), siteOn(t, fsx.NewMem())
-		known := &graven.Tx{} // a value that the mirror has is not missing
-		known.Put([]byte("known"), graven.Bytes(make([]byte, 200<<10)), graven.PutOptions{})
+		known := &vault.Tx{} // a value that the mirror has is not missing
+		known.Put([]byte("known"), vault.Bytes(make([]byte, 200<<10)), vault.PutOptions{})
 		must(edge.main().Commit(t.Context(), known))
-		must(graven.Sync(t.Context(), edge.main(), centre.mirror()))
+		must(delta.Sync(t.Context(), delta.SourceOf(edge.main()), centre.mirror()))
 		had := edge.main().Status().LogBytes
 		edge.write(readings, small)
 		edge.write(1, large)
@@ -89,29 +93,29 @@ func TestWithinFivePercent(t *testing.T) {
 func TestWhoMay(t *testing.T) {
 	edge, stranger, centre := newEdge(t, fsx.NewMem()), newEdge(t, fsx.NewMem()), newEdge(t, fsx.NewMem())
 	edges := must(server.ParseEdges(fmt.Sprintf("# one edge\nsensor-1 %s %s\n", edge.main().VKeys()[0], server.TokenCredential(edgeToken))))
-	base := centre.serve(nil, server.Options{PublicLogs: true, Edges: func() []server.Edge { return edges }})
-	as := func(token, vault string) *Remote { return &Remote{URL: base.URL, Token: token, Vault: vault} }
+	first := centre.serve(nil, server.Options{PublicLogs: true, Edges: func() []server.Edge { return edges }})
+	as := func(token, vault string) *Remote { return &Remote{URL: first.URL, Token: token, Vault: vault} }
 	for token, g := range map[string]server.Grant{"audit": {Roles: []string{"audit"}}, "read": {Roles: []string{"read"}}, "admin": {Roles: []string{"admin"}}, "prefix": {Roles: []string{"audit"}, Prefix: "a/"}} {
 		g.Actor, g.Credential = "somebody", server.TokenCredential(token)
 		must(g.Put(t.Context(), edge.main(), "a test"))
 	}
 	for i, c := range []struct {
-		from graven.Source
-		to   graven.Target
+		from delta.Source
+		to   delta.Target
 		want error
 	}{
-		{stranger.main(), as(edgeToken, "sensor-1"), graven.ErrOtherKey},
-		{edge.main(), as("", "sensor-1"), graven.ErrDenied},
-		{edge.main(), as(edgeToken, "sensor-2"), graven.ErrDenied},
-		{edge.main(), as(rootToken, "main"), graven.ErrVaultExists},
-		{edge.main(), as(rootToken, "../up"), graven.ErrInvalid},
-		{edge.main(), as(edgeToken, "sensor-1"), nil},
-		{edge.main(), as("admin", "sensor-1"), graven.ErrDenied},
-		{stranger.main(), as(rootToken, "sensor-1"), graven.ErrConflict},
-		{as(edgeToken, "sensor-1"), nil, graven.ErrDenied},
-		{as("read", "sensor-1"), nil, graven.ErrDenied},
-		{as("prefix", "sensor-1"), nil, graven.ErrDenied},
-		{as("audit", "main"), nil, graven.ErrDenied},
+		{delta.SourceOf(stranger.main()), as(edgeToken, "sensor-1"), base.ErrOtherKey},
+		{delta.SourceOf(edge.main()), as("", "sensor-1"), base.ErrDenied},
+		{delta.SourceOf(edge.main()), as(edgeToken, "sensor-2"), base.ErrDenied},
+		{delta.SourceOf(edge.main()), as(rootToken, "main"), base.ErrVaultExists},
+		{delta.SourceOf(edge.main()), as(rootToken, "../up"), base.ErrInvalid},
+		{delta.SourceOf(edge.main()), as(edgeToken, "sensor-1"), nil},
+		{delta.SourceOf(edge.main()), as("admin", "sensor-1"), base.ErrDenied},
+		{delta.SourceOf(stranger.main()), as(rootToken, "sensor-1"), base.ErrConflict},
+		{as(edgeToken, "sensor-1"), nil, base.ErrDenied},
+		{as("read", "sensor-1"), nil, base.ErrDenied},
+		{as("prefix", "sensor-1"), nil, base.ErrDenied},
+		{as("audit", "main"), nil, base.ErrDenied},
 		{as("audit", "sensor-1"), nil, nil},
 	} {
 		if c.to == nil {
@@ -125,7 +129,7 @@ func TestWhoMay(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"meta/keys/priv/log.skey", "meta/keys/priv/", "log%2F..%2Fmeta%2Fkeys%2Fpriv%2Flog.skey", "blocks/healed/%2E%2E/%2E%2E/", "meta/host/clean"} {
-		if _, err := base.ask(t.Context(), request{path: "files/" + name, answer: io.Discard}); !errors.Is(err, graven.ErrNotFound) {
+		if _, err := first.ask(t.Context(), request{path: "files/" + name, answer: io.Discard}); !errors.Is(err, base.ErrNotFound) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -139,9 +143,9 @@ func TestCentreCountsContradictions(t *testing.T) {
 	defer h.Close()
 	to := &Remote{URL: h.URL, Vault: "main", Token: rootToken}
 	edge.write(1, 10)
-	must(Sync(t.Context(), edge.main(), to, Options{}))
-	for i, want := range []error{graven.ErrLost, graven.ErrFork} {
-		_, err := Sync(t.Context(), twin.main(), to, Options{})
+	must(Sync(t.Context(), delta.SourceOf(edge.main()), to, Options{}))
+	for i, want := range []error{base.ErrLost, base.ErrFork} {
+		_, err := Sync(t.Context(), delta.SourceOf(twin.main()), to, Options{})
 		said := httptest.NewRecorder()
 		centre.Metrics().ServeHTTP(said, httptest.NewRequest("GET", "/", nil))
 		if counted := strings.Contains(said.Body.String(), fmt.Sprintln(`graven_mirror_contradictions_total{vault="main"}`, i+1)); !counted || !errors.Is(err, want) {
@@ -150,7 +154,7 @@ func TestCentreCountsContradictions(t *testing.T) {
 		twin.write(2, 10)
 	}
 	tenant := siteOn(t, fsx.NewMem()).serve(nil, server.Options{Gateway: "Shown"})
-	if _, err := Sync(t.Context(), edge.main(), tenant, Options{}); err != nil {
+	if _, err := Sync(t.Context(), delta.SourceOf(edge.main()), tenant, Options{}); err != nil {
 		t.Errorf("to a tenant: %v", err)
 	}
 }
@@ -170,7 +174,7 @@ func TestSilence(t *testing.T) {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	silent := &Remote{URL: "http://" + l.Addr().String(), Vault: "main", Silence: 20 * time.Millisecond}
-	if r, err := Sync(t.Context(), silent, siteOn(t, fsx.NewMem()).mirror(), Options{Patience: 100 * time.Millisecond}); !errors.Is(err, graven.ErrInterrupted) || r.Breaks == 0 {
+	if r, err := Sync(t.Context(), silent, siteOn(t, fsx.NewMem()).mirror(), Options{Patience: 100 * time.Millisecond}); !errors.Is(err, base.ErrInterrupted) || r.Breaks == 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -182,15 +186,15 @@ func TestSmallStick(t *testing.T) {
 	edge.write(1, 450_000)
 	for trip := 1; trip <= 5; trip++ {
 		edge.write(1, 10)
-		if must(Sync(t.Context(), edge.main(), stick, Options{})).Carried > room {
-			check(t, os.Truncate(stick.path(deltaSuffix), room))
+		if must(Sync(t.Context(), delta.SourceOf(edge.main()), stick, Options{})).Carried > room {
+			noError(t, os.Truncate(stick.path(deltaSuffix), room))
 		}
-		if _, err := stick.Deliver(t.Context(), centre.mirror()); trip < 5 && !errors.Is(err, graven.ErrInterrupted) || trip == 5 && err != nil {
+		if _, err := stick.Deliver(t.Context(), centre.mirror()); trip < 5 && !errors.Is(err, base.ErrInterrupted) || trip == 5 && err != nil {
 			t.Fatalf("trip %d: %v", trip, err)
 		}
 	}
 	same(t, edge, centre)
-	if _, err := Sync(t.Context(), newEdge(t, fsx.NewMem()).main(), stick, Options{}); !errors.Is(err, graven.ErrConflict) {
+	if _, err := Sync(t.Context(), delta.SourceOf(newEdge(t, fsx.NewMem()).main()), stick, Options{}); !errors.Is(err, base.ErrConflict) {
 		t.Errorf("at another edge: %v", err)
 	}
 }
@@ -203,8 +207,8 @@ func TestRepair(t *testing.T) {
 	edge.write(20, 1000)
 	hurt := slices.Collect(maps.Keys(edge.sums()))
 	edge.write(1, 8<<20)
-	must(graven.Sync(t.Context(), edge.main(), centre.mirror()))
-	check(t, edge.Release("main"))
+	must(delta.Sync(t.Context(), delta.SourceOf(edge.main()), centre.mirror()))
+	noError(t, edge.Release("main"))
 	dir, files := fsx.NewDir(edge.disk, fsx.Rules{{Pattern: "**", Verbs: fsx.Append}}), 0
 	for _, name := range hurt {
 		if f, err := dir.Append("vaults/main/"+name, false); err == nil && path.Ext(name) != "" {
@@ -213,7 +217,7 @@ func TestRepair(t *testing.T) {
 		}
 	}
 	l := &line{lasts: func() int { return 80_000 }}
-	r := must(edge.Repair(t.Context(), "main", centre.serve(l, server.Options{}).Disk(t.Context()), graven.RepairOptions{}))
+	r := must(repair.Run(t.Context(), edge.Store, "main", centre.serve(l, server.Options{}).Disk(t.Context()), repair.Options{}))
 	if r.Failed() || r.Damaged() != files || files < 4 || l.bytes.Load() > 1<<20 || l.cuts.Load() == 0 {
 		t.Errorf("%d files were hurt; %d bytes, %d cuts: %+v", files, l.bytes.Load(), l.cuts.Load(), r)
 	}
@@ -242,15 +246,15 @@ func BenchmarkCatchUp(b *testing.B) {
 			edge, centre := newEdge(b, hasty{must(local.Host(dir)).Disk}), siteOn(b, must(local.Host(b.TempDir())).Disk)
 			began := time.Now()
 			for i := 0; i < n; {
-				tx := &graven.Tx{Actor: "sensor"}
+				tx := &vault.Tx{Actor: "sensor"}
 				for end := i + together; i < end; i++ {
 					at := began.Add(30 * 24 * time.Hour / time.Duration(n) * time.Duration(i)).UnixMilli()
-					tx.Put(fmt.Append(nil, "reading/", at), graven.Bytes(fmt.Appendf(nil, `{"at":%d,"celsius":%.2f}`, at, 20+rand.NormFloat64())), graven.PutOptions{})
+					tx.Put(fmt.Append(nil, "reading/", at), vault.Bytes(fmt.Appendf(nil, `{"at":%d,"celsius":%.2f}`, at, 20+rand.NormFloat64())), vault.PutOptions{})
 				}
 				must(edge.main().Commit(b.Context(), tx))
 			}
 			must(edge.main().Snapshot(b.Context())) // so that none is due, and it stands still
-			check(b, edge.Release("main"))
+			noError(b, edge.Release("main"))
 			l := &line{lasts: func() int { return math.MaxInt }}
 			from, to := ends("push", edge, centre, l)
 			syscall.Sync()
@@ -264,12 +268,12 @@ func BenchmarkCatchUp(b *testing.B) {
 				if path.Ext(name) != "" {
 					in, out := must(os.Open(path.Join(dir, "vaults/main", name))), must(os.Create(path.Join(copies, path.Base(name))))
 					must(io.Copy(out, in))
-					check(b, errors.Join(out.Sync(), out.Close(), in.Close()))
+					noError(b, errors.Join(out.Sync(), out.Close(), in.Close()))
 				}
 			}
 			copying := time.Since(began)
 			began = time.Now()
-			must(centre.Check(b.Context(), "main", graven.CheckOptions{}))
+			must(check.Run(b.Context(), centre.Store, "main", check.Options{}))
 			took := b.Elapsed().Seconds()
 			for unit, value := range map[string]float64{
 				"readings/s": float64(n) / took, "MB/s": float64(r.Bytes) / 1e6 / took, "x-missing": float64(l.bytes.Load()) / float64(r.Bytes),

@@ -3,8 +3,8 @@ package base
 import (
 	"errors"
 	"fmt"
-	"reflect"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/storage/fsx"
 )
 
@@ -40,9 +40,9 @@ var (
 	// Reading.
 
 	// ErrNotFound: no such key, record or resource at this position.
-	ErrNotFound = errors.New("not found")
+	ErrNotFound = errvalue.ErrNotFound
 	// ErrFuture: a position that the vault has not reached.
-	ErrFuture = errors.New("position is in the future")
+	ErrFuture = errvalue.ErrFuture
 	// ErrDamaged: bytes on disk are not the bytes that the ledger names.
 	ErrDamaged = errors.New("damaged")
 	// ErrDerived: what is damaged follows from the log and can be made again from it. It is
@@ -52,25 +52,25 @@ var (
 	// Writing.
 
 	// ErrInvalid: the request breaks a rule of the format.
-	ErrInvalid = errors.New("invalid")
+	ErrInvalid = errvalue.ErrInvalid
 	// ErrLimit: a field is longer or larger than its limit; see [LimitError].
-	ErrLimit = errors.New("over the limit")
+	ErrLimit = errvalue.ErrLimit
 	// ErrConflict: a precondition does not hold, or an idempotency id was used for another request.
-	ErrConflict = errors.New("conflict")
+	ErrConflict = errvalue.ErrConflict
 	// ErrDenied: the vault's policy does not let this actor write, or not without a signature.
-	ErrDenied = errors.New("denied")
+	ErrDenied = errvalue.ErrDenied
 	// ErrReadOnly: the vault was opened for reading, or may not be written until it is adopted.
-	ErrReadOnly = errors.New("read-only")
+	ErrReadOnly = errvalue.ErrReadOnly
 	// ErrFull: the disk has no room for the transaction; nothing of it was written. It may be tried again.
-	ErrFull = errors.New("disk full")
+	ErrFull = errvalue.ErrFull
 	// ErrBusy: the queue stayed full until the caller's deadline; nothing was written.
-	ErrBusy = errors.New("busy")
+	ErrBusy = errvalue.ErrBusy
 	// ErrPoisoned: a write or sync failed and the vault takes no more writes
 	// until it is opened again. The transaction may or may not be durable.
 	ErrPoisoned = errors.New("vault is poisoned by a failed write")
 	// ErrUnknown: the caller gave up waiting, or the leader of a cluster lost its place; the
 	// transaction may still become durable.
-	ErrUnknown = errors.New("outcome unknown")
+	ErrUnknown = errvalue.ErrUnknown
 	// ErrNotLeader: another replica of the vault takes its writes; nothing was written.
 	ErrNotLeader = errors.New("another node leads this vault")
 	// ErrDiverged: a replica does not hold what the others hold. It must be made again.
@@ -113,66 +113,8 @@ func (e *LimitError) Error() string {
 // Is makes errors.Is(err, ErrLimit) hold.
 func (e *LimitError) Is(target error) bool { return target == ErrLimit }
 
-// ConflictError says which condition did not hold and what was found, or which id
-// was used for another request.
-type ConflictError struct {
-	// Key is the key, quoted, or the range of keys; empty for a conflict about no key.
-	// Op is the place of its condition, as in [OpError].
-	Key    string
-	Op     int
-	Wanted string
-	Found  string
-
-	// ID is the idempotency id, and Seq the record in which it was used; empty for a
-	// conflict of another kind. Signed: the same signed request is record Seq.
-	ID     string
-	Signed bool
-	Seq    uint64
-}
-
-func (e *ConflictError) Error() string {
-	switch {
-	case e.ID != "":
-		return fmt.Sprintf("id %q was used in record %d for another request", e.ID, e.Seq)
-	case e.Signed:
-		return fmt.Sprintf("this signed request was already committed as record %d, and a signature can be used only once", e.Seq)
-	case e.Key == "":
-		return fmt.Sprintf("expected %s, found %s", e.Wanted, e.Found)
-	}
-	return fmt.Sprintf("key %s: expected %s, found %s", e.Key, e.Wanted, e.Found)
-}
-
-// Is makes errors.Is(err, ErrConflict) hold.
-func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
-
-// Package graven declares the error types above again, with the same names and fields, because a type of its API must
-// be its own. These methods let [errors.As] convert between the two.
-
-// As implements the conversion for [errors.As].
-func (e *OpError) As(target any) bool { return AsTwin(e, target) }
-
-// As implements the conversion for [errors.As].
-func (e *LimitError) As(target any) bool { return AsTwin(e, target) }
-
-// As implements the conversion for [errors.As].
-func (e *ConflictError) As(target any) bool { return AsTwin(e, target) }
-
-// As implements the conversion for [errors.As].
-func (e *ForkError) As(target any) bool { return AsTwin(e, target) }
-
-// AsTwin stores err in the variable that target points to, if that is a pointer to the struct of the same name in
-// this package or in package graven. It reports whether it did.
-func AsTwin[T any](err *T, target any) bool {
-	from, to := reflect.ValueOf(err), reflect.ValueOf(target).Elem()
-	if to.Kind() != reflect.Pointer || to.Type().Elem().Name() != from.Type().Elem().Name() || !from.CanConvert(to.Type()) {
-		return false
-	}
-	if in := to.Type().Elem().PkgPath(); in != "graven" && in != "graven/internal/engine/base" {
-		return false
-	}
-	to.Set(from.Convert(to.Type()))
-	return true
-}
+// ConflictError says which condition did not hold, or which id was used for another request.
+type ConflictError = errvalue.ConflictError
 
 // ErrLost: others hold a checkpoint over records that this vault does not have.
 var ErrLost = errors.New("records that exist elsewhere are missing here")

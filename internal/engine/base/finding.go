@@ -19,6 +19,8 @@ type Finding struct {
 	Facts  flaw.Facts
 	// Commands has a line for each command that What suggests. The register of damage does not keep them.
 	Commands string
+	// Kind is empty for the damage of a file.
+	Kind notice.Kind `json:",omitempty"`
 }
 
 // Findingf returns a finding with a formatted text, and with the facts that [flaw.Of] finds in args.

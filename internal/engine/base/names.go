@@ -18,3 +18,6 @@ func CheckName(name string) error {
 
 // KeyText writes a key for people, quoted.
 func KeyText(key []byte) string { return strconv.Quote(string(key)) }
+
+// ReadsSuffix ends the name of a vault that records the reads of another.
+const ReadsSuffix = ".reads"

@@ -98,7 +98,10 @@ type Options struct {
 	// MasterKey returns the external key that protects a vault's keyring. It may be nil.
 	MasterKey func(vault record.VaultID) ([32]byte, error)
 
-	// Recovering is [graven.Options.Recovering].
+	// Recovering, if it is set, is called often while a vault replays its log after a crash. done of total steps are
+	// complete. If it returns an error, opening the vault fails with that error; nothing is lost, and the next startup
+	// recovers the vault. The last call has done == total, also after a failure, and its result is ignored. Calls for
+	// different vaults may be concurrent. A node of a cluster ignores the error, and finishes its recovery.
 	Recovering func(vault string, done, total uint64) error
 
 	// WALBytes is the size of a write-ahead log file: 8 MiB, less in tests. It

@@ -207,3 +207,8 @@ func (p Pass) Record(size uint64, findings []base.Finding) (clean bool) {
 func (p Pass) Clear(size uint64) {
 	p.register.Clear(func(e Entry) bool { return e.Scope == p.from.Scope && e.Size <= size && slices.Contains(p.before, e) })
 }
+
+// IsKnown reports whether the register of the vault in a folder lists anything, without opening the vault.
+func IsKnown(folder fsx.Disk) bool {
+	return len(New("", fsx.NewDir(folder, nil), nil, slog.New(slog.DiscardHandler)).List()) > 0
+}

@@ -472,3 +472,13 @@ func (w *View) AskedTime() time.Time { return w.asked }
 
 // Authority returns the authority in force after the view's commit, which has signed its checkpoint.
 func (w *View) Authority() *rules.Authority { return w.authority }
+
+// LogKey returns the verifier key of the checkpoint's signature. After a rotation the vault has a newer one.
+func (w *View) LogKey() string { return w.Authority().Vkeys[0] }
+
+// RecordsPath returns the hashes that lead from several records to the root of [View.Head]. seqs must ascend.
+// [merkle.MultiRoot] checks them.
+func (w *View) RecordsPath(seqs []uint64) ([]merkle.Hash, error) {
+	path, err := merkle.MultiProof(seqs, w.Size(), w.Hashes())
+	return path, w.ledger.Damaged(err)
+}

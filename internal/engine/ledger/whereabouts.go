@@ -218,3 +218,8 @@ func (l *Ledger) localHeader(e *Entry) []byte {
 	}
 	return header
 }
+
+// LocateOp is [View.Locate] for a put or an append of record seq.
+func (w *View) LocateOp(seq uint64, op *record.Op) (retention.Whereabouts, error) {
+	return w.Locate(retain.Use{Seq: seq, Op: op})
+}

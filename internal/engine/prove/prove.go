@@ -222,3 +222,28 @@ func Handover(w *ledger.View) ([]byte, error) {
 	}
 	return p.Encode(), nil
 }
+
+// Version returns a live entry of a view as its proof describes it.
+func Version(w *ledger.View, e ledger.Entry) (proof.Version, error) {
+	var lines [][]byte
+	stored := w.Stored(e.Key)
+	path, err := w.State().Prove(stored)
+	if err != nil {
+		return proof.Version{}, w.Ledger().Damaged(err)
+	}
+	if leaf := path.Leaf; leaf != nil && leaf.Seq == e.Seq { // it need not read all of a wide transaction
+		lines = make([][]byte, 1)
+		lines[0], err = w.OpLine(stored, leaf.Seq, leaf.Digest)
+	} else {
+		lines, err = w.OpLines(e.Seq)
+	}
+	if err != nil {
+		return proof.Version{}, err
+	}
+	for _, line := range lines {
+		if op, err := record.ParseOp(line); err == nil && op.Kind == record.OpPut && op.Space == w.Space() && bytes.Equal(op.Key, e.Key) {
+			return proof.Version{Seq: e.Seq, N: e.N, Live: true, Value: op.Value, Size: op.Size, Type: op.Type, Enc: op.Enc, Op: bytes.Clone(line)}, nil
+		}
+	}
+	return proof.Version{}, fmt.Errorf("%w: record %d does not put key %s", base.ErrDamaged, e.Seq, base.KeyText(e.Key))
+}

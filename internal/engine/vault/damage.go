@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
@@ -131,4 +132,28 @@ func (v *Vault) writtenBy(last uint64) (a Affected) {
 		}
 	}
 	return a
+}
+
+// KnownDamage is a finding that a vault remembers until a repair replaces the file, or a full check finds it intact.
+type KnownDamage struct {
+	base.Finding
+	By   string    // what found it first, such as "read", "check", "scrub", "backup" or "sync"
+	Time time.Time // when that was; zero if the entry cannot be read
+	// Keys are up to 20 affected versions, as far as they can be determined. MoreKeys counts up to 10,000 others.
+	Keys     []AffectedKey
+	MoreKeys int
+}
+
+// KnownDamage returns [Status.Damage] with the affected keys, which the caller must not change. The first lookup for each
+// entry costs as much as [ledger.View.Find]. If ctx ends, keys are missing from the result.
+func (v *Vault) KnownDamage(ctx context.Context) []KnownDamage {
+	entries := v.damage.List()
+	return knownDamage(entries, v.Affected(ctx, entries))
+}
+
+func knownDamage(entries []damage.Entry, affected map[damage.Entry]Affected) (list []KnownDamage) {
+	for _, e := range entries {
+		list = append(list, KnownDamage{e.Finding, e.By, e.Time, affected[e].Keys, affected[e].More})
+	}
+	return list
 }

@@ -88,7 +88,7 @@ func (r *Request) Sigs() *[]record.Sig { return &r.sigs }
 
 type RequestDone = requestDone
 
-func (v *Vault) Keyring() *keyring { return &v.keyring }
+func (v *Vault) SigningKeys() *keyring { return &v.keyring }
 
 func (v *Vault) Compactor() *compactor { return &v.compactor }
 

@@ -18,7 +18,7 @@ import (
 	"graven/internal/format/record"
 )
 
-// NewOriginOptions are documented at [graven.NewOriginOptions].
+// NewOriginOptions are documented at [vault.NewOriginOptions].
 type NewOriginOptions struct {
 	Reason              string
 	Origin              string
@@ -29,7 +29,7 @@ type NewOriginOptions struct {
 	Proposal            *proof.Proposal
 }
 
-// NewOriginReport is documented at [graven.NewOriginReport].
+// NewOriginReport is documented at [vault.NewOriginReport].
 type NewOriginReport struct {
 	Vault     string
 	Proposal  *proof.Proposal

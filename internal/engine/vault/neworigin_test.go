@@ -231,7 +231,7 @@ func TestNewOriginMustNameTheTreeBeforeIt(t *testing.T) {
 		lie(doc.Predecessor)
 		text, _ := doc.Append(nil)
 		forge(s, 1, text, func(message []byte) []record.Sig {
-			old, _ := s.Vault.Keyring().Author().Sign(message)
+			old, _ := s.Vault.SigningKeys().Author().Sign(message)
 			next, _ := signer.Sign(message)
 			return []record.Sig{old, next}
 		})

@@ -289,7 +289,7 @@ func document(s *vaulttest.Script, number uint64, text string, sign bool) {
 	v := s.Vault
 	d := &record.Document{Kind: record.KindPolicy, Number: number, Doc: record.IDOf([]byte(text))}
 	message := d.SignedMessage(v.Ledger().Genesis.Vault, v.Ledger().Tip.Policy.Seq, v.Ledger().Tip.Policy.Leaf)
-	author := v.Keyring().Author()
+	author := v.SigningKeys().Author()
 	if !sign {
 		author, _ = vaulttest.ActorKey(s.T, v.Ledger().Genesis.Origin, proof.TypeEd25519)
 	}

@@ -242,7 +242,7 @@ func TestRefusedAuthorities(t *testing.T) {
 	}
 	replayed := *good
 	replayed.After = 1
-	if err := replayed.Sign(v.Keyring().Author()); err != nil { // a signature for another place in the history
+	if err := replayed.Sign(v.SigningKeys().Author()); err != nil { // a signature for another place in the history
 		t.Fatal(err)
 	}
 	replayed.After = good.After
@@ -329,7 +329,7 @@ func TestForgedAuthorityRecords(t *testing.T) {
 	}
 	by := func(signers ...rules.MessageSigner) func(*vault.Vault, []byte) []record.Sig {
 		return func(v *vault.Vault, message []byte) []record.Sig {
-			return only(append(signers, v.Keyring().Author())...)(message)
+			return only(append(signers, v.SigningKeys().Author())...)(message)
 		}
 	}
 	add := func(threshold uint64, vkeys ...string) func(*record.Authority) {
@@ -404,7 +404,7 @@ func TestAuthorityOfTheFuture(t *testing.T) {
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)
 	s.Group(vaulttest.Put("a", "1"))
 	forge(s, 1, []byte(`{"v":3,"kind":"authority","anything":[]}`), func(m []byte) []record.Sig {
-		sig, err := s.Vault.Keyring().Author().Sign(m)
+		sig, err := s.Vault.SigningKeys().Author().Sign(m)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -334,7 +334,7 @@ type Status struct {
 	Notes                []notice.Notice // what it met and left as it is
 	Missing              []string        // folders of derived files that lack some, so that opens read more of the log
 	Scrub                base.ScrubStatus
-	Damage               []damage.Entry
+	Damage               []KnownDamage // without the keys
 }
 
 // Status describes the vault now.
@@ -348,7 +348,7 @@ func (v *Vault) Status() Status {
 		Root: w.Head().Root, State: w.State().Root(), Keys: w.State().Len(), Live: w.State().Live(), Versions: w.Versions(),
 		Artifacts: artifacts, LogBytes: v.ledger.Journal.Bytes(), BlockBytes: w.BlockBytes(), Time: at,
 		Writable: true, Mirror: v.mirror, Recovered: v.ledger.Notes.Recovered, Notes: v.ledger.Notes.Found,
-		Missing: v.ledger.Notes.Missing, Damage: v.damage.List(),
+		Missing: v.ledger.Notes.Missing, Damage: knownDamage(v.damage.List(), nil),
 	}
 	v.task.Report(&st)
 	for _, f := range v.ledger.Notes.Remade {

@@ -89,7 +89,7 @@ func TestWitnessRecordsForged(t *testing.T) {
 	} {
 		mem := fsx.NewMem()
 		s := vaulttest.NewScript(t, mem, vaulttest.Small)
-		v, author := s.Vault, s.Vault.Keyring().Author()
+		v, author := s.Vault, s.Vault.SigningKeys().Author()
 		if c.stranger {
 			author, _ = vaulttest.ActorKey(t, v.Origin(), proof.TypeEd25519)
 		}

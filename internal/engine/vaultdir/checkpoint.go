@@ -116,3 +116,6 @@ func Cosigned(note []byte, vkeys []string) bool {
 		return err == nil && key.Type() == proof.TypeMLDSA44 && SignedBy(note, vkey)
 	})
 }
+
+// MaxBackupFiles is how many files of a vault a backup can hold.
+const MaxBackupFiles = 2 << 20

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/internal/engine/pace"
+	"graven/internal/engine/vault"
 	"graven/internal/envelope/wire"
 	"graven/internal/util/syncx"
 )
@@ -23,8 +23,8 @@ const (
 type commit struct {
 	id      uint32
 	request *wire.Commit
-	staged  []graven.Content
-	wait    func() (*graven.Receipt, error) // nil unless the vault has it
+	staged  []vault.Content
+	wait    func() (*vault.Receipt, error) // nil unless the vault has it
 	reply   wire.Message
 }
 

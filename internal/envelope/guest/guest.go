@@ -22,13 +22,17 @@ import (
 	"runtime"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/envelope/wire"
+	"graven/internal/maintenance/scrub"
+	"graven/internal/storage/fsx"
 )
 
 // Host is what the guest is given.
 type Host struct {
-	Disk   graven.Disk
+	Disk   fsx.Disk
 	Now    func() time.Time
 	After  func(time.Duration) <-chan time.Time
 	Rand   io.Reader
@@ -58,8 +62,8 @@ const (
 type server struct {
 	Host
 	groups
-	store *graven.Store
-	vault *graven.Vault
+	store *store.Store
+	vault *vault.Vault
 	out   []byte  // replies that were not sent yet
 	stop  *uint32 // the id of the request to stop, once it has come
 }
@@ -151,15 +155,15 @@ func orFailure(m wire.Message, err error) wire.Message {
 // open opens the vault, and recovers it if the last guest did not stop cleanly.
 func (s *server) open(m *wire.Start) error {
 	if s.store != nil {
-		return fmt.Errorf("%w: the guest has already started", graven.ErrInvalid)
+		return fmt.Errorf("%w: the guest has already started", base.ErrInvalid)
 	}
 	s.Limit(int64(m.Memory))
-	host := graven.Host{Disk: s.Disk, Now: s.now, After: s.After, Rand: s.Rand, Owner: "graven-envelope"}
+	host := base.Host{Disk: s.Disk, Now: s.now, After: s.After, Rand: s.Rand, Owner: "graven-envelope"}
 	if m.Manual {
 		host.After = nil
 	}
 	keys := &hostSigner{call: s.Sign, vkeys: m.VKeys, signed: m.Signed, numbers: map[uint32]uint8{}}
-	store, err := graven.Open(context.Background(), host, graven.Options{Signer: keys, Logger: s.Logger, CacheBytes: int64(m.Memory / 8)})
+	store, err := store.Open(context.Background(), host, base.Options{Signer: keys, Logger: s.Logger, CacheBytes: int64(m.Memory / 8)}, scrub.New)
 	if err != nil {
 		return err
 	}

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/envelope/wire"
 )
 
-var errNotStarted = fmt.Errorf("%w: the first request must be a start", graven.ErrInvalid)
+var errNotStarted = fmt.Errorf("%w: the first request must be a start", base.ErrInvalid)
 
 // answer serves any request but a commit and a stop.
 func (s *server) answer(m wire.Message) (wire.Message, error) {
@@ -27,21 +30,21 @@ func (s *server) answer(m wire.Message) (wire.Message, error) {
 		if err != nil {
 			return nil, err
 		}
-		file, err := view.ProveKey(m.Key)
+		file, err := prove.Key(view, m.Key)
 		return &wire.Data{Bytes: file}, err
 	case *wire.Checkpoint:
 		return &wire.Data{Bytes: s.vault.View().Checkpoint()}, nil
 	case *wire.Tile:
 		if !strings.HasPrefix(m.Path, "tile/") {
-			return nil, fmt.Errorf("%.100q: %w: the log consists of checkpoint and tile/", m.Path, graven.ErrNotFound)
+			return nil, fmt.Errorf("%.100q: %w: the log consists of checkpoint and tile/", m.Path, base.ErrNotFound)
 		}
-		body, _, err := s.vault.View().Resource(m.Path)
+		body, _, err := prove.Resource(s.vault.View(), m.Path)
 		return &wire.Data{Bytes: body}, err
 	}
-	return nil, fmt.Errorf("%w: %T is not a request to the guest", graven.ErrInvalid, m)
+	return nil, fmt.Errorf("%w: %T is not a request to the guest", base.ErrInvalid, m)
 }
 
-func (s *server) viewAt(seq uint64) (*graven.View, error) {
+func (s *server) viewAt(seq uint64) (*ledger.View, error) {
 	if seq == wire.Newest {
 		return s.vault.View(), nil
 	}
@@ -100,7 +103,7 @@ func (s *server) begin(c *commit) error {
 		return errNotStarted
 	}
 	ctx, m := context.Background(), c.request
-	tx := &graven.Tx{Actor: m.Actor, ID: m.ID}
+	tx := &vault.Tx{Actor: m.Actor, ID: m.ID}
 	for i := range m.Ops {
 		op := &m.Ops[i]
 		cond := &op.If
@@ -108,7 +111,7 @@ func (s *server) begin(c *commit) error {
 			cond = nil
 		}
 		if op.Kind == wire.Delete {
-			tx.Delete(op.Key, graven.DeleteOptions{If: cond})
+			tx.Delete(op.Key, vault.DeleteOptions{If: cond})
 			continue
 		}
 		content, err := s.vault.StageBytes(ctx, op.Value, "")
@@ -116,13 +119,13 @@ func (s *server) begin(c *commit) error {
 			return err
 		}
 		c.staged = append(c.staged, content)
-		tx.Put(op.Key, content, graven.PutOptions{Type: op.Type, If: cond})
+		tx.Put(op.Key, content, vault.PutOptions{Type: op.Type, If: cond})
 	}
 	c.wait = s.vault.CommitAsync(ctx, tx)
 	return nil
 }
 
-func receipt(r *graven.Receipt, err error) (wire.Message, error) {
+func receipt(r *vault.Receipt, err error) (wire.Message, error) {
 	if err != nil {
 		return nil, err
 	}

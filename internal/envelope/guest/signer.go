@@ -5,14 +5,14 @@ import (
 	"slices"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
 
-// hostSigner is the [graven.Signer] that asks the host.
+// hostSigner is the [base.Signer] that asks the host.
 type hostSigner struct {
 	call  func(request []byte) (reply []byte)
 	vkeys []string
@@ -37,9 +37,9 @@ func (s *hostSigner) SignCheckpoint(key proof.VKey, head proof.Checkpoint, secon
 	if m.Old != head.Size {
 		var err error
 		if m.Path, err = prove(min(m.Old, head.Size), max(m.Old, head.Size)); err != nil && m.Old > head.Size {
-			return nil, fmt.Errorf("%w: the host has signed %d records, but the store has only %d; see \"Restoring a store\" in \"graven manual envelope\"", graven.ErrRefused, m.Old, head.Size)
+			return nil, fmt.Errorf("%w: the host has signed %d records, but the store has only %d; see \"Restoring a store\" in \"graven manual envelope\"", base.ErrRefused, m.Old, head.Size)
 		} else if err != nil {
-			return nil, fmt.Errorf("%w: the host has signed size %d, and the store has size %d: %w", graven.ErrRefused, m.Old, head.Size, err)
+			return nil, fmt.Errorf("%w: the host has signed size %d, and the store has size %d: %w", base.ErrRefused, m.Old, head.Size, err)
 		}
 	}
 	s.frame = wire.Append(s.frame[:0], 0, m)
@@ -51,9 +51,9 @@ func (s *hostSigner) SignCheckpoint(key proof.VKey, head proof.Checkpoint, secon
 	case *wire.Failure:
 		return nil, reply
 	case nil:
-		return nil, fmt.Errorf("%w: the host's reply: %w", graven.ErrRefused, err)
+		return nil, fmt.Errorf("%w: the host's reply: %w", base.ErrRefused, err)
 	}
-	return nil, fmt.Errorf("%w: the host replied with %T", graven.ErrRefused, reply)
+	return nil, fmt.Errorf("%w: the host replied with %T", base.ErrRefused, reply)
 }
 
 // number returns a key's position among the host's. The caller holds mu.
@@ -67,5 +67,5 @@ func (s *hostSigner) number(key proof.VKey) uint8 {
 }
 
 func (*hostSigner) SignDocument(proof.VKey, []byte) (record.Sig, error) {
-	return record.Sig{}, fmt.Errorf("%w: the envelope's host signs only checkpoints", graven.ErrRefused)
+	return record.Sig{}, fmt.Errorf("%w: the envelope's host signs only checkpoints", base.ErrRefused)
 }

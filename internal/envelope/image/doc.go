@@ -30,5 +30,5 @@
 //
 //	err := image.FormatFile("ledger.img", 1<<30, false)
 //	disk, err := image.OpenFile("ledger.img", image.Options{})
-//	store, err := graven.Create(ctx, graven.Host{Disk: disk, Close: disk.Close, …}, …)
+//	store, err := store.Create(ctx, base.Host{Disk: disk, Close: disk.Close, …}, …)
 package image

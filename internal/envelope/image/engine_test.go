@@ -16,15 +16,19 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/simdevice"
 	"graven/internal/testkit/tally"
 )
 
-var options = graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1, CacheBytes: 1 << 20}
+var options = base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1, CacheBytes: 1 << 20}
 
 // lockedRandom is seeded randomness that is safe for concurrent use.
 type lockedRandom struct {
@@ -38,21 +42,21 @@ func (r *lockedRandom) Read(p []byte) (int, error) {
 	return r.source.Read(p)
 }
 
-func host(d fsx.Disk, seed byte) graven.Host {
+func host(d fsx.Disk, seed byte) base.Host {
 	now := func() time.Time { return time.Unix(1_800_000_000, 0) }
-	return graven.Host{Disk: d, Now: now, Rand: &lockedRandom{source: rand.NewChaCha8([32]byte{seed})}}
+	return base.Host{Disk: d, Now: now, Rand: &lockedRandom{source: rand.NewChaCha8([32]byte{seed})}}
 }
 
-func createStore(t *testing.T, d fsx.Disk) (*graven.Store, *graven.Vault) {
-	s, err := graven.Create(t.Context(), host(d, 0), graven.CreateOptions{}, options)
+func createStore(t *testing.T, d fsx.Disk) (*store.Store, *vault.Vault) {
+	s, err := store.Create(t.Context(), host(d, 0), base.CreateOptions{}, options, scrub.New)
 	must(t, err)
 	v, err := s.Vault(t.Context(), "main")
 	must(t, err)
 	return s, v
 }
 
-func openStore(t *testing.T, d fsx.Disk, seed byte) (*graven.Store, *graven.Vault) {
-	s, err := graven.Open(t.Context(), host(d, seed), options)
+func openStore(t *testing.T, d fsx.Disk, seed byte) (*store.Store, *vault.Vault) {
+	s, err := store.Open(t.Context(), host(d, seed), options, scrub.New)
 	must(t, err)
 	v, err := s.Vault(t.Context(), "main")
 	must(t, err)
@@ -67,15 +71,15 @@ func value(i int) []byte {
 	return v
 }
 
-func put(t *testing.T, v *graven.Vault, i int) error {
-	tx := &graven.Tx{Actor: "test"}
-	tx.Put(key(i), graven.Bytes(value(i)), graven.PutOptions{})
+func put(t *testing.T, v *vault.Vault, i int) error {
+	tx := &vault.Tx{Actor: "test"}
+	tx.Put(key(i), vault.Bytes(value(i)), vault.PutOptions{})
 	_, err := v.Commit(t.Context(), tx)
 	return err
 }
 
 // verify checks that a store is intact and has the first n values, and closes it.
-func verify(t *testing.T, s *graven.Store, n int) {
+func verify(t *testing.T, s *store.Store, n int) {
 	t.Helper()
 	v, err := s.Vault(t.Context(), "main")
 	must(t, err)
@@ -88,7 +92,7 @@ func verify(t *testing.T, s *graven.Store, n int) {
 			t.Fatalf("value %d of %d is wrong: %v", i, n, err)
 		}
 	}
-	report, err := s.Check(t.Context(), "main", graven.CheckOptions{})
+	report, err := check.Run(t.Context(), s, "main", check.Options{})
 	must(t, err)
 	if len(report.Findings) > 0 {
 		t.Fatalf("check found %v", report.Findings)
@@ -149,10 +153,10 @@ func TestEnginePowerCuts(t *testing.T) {
 }
 
 // fill commits from value n on until the image is full, and returns the number of values.
-func fill(t *testing.T, v *graven.Vault, n int) int {
+func fill(t *testing.T, v *vault.Vault, n int) int {
 	for start := n; n < 2000; n++ {
 		if err := put(t, v, n); err != nil {
-			wantError(t, err, graven.ErrFull)
+			wantError(t, err, base.ErrFull)
 			if n == start {
 				t.Fatalf("no commit succeeded: %v", err)
 			}

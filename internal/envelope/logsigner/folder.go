@@ -7,7 +7,7 @@ import (
 	"path"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/server/signer"
 	"graven/internal/storage/fsx"
@@ -27,7 +27,7 @@ const (
 
 // VKey returns the log's verifier key from a signer's folder. It takes no lock.
 func VKey(folder fsx.Disk) (string, error) {
-	skeys, err := new(graven.Options).ReadKeys(fsx.NewDir(folder, nil))
+	skeys, err := new(base.Options).ReadKeys(fsx.NewDir(folder, nil))
 	if err != nil {
 		return "", err
 	}
@@ -36,7 +36,7 @@ func VKey(folder fsx.Disk) (string, error) {
 			return log.VKey(), nil
 		}
 	}
-	return "", fmt.Errorf("%w: it has no valid signing key of a log; restore it from your backup", graven.ErrNotFound)
+	return "", fmt.Errorf("%w: it has no valid signing key of a log; restore it from your backup", base.ErrNotFound)
 }
 
 // CopyKeys makes an empty folder the signer's folder of a store that was just founded.
@@ -48,7 +48,7 @@ func CopyKeys(to, founded fsx.Disk) error {
 	if err := copyFolder(to, fsx.Under(founded, privateKeys), "."); err != nil {
 		return err
 	}
-	s, err := signer.Open(graven.Host{Disk: to, Owner: "graven-envelope init"}, graven.Options{})
+	s, err := signer.Open(base.Host{Disk: to, Owner: "graven-envelope init"}, base.Options{})
 	if err != nil {
 		return err
 	}

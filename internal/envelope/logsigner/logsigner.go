@@ -9,7 +9,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 	"graven/internal/format/proof"
 	"graven/internal/server/signer"
@@ -25,8 +25,8 @@ type Signer struct {
 }
 
 // Open opens and locks a signer's folder.
-func Open(folder graven.Host) (*Signer, error) {
-	opened, err := signer.Open(folder, graven.Options{})
+func Open(folder base.Host) (*Signer, error) {
+	opened, err := signer.Open(folder, base.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func Open(folder graven.Host) (*Signer, error) {
 		key, err := proof.ParseVKey(text)
 		s.keys = append(s.keys, key)
 		if err == nil && key.Name() != s.keys[0].Name() {
-			err = fmt.Errorf("%w: it has keys of the logs %q and %q, but a guest gets the signatures of only one", graven.ErrInvalid, s.keys[0].Name(), key.Name())
+			err = fmt.Errorf("%w: it has keys of the logs %q and %q, but a guest gets the signatures of only one", base.ErrInvalid, s.keys[0].Name(), key.Name())
 		}
 		if err != nil {
 			return nil, errors.Join(err, s.Close())
@@ -65,11 +65,11 @@ func (s *Signer) Sign(request []byte, report func(error)) (reply []byte) {
 	switch m, ok := m.(*wire.Sign); {
 	case err != nil:
 	case !ok, len(rest) > 0, int(m.Key) >= len(s.keys):
-		err = fmt.Errorf("%w: expected one request for a signature by one of %d keys", graven.ErrRefused, len(s.keys))
+		err = fmt.Errorf("%w: expected one request for a signature by one of %d keys", base.ErrRefused, len(s.keys))
 	case m.Head.Origin != s.keys[0].Name():
-		err = fmt.Errorf("%w: the checkpoint is of the log %.300q, not of %q", graven.ErrRefused, m.Head.Origin, s.keys[0].Name())
+		err = fmt.Errorf("%w: the checkpoint is of the log %.300q, not of %q", base.ErrRefused, m.Head.Origin, s.keys[0].Name())
 	case m.Head.Size > proof.MaxSize: // the signer could not read it back
-		err = fmt.Errorf("%w: a checkpoint cannot have the size %d", graven.ErrRefused, m.Head.Size)
+		err = fmt.Errorf("%w: a checkpoint cannot have the size %d", base.ErrRefused, m.Head.Size)
 	default:
 		sig, err = s.signer.SignCheckpoint(s.keys[m.Key], m.Head, m.Seconds, m.Old, m.Path)
 	}

@@ -15,7 +15,7 @@
 // Example:
 //
 //	disk, err := port.NewDisk(call)
-//	store, err := graven.Open(ctx, graven.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}, options)
+//	store, err := store.Open(ctx, base.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}, options)
 package port
 
 import "strconv"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -17,7 +17,7 @@ func FuzzOps(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		ops, err := parseOps(body)
 		if err != nil {
-			if !errors.Is(err, graven.ErrInvalid) {
+			if !errors.Is(err, base.ErrInvalid) {
 				t.Fatal(err)
 			}
 			return

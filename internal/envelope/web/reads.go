@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 	"graven/internal/wire/tlog"
 )
@@ -107,7 +107,7 @@ func (s *server) getValue(w http.ResponseWriter, r request) error {
 	}
 	if value.Size > uint64(len(value.Bytes)) {
 		if err := s.memory.Acquire(r.Context(), wire.MaxPiece); err != nil {
-			return fmt.Errorf("%w: %w", graven.ErrBusy, err)
+			return fmt.Errorf("%w: %w", base.ErrBusy, err)
 		}
 		defer s.memory.Release(wire.MaxPiece)
 	}

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/wire/conditional"
 	"graven/internal/wire/digest"
@@ -34,7 +34,7 @@ func respond(w http.ResponseWriter, r request, content *io.SectionReader, id rec
 		w.WriteHeader(status)
 		return nil
 	} else if status != 0 {
-		return fmt.Errorf("%w: the condition in %s is not met", graven.ErrConflict, header)
+		return fmt.Errorf("%w: the condition in %s is not met", base.ErrConflict, header)
 	}
 	ranges, err := conditional.Ranges(r.Method, r.Header, state, content.Size())
 	if err != nil {

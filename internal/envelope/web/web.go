@@ -23,8 +23,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
+	"graven/internal/format/record/retention"
 )
 
 // Guest answers requests. A reply has the type that goes with its request; see [wire.Answers].
@@ -83,7 +84,7 @@ func New(guest Guest, vault string, access Access) http.Handler {
 	mux.HandleFunc("GET /livez", ok)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		if _, err := guest.Do(r.Context(), &wire.Checkpoint{}); err != nil {
-			fail(w, fmt.Errorf("%w: the guest does not answer; see the server's log", graven.ErrBusy))
+			fail(w, fmt.Errorf("%w: the guest does not answer; see the server's log", base.ErrBusy))
 			return
 		}
 		ok(w, r)
@@ -94,7 +95,7 @@ func New(guest Guest, vault string, access Access) http.Handler {
 // Tenants serves the routes of each tenant under /t/NAME.
 func Tenants(tenants map[string]http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	unknown := refuse(fmt.Errorf("%w: no such tenant or route; the routes of a tenant are under /t/NAME/", graven.ErrNotFound))
+	unknown := refuse(fmt.Errorf("%w: no such tenant or route; the routes of a tenant are under /t/NAME/", base.ErrNotFound))
 	for name, routes := range tenants {
 		mux.Handle("/t/"+name+"/", http.StripPrefix("/t/"+name, routes))
 		mux.Handle("/t/"+name, unknown) // the mux would redirect it
@@ -170,7 +171,7 @@ func (s *server) authenticate(r *http.Request, level Level) (actor string, err e
 // check refuses what the routes would ignore, and returns the query.
 func (s *server) check(r *http.Request, parameters []string) (url.Values, error) {
 	if vault := r.PathValue("vault"); vault != s.vault {
-		return nil, fmt.Errorf("vault %.100q: %w: this envelope holds the vault %q", vault, graven.ErrNotFound, s.vault)
+		return nil, fmt.Errorf("vault %.100q: %w: this envelope holds the vault %q", vault, base.ErrNotFound, s.vault)
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -221,7 +222,7 @@ func ask[Reply wire.Message](ctx context.Context, g Guest, m wire.Message) (repl
 }
 
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", graven.ErrInvalid, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", base.ErrInvalid, fmt.Sprintf(format, args...))
 }
 
 // outcomes gives the status and the code of errors. The first row that matches counts.
@@ -233,20 +234,20 @@ var outcomes = []struct {
 	{errNoToken, http.StatusUnauthorized, "unauthenticated"},
 	{errNoAPI, http.StatusNotImplemented, "unimplemented"},
 	{errRange, http.StatusRequestedRangeNotSatisfiable, "out_of_range"},
-	{graven.ErrUnknown, http.StatusGatewayTimeout, "deadline_exceeded"},
-	{graven.ErrErased, http.StatusGone, "failed_precondition"},
-	{graven.ErrConflict, http.StatusPreconditionFailed, "failed_precondition"},
-	{graven.ErrLimit, http.StatusBadRequest, "invalid_argument"},
-	{graven.ErrInvalid, http.StatusBadRequest, "invalid_argument"},
-	{graven.ErrNotFound, http.StatusNotFound, "not_found"},
-	{graven.ErrFuture, http.StatusNotFound, "out_of_range"},
-	{graven.ErrDenied, http.StatusForbidden, "permission_denied"},
-	{graven.ErrBusy, http.StatusServiceUnavailable, "unavailable"},
-	{graven.ErrPoisoned, http.StatusServiceUnavailable, "unavailable"},
-	{graven.ErrClosed, http.StatusServiceUnavailable, "unavailable"},
-	{graven.ErrFull, http.StatusInsufficientStorage, "resource_exhausted"},
-	{graven.ErrReadOnly, http.StatusPreconditionFailed, "failed_precondition"},
-	{graven.ErrDamaged, http.StatusInternalServerError, "data_loss"},
+	{base.ErrUnknown, http.StatusGatewayTimeout, "deadline_exceeded"},
+	{retention.ErrErased, http.StatusGone, "failed_precondition"},
+	{base.ErrConflict, http.StatusPreconditionFailed, "failed_precondition"},
+	{base.ErrLimit, http.StatusBadRequest, "invalid_argument"},
+	{base.ErrInvalid, http.StatusBadRequest, "invalid_argument"},
+	{base.ErrNotFound, http.StatusNotFound, "not_found"},
+	{base.ErrFuture, http.StatusNotFound, "out_of_range"},
+	{base.ErrDenied, http.StatusForbidden, "permission_denied"},
+	{base.ErrBusy, http.StatusServiceUnavailable, "unavailable"},
+	{base.ErrPoisoned, http.StatusServiceUnavailable, "unavailable"},
+	{base.ErrClosed, http.StatusServiceUnavailable, "unavailable"},
+	{base.ErrFull, http.StatusInsufficientStorage, "resource_exhausted"},
+	{base.ErrReadOnly, http.StatusPreconditionFailed, "failed_precondition"},
+	{base.ErrDamaged, http.StatusInternalServerError, "data_loss"},
 }
 
 func fail(w http.ResponseWriter, err error) {

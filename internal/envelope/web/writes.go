@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 	"graven/internal/format/record"
 	"graven/internal/wire/conditional"
@@ -41,8 +41,8 @@ func (s *server) deleteValue(w http.ResponseWriter, r request) error {
 	receipt, err := s.commit(r, op)
 	if err == nil {
 		sendReceipt(w, receipt)
-	} else if errors.Is(err, graven.ErrConflict) { // 404 takes precedence over 412: RFC 9110, section 13.2.1
-		if _, absent := s.guest.Do(r.Context(), &wire.Get{Key: op.Key, At: wire.Newest}); errors.Is(absent, graven.ErrNotFound) {
+	} else if errors.Is(err, base.ErrConflict) { // 404 takes precedence over 412: RFC 9110, section 13.2.1
+		if _, absent := s.guest.Do(r.Context(), &wire.Get{Key: op.Key, At: wire.Newest}); errors.Is(absent, base.ErrNotFound) {
 			return absent
 		}
 	}
@@ -69,7 +69,7 @@ func (r request) op(kind wire.OpKind) (op wire.Op, err error) {
 	case c.NoneMatch == nil && len(c.Match) == 1:
 		op.If.Kind = record.HasValue
 		if op.If.Value, err = record.ParseID(strings.Trim(c.Match[0], `"`)); err != nil {
-			return op, fmt.Errorf("%w: If-Match: no value has the tag %.100s", graven.ErrConflict, c.Match[0])
+			return op, fmt.Errorf("%w: If-Match: no value has the tag %.100s", base.ErrConflict, c.Match[0])
 		}
 	}
 	if op.If.Kind == 0 {
@@ -82,12 +82,12 @@ func (r request) op(kind wire.OpKind) (op wire.Op, err error) {
 func (s *server) withBody(w http.ResponseWriter, r request, use func(body []byte) error) error {
 	size := r.ContentLength
 	if size > wire.MaxValues {
-		return &graven.LimitError{Field: "body", Value: uint64(size), Limit: wire.MaxValues}
+		return &base.LimitError{Field: "body", Value: uint64(size), Limit: wire.MaxValues}
 	} else if size < 0 {
 		size = wire.MaxValues
 	}
 	if err := s.memory.Acquire(r.Context(), size); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrBusy, err)
+		return fmt.Errorf("%w: %w", base.ErrBusy, err)
 	}
 	defer s.memory.Release(size)
 	checked, err := digest.NewReader(http.MaxBytesReader(w, r.Body, wire.MaxValues), r.Header, r.Trailer)

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"math"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // Newest stands for the newest position where a request names a record.
@@ -84,7 +85,7 @@ type Sign struct {
 // Data is a reply that consists of bytes.
 type Data struct{ Bytes []byte }
 
-// Receipt is the reply to a [Commit]; see [graven.Receipt].
+// Receipt is the reply to a [Commit]; see [vault.Receipt].
 type Receipt struct {
 	Seq, Size  uint64
 	Root       merkle.Hash
@@ -111,9 +112,9 @@ type Failure struct {
 
 // codes gives the error of each code. Code 0 is any other error. An error that matches several gets the lowest.
 var codes = [...]error{
-	1: graven.ErrUnknown, 2: graven.ErrPoisoned, 3: graven.ErrErased, 4: graven.ErrConflict, 5: graven.ErrLimit,
-	6: graven.ErrInvalid, 7: graven.ErrNotFound, 8: graven.ErrFuture, 9: graven.ErrDenied, 10: graven.ErrLocked,
-	11: graven.ErrBusy, 12: graven.ErrFull, 13: graven.ErrRefused, 14: graven.ErrReadOnly, 15: graven.ErrDamaged,
+	1: base.ErrUnknown, 2: base.ErrPoisoned, 3: retention.ErrErased, 4: base.ErrConflict, 5: base.ErrLimit,
+	6: base.ErrInvalid, 7: base.ErrNotFound, 8: base.ErrFuture, 9: base.ErrDenied, 10: base.ErrLocked,
+	11: base.ErrBusy, 12: base.ErrFull, 13: base.ErrRefused, 14: base.ErrReadOnly, 15: base.ErrDamaged,
 }
 
 // Fail returns the reply that reports an error.

@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -97,7 +97,7 @@ func TestFailureKeepsItsKind(t *testing.T) {
 			t.Errorf("%v became code %d", kind, got.Code)
 		}
 	}
-	if got := Fail(errors.New("other")); got.Code != 0 || errors.Is(got, graven.ErrUnknown) {
+	if got := Fail(errors.New("other")); got.Code != 0 || errors.Is(got, base.ErrUnknown) {
 		t.Errorf("another error became code %d", got.Code)
 	}
 }

@@ -10,14 +10,14 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/notice"
 	"graven/internal/util/textfile"
 )
 
-// ErrBinary means that an input has a format that is not text. It matches [graven.ErrInvalid].
-var ErrBinary = fmt.Errorf("%w", graven.ErrInvalid)
+// ErrBinary means that an input has a format that is not text. It matches [base.ErrInvalid].
+var ErrBinary = fmt.Errorf("%w", base.ErrInvalid)
 
 // headOf returns enough of an input to tell its kind. It does not wait for more than the first line of a pipe.
 func headOf(r *bufio.Reader) ([]byte, error) {
@@ -73,7 +73,7 @@ func compressionError(format string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: the %s data is damaged or cut off: %v", graven.ErrInvalid, format, err)
+	return fmt.Errorf("%w: the %s data is damaged or cut off: %v", base.ErrInvalid, format, err)
 }
 
 // Decode returns an input as it was before it was compressed or saved as UTF-16. It refuses archives and binary logs with an

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
@@ -19,12 +20,12 @@ type KeyExport struct {
 	Prefix []byte
 	Dates  retention.Dates
 	// Timely reports whether Dates select a value. It is nil if they select each batch whose span touches them.
-	Timely func(*graven.Entry) (bool, error)
+	Timely func(*ledger.Entry) (bool, error)
 }
 
 // CheckEvents refuses an export of events by date that would lack a batch whose events may have those dates. That is an export with
-// a prefix such as events/app/2027-03, or with dates and any prefix of events. The error then matches [graven.ErrInvalid].
-func (x KeyExport) CheckEvents(list func(graven.Query) iter.Seq2[graven.Entry, error]) error {
+// a prefix such as events/app/2027-03, or with dates and any prefix of events. The error then matches [base.ErrInvalid].
+func (x KeyExport) CheckEvents(list func(ledger.Query) iter.Seq2[ledger.Entry, error]) error {
 	scope, named := x.Prefix, x.Dates
 	if stream, hours, ok := events.HoursOf(string(x.Prefix)); ok {
 		scope, named = []byte(events.KeyPrefix(stream)), intersection(hours, x.Dates)
@@ -34,8 +35,8 @@ func (x KeyExport) CheckEvents(list func(graven.Query) iter.Seq2[graven.Entry, e
 	if !named.Contains(named.From) { // the dates are outside the hours
 		return nil
 	}
-	for e, err := range list(graven.Query{Prefix: scope}) {
-		if errors.Is(err, graven.ErrDenied) && !beginsWithBatch(list, x.Prefix) { // other data may have such a prefix
+	for e, err := range list(ledger.Query{Prefix: scope}) {
+		if errors.Is(err, base.ErrDenied) && !beginsWithBatch(list, x.Prefix) { // other data may have such a prefix
 			return nil
 		}
 		if err != nil {
@@ -53,14 +54,14 @@ func (x KeyExport) CheckEvents(list func(graven.Query) iter.Seq2[graven.Entry, e
 		}
 		if !included {
 			return fmt.Errorf(`%w: the export would leave out the batch %.200q, whose events may be of these dates; get them all with "%w", and add --prove DIR for an audit package`,
-				graven.ErrInvalid, e.Key, searchCommand(b.Stream, named))
+				base.ErrInvalid, e.Key, searchCommand(b.Stream, named))
 		}
 	}
 	return nil
 }
 
-func beginsWithBatch(list func(graven.Query) iter.Seq2[graven.Entry, error], prefix []byte) bool {
-	for e := range list(graven.Query{Prefix: prefix, Limit: 1}) { // the export itself reports an error
+func beginsWithBatch(list func(ledger.Query) iter.Seq2[ledger.Entry, error], prefix []byte) bool {
+	for e := range list(ledger.Query{Prefix: prefix, Limit: 1}) { // the export itself reports an error
 		_, err := events.ParseBatch(e.Key, e.Type)
 		return err == nil
 	}

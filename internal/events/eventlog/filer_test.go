@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record/events"
@@ -153,11 +153,11 @@ func TestOldBatchesKeepTheirRules(t *testing.T) {
 	f.stream.Takes = events.BatchVersion
 	hiding := f.file("text")[0]
 	hiding.Key = bytes.Replace(hiding.Key, []byte("_u1"), []byte("_u0"), 1)
-	if err := f.commit(hiding); !errors.Is(err, graven.ErrDenied) {
+	if err := f.commit(hiding); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("a key that hides an untimed event: %v", err)
 	}
 	f.setRules(events.Rules{Version: events.Version, Zone: "+05:30"})
-	if err := f.commit(refused...); !errors.Is(err, graven.ErrConflict) {
+	if err := f.commit(refused...); !errors.Is(err, base.ErrConflict) {
 		t.Errorf("a batch that ignores the zone: %v", err)
 	}
 }

@@ -9,11 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // lineForms write the time of an event. A shipper reads the line at another time. Only the first form leaves no doubt.
@@ -32,13 +33,13 @@ var lineForms = []func(at, read time.Time) string{
 }
 
 func (f *fixture) isHeld(key []byte, matter string) bool {
-	versions, err := f.Vault.Retention().Show(f.T.Context(), key)
+	versions, err := retentionadmin.New(f.Vault).Show(f.T.Context(), key)
 	f.Must(err)
 	return slices.ContainsFunc(versions[0].Rules, func(r retention.Rule) bool { return r.Matter == matter })
 }
 
 func (f *fixture) holdOn(matter, prefix string, dates retention.Dates) error {
-	_, err := f.Vault.Retention().PlaceHold(f.T.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: prefix}.During(dates), retention.Change{Actor: "root", Reason: "a subpoena"})
+	_, err := retentionadmin.New(f.Vault).PlaceHold(f.T.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: prefix}.During(dates), retention.Change{Actor: "root", Reason: "a subpoena"})
 	return err
 }
 
@@ -112,7 +113,7 @@ func TestTheEdgesOfAHoldOnEvents(t *testing.T) {
 		switch err := f.holdOn("m", "events/app/"+c.prefix, retention.Dates{}); {
 		case c.held && (err != nil || !f.isHeld(batch.Key, "m")):
 			t.Errorf("%s: the event is not kept: %v", name, err)
-		case !c.held && (!errors.Is(err, errreason.EmptyDates) || !errors.Is(err, graven.ErrNotFound)):
+		case !c.held && (!errors.Is(err, errreason.EmptyDates) || !errors.Is(err, base.ErrNotFound)):
 			t.Errorf("%s: a hold that keeps nothing gives %v", name, err)
 		}
 	}
@@ -127,8 +128,8 @@ func TestAHoldThatNoEventCanMeetIsRefused(t *testing.T) {
 		"app/2027-03/": false, "app/2027/03": false, "app/2027-3": false, "app/2027-02-30": false, "app/march": false,
 	} {
 		scope := retention.Scope{Kind: retention.OfPrefix, Value: "events/" + prefix}
-		_, err := f.Vault.Retention().PlaceHold(t.Context(), "m", scope, retention.Change{Actor: "root", Reason: "a subpoena", Future: true})
-		if possible && err != nil || !possible && (!errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "no event can have")) {
+		_, err := retentionadmin.New(f.Vault).PlaceHold(t.Context(), "m", scope, retention.Change{Actor: "root", Reason: "a subpoena", Future: true})
+		if possible && err != nil || !possible && (!errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), "no event can have")) {
 			t.Errorf("%s: %v", prefix, err)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/text/encoding/unicode"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/record/events"
 )
@@ -104,7 +104,7 @@ func TestUnreadableInputsNameTheCause(t *testing.T) {
 		"ElfFile\x00\x00\x00": "evtx", gzipped("PAR1\x15\x04"): "Parquet", "SQLite format 3\x00": "SQLite", "\xd4\xc3\xb2\xa1\x02\x00": "pcap",
 		"\n\r\r\n\x1c\x00\x00\x00\x4d\x3c\x2b\x1a": "pcapng", "\x07\x00\x00\x00\x39\x05\x00\x00pts/0" + strings.Repeat("\x00", 371): "utmpdump",
 	} {
-		if got, err := eventsIn(strings.NewReader(input)); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), cause) || !strings.HasPrefix("first\n", got) {
+		if got, err := eventsIn(strings.NewReader(input)); !errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), cause) || !strings.HasPrefix("first\n", got) {
 			t.Errorf("%s gives %q, %v", cause, got, err)
 		}
 	}
@@ -131,7 +131,7 @@ func TestBrokenUTF16IsRefused(t *testing.T) {
 		t.Errorf("a pair of surrogates and U+FFFD give %q, %v", got, err)
 	}
 	for _, end := range []string{"c", "\x3d\xd8", "\x3d\xd8c\x00\n\x00"} {
-		if got, err := eventsIn(strings.NewReader(start + end)); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "not valid UTF-16") || !strings.HasPrefix("a\n", got) {
+		if got, err := eventsIn(strings.NewReader(start + end)); !errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), "not valid UTF-16") || !strings.HasPrefix("a\n", got) {
 			t.Errorf("%q gives %q, %v", end, got, err)
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"iter"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
@@ -17,12 +19,12 @@ import (
 
 // local is a [eventsearch.Source] that has the vault's files. It trusts their index no more than a client trusts a server.
 type local struct {
-	view     *graven.View
+	view     *ledger.View
 	verifier *proof.Verifier
 }
 
-// Local returns the source for the newest position of a view, which must not come from [graven.View.At].
-func Local(w *graven.View) (eventsearch.Source, error) {
+// Local returns the source for the newest position of a view, which must not come from [ledger.View.At].
+func Local(w *ledger.View) (eventsearch.Source, error) {
 	verifier, err := proof.NewVerifier(w.LogKey())
 	return &local{w, verifier}, err
 }
@@ -36,7 +38,7 @@ func (l *local) Declaration(_ context.Context, stream string) (proof.Claim, erro
 }
 
 func (l *local) prove(subject string) (proof.Claim, error) {
-	file, err := l.view.Prove(subject)
+	file, err := prove.Subject(l.view, subject)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +47,7 @@ func (l *local) prove(subject string) (proof.Claim, error) {
 		err = r.CheckSubject(subject)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", graven.ErrDamaged, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrDamaged, err)
 	}
 	return r.Claim(), nil
 }
@@ -85,12 +87,12 @@ func (l *local) Read(ctx context.Context, list []*proof.Present) iter.Seq2[[]byt
 }
 
 // entriesOf returns the index entries of a list, up to the first that fails. One scan finds those that are neighbours.
-func (l *local) entriesOf(list []*proof.Present) ([]graven.Entry, error) {
+func (l *local) entriesOf(list []*proof.Present) ([]ledger.Entry, error) {
 	if len(list) == 0 {
 		return nil, nil
 	}
-	entries := make([]graven.Entry, 0, len(list))
-	for e, err := range l.view.List(graven.Query{From: list[0].Key, Limit: len(list)}) {
+	entries := make([]ledger.Entry, 0, len(list))
+	for e, err := range l.view.List(ledger.Query{From: list[0].Key, Limit: len(list)}) {
 		p := list[len(entries)]
 		if err != nil || !bytes.Equal(e.Key, p.Key) || e.Value != p.Value {
 			break
@@ -103,7 +105,7 @@ func (l *local) entriesOf(list []*proof.Present) ([]graven.Entry, error) {
 			return entries, err
 		}
 		if e.Value != p.Value {
-			return entries, fmt.Errorf("%w: the index has another value than the state; run %w", graven.ErrDamaged, notice.Run("graven rebuild"))
+			return entries, fmt.Errorf("%w: the index has another value than the state; run %w", base.ErrDamaged, notice.Run("graven rebuild"))
 		}
 		entries = append(entries, e)
 	}
@@ -114,19 +116,19 @@ func (l *local) entriesOf(list []*proof.Present) ([]graven.Entry, error) {
 func Classify(err error) error {
 	switch {
 	case errors.Is(err, events.ErrMisfiled):
-		return fmt.Errorf("%w: %w", graven.ErrDamaged, err)
+		return fmt.Errorf("%w: %w", base.ErrDamaged, err)
 	case errors.Is(err, events.ErrVersion):
-		return fmt.Errorf("%w: %w", graven.ErrUnsupported, err)
+		return fmt.Errorf("%w: %w", base.ErrUnsupported, err)
 	case errors.Is(err, events.ErrUndecided), errors.Is(err, events.ErrCursor):
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	return err
 }
 
-// CheckSubject is [events.Event.CheckSubject] for a line. Its error matches [graven.ErrInvalid].
+// CheckSubject is [events.Event.CheckSubject] for a line. Its error matches [base.ErrInvalid].
 func CheckSubject(line []byte, field string) error {
 	if err := (&events.Event{Line: line}).CheckSubject(field); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	return nil
 }

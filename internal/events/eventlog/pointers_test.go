@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/record/events"
 )
@@ -31,14 +31,14 @@ func TestADoubtfulBatchRequiresItsPointer(t *testing.T) {
 		"an hour too few after":   changed("_s-14~14", "_s-14~13"),
 		"a batch without a count": uncounted,
 	} {
-		if err := f.commit(batches...); !errors.Is(err, graven.ErrUnsupported) || !strings.Contains(err.Error(), "has no pointer") {
+		if err := f.commit(batches...); !errors.Is(err, base.ErrUnsupported) || !strings.Contains(err.Error(), "has no pointer") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	withValue := filed(f.stream, zoneless).Finish()
 	withValue[1].Value = []byte("x")
 	for name, batches := range map[string][]eventfiling.Batch{"a value": withValue, "another reach": changed("~near", "~far")[1:]} {
-		if err := f.commit(batches...); !errors.Is(err, graven.ErrDenied) {
+		if err := f.commit(batches...); !errors.Is(err, base.ErrDenied) {
 			t.Errorf("a pointer with %s: %v", name, err)
 		}
 	}
@@ -51,7 +51,7 @@ func TestAStreamOfAnEarlierReleaseTakesNoPointer(t *testing.T) {
 	f.setRules(events.Rules{Version: events.Version})
 	pointed := *f.stream
 	pointed.Pointers = true
-	if err := f.commit(filed(&pointed, "2026-03-02 09:14:05 ann").Finish()...); !errors.Is(err, graven.ErrDenied) {
+	if err := f.commit(filed(&pointed, "2026-03-02 09:14:05 ann").Finish()...); !errors.Is(err, base.ErrDenied) {
 		t.Error(err)
 	}
 }

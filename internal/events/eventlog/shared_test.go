@@ -10,11 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -23,7 +26,7 @@ func withSubjects(t *testing.T, keep string, requireSubject bool) *fixture {
 	f := newFixture(t)
 	f.Class("audit", keep, retention.Governance, true)
 	binding := retention.Binding{Class: "audit", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}, RequireSubject: requireSubject}
-	_, err := f.Vault.Retention().Bind(t.Context(), binding, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).Bind(t.Context(), binding, retentiontest.By)
 	f.Must(err)
 	f.open(&events.Settings{SubjectField: "user"})
 	return f
@@ -37,13 +40,13 @@ func eventsOf(hour, users int) (lines []string) {
 }
 
 func (f *fixture) shred(subject string) (*retention.Report, error) {
-	return f.Vault.Retention().Shred(f.T.Context(), retention.ShredRequest{DataSubject: subject, Expired: subject == "", Change: retentiontest.By})
+	return retentionadmin.New(f.Vault).Shred(f.T.Context(), retention.ShredRequest{DataSubject: subject, Expired: subject == "", Change: retentiontest.By})
 }
 
 func (f *fixture) check() {
 	f.T.Helper()
 	f.Must(f.Vault.Publish())
-	if r, err := f.Store.Check(f.T.Context(), "main", graven.CheckOptions{}); err != nil || r.Damaged() {
+	if r, err := check.Run(f.T.Context(), f.Store, "main", check.Options{}); err != nil || r.Damaged() {
 		f.T.Fatalf("the check finds %v: %v", r, err)
 	}
 }
@@ -95,7 +98,7 @@ func TestTheVaultChecksASharedBatch(t *testing.T) {
 	}
 	inClear := f.file(eventsOf(1, 4)...)[0]
 	inClear.Key = bytes.Replace(inClear.Key, []byte("/app/"), []byte("/other/"), 1)
-	if err := f.commit(inClear); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "is not encrypted") {
+	if err := f.commit(inClear); !errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), "is not encrypted") {
 		t.Errorf("in a class that does not encrypt: %v", err)
 	}
 }
@@ -104,7 +107,7 @@ func TestALostKeyOfOneLineIsNoErasure(t *testing.T) {
 	f := withSubjects(t, "1y", false)
 	f.Must(f.commit(f.file(eventsOf(1, 4)...)...))
 	f.Lose(func() { f.Must(f.commit(f.file(eventsOf(2, 5)...)...)) })
-	if _, _, err := f.search(events.Query{}); !errors.Is(err, graven.ErrNoKey) {
+	if _, _, err := f.search(events.Query{}); !errors.Is(err, retention.ErrNoKey) {
 		t.Fatalf("a search without a key: %v", err)
 	}
 	if r := f.WriteOff(); r.Lost.DataKeys != 1 || r.Lost.Values != 1 || len(r.Rules) == 0 {
@@ -154,7 +157,7 @@ func (m *sharedModel) write() {
 }
 
 func (m *sharedModel) toggleHold(matter string) {
-	r, by := m.Vault.Retention(), retentiontest.By
+	r, by := disposal.RetentionOf(m.Vault), retentiontest.By
 	if m.holds[matter] != nil {
 		_, err := r.ReleaseHold(m.T.Context(), matter, nil, by)
 		m.Must(err)
@@ -204,7 +207,7 @@ func (m *sharedModel) erase(user string) {
 
 func (m *sharedModel) pass(d time.Duration) {
 	m.Clock.Pass(d)
-	_, err := m.Vault.Retention().ConfirmClock(m.T.Context(), retentiontest.By)
+	_, err := retentionadmin.New(m.Vault).ConfirmClock(m.T.Context(), retentiontest.By)
 	m.Must(err)
 }
 

@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
@@ -20,32 +22,33 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/format/streamlimit"
 	"graven/internal/lanes"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // Declaration returns the key and the value in the system space that declare a stream. Its media type has the settings.
 func Declaration(name string) (key string, value []byte) { return events.Prefix + name, []byte{} }
 
-// Find returns a stream without its class. The error is [graven.ErrNotFound] unless the stream is declared and write-once.
-func Find(v *graven.Vault, name string) (*events.Stream, error) {
+// Find returns a stream without its class. The error is [base.ErrNotFound] unless the stream is declared and write-once.
+func Find(v *vault.Vault, name string) (*events.Stream, error) {
 	s, err := declared(v, name)
 	if err == nil && !isWriteOnce(v, name) {
-		return nil, fmt.Errorf("stream %q: %w: its keys are not write-once", name, graven.ErrNotFound)
+		return nil, fmt.Errorf("stream %q: %w: its keys are not write-once", name, base.ErrNotFound)
 	}
 	return s, err
 }
 
 // Peek returns a stream without its class, or the one that [Open] would create.
-func Peek(v *graven.Vault, name string) (*events.Stream, error) {
+func Peek(v *vault.Vault, name string) (*events.Stream, error) {
 	s, err := declared(v, name)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return &events.Stream{Name: name, Rules: events.Rules{Version: events.Version}, Takes: v.NewestBatches(), Pointers: true}, nil
 	}
 	return s, err
 }
 
-func declared(v *graven.Vault, name string) (*events.Stream, error) {
+func declared(v *vault.Vault, name string) (*events.Stream, error) {
 	if err := events.CheckName(name); err != nil {
-		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	key, _ := Declaration(name)
 	e, err := v.View().In(record.SpaceSystem).Get([]byte(key))
@@ -54,7 +57,7 @@ func declared(v *graven.Vault, name string) (*events.Stream, error) {
 	}
 	s := &events.Stream{Name: name}
 	if s.Settings, s.Rules, err = events.ParseRules(e.Type); err != nil {
-		return nil, fmt.Errorf("stream %q: %w: %w", name, graven.ErrUnsupported, err)
+		return nil, fmt.Errorf("stream %q: %w: %w", name, base.ErrUnsupported, err)
 	}
 	s.Pointers, s.Version = s.Version == events.StoredTimes, min(s.Version, events.Version)
 	if takes := v.NewestBatches(); takes == events.StoredTimes || s.Version == events.Version && takes > s.Version {
@@ -67,14 +70,14 @@ func declared(v *graven.Vault, name string) (*events.Stream, error) {
 	return s, nil
 }
 
-func sharesBatches(v *graven.Vault) bool {
+func sharesBatches(v *vault.Vault) bool {
 	policy, _ := v.Policy()
 	return slices.Contains(policy.Features, retain.MetadataFeature)
 }
 
 // allowSharing adds the feature of shared batches to the policy. If an authority or an older node stands in the way, each data
 // subject gets batches of its own.
-func allowSharing(ctx context.Context, v *graven.Vault) error {
+func allowSharing(ctx context.Context, v *vault.Vault) error {
 	doc, number := v.Policy()
 	if sharesBatches(v) || v.NewestBatches() < events.StoredTimes {
 		return nil
@@ -84,32 +87,32 @@ func allowSharing(ctx context.Context, v *graven.Vault) error {
 	if err == nil {
 		_, err = v.Await(ctx, r.Seq) // a follower may apply the record after its leader has answered
 	}
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		return nil
 	}
 	return err
 }
 
-func isWriteOnce(v *graven.Vault, name string) bool {
+func isWriteOnce(v *vault.Vault, name string) bool {
 	policy, _ := v.Policy()
 	_, once := policy.WritesOnce(append([]byte{record.SpaceUser}, events.KeyPrefix(name)...))
 	return once
 }
 
 // checkFiling returns the error that the vault's classes and bindings would give for a batch about a data subject.
-func checkFiling(v *graven.Vault, name, subject string) error {
-	tx := &graven.Tx{DataSubject: subject}
-	tx.Put((&events.Batch{Stream: name}).Key(""), graven.Content{}, graven.PutOptions{})
+func checkFiling(v *vault.Vault, name, subject string) error {
+	tx := &vault.Tx{DataSubject: subject}
+	tx.Put((&events.Batch{Stream: name}).Key(""), vault.Content{}, vault.PutOptions{})
 	_, err := v.CheckFiling(tx)
-	if op, is := errors.AsType[*graven.OpError](err); is {
+	if op, is := errors.AsType[*base.OpError](err); is {
 		return op.Err
 	}
 	return err
 }
 
 // List returns the declared streams with their classes, in the order of their names.
-func List(ctx context.Context, v *graven.Vault) (streams []events.Stream, err error) {
-	for e, err := range v.View().In(record.SpaceSystem).List(graven.Query{Prefix: []byte(events.Prefix)}) {
+func List(ctx context.Context, v *vault.Vault) (streams []events.Stream, err error) {
+	for e, err := range v.View().In(record.SpaceSystem).List(ledger.Query{Prefix: []byte(events.Prefix)}) {
 		if err != nil {
 			return nil, err
 		}
@@ -123,8 +126,8 @@ func List(ctx context.Context, v *graven.Vault) (streams []events.Stream, err er
 }
 
 // AddClasses gives streams the classes of their bindings.
-func AddClasses(ctx context.Context, v *graven.Vault, streams []events.Stream) error {
-	overview, err := v.Retention().Overview(ctx)
+func AddClasses(ctx context.Context, v *vault.Vault, streams []events.Stream) error {
+	overview, err := retentionadmin.New(v).Overview(ctx)
 	if err != nil {
 		return err
 	}
@@ -153,14 +156,14 @@ func Create(s *events.Stream, isNew bool) {
 // between the two records, the vault takes no event until the next call has finished.
 //
 // While a member of a cluster runs 0.5.0, a new stream gets no pointers.
-func Open(ctx context.Context, v *graven.Vault, name string, change Change, by retention.Change) (*events.Stream, error) {
+func Open(ctx context.Context, v *vault.Vault, name string, change Change, by retention.Change) (*events.Stream, error) {
 	if err := lanes.RefuseDirectWrite(v); err != nil {
 		return nil, err
 	}
 	var conflict error
 	for range 16 { // other writers may do the same, or change the policy
 		s, err := declared(v, name)
-		isNew := errors.Is(err, graven.ErrNotFound)
+		isNew := errors.Is(err, base.ErrNotFound)
 		if isNew {
 			s = &events.Stream{Name: name}
 		} else if err != nil {
@@ -180,34 +183,34 @@ func Open(ctx context.Context, v *graven.Vault, name string, change Change, by r
 			return s, nil
 		}
 		switch {
-		case errors.Is(err, graven.ErrConflict):
+		case errors.Is(err, base.ErrConflict):
 			conflict = err
 		case err != nil:
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("stream %q: %w: others keep changing it or the policy: %v", name, graven.ErrBusy, conflict)
+	return nil, fmt.Errorf("stream %q: %w: others keep changing it or the policy: %v", name, base.ErrBusy, conflict)
 }
 
-func declare(ctx context.Context, v *graven.Vault, s *events.Stream, by retention.Change, isNew bool) error {
+func declare(ctx context.Context, v *vault.Vault, s *events.Stream, by retention.Change, isNew bool) error {
 	name := s.Name
 	if policy, _ := v.Policy(); policy.Closed() { // it would still take a system key
-		return errreason.VaultClosed.Errorf("%w: %s, and accepts no new or changed stream; write to another vault", graven.ErrDenied, ending.Refusal)
+		return errreason.VaultClosed.Errorf("%w: %s, and accepts no new or changed stream; write to another vault", base.ErrDenied, ending.Refusal)
 	}
 	if err := cmp.Or(s.Validate(s.Settings), eventfiling.CheckZone(s.Zone)); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	if s.SubjectField != "" {
 		if err := checkFiling(v, name, "any"); err != nil {
 			return fmt.Errorf("stream %q cannot have a field for the data subject: %w", name, err)
 		}
 	}
-	tx := &graven.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}
+	tx := &vault.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}
 	if by.Sign != nil && by.ID == "" {
 		tx.ID = rand.Text() // a signature counts once, and the same settings may come again
 	}
 	tx.In(record.SpaceSystem)
-	options := graven.PutOptions{Type: s.DeclaredType()}
+	options := vault.PutOptions{Type: s.DeclaredType()}
 	if isNew {
 		if err := checkUnused(v, name); err != nil {
 			return err
@@ -220,38 +223,38 @@ func declare(ctx context.Context, v *graven.Vault, s *events.Stream, by retentio
 		}
 	}
 	key, value := Declaration(name)
-	tx.Put([]byte(key), graven.Bytes(value), options)
+	tx.Put([]byte(key), vault.Bytes(value), options)
 	_, err := v.Commit(ctx, tx)
 	return err
 }
 
 // isEmpty reports whether a stream is known to have no key. Batches can precede the declaration, as in a copy of their keys.
-func isEmpty(v *graven.Vault, name string) bool {
-	for range v.View().List(graven.Query{Prefix: []byte(events.KeyPrefix(name)), Deleted: true, Limit: 1}) {
+func isEmpty(v *vault.Vault, name string) bool {
+	for range v.View().List(ledger.Query{Prefix: []byte(events.KeyPrefix(name)), Deleted: true, Limit: 1}) {
 		return false
 	}
 	return true
 }
 
 // checkUnused refuses a new stream whose prefix has other data, or for which the policy has no room.
-func checkUnused(v *graven.Vault, name string) error {
+func checkUnused(v *vault.Vault, name string) error {
 	prefix := events.KeyPrefix(name)
-	for e, err := range v.View().List(graven.Query{Prefix: []byte(prefix), Deleted: true}) {
+	for e, err := range v.View().List(ledger.Query{Prefix: []byte(prefix), Deleted: true}) {
 		if err != nil {
 			return err
 		}
 		if _, err := events.ParseBatch(e.Key, e.Type); err != nil && e.Type != events.PointerType || e.N != 1 {
-			return fmt.Errorf("%w: the prefix %q of this stream has other data, such as the key %q; choose another name", graven.ErrDenied, prefix, e.Key)
+			return fmt.Errorf("%w: the prefix %q of this stream has other data, such as the key %q; choose another name", base.ErrDenied, prefix, e.Key)
 		}
 	}
 	policy, _ := v.Policy()
 	if listed := streamlimit.Listed(policy.Once); listed >= streamlimit.Max && !isWriteOnce(v, name) {
-		return fmt.Errorf(`%w: the policy lists %d streams; to have more, make all of them write-once with "%w"`, graven.ErrDenied, listed, notice.Run("graven policy set --once %s", events.Prefix))
+		return fmt.Errorf(`%w: the policy lists %d streams; to have more, make all of them write-once with "%w"`, base.ErrDenied, listed, notice.Run("graven policy set --once %s", events.Prefix))
 	}
 	return nil
 }
 
-func makeWriteOnce(ctx context.Context, v *graven.Vault, name string) error {
+func makeWriteOnce(ctx context.Context, v *vault.Vault, name string) error {
 	prefix := events.KeyPrefix(name)
 	doc, number := v.Policy()
 	if _, once := doc.WritesOnce(append([]byte{record.SpaceUser}, prefix...)); once { // another writer was faster
@@ -263,12 +266,12 @@ func makeWriteOnce(ctx context.Context, v *graven.Vault, name string) error {
 	if err == nil {
 		_, err = v.Await(ctx, r.Seq) // a follower may apply the record after its leader has answered
 	}
-	if errors.Is(err, graven.ErrDenied) && !errors.Is(err, retention.ErrClock) && !doc.Closed() {
+	if errors.Is(err, base.ErrDenied) && !errors.Is(err, retention.ErrClock) && !doc.Closed() {
 		return fmt.Errorf("%w: stream %q must be write-once, and the vault's own key cannot change the policy; "+
 			`run "%w", and have the authority sign and apply the proposal`, ErrNotReady, name, notice.Run("graven policy set --once %s --propose FILE", events.Prefix))
 	}
 	return err
 }
 
-// ErrNotReady means that a stream takes no events until the vault's authority has acted. It matches [graven.ErrDenied].
-var ErrNotReady = fmt.Errorf("%w", graven.ErrDenied)
+// ErrNotReady means that a stream takes no events until the vault's authority has acted. It matches [base.ErrDenied].
+var ErrNotReady = fmt.Errorf("%w", base.ErrDenied)

@@ -8,13 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -24,7 +26,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	return &fixture{retentiontest.New(t, graven.Options{}), &events.Stream{Name: "app"}}
+	return &fixture{retentiontest.New(t, base.Options{}), &events.Stream{Name: "app"}}
 }
 
 func (f *fixture) open(settings *events.Settings) {
@@ -48,7 +50,7 @@ func (f *fixture) file(lines ...string) []eventfiling.Batch {
 }
 
 func (f *fixture) commit(batches ...eventfiling.Batch) error {
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for _, b := range batches {
 		content, err := f.Vault.StageKey(f.T.Context(), bytes.NewReader(b.Value), "", b.Key)
 		f.Must(err)
@@ -56,15 +58,15 @@ func (f *fixture) commit(batches ...eventfiling.Batch) error {
 		if b.Subject != "" {
 			content = content.Encrypted("", b.Subject)
 		}
-		tx.Put(b.Key, content, graven.PutOptions{Type: b.Type})
+		tx.Put(b.Key, content, vault.PutOptions{Type: b.Type})
 	}
 	_, err := f.Vault.Commit(f.T.Context(), tx)
 	return err
 }
 
 func (f *fixture) delete(key []byte) error {
-	tx := &graven.Tx{}
-	tx.Delete(key, graven.DeleteOptions{})
+	tx := &vault.Tx{}
+	tx.Delete(key, vault.DeleteOptions{})
 	_, err := f.Vault.CommitAsync(f.T.Context(), tx)()
 	return err
 }
@@ -89,7 +91,7 @@ func event(hour int, user string) string {
 func TestAStreamTakesOnlyCorrectBatches(t *testing.T) {
 	f := newFixture(t)
 	f.Class("audit", "none", retention.Governance, true)
-	_, err := f.Vault.Retention().Bind(t.Context(), retention.Binding{Class: "audit", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).Bind(t.Context(), retention.Binding{Class: "audit", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, retentiontest.By)
 	f.Must(err)
 	f.open(&events.Settings{SubjectField: "user"})
 	large := strings.Replace(event(1, "ann"), "}", `,"pad":"`+strings.Repeat("x", 300<<10)+`"}`, 1)
@@ -105,22 +107,22 @@ func TestAStreamTakesOnlyCorrectBatches(t *testing.T) {
 		for _, line := range []string{event(1, "ann"), large} {
 			b := f.file(line)[0]
 			change(&b)
-			if err := f.commit(b); !errors.Is(err, graven.ErrDenied) {
+			if err := f.commit(b); !errors.Is(err, base.ErrDenied) {
 				t.Errorf("a batch of %d bytes with %s: %v", len(b.Value), name, err)
 			}
 		}
 	}
-	if err := f.delete(stored[0].Key); !errors.Is(err, graven.ErrDenied) {
+	if err := f.delete(stored[0].Key); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("a delete: %v", err)
 	}
-	hide := &graven.Tx{} // as S3 deletes a version, if the policy's write-once rule was lifted
+	hide := &vault.Tx{} // as S3 deletes a version, if the policy's write-once rule was lifted
 	hide.In(record.SpaceHidden)
-	hide.Put([]byte(retention.VersionScope(stored[0].Key, 1).Value), graven.Bytes(nil), graven.PutOptions{})
-	if _, err := f.Vault.CommitAsync(t.Context(), hide)(); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "cannot be deleted") {
+	hide.Put([]byte(retention.VersionScope(stored[0].Key, 1).Value), vault.Bytes(nil), vault.PutOptions{})
+	if _, err := f.Vault.CommitAsync(t.Context(), hide)(); !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), "cannot be deleted") {
 		t.Errorf("a delete of the version: %v", err)
 	}
 	f.stream.SubjectField = ""
-	if err := f.commit(f.file(event(1, "ann"))...); !errors.Is(err, graven.ErrConflict) {
+	if err := f.commit(f.file(event(1, "ann"))...); !errors.Is(err, base.ErrConflict) {
 		t.Errorf("a batch with earlier settings: %v", err)
 	}
 	if lines, _, err := f.search(events.Query{}); err != nil || len(lines) != 2 || lines[1] != large {
@@ -134,7 +136,7 @@ func TestOtherDataUnderThePrefixStaysWritable(t *testing.T) {
 	f.open(nil)
 	f.Put("events/calendar/today", []byte("2"), "", "")
 	f.Put("events/app", []byte("2"), "", "")
-	if _, err := eventlog.Open(t.Context(), f.Vault, "calendar", eventlog.Create, retentiontest.By); !errors.Is(err, graven.ErrDenied) {
+	if _, err := eventlog.Open(t.Context(), f.Vault, "calendar", eventlog.Create, retentiontest.By); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("a stream over other data: %v", err)
 	}
 	f.Must(f.delete([]byte("events/calendar/today")))
@@ -156,7 +158,7 @@ func TestASearchRefusesAStreamThatBreaksTheRules(t *testing.T) {
 		f := newFixture(t)
 		batches := f.file(event(1, "ann"), event(3, "bob"))
 		f.Must(errors.Join(f.commit(batches...), breach(f, batches[0])))
-		if _, _, err := f.search(events.Query{}); !errors.Is(err, events.ErrMisfiled) || !errors.Is(err, graven.ErrDamaged) {
+		if _, _, err := f.search(events.Query{}); !errors.Is(err, events.ErrMisfiled) || !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, _, err := f.search(events.Query{From: time.Date(2027, 3, 1, 3, 0, 0, 0, time.UTC)}); !errors.Is(err, events.ErrMisfiled) {

@@ -9,9 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 )
@@ -32,7 +35,7 @@ func (d *keyCountingDisk) Open(name string, mode fsx.Mode) (fsx.File, error) {
 func TestManySubjectsShareKeyFilesAndStayShredded(t *testing.T) {
 	f, random := newFixture(t), rand.New(rand.NewPCG(8, 3))
 	f.Class("audit", "none", retention.Governance, true)
-	_, err := f.Vault.Retention().Bind(t.Context(), retention.Binding{Class: "audit", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).Bind(t.Context(), retention.Binding{Class: "audit", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, retentiontest.By)
 	f.Must(err)
 	f.open(&events.Settings{SubjectField: "user"})
 	const each = 150 // subjects of an hour; one key file has some of both hours
@@ -47,7 +50,7 @@ func TestManySubjectsShareKeyFilesAndStayShredded(t *testing.T) {
 
 	disk, host := &keyCountingDisk{Disk: f.Disk}, f.Host()
 	host.Disk = disk
-	other, err := graven.Open(t.Context(), host, graven.Options{ReadOnly: true})
+	other, err := store.Open(t.Context(), host, base.Options{ReadOnly: true}, scrub.New)
 	f.Must(err)
 	defer other.Close()
 	reader := &fixture{Fixture: &retentiontest.Fixture{T: t}}
@@ -62,7 +65,7 @@ func TestManySubjectsShareKeyFilesAndStayShredded(t *testing.T) {
 	f.Must(err)
 	for i := range 10 {
 		user := fmt.Sprint("1-", i)
-		_, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: user, Change: retentiontest.By})
+		_, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: user, Change: retentiontest.By})
 		f.Must(err)
 		written = slices.DeleteFunc(written, func(line string) bool { return line == event(1, user) })
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/events"
@@ -59,7 +59,7 @@ func TestTheVaultChecksTheNoteOfDoubts(t *testing.T) {
 	for _, c := range []struct{ version, notes string }{{"v1", "_d3_u0y0z0"}, {"v1", "_d1_u0y0z0"}, {"v2", "_d1_u0y1z0"}, {"v3", "_d2_u0y0z0"}, {"v3", "_u0y0z0"}} {
 		b := filed(&events.Stream{Name: "app"}, twoTimes, twoTimes).Finish()[0]
 		b.Key, b.Type = bytes.Replace(b.Key, []byte("_d2_u0y0z0"), []byte(c.notes), 1), strings.Replace(b.Type, "v1", c.version, 1)
-		if err := f.commit(b); !errors.Is(err, graven.ErrDenied) {
+		if err := f.commit(b); !errors.Is(err, base.ErrDenied) {
 			t.Errorf("%s with %s: %v", c.version, c.notes, err)
 		}
 	}

@@ -69,7 +69,7 @@ func tree(t *testing.T, dir string) string {
 }
 
 // found compares what was extracted with what the vault holds; lost are the ids that may be missing.
-func found(t *testing.T, v *vault, folder string, lost ...string) {
+func found(t *testing.T, v *specimen, folder string, lost ...string) {
 	t.Helper()
 	n := 0
 	for name, want := range v.values {
@@ -101,7 +101,7 @@ func found(t *testing.T, v *vault, folder string, lost ...string) {
 
 // sample is a vault with everything: two log files, blocks sealed and open, wide and narrow transactions, chunks,
 // and bytes of all sorts in keys and values.
-func sample(t *testing.T) *vault {
+func sample(t *testing.T) *specimen {
 	v := newVault(t, 12)
 	random := rand.New(rand.NewSource(1))
 	blob := func(n int) string {
@@ -365,7 +365,7 @@ func TestDamage(t *testing.T) {
 }
 
 // target finds the file of the vault that a pattern of TestDamage means.
-func target(t *testing.T, v *vault, pattern string) string {
+func target(t *testing.T, v *specimen, pattern string) string {
 	t.Helper()
 	for name, data := range v.files {
 		chunk := bytes.HasPrefix(data, []byte("graven-block 1 "+v.id+" main\n"))

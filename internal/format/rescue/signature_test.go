@@ -14,7 +14,8 @@ import (
 
 	"golang.org/x/mod/sumdb/note"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/rescue"
 	"graven/internal/local"
 )
@@ -72,7 +73,7 @@ func headOf(lines []string) string {
 	return fmt.Sprintf("graven.local/x\n%d\n%s\n\n", len(lines), rootOf(lines))
 }
 
-func vaultWith(t *testing.T, value string, onlyInWAL bool) *vault {
+func vaultWith(t *testing.T, value string, onlyInWAL bool) *specimen {
 	v := newVault(t, 100)
 	v.noLog = onlyInWAL
 	v.tx(v.put("k", value))
@@ -137,19 +138,19 @@ func TestReadme(t *testing.T) {
 	t.Parallel()
 	needOpenSSL(t)
 	dir := t.TempDir()
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	must(t, err)
 	v, err := store.Vault(t.Context(), "main")
 	must(t, err)
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for i := range 50 {
-		tx.Put(fmt.Append(nil, "a/", i), graven.Bytes([]byte("\x00\xff")), graven.PutOptions{})
+		tx.Put(fmt.Append(nil, "a/", i), vault.Bytes([]byte("\x00\xff")), vault.PutOptions{})
 	}
-	tx.Put([]byte("a/file.txt"), graven.Bytes([]byte("content")), graven.PutOptions{})
+	tx.Put([]byte("a/file.txt"), vault.Bytes([]byte("content")), vault.PutOptions{})
 	receipt, err := v.Commit(t.Context(), tx)
 	must(t, err)
-	tx = &graven.Tx{}
-	tx.Put([]byte(`a "b".txt`), graven.Bytes([]byte("quoted")), graven.PutOptions{})
+	tx = &vault.Tx{}
+	tx.Put([]byte(`a "b".txt`), vault.Bytes([]byte("quoted")), vault.PutOptions{})
 	_, err = v.Commit(t.Context(), tx)
 	must(t, err)
 	must(t, store.Close())

@@ -17,7 +17,7 @@ import (
 
 // vault writes a vault's folder straight from docs/format.md. It shares no code with the engine, so that it and
 // rescue.sh are a second opinion about the formats.
-type vault struct {
+type specimen struct {
 	t      *testing.T
 	dir    string
 	id     string
@@ -47,9 +47,9 @@ type open struct {
 
 const oplines = 4096
 
-func newVault(t *testing.T, perLog int) *vault {
+func newVault(t *testing.T, perLog int) *specimen {
 	t.Helper()
-	v := &vault{
+	v := &specimen{
 		t: t, dir: t.TempDir(), id: "00112233445566778899aabbccddeeff", files: map[string][]byte{}, perLog: perLog,
 		open: map[string]*open{}, mark: map[string]int{}, seen: map[string]bool{}, values: map[string]string{}, versions: map[string]uint64{},
 	}
@@ -65,14 +65,14 @@ func newVault(t *testing.T, perLog int) *vault {
 func sum(s string) string { h := sha256.Sum256([]byte(s)); return hex.EncodeToString(h[:]) }
 func id(s string) string  { return "sha256:" + sum(s) }
 
-func (v *vault) record(kind, fields string) uint64 {
+func (v *specimen) record(kind, fields string) uint64 {
 	seq := uint64(len(v.lines) + len(v.group))
 	when := time.Date(2026, 1, 2, 3, 4, 5, int(seq), time.UTC).Format("2006-01-02T15:04:05.000000000Z")
 	v.group = append(v.group, fmt.Sprintf(`{"v":1,"kind":%q,"seq":%d,"time":%q,%s}`, kind, seq, when, fields))
 	return seq
 }
 
-func (v *vault) block(class string) *open {
+func (v *specimen) block(class string) *open {
 	b := v.open[class]
 	if b == nil {
 		b = &open{class: class}
@@ -85,7 +85,7 @@ func (v *vault) block(class string) *open {
 	return b
 }
 
-func (v *vault) artifact(class, value string) {
+func (v *specimen) artifact(class, value string) {
 	v.values[sum(value)] = value
 	if v.seen[class+sum(value)] {
 		return
@@ -106,7 +106,7 @@ func (b *open) sealed() []byte {
 	return fmt.Appendf(out, "end %016d %010d\n", at, len(b.toc))
 }
 
-func (v *vault) publish(b *open) (name string, size int) {
+func (v *specimen) publish(b *open) (name string, size int) {
 	data := b.sealed()
 	name = sum(string(data))
 	v.files["blocks/sealed/"+name[:2]+"/"+name+".blk"] = data
@@ -114,7 +114,7 @@ func (v *vault) publish(b *open) (name string, size int) {
 }
 
 // seal seals the open block of a class; its record goes into the next group.
-func (v *vault) seal(class string) (file string) {
+func (v *specimen) seal(class string) (file string) {
 	b := v.open[class]
 	name, size := v.publish(b)
 	v.record("block", fmt.Sprintf(`"number":%d,"id":"sha256:%s","size":%d,"count":%d,"class":%q`, b.number, name, size, len(b.toc), class))
@@ -123,7 +123,7 @@ func (v *vault) seal(class string) (file string) {
 }
 
 // chunked stores a value as chunks; its block's record stands in the group of the transaction.
-func (v *vault) chunked(value string, chunk int) (file, list string) {
+func (v *specimen) chunked(value string, chunk int) (file, list string) {
 	b := &open{data: fmt.Appendf(nil, "graven-block 1 %s main\n", v.id)}
 	list = fmt.Sprintf("graven-chunks 1 %s %d %d\n", id(value), len(value), chunk)
 	once := map[string]bool{}
@@ -145,13 +145,13 @@ func (v *vault) chunked(value string, chunk int) (file, list string) {
 }
 
 // put is one op; key is what stands between the quotes.
-func (v *vault) put(key, value string) string {
+func (v *specimen) put(key, value string) string {
 	v.versions[key]++
 	v.artifact("main", value)
 	return fmt.Sprintf(`{"op":"put","key":"%s","value":%q,"size":%d,"prev":0,"skip":0,"n":%d}`, key, id(value), len(value), v.versions[key])
 }
 
-func (v *vault) tx(ops ...string) {
+func (v *specimen) tx(ops ...string) {
 	lines := strings.Join(ops, "\n") + "\n"
 	head := fmt.Sprintf(`"actor":"a","id":"","req":%q,`, id(lines))
 	if len(lines) <= oplines {
@@ -187,7 +187,7 @@ func rootOf(lines []string) string {
 	return base64.StdEncoding.EncodeToString(r[:])
 }
 
-func (v *vault) commit() {
+func (v *specimen) commit() {
 	body := strings.Join(v.group, "\n") + "\n"
 	if len(v.group) == 0 {
 		body = ""
@@ -226,7 +226,7 @@ func (v *vault) commit() {
 }
 
 // frame keeps the group as a frame of the WAL.
-func (v *vault) frame(lines string, offset int) {
+func (v *specimen) frame(lines string, offset int) {
 	var sections string
 	n := 0
 	for _, class := range []string{"log", "main"} {
@@ -243,7 +243,7 @@ func (v *vault) frame(lines string, offset int) {
 }
 
 // write puts the vault on disk: covered is the checkpoint's size, clean whether it was closed.
-func (v *vault) write(covered int, clean bool) {
+func (v *specimen) write(covered int, clean bool) {
 	v.t.Helper()
 	for class, b := range v.open { // an open block goes when it is sealed
 		for k := range b.number {
@@ -263,7 +263,7 @@ func (v *vault) write(covered int, clean bool) {
 	}
 }
 
-func (v *vault) save(name string, data []byte) {
+func (v *specimen) save(name string, data []byte) {
 	v.t.Helper()
 	path := filepath.Join(v.dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

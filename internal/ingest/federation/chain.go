@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/custody"
 	"graven/internal/format/record"
@@ -18,7 +18,7 @@ import (
 
 var (
 	// ErrNotFetched means that a version of a key has no custody record.
-	ErrNotFetched error = &kindError{"it was not written by a fetch, so it has no chain of custody", graven.ErrNotFound}
+	ErrNotFetched error = &kindError{"it was not written by a fetch, so it has no chain of custody", base.ErrNotFound}
 	// ErrBadCustody means that a vault has stored a custody record that does not verify, or not for its value.
 	ErrBadCustody error = &kindError{"the custody record is invalid", proof.ErrProof}
 )
@@ -205,7 +205,7 @@ func (r *reader) handoverTo(ctx context.Context, vkey string) ([]byte, error) {
 	return file, nil
 }
 
-var errKeyChanged error = &kindError{"the log has changed its key meanwhile; run the command again", graven.ErrBusy}
+var errKeyChanged error = &kindError{"the log has changed its key meanwhile; run the command again", base.ErrBusy}
 
 func follow(vkey string, handover []byte) (*proof.Verifier, error) {
 	v, err := proof.NewVerifier(vkey)

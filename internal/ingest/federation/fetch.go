@@ -7,10 +7,11 @@ import (
 	"io"
 	"sync"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
 	"graven/internal/maintenance/filing"
 	"graven/internal/util/syncx"
@@ -82,14 +83,14 @@ type Outcome struct {
 	// Hidden is true if the source did not let the caller see whether it had fetched the value itself.
 	Hidden bool
 	// Skipped says why the key was not copied. It matches [ErrExists], [ErrEncrypted], [ErrBadCustody], or one of
-	// graven.ErrErased, graven.ErrNoKey, graven.ErrDenied, graven.ErrInvalid and graven.ErrLimit.
+	// retention.ErrErased, retention.ErrNoKey, base.ErrDenied, base.ErrInvalid and base.ErrLimit.
 	Skipped error
 }
 
 // Reasons for which a key is skipped.
 var (
-	ErrExists    error = &kindError{"your vault has a value under this key that did not come from this key of the source", graven.ErrConflict}
-	ErrEncrypted error = &kindError{"the source encrypts this value, and a copy would be outside that protection", graven.ErrInvalid}
+	ErrExists    error = &kindError{"your vault has a value under this key that did not come from this key of the source", base.ErrConflict}
+	ErrEncrypted error = &kindError{"the source encrypts this value, and a copy would be outside that protection", base.ErrInvalid}
 )
 
 // SourceError is a failure of the source, as opposed to one of the vault that receives the values.
@@ -207,7 +208,7 @@ func skips(err error) bool {
 	if errors.Is(err, client.ErrLie) {
 		return false
 	}
-	for _, reason := range []error{ErrExists, ErrEncrypted, ErrBadCustody, errName, errReserved, errRefused, errShared, graven.ErrErased, graven.ErrNoKey, client.ErrUnproven} {
+	for _, reason := range []error{ErrExists, ErrEncrypted, ErrBadCustody, errName, errReserved, errRefused, errShared, retention.ErrErased, retention.ErrNoKey, client.ErrUnproven} {
 		if errors.Is(err, reason) {
 			return true
 		}

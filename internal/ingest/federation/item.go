@@ -7,20 +7,21 @@ import (
 	"fmt"
 	"io"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/custody"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
 )
 
 var (
-	errName     error = &kindError{fmt.Sprintf("the name of the copy must have 1 to %d bytes", record.MaxKey), graven.ErrLimit}
-	errReserved error = &kindError{"only a merge writes the keys that begin with " + lanes.Prefix + "; give the copy another name", graven.ErrInvalid}
-	errRefused  error = &kindError{"your vault refuses a new version", graven.ErrDenied}
-	errShared   error = &kindError{"a shared batch of events cannot be copied with its proof; fetch it as a reference, or export the stream", graven.ErrInvalid}
+	errName     error = &kindError{fmt.Sprintf("the name of the copy must have 1 to %d bytes", record.MaxKey), base.ErrLimit}
+	errReserved error = &kindError{"only a merge writes the keys that begin with " + lanes.Prefix + "; give the copy another name", base.ErrInvalid}
+	errRefused  error = &kindError{"your vault refuses a new version", base.ErrDenied}
+	errShared   error = &kindError{"a shared batch of events cannot be copied with its proof; fetch it as a reference, or export the stream", base.ErrInvalid}
 )
 
 // HistoryError means that the source no longer has the history from which a key was fetched. It matches [client.ErrLie].
@@ -113,7 +114,7 @@ func (f *Fetch) prepare(ctx context.Context, it *item) error {
 // condition looks at the local key. It returns the condition for replacing it, or marks the item as unchanged.
 func (f *Fetch) condition(ctx context.Context, it *item) (*record.Cond, error) {
 	local, _, err := f.into.lookup(ctx, it.As)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		if b := f.Rules.Binding(it.As); b.SubjectSegment != 0 && b.SubjectIn(it.As) == "" { // it must not stop the other keys
 			return nil, fmt.Errorf("%w: %v, but the name of the copy has no such segment", errRefused, b.Binding)
 		}
@@ -127,7 +128,7 @@ func (f *Fetch) condition(ctx context.Context, it *item) (*record.Cond, error) {
 	if earlier != nil && f.Examine != nil {
 		filed, err = f.Examine(it.As, local.Seq)
 	}
-	switch erased := errors.Is(err, graven.ErrErased) || errors.Is(err, client.ErrUnproven); {
+	switch erased := errors.Is(err, retention.ErrErased) || errors.Is(err, client.ErrUnproven); {
 	case erased && !f.Overwrite: // a fetch must not bring it back unasked
 		return nil, fmt.Errorf("your copy: %w", err)
 	case err != nil && !erased:
@@ -150,7 +151,7 @@ func (f *Fetch) condition(ctx context.Context, it *item) (*record.Cond, error) {
 		}
 	}
 	// One write-once key must not stop the rest of its transaction.
-	if err := f.Writer.Admits(it.As); errors.Is(err, graven.ErrDenied) {
+	if err := f.Writer.Admits(it.As); errors.Is(err, base.ErrDenied) {
 		return nil, fmt.Errorf("%w: %w", errRefused, err)
 	} else if err != nil {
 		return nil, err
@@ -219,7 +220,7 @@ func (f *Fetch) checkHistory(ctx context.Context, key []byte, was *custody.Holdi
 func (f *Fetch) chainOf(ctx context.Context, it *item) (custody.Chain, error) {
 	vkey := f.Source.VKey()
 	version, file, err := f.source.lookup(ctx, it.Key)
-	if it.at > 0 && (errors.Is(err, graven.ErrNotFound) || err == nil && version.Seq != it.Version.Seq) {
+	if it.at > 0 && (errors.Is(err, base.ErrNotFound) || err == nil && version.Seq != it.Version.Seq) {
 		// The key has changed since the list. A proof of the past costs the source more, so it is the second choice.
 		version, file, err = f.source.lookupAt(ctx, it.Key, it.at)
 	}

@@ -2,14 +2,15 @@ package federation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/custody"
 	"graven/internal/format/record"
@@ -21,7 +22,7 @@ type Vault interface {
 	logKey() string
 	handover(ctx context.Context) ([]byte, error)
 	prove(ctx context.Context, subject string) ([]byte, *proof.Result, error)
-	// lookup returns the key's present version and its proof, or an error that matches graven.ErrNotFound.
+	// lookup returns the key's present version and its proof, or an error that matches base.ErrNotFound.
 	lookup(ctx context.Context, key []byte) (proof.Version, []byte, error)
 	// ops returns errHidden if the caller may not read them.
 	ops(ctx context.Context, seq uint64) ([]record.Op, error)
@@ -30,7 +31,7 @@ type Vault interface {
 	readOp(ctx context.Context, seq uint64, number int, op *record.Op, w io.Writer) (*encryption.ValueKey, error)
 }
 
-var errHidden = fmt.Errorf("%w: reading custody records requires the role read for the entire vault", graven.ErrDenied)
+var errHidden = fmt.Errorf("%w: reading custody records requires the role read for the entire vault", base.ErrDenied)
 
 // Served returns the vault of a client.
 func Served(c *client.Client) Vault { return served{c} }
@@ -51,9 +52,6 @@ func (s served) prove(ctx context.Context, subject string) ([]byte, *proof.Resul
 
 func (s served) lookup(ctx context.Context, key []byte) (proof.Version, []byte, error) {
 	f, err := s.Lookup(ctx, key, record.Moment{})
-	if errors.Is(err, client.ErrNotFound) {
-		err = &kindError{err.Error(), graven.ErrNotFound}
-	}
 	if err != nil {
 		return proof.Version{}, nil, err
 	}
@@ -96,17 +94,17 @@ func drain(value io.ReadCloser, w io.Writer) (*encryption.ValueKey, error) {
 }
 
 // Stored returns an open vault.
-func Stored(v *graven.Vault) Vault { return stored{v} }
+func Stored(v *vault.Vault) Vault { return stored{v} }
 
-type stored struct{ *graven.Vault }
+type stored struct{ *vault.Vault }
 
 func (s stored) logKey() string { return s.View().LogKey() }
 
-func (s stored) handover(context.Context) ([]byte, error) { return s.View().ProveHandover() }
+func (s stored) handover(context.Context) ([]byte, error) { return prove.Handover(s.View()) }
 
 func (s stored) prove(_ context.Context, subject string) ([]byte, *proof.Result, error) {
 	w := s.View()
-	file, err := w.Prove(subject)
+	file, err := prove.Subject(w, subject)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -170,7 +168,7 @@ func proveOne(ctx context.Context, v Vault, key []byte, subject string) (proof.V
 	}
 	version, ok := custody.VersionIn(r)
 	if !ok {
-		return proof.Version{}, nil, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
+		return proof.Version{}, nil, fmt.Errorf("key %q: %w", key, base.ErrNotFound)
 	}
 	return client.VersionOf(version), file, nil
 }

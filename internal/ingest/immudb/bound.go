@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/ingest"
 	"graven/internal/sql"
 )
@@ -36,7 +37,7 @@ func (w *tableWriter) checkSubjects(t *transaction) error {
 			named = named || c.Name == b.SubjectColumn && len(values[id]) > 0
 		}
 		if intact && !named {
-			return ingest.Errorf(graven.ErrDenied, "Bind the table with a --subject-column that every version of every row has, such as its primary key.",
+			return ingest.Errorf(base.ErrDenied, "Bind the table with a --subject-column that every version of every row has, such as its primary key.",
 				"%v, but transaction %d of the source writes a row of table %s without one", b.Binding, t.Header.ID, def.Name)
 		}
 	}
@@ -95,7 +96,7 @@ func (w *keyWriter) overErased(key []byte) {
 	if b := w.bindings.Binding(key); !b.NeedsSubject() {
 		return
 	}
-	if _, _, err := w.Read(key); errors.Is(err, graven.ErrErased) {
+	if _, _, err := w.Read(key); errors.Is(err, retention.ErrErased) {
 		w.warn("the source has a newer version of the erased key %q; it is imported, so erase it again unless its data subject has returned", keyText(key))
 	}
 }

@@ -6,10 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/ingest"
 	"graven/internal/maintenance/filing"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql"
 	"graven/internal/testkit/retentiontest"
 )
@@ -17,7 +19,7 @@ import (
 // expiredKeys commits to a vault, and reads every value as erased.
 type expiredKeys struct {
 	Keys
-	vault  *graven.Vault
+	vault  *vault.Vault
 	cursor Write
 }
 
@@ -30,16 +32,16 @@ func (k *expiredKeys) Read([]byte) ([]byte, uint64, error) {
 	if k.cursor.Key == nil {
 		return nil, 0, nil
 	}
-	return nil, 1, &ErasedError{k.cursor.Type, graven.ErrErased}
+	return nil, 1, &ErasedError{k.cursor.Type, retention.ErrErased}
 }
 
 func (k *expiredKeys) Commit(ctx context.Context, writes []Write) (uint64, error) {
 	if k.cursor.Key != nil && writes[0].If == unchangedSince(0) {
-		return 0, graven.ErrConflict
+		return 0, base.ErrConflict
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for _, k.cursor = range writes {
-		tx.Put(k.cursor.Key, graven.Bytes(k.cursor.Value), graven.PutOptions{Type: k.cursor.Type})
+		tx.Put(k.cursor.Key, vault.Bytes(k.cursor.Value), vault.PutOptions{Type: k.cursor.Type})
 	}
 	_, err := k.vault.Commit(ctx, tx)
 	return 1, err
@@ -47,13 +49,13 @@ func (k *expiredKeys) Commit(ctx context.Context, writes []Write) (uint64, error
 
 func TestImportUnderBindings(t *testing.T) {
 	t.Parallel()
-	f, ctx := retentiontest.New(t, graven.Options{}), t.Context()
+	f, ctx := retentiontest.New(t, base.Options{}), t.Context()
 	f.Class("people", "0s", retention.Governance, true)
 	for _, b := range []retention.Binding{
 		{Class: "people", Scope: retention.Scope{Kind: retention.OfTable, Value: "t"}, SubjectColumn: "who"},
 		{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "in/"}, SubjectSegment: 3},
 	} {
-		_, err := f.Vault.Retention().Bind(ctx, b, retentiontest.By)
+		_, err := retentionadmin.New(f.Vault).Bind(ctx, b, retentiontest.By)
 		f.Must(err)
 	}
 	db, err := ingest.Local(sql.Vault{Vault: f.Vault}, "main", "")
@@ -73,12 +75,12 @@ func TestImportUnderBindings(t *testing.T) {
 	const one, two, three = "\x00\x00\x00\x01", "\x00\x00\x00\x02", "\x00\x00\x00\x03"
 	row, id := string([]byte{spaceSQL})+kindRow+one+one+"\x00\x00\x00\x00\x80\x01", two+one+one+"\x01"
 	for _, err := range []error{r.tables.checkSubjects(write(row, id)), r.keys.survey(write("\x00short", "\x00"))} {
-		if !errors.Is(err, graven.ErrDenied) {
+		if !errors.Is(err, base.ErrDenied) {
 			t.Errorf("a value without a subject: %v", err)
 		}
 	}
 	f.Must(r.commitPart(ctx, write(row, id+two+three+"ada")))
-	_, err = f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "ada", Change: retentiontest.By}) // the row stays in its table
+	_, err = retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: "ada", Change: retentiontest.By}) // the row stays in its table
 	f.Must(err)
 	f.Must(r.commitPart(ctx, write(row, id+two+three+"bob")))
 	rows, err := db.Rows(ctx, `SELECT who || (SELECT count(*) FROM graven_immudb_history WHERE document::text LIKE '%"value":"%') FROM t`)
@@ -104,7 +106,7 @@ func TestCursorMustNotExpire(t *testing.T) {
 		Classes:  []retention.Class{{Name: "brief", Encrypt: true, Keep: retention.Period{Seconds: 1}}},
 		Bindings: []retention.Binding{{Class: "brief", Scope: retention.Scope{Kind: retention.OfPrefix}}},
 	})}
-	for space, want := range map[byte]error{spaceKeys: nil, spaceSQL: graven.ErrDenied} {
+	for space, want := range map[byte]error{spaceKeys: nil, spaceSQL: base.ErrDenied} {
 		if err := w.checkSubjects(&transaction{Entries: []entry{testEntry([]byte{space, 'k'}, nil)}}); !errors.Is(err, want) {
 			t.Errorf("an entry in space %d: %v, expected %v", space, err, want)
 		}

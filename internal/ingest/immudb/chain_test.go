@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 func readTestdata(t *testing.T, name string) []byte {
@@ -88,7 +88,7 @@ func TestStoredDocuments(t *testing.T) {
 			t.Errorf("%s is written as %s, %v", name, again, err)
 		}
 		newer := bytes.Replace(text, []byte(`"version":1`), []byte(`"version":2`), 1)
-		if err := decodeStored(name, newer, &cursor{}); !errors.Is(err, graven.ErrUnsupported) {
+		if err := decodeStored(name, newer, &cursor{}); !errors.Is(err, base.ErrUnsupported) {
 			t.Errorf("%s with version 2: %v", name, err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 const (
@@ -82,7 +82,7 @@ func decodeStored(where string, text []byte, into any) error {
 	var head struct{ Version int }
 	err := json.Unmarshal(text, &head)
 	if err == nil && head.Version > cursorVersion {
-		return fmt.Errorf("%s has version %d: %w", where, head.Version, graven.ErrUnsupported)
+		return fmt.Errorf("%s has version %d: %w", where, head.Version, base.ErrUnsupported)
 	}
 	if err != nil || head.Version != cursorVersion || json.Unmarshal(text, into) != nil {
 		return fmt.Errorf("%w: %s was not written by graven ingest; choose another --prefix", ErrOccupied, where)

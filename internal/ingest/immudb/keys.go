@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/ingest"
 	"graven/internal/maintenance/filing"
@@ -22,7 +23,7 @@ type Keys interface {
 	// Read returns a key's value and the record that wrote it, or 0 if it has none. With an [*ErasedError] it still
 	// returns the record.
 	Read(key []byte) (value []byte, seq uint64, err error)
-	// Commit makes the writes one transaction. If a condition fails, the error matches [graven.ErrConflict].
+	// Commit makes the writes one transaction. If a condition fails, the error matches [base.ErrConflict].
 	Commit(ctx context.Context, writes []Write) (seq uint64, err error)
 }
 
@@ -37,7 +38,7 @@ type Write struct {
 
 const (
 	// maxKeyBytes leaves room for the last value, and for the cursor.
-	maxKeyBytes = graven.MaxInline - 16<<20
+	maxKeyBytes = vault.MaxInline - 16<<20
 	// maxRemembered bounds the memory for keyWriter.written.
 	maxRemembered = 1 << 15
 	// maxAttempts bounds the commits of one transaction while other writers keep changing its keys.
@@ -82,7 +83,7 @@ func (w *keyWriter) survey(t *transaction) error {
 		if e := &t.Entries[i]; e.Key[0] == spaceKeys {
 			key, _ := w.names.key(e)
 			if b := w.bindings.Binding(key); b.NeedsSubject() && b.SubjectIn(key) == "" {
-				return ingest.Errorf(graven.ErrDenied, "Bind the prefix with a --subject-segment that all its keys have, or without a subject.",
+				return ingest.Errorf(base.ErrDenied, "Bind the prefix with a --subject-segment that all its keys have, or without a subject.",
 					"%v, but key %q of transaction %d of the source has none", b.Binding, keyText(key), t.Header.ID)
 			}
 			if !w.crowded || w.overwrite {
@@ -155,7 +156,7 @@ func (w *keyWriter) commit(ctx context.Context, t *transaction, c *cursor, total
 			w.remember(writes, seq)
 			return nil
 		}
-		if !errors.Is(err, graven.ErrConflict) || attempt == maxAttempts {
+		if !errors.Is(err, base.ErrConflict) || attempt == maxAttempts {
 			return fmt.Errorf("importing transaction %d: %w", t.Header.ID, err)
 		}
 		if err := w.checkCursor(ctx); err != nil {

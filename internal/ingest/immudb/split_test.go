@@ -7,7 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
 )
@@ -34,8 +35,8 @@ func (k *limitedKeys) Commit(_ context.Context, writes []Write) (uint64, error) 
 			k.keys = append(k.keys, string(w.Key))
 		}
 	}
-	if len(writes) > record.MaxOps || size > graven.MaxInline {
-		return 0, fmt.Errorf("%w: %d ops with %d bytes", graven.ErrLimit, len(writes), size)
+	if len(writes) > record.MaxOps || size > vault.MaxInline {
+		return 0, fmt.Errorf("%w: %d ops with %d bytes", base.ErrLimit, len(writes), size)
 	}
 	k.commits++
 	return k.commits, nil

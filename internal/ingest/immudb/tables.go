@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/ingest"
 	"graven/internal/maintenance/filing"
 	"graven/internal/sql"
@@ -21,7 +21,7 @@ const (
 	stateTable = "public.graven_immudb"
 	// maxRowBytes bounds the values that are in memory for one commit. In the vault they and their evidence take
 	// several times as much.
-	maxRowBytes = graven.MaxInline / 4
+	maxRowBytes = vault.MaxInline / 4
 )
 
 // tableWriter commits the entries of the SQL space.

@@ -4,7 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 	"graven/internal/ingest"
 )
@@ -31,7 +32,7 @@ func (in *ingester) checkPartitions(ctx context.Context, sources ...*table) erro
 		for _, name := range t.catalog.Ancestors {
 			if all.TableBinding(name[0], name[1]).Scope.Kind == retention.OfTable && all.TableBinding(t.Schema, t.Name).Scope.Kind != retention.OfTable {
 				hint := "Bind each partition too. Or run ALTER PUBLICATION " + ingest.Quote(in.Publication) + " SET (publish_via_partition_root), and then the command with --resync."
-				return ingest.Errorf(graven.ErrDenied, hint, "table %s.%s has a binding, but its partition %s is published as a table of its own, and has none", name[0], name[1], t)
+				return ingest.Errorf(base.ErrDenied, hint, "table %s.%s has a binding, but its partition %s is published as a table of its own, and has none", name[0], name[1], t)
 			}
 		}
 	}
@@ -39,19 +40,19 @@ func (in *ingester) checkPartitions(ctx context.Context, sources ...*table) erro
 }
 
 // checkSubjects refuses to copy a table whose binding would refuse a row.
-func (s *snapshot) checkSubjects(ctx context.Context, t *table, b graven.Bound) error {
+func (s *snapshot) checkSubjects(ctx context.Context, t *table, b ledger.Bound) error {
 	if !b.NeedsSubject() {
 		return nil
 	}
 	if t.column(b.SubjectColumn) < 0 {
-		return ingest.Errorf(graven.ErrDenied, "Bind the table with --subject-column and one of its published columns.", "%v, but table %s has no such column", b.Binding, t)
+		return ingest.Errorf(base.ErrDenied, "Bind the table with --subject-column and one of its published columns.", "%v, but table %s has no such column", b.Binding, t)
 	}
 	if err := s.pin(ctx, t); err != nil {
 		return err
 	}
 	rows, err := query(ctx, s.conn, "SELECT 1 FROM ("+t.sourceQuery()+") t WHERE coalesce("+ingest.Quote(b.SubjectColumn)+"::text, '') = '' LIMIT 1")
 	if err == nil && len(rows) > 0 {
-		err = ingest.Errorf(graven.ErrDenied, "Give every row a data subject in the source, or publish only those that have one.",
+		err = ingest.Errorf(base.ErrDenied, "Give every row a data subject in the source, or publish only those that have one.",
 			"%v, but that column is NULL or empty in a row of table %s", b.Binding, t)
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 	"graven/internal/util/timex"
 )
@@ -123,7 +123,7 @@ func compareOnce(ctx context.Context, open Opener, o Options, found func(Differe
 }
 
 func cannotTell(why string) error {
-	return ingest.Errorf(graven.ErrBusy, "Let graven ingest run until the tables are consistent, and compare again.", "the tables cannot be compared now: %s", why)
+	return ingest.Errorf(base.ErrBusy, "Let graven ingest run until the tables are consistent, and compare again.", "the tables cannot be compared now: %s", why)
 }
 
 func newestRecord(ctx context.Context, db *ingest.DB) (uint64, error) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 )
 
@@ -60,7 +60,7 @@ func (s *source) lost(ledger state, cause, why string) error {
 }
 
 func unreadable(ledger state, why string) error {
-	return ingest.Errorf(graven.ErrConflict, resyncHint, "the changes after LSN %s cannot be read: replication slot %s %s", ledger.lsn, ledger.slot, why)
+	return ingest.Errorf(base.ErrConflict, resyncHint, "the changes after LSN %s cannot be read: replication slot %s %s", ledger.lsn, ledger.slot, why)
 }
 
 // lastOfVersion1 finds the last source transaction in the cursor's history, because version 1 did not carry it forward.

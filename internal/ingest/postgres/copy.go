@@ -6,7 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 	"graven/internal/ingest"
 )
@@ -191,7 +192,7 @@ func (in *ingester) copyTable(ctx context.Context, snap *snapshot, c *copier) er
 }
 
 // stage plans an empty table under a provisional name. If its own name is bound, it has that until [ingester.hideStaged].
-func (in *ingester) stage(ctx context.Context, p *plan, snap *snapshot, source *table, b graven.Bound) error {
+func (in *ingester) stage(ctx context.Context, p *plan, snap *snapshot, source *table, b ledger.Bound) error {
 	if err := snap.checkSubjects(ctx, source, b); err != nil {
 		return err
 	}
@@ -201,7 +202,7 @@ func (in *ingester) stage(ctx context.Context, p *plan, snap *snapshot, source *
 			return err
 		}
 		if len(rows) > 0 {
-			return ingest.Errorf(graven.ErrConflict, "Rename or drop that table in the vault, or use another vault.", "the vault already has a table %s, which this publication did not create", source)
+			return ingest.Errorf(base.ErrConflict, "Rename or drop that table in the vault, or use another vault.", "the vault already has a table %s, which this publication did not create", source)
 		}
 	}
 	t := source.clone()

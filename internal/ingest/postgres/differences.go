@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/types"
@@ -210,7 +210,7 @@ func (in *ingester) adoptLocale(ctx context.Context) error {
 	p := in.state.plan(stepDefinition)
 	p.add("ALTER DATABASE " + ingest.Quote(*rows[0][0]) + " SET lc_ctype = " + ingest.Literal(&rule.locale))
 	// Under a grant on single tables, the columns are marked instead.
-	if err := in.commit(ctx, p); err != nil && !errors.Is(err, graven.ErrDenied) && sqlstate.Of(err) != sqlstate.InsufficientPrivilege {
+	if err := in.commit(ctx, p); err != nil && !errors.Is(err, base.ErrDenied) && sqlstate.Of(err) != sqlstate.InsufficientPrivilege {
 		return err
 	}
 	return in.loadLocale(ctx)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/ingest"
 	"graven/internal/sql/sqlstate"
@@ -173,7 +173,7 @@ func splitFirst(batch []*event, n int) []*event {
 func (in *ingester) prepare(ctx context.Context, after state, batch []*event) ([]*event, error) {
 	e := batch[0]
 	if after.part > 0 && e.commit != after.lsn || e.commit < after.lsn {
-		return batch, loss(gapSlot, ingest.Errorf(graven.ErrConflict, resyncHint, "the stream continues with a transaction at LSN %s, which does not follow the ledger's position %s", e.commit, after.lsn))
+		return batch, loss(gapSlot, ingest.Errorf(base.ErrConflict, resyncHint, "the stream continues with a transaction at LSN %s, which does not follow the ledger's position %s", e.commit, after.lsn))
 	}
 	if known := min(after.part-e.first, len(e.changes)); known > 0 { // an earlier run has written these
 		e.changes, e.first = e.changes[known:], e.first+known
@@ -260,7 +260,7 @@ func refused(e *event, err error) error {
 	what := fmt.Sprintf("source transaction %d at LSN %s, which changes %s", e.xid, e.commit, strings.Join(names, ", "))
 	if misfits(err) {
 		what += ", does not fit the ledger's rows"
-		return &lossError{ingest.Errorf(graven.ErrConflict, resyncHint, "%s: %v", what, err), gapDiffers, what}
+		return &lossError{ingest.Errorf(base.ErrConflict, resyncHint, "%s: %v", what, err), gapDiffers, what}
 	}
 	return fmt.Errorf("%s: %w", what, advise(err))
 }
@@ -273,9 +273,9 @@ func misfits(err error) bool {
 func advise(err error) error {
 	switch code := sqlstate.Of(err); {
 	case code == sqlstate.DuplicateTable:
-		return ingest.Errorf(graven.ErrConflict, "Rename or drop that table in the vault, or use another vault.", "%v", err)
+		return ingest.Errorf(base.ErrConflict, "Rename or drop that table in the vault, or use another vault.", "%v", err)
 	case code == sqlstate.UndefinedTable, code == sqlstate.UndefinedColumn:
-		return ingest.Errorf(graven.ErrConflict, "Something else has altered the table in the vault. Undo that, or use another vault.", "%v", err)
+		return ingest.Errorf(base.ErrConflict, "Something else has altered the table in the vault. Undo that, or use another vault.", "%v", err)
 	case code == sqlstate.NotNullViolation, code == sqlstate.CheckViolation:
 		return ingest.Errorf(nil, "If that is the table's subject column, give every row a data subject in the source. Then run the command with --resync.", "%v", err)
 	case code == sqlstate.BadTableDefinition:

@@ -25,7 +25,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 	"graven/internal/util/timex"
 )
@@ -129,7 +129,7 @@ func Run(ctx context.Context, db *ingest.DB, o Options) (Report, error) {
 
 // busy returns an error after which another attempt may succeed.
 func busy(format string, args ...any) error {
-	return ingest.Errorf(graven.ErrBusy, "Run the command again; it resumes where it stopped.", format, args...)
+	return ingest.Errorf(base.ErrBusy, "Run the command again; it resumes where it stopped.", format, args...)
 }
 
 // attempt connects, and ingests until something fails.
@@ -236,7 +236,7 @@ func (in *ingester) claim(ctx context.Context) error {
 		}
 	}
 	if in.Slot != "" && in.Slot != in.state.slot {
-		return ingest.Errorf(graven.ErrInvalid, "Leave out --slot.", "the ledger follows publication %q with slot %s, not %s", in.Publication, in.state.slot, in.Slot)
+		return ingest.Errorf(base.ErrInvalid, "Leave out --slot.", "the ledger follows publication %q with slot %s, not %s", in.Publication, in.state.slot, in.Slot)
 	}
 	if err := in.src.lock(ctx, in.state.slot); err != nil {
 		return err
@@ -249,7 +249,7 @@ func (in *ingester) claim(ctx context.Context) error {
 	}
 	for _, name := range slices.Concat(in.Retire, in.CopyMissing) {
 		if !slices.ContainsFunc(in.state.sorted(), func(t *table) bool { return t.named(name) }) {
-			return ingest.Errorf(graven.ErrNotFound, "Write it as SCHEMA.TABLE, without quotes.", "the ledger has no table %s from publication %q", name, in.Publication)
+			return ingest.Errorf(base.ErrNotFound, "Write it as SCHEMA.TABLE, without quotes.", "the ledger has no table %s from publication %q", name, in.Publication)
 		}
 	}
 	if !in.locked {
@@ -290,7 +290,7 @@ func (in *ingester) register(ctx context.Context) error {
 	if s, err := in.src.slot(ctx, name); err != nil {
 		return err
 	} else if s != nil {
-		return ingest.Errorf(graven.ErrConflict, "Choose another name with --slot. The first copy needs the snapshot of a new slot.", "replication slot %s exists already", name)
+		return ingest.Errorf(base.ErrConflict, "Choose another name with --slot. The first copy needs the snapshot of a new slot.", "replication slot %s exists already", name)
 	}
 	_, err := in.db.Commit(ctx, registration(in.Publication, name, in.src.identity))
 	if loaded := in.load(ctx); loaded != nil || in.state.slot != "" { // also if another process was first

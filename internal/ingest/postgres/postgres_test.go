@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 	"graven/internal/local"
 	"graven/internal/sql"
@@ -28,7 +28,7 @@ func openGolden(t *testing.T, file string) (*ingest.DB, []byte) {
 	ctx := t.Context()
 	golden, err := os.ReadFile("testdata/" + file)
 	must(t, err)
-	store, err := local.Create(ctx, t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(ctx, t.TempDir(), base.CreateOptions{}, base.Options{})
 	must(t, err)
 	t.Cleanup(func() { must(t, store.Close()) })
 	v, err := store.Vault(ctx, "main")
@@ -91,7 +91,7 @@ func TestStoredStateOfVersion2(t *testing.T) {
 	if must(t, err); read() != before {
 		t.Errorf("the state\n%s\nis now written as\n%s", before, read())
 	}
-	if _, err := loadState(ctx, db, "future"); !errors.Is(err, graven.ErrUnsupported) {
+	if _, err := loadState(ctx, db, "future"); !errors.Is(err, base.ErrUnsupported) {
 		t.Errorf("version 3: %v", err)
 	}
 }

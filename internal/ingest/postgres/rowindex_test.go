@@ -13,7 +13,8 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/ingest"
 	"graven/internal/local"
@@ -37,9 +38,9 @@ type limitedVault struct {
 	k *keyless
 }
 
-func (v limitedVault) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (v limitedVault) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if v.k.maxOps > 0 && tx.Len() > v.k.maxOps {
-		return nil, graven.ErrLimit
+		return nil, base.ErrLimit
 	}
 	return v.Vault.Commit(ctx, tx)
 }
@@ -48,7 +49,7 @@ var tester = retention.Change{Actor: "tester", Reason: "a test"}
 
 func newKeyless(t *testing.T, encrypted bool) *keyless {
 	ctx := t.Context()
-	store, err := local.Create(ctx, t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(ctx, t.TempDir(), base.CreateOptions{}, base.Options{})
 	must(t, err)
 	v, err := store.Vault(ctx, "main")
 	must(t, err)

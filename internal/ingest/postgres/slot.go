@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 	"graven/internal/util/timex"
 )
@@ -108,7 +108,7 @@ func connectKnown(ctx context.Context, db *ingest.DB, o Options) (state, *source
 		return ledger, nil, err
 	}
 	if ledger.slot == "" {
-		return ledger, nil, ingest.Errorf(graven.ErrNotFound, "Check --publication and --vault, or first run the ingest without this flag.", "the vault has never ingested publication %q", o.Publication)
+		return ledger, nil, ingest.Errorf(base.ErrNotFound, "Check --publication and --vault, or first run the ingest without this flag.", "the vault has never ingested publication %q", o.Publication)
 	}
 	src, err := connect(ctx, o.Source, o.Publication)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 	"graven/internal/util/slicex"
 	"graven/internal/util/timex"
@@ -98,7 +98,7 @@ func sourceError(err error) error {
 	if err == nil {
 		return nil
 	}
-	kind, hint := graven.ErrBusy, "Check that PostgreSQL is running at that address, and run the command again."
+	kind, hint := base.ErrBusy, "Check that PostgreSQL is running at that address, and run the command again."
 	if e, is := errors.AsType[*pgconn.PgError](err); is {
 		switch class := e.Code[:min(2, len(e.Code))]; {
 		case e.Code == "53400":
@@ -107,11 +107,11 @@ func sourceError(err error) error {
 			hint = "Stop the other process that uses the slot, and run the command again."
 		case class == "08", class == "40", class == "53", class == "57":
 		case class == "28":
-			kind, hint = graven.ErrDenied, "Check the user, the password (in the URL, PGPASSWORD or ~/.pgpass) and pg_hba.conf."
+			kind, hint = base.ErrDenied, "Check the user, the password (in the URL, PGPASSWORD or ~/.pgpass) and pg_hba.conf."
 		case e.Code == "42501":
-			kind, hint = graven.ErrDenied, "The role needs REPLICATION, USAGE on every published schema, SELECT on every published table and partition, and BYPASSRLS if one has row-level security."
+			kind, hint = base.ErrDenied, "The role needs REPLICATION, USAGE on every published schema, SELECT on every published table and partition, and BYPASSRLS if one has row-level security."
 		case e.Code == "3D000":
-			kind, hint = graven.ErrNotFound, "Check the name of the database in the URL."
+			kind, hint = base.ErrNotFound, "Check the name of the database in the URL."
 		case e.Code == "22021", e.Code == "22P05":
 			kind, hint = nil, "The source has text that cannot be converted to UTF-8. Correct it there, and run the command with --resync."
 		default:
@@ -201,7 +201,7 @@ func (s *source) checkPublication(ctx context.Context) error {
 	case err != nil:
 		return err
 	case row == nil:
-		return loss(gapPublication, ingest.Errorf(graven.ErrNotFound, "Create it in that database with: CREATE PUBLICATION "+name+" FOR TABLE …", "publication %q does not exist", s.publication))
+		return loss(gapPublication, ingest.Errorf(base.ErrNotFound, "Create it in that database with: CREATE PUBLICATION "+name+" FOR TABLE …", "publication %q does not exist", s.publication))
 	case row[0] != "t":
 		return loss(gapPublication, ingest.Errorf(nil, "Run: ALTER PUBLICATION "+name+" SET (publish = 'insert, update, delete, truncate')",
 			"publication %q does not publish all kinds of change, so the ledger would differ from the source", s.publication))
@@ -213,7 +213,7 @@ func (s *source) checkIdentity(ledger state) error {
 	if s.identity == ledger.identity {
 		return nil
 	}
-	return ingest.Errorf(graven.ErrConflict, "Check the URL. Use another vault for another database. If the database has moved, run the command with --resync.",
+	return ingest.Errorf(base.ErrConflict, "Check the URL. Use another vault for another database. If the database has moved, run the command with --resync.",
 		"the ledger follows publication %q of another database: cluster %s with database OID %s, and the URL leads to cluster %s with OID %s",
 		s.publication, ledger.system, ledger.database, s.system, s.database)
 }
@@ -222,7 +222,7 @@ func (s *source) checkIdentity(ledger state) error {
 func (s *source) lock(ctx context.Context, slot string) error {
 	row, err := s.row(ctx, "SELECT pg_try_advisory_lock(hashtextextended('graven ingest ' || $1, 0))", slot)
 	if err == nil && row[0] != "t" {
-		return ingest.Errorf(graven.ErrBusy, "Stop that process first.", "another graven ingest is using slot %s", slot)
+		return ingest.Errorf(base.ErrBusy, "Stop that process first.", "another graven ingest is using slot %s", slot)
 	}
 	return err
 }

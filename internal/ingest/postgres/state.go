@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 	"graven/internal/sql/sqlstate"
 )
@@ -164,7 +164,7 @@ func loadState(ctx context.Context, db *ingest.DB, publication string) (state, e
 	var c cursorRow
 	err = cmp.Or(json.Unmarshal([]byte(*rows[0][0]), &c), json.Unmarshal([]byte(*rows[0][1]), &c))
 	if c.Version < 1 || c.Version > stateVersion {
-		return s, fmt.Errorf("graven_ingest_sources has version %d for publication %q: %w", c.Version, publication, graven.ErrUnsupported)
+		return s, fmt.Errorf("graven_ingest_sources has version %d for publication %q: %w", c.Version, publication, base.ErrUnsupported)
 	} else if err != nil {
 		return s, fmt.Errorf("the row of publication %q in graven_ingest: %w", publication, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
@@ -117,4 +118,12 @@ func checkCopy(v *ledger.Ledger, log retain.Log, records map[record.ID]record.Bl
 		v.Blocks.CheckSealed(rec, func(d *block.Damage) { err = base.WrapDamage(d) })
 	}
 	return err
+}
+
+// DisposalsOf is [Disposals] for a vault on a store's disk.
+func DisposalsOf(ctx context.Context, store fsx.Disk, name string, now func() time.Time) (map[string]string, error) {
+	if err := base.CheckName(name); err != nil {
+		return nil, err
+	}
+	return Disposals(ctx, fsx.Under(store, vaultdir.VaultsName+"/"+name), name, now)
 }

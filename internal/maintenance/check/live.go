@@ -13,7 +13,7 @@ import (
 
 // Live is [Run] for a vault that this process has open and goes on using, such as a replica. It checks everything up to
 // a checkpoint that it publishes first, and rebuilds only files that can be replaced while the vault is open. It calls
-// found, on the caller's goroutine, for the findings that it knows of before its end.
+// found, on the caller's goroutine, for the findings that it knows of before its end. found may be nil.
 func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Finding)) (*Report, error) {
 	l := v.Ledger()
 	c := &checker{ctx: ctx, opts: o, dir: l.Dir, options: l.Options, report: &Report{Vault: l.Name}, limit: base.NoLimit}
@@ -24,7 +24,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 	pass := v.Damage().Begin(damage.Source{By: "check"})
 	told := 0
 	c.opts.Progress = func(done, total int64) {
-		for ; told < len(c.report.Findings) && c.reliable == nil && !v.Closed(); told++ {
+		for ; found != nil && told < len(c.report.Findings) && c.reliable == nil && !v.Closed(); told++ {
 			found(c.report.Findings[told])
 		}
 		if o.Progress != nil {
@@ -66,6 +66,23 @@ func reportDamage(v *vault.Vault, findings []base.Finding) {
 		if !f.Mended && !f.Facts.InArchive && !strings.HasPrefix(f.File, "meta/") {
 			v.ReportDamage(damage.Source{}, fmt.Errorf("%w: %v", base.ErrDamaged, f)) // it is recorded already
 			return
+		}
+	}
+}
+
+// Extend begins a further part of a check, for what the engine cannot verify itself, such as time stamps. end
+// remembers the findings that r has gained since, as damage. If there are none and the part was complete, it clears what
+// earlier checks have found under the same scope.
+func Extend(v *vault.Vault, scope string, r *Report) (end func(complete bool)) {
+	pass := v.Damage().Begin(damage.Source{By: "check", Scope: scope})
+	before := len(r.Findings)
+	return func(complete bool) {
+		var found []base.Finding
+		for _, f := range r.Findings[before:] {
+			found = append(found, base.Finding{Offset: -1, What: f.What})
+		}
+		if pass.Record(r.Size, found) && complete {
+			pass.Clear(r.Size)
 		}
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
@@ -35,7 +35,7 @@ func age(t *testing.T, days int) *aged {
 	a.fixture = &fixture{&retentiontest.Fixture{T: t, Disk: disk, Clock: retentiontest.NewClock()}, map[string][]byte{}, 64 << 10}
 	s, err := store.Create(ctx, a.host(), base.CreateOptions{Genesis: func(g *record.Genesis) { g.RunRecords = 32 }}, a.options(), scrub.New)
 	a.Must(err)
-	a.use((*graven.Store)(s))
+	a.use((*store.Store)(s))
 	a.Class("people", "none", retention.Governance, true)
 	a.Class("brief", "1d", retention.Governance, true)
 	a.Class("long", "6y", retention.Governance, true)
@@ -59,10 +59,10 @@ func (a *aged) writeDueValue() {
 }
 
 // readsOf returns how often a job reads the log after a restart.
-func (a *aged) readsOf(job func(*aged, *graven.Retention) error) int64 {
+func (a *aged) readsOf(job func(*aged, *disposal.Retention) error) int64 {
 	a.Reopen()
 	a.reads.Store(0)
-	a.Must(job(a, a.Vault.Retention()))
+	a.Must(job(a, disposal.RetentionOf(a.Vault)))
 	return a.reads.Load()
 }
 
@@ -72,28 +72,28 @@ func TestJobsReadNoMoreInAnOlderVault(t *testing.T) {
 	young, old := age(t, 3), age(t, 30)
 	for _, job := range []struct {
 		name string
-		run  func(*aged, *graven.Retention) error
+		run  func(*aged, *disposal.Retention) error
 	}{
-		{"a new class", func(_ *aged, r *graven.Retention) error {
+		{"a new class", func(_ *aged, r *disposal.Retention) error {
 			c := retention.Class{Name: "new", Keep: oneDay, Encrypt: true, Mode: retention.Governance}
 			return errorOf(r.Effect(ctx, retain.OverrideAction(retain.ClassPrefix+c.Name, &retain.Note{Class: &c})))
 		}},
-		{"coverage", func(_ *aged, r *graven.Retention) error { return errorOf(r.Coverage(ctx, "case/")) }},
-		{"expiry", func(_ *aged, r *graven.Retention) error { return errorOf(r.Expiry(ctx, "", 30*day)) }},
-		{"held keys", func(a *aged, r *graven.Retention) error {
+		{"coverage", func(_ *aged, r *disposal.Retention) error { return errorOf(r.Coverage(ctx, "case/")) }},
+		{"expiry", func(_ *aged, r *disposal.Retention) error { return errorOf(r.Expiry(ctx, "", 30*day)) }},
+		{"held keys", func(a *aged, r *disposal.Retention) error {
 			keys, _, err := r.HeldKeys(ctx, a.Vault.View())
 			if fmt.Sprint(keys) != "[case/bob]" {
 				t.Errorf("the held keys are %v", keys)
 			}
 			return err
 		}},
-		{"an idle shred", func(_ *aged, r *graven.Retention) error {
+		{"an idle shred", func(_ *aged, r *disposal.Retention) error {
 			return errorOf(r.Shred(ctx, retention.ShredRequest{Expired: true, DryRun: true}))
 		}},
-		{"an idle disposal", func(_ *aged, r *graven.Retention) error {
+		{"an idle disposal", func(_ *aged, r *disposal.Retention) error {
 			return errorOf(r.Dispose(ctx, retention.DisposeRequest{DryRun: true}))
 		}},
-		{"a disposal", func(a *aged, r *graven.Retention) error {
+		{"a disposal", func(a *aged, r *disposal.Retention) error {
 			a.writeDueValue()
 			if report := a.dispose(true); len(report.Disposed) != 1 || len(report.Kept) != 1 {
 				t.Errorf("the disposal reports %+v", report)

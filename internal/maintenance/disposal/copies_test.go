@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
@@ -21,18 +23,18 @@ import (
 )
 
 // mirror opens the fixture's disk for a sync, unless it is open.
-func (f *fixture) mirror() *graven.Mirror {
+func (f *fixture) mirror() *delta.Mirror {
 	if f.Store == nil {
 		s, err := store.OpenForSync(ctx, f.host(), f.options(), scrub.New)
 		f.Must(err)
 		f.T.Cleanup(func() { _ = s.Close() }) // the test may have closed it
-		f.Store = (*graven.Store)(s)
+		f.Store = (*store.Store)(s)
 	}
-	return f.Store.Mirror("main", graven.SyncOptions{})
+	return delta.NewMirror(f.Store, "main", delta.Options{})
 }
 
 func (f *fixture) syncTo(m *fixture) (err error) {
-	if _, err = graven.Sync(ctx, f.Vault, m.mirror()); err == nil {
+	if _, err = delta.Sync(ctx, delta.SourceOf(f.Vault), m.mirror()); err == nil {
 		m.Vault, err = m.Store.Vault(ctx, "main")
 	}
 	return err
@@ -41,9 +43,9 @@ func (f *fixture) syncTo(m *fixture) (err error) {
 func (f *fixture) deltaFor(m *fixture) []byte {
 	at, err := m.mirror().Position(ctx)
 	f.Must(err)
-	var delta bytes.Buffer
-	f.Must(f.Vault.WriteDelta(ctx, &delta, at))
-	return delta.Bytes()
+	var sent bytes.Buffer
+	f.Must(delta.Write(ctx, f.Vault, &sent, at))
+	return sent.Bytes()
 }
 
 func (f *fixture) repair(from fsx.Disk) {
@@ -59,19 +61,19 @@ func (f *fixture) repair(from fsx.Disk) {
 func TestBackupRestoreAndRepair(t *testing.T) {
 	f := expired(t)
 	f.Must(f.engine().SealBlocks(ctx, []string{"plain", "secret"}))
-	backup := fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	saved := fsx.NewMem()
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(err)
-	before := backup.Clone()
+	before := saved.Clone()
 	f.dispose(false)
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
-	f.Must(errors.Join(err, f.on(backup).leftovers()))
-	if manifest := vaulttest.ReadAll(backup, "backup.txt"); !bytes.HasPrefix(manifest, []byte("# graven-backup 4\n")) {
+	_, err = backup.Run(ctx, f.Store, "main", saved, backup.Options{})
+	f.Must(errors.Join(err, f.on(saved).leftovers()))
+	if manifest := vaulttest.ReadAll(saved, "backup.txt"); !bytes.HasPrefix(manifest, []byte("# graven-backup 4\n")) {
 		t.Errorf("the manifest begins with %.20q", manifest)
 	}
-	f.on(vaulttest.MustRestore(t, backup)).open().sound()
+	f.on(vaulttest.MustRestore(t, saved)).open().sound()
 
-	for _, from := range []fsx.Disk{before, backup} {
+	for _, from := range []fsx.Disk{before, saved} {
 		f.repair(from)
 		f.sound()
 		stubs := f.files("blocks/disposed/") // not those that the first repair set aside
@@ -79,7 +81,7 @@ func TestBackupRestoreAndRepair(t *testing.T) {
 		vaulttest.HurtAt(t, f.Disk, stubs[1], 250)
 		s, err := store.Open(ctx, f.host(), f.options(), scrub.New)
 		f.Must(err)
-		if f.Store = (*graven.Store)(s); !strings.Contains(fmt.Sprint(f.findings()), strings.TrimPrefix(stubs[1], folder)) {
+		if f.Store = (*store.Store)(s); !strings.Contains(fmt.Sprint(f.findings()), strings.TrimPrefix(stubs[1], folder)) {
 			t.Errorf("the check finds %v, expected %s", f.findings(), stubs[1])
 		}
 		f.Must(f.Disk.Remove(stubs[0])) // only now, because a lost block can end a check before it reaches the other stub
@@ -101,7 +103,7 @@ func TestMirrors(t *testing.T) {
 	f.close("plain")
 	f.Must(f.syncTo(fully))
 	delta := f.deltaFor(cut)
-	if _, err := cut.mirror().ReadDelta(ctx, io.LimitReader(bytes.NewReader(delta), int64(len(delta)/3))); !errors.Is(err, graven.ErrInterrupted) {
+	if _, err := cut.mirror().ReadDelta(ctx, io.LimitReader(bytes.NewReader(delta), int64(len(delta)/3))); !errors.Is(err, base.ErrInterrupted) {
 		t.Fatalf("a third of a delta gives %v", err) // its goal is before the disposal
 	}
 	f.Clock.Pass(2 * day)
@@ -127,14 +129,14 @@ func TestMirrorRefusesUnrecordedPlaceholder(t *testing.T) {
 	f.Must(f.syncTo(m))
 	size, value := m.Vault.View().Size(), text("left out", 200)
 	f.Put("left out", value, "long", "")
-	line := fmt.Sprintf("disposed %v 200\n", graven.Bytes(value).ID())
+	line := fmt.Sprintf("disposed %v 200\n", vault.Bytes(value).ID())
 	forged := bytes.Replace(f.deltaFor(m), fmt.Appendf(nil, "artifacts 204\n200\n%s", value), fmt.Appendf(nil, "artifacts %d\n%s", len(line), line), 1)
-	if _, err := m.mirror().ReadDelta(ctx, bytes.NewReader(forged)); !errors.Is(err, graven.ErrDamaged) || !strings.Contains(err.Error(), "without a record") {
+	if _, err := m.mirror().ReadDelta(ctx, bytes.NewReader(forged)); !errors.Is(err, base.ErrDamaged) || !strings.Contains(err.Error(), "without a record") {
 		t.Fatalf("the forged delta gives %v", err)
 	}
 	f.Must(m.Store.Close())
 	m.Store = nil
-	if err := f.syncTo(m); !errors.Is(err, graven.ErrDamaged) {
+	if err := f.syncTo(m); !errors.Is(err, base.ErrDamaged) {
 		t.Fatalf("the next sync gives %v", err)
 	}
 	m.use(m.Store)
@@ -177,6 +179,6 @@ func TestReplicaCatchesUp(t *testing.T) {
 	f.Must(r.Open())
 	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
 	g := f.on(r.Mem)
-	g.use((*graven.Store)(r.Store))
+	g.use((*store.Store)(r.Store))
 	g.sound()
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
@@ -98,7 +98,7 @@ func TestReaderBesideDisposal(t *testing.T) {
 	f := due(t).open()
 	f.Must(f.engine().SealBlocks(ctx, []string{"plain"}))
 	reader := f.on(f.Disk)
-	reader.Options = graven.Options{ReadOnly: true}
+	reader.Options = base.Options{ReadOnly: true}
 	reader.open()
 	seq := f.dispose(false).Disposed[0].Seq
 	if _, err := retentiontest.Get(reader.Vault.View(), "gone/pl"); !errors.Is(err, retention.ErrErased) || !strings.Contains(err.Error(), fmt.Sprint("record ", seq)) {

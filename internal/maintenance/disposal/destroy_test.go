@@ -10,12 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
@@ -33,10 +35,10 @@ func destruction(keys ...string) retention.DisposeRequest {
 func (f *fixture) destroy(r retention.DisposeRequest) *retention.DisposeReport {
 	f.T.Helper()
 	r.DryRun = true
-	preview, err := f.Vault.Retention().Dispose(ctx, r)
+	preview, err := disposal.RetentionOf(f.Vault).Dispose(ctx, r)
 	f.Must(err)
 	r.DryRun = false
-	report, err := f.Vault.Retention().Dispose(ctx, r)
+	report, err := disposal.RetentionOf(f.Vault).Dispose(ctx, r)
 	f.Must(err)
 	if len(preview.Disposed) != len(report.Disposed) || preview.Freed != report.Freed || !reflect.DeepEqual(preview.Places, report.Places) {
 		f.T.Fatalf("the dry run says %+v, but the request %+v", preview, report)
@@ -49,7 +51,7 @@ func (f *fixture) refuses(r retention.DisposeRequest, kind error, text string) {
 	f.T.Helper()
 	size := f.Vault.View().Size()
 	for _, r.DryRun = range []bool{true, false} {
-		if report, err := f.Vault.Retention().Dispose(ctx, r); report != nil || !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
+		if report, err := disposal.RetentionOf(f.Vault).Dispose(ctx, r); report != nil || !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
 			f.T.Errorf("dry run %t: %+v, %v; expected %v with %q", r.DryRun, report, err, kind, text)
 		}
 	}
@@ -79,7 +81,7 @@ func TestDestroyVersion(t *testing.T) {
 					t.Errorf("the report is %+v, with %+v", report, report.Shred)
 				}
 				f.sound()
-				f.refuses(destruction("gone/p"), graven.ErrNotFound, "has erased it already")
+				f.refuses(destruction("gone/p"), base.ErrNotFound, "has erased it already")
 				f.Reopen()
 				f.sound()
 			})
@@ -111,13 +113,13 @@ func TestDestructionIsRefused(t *testing.T) {
 	}{
 		"hold": {says: "legal hold", protect: func(f *fixture) error { f.hold(retention.OfKey, "k"); return nil }},
 		"extension": {says: "keeps key", protect: func(f *fixture) error {
-			_, err := f.Vault.Retention().Extend(ctx, key, f.Clock.Now().Add(day), by)
+			_, err := retentionadmin.New(f.Vault).Extend(ctx, key, f.Clock.Now().Add(day), by)
 			return err
 		}},
 		"compliance": {says: "compliance mode", protect: func(f *fixture) error { f.Class("c", "1y", retention.Compliance, false); return nil }},
 		"lock in governance mode": {says: "lock", protect: func(f *fixture) error {
-			tx := &graven.Tx{}
-			err := tx.Lock(retention.VersionScope([]byte("k"), 1), retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(day)})
+			tx := &vault.Tx{}
+			err := retentionadmin.Lock(tx, retention.VersionScope([]byte("k"), 1), retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(day)})
 			_, failed := f.Vault.Commit(ctx, tx)
 			return errors.Join(err, failed)
 		}},
@@ -135,7 +137,7 @@ func TestDestructionIsRefused(t *testing.T) {
 			f.Must(c.protect(f))
 			r := destruction("k", "free")
 			r.Override = true
-			f.refuses(r, graven.ErrDenied, c.says)
+			f.refuses(r, base.ErrDenied, c.says)
 			f.sound()
 		})
 	}
@@ -145,10 +147,10 @@ func TestDestructionOfWhatIsNoValue(t *testing.T) {
 	f := newFixture(t)
 	f.put("empty", nil, "", "")
 	f.put("fact", []byte(`{"v":1}`), "", "")
-	f.refuses(destruction("absent"), graven.ErrNotFound, "absent")
-	f.refuses(destruction("empty"), graven.ErrDenied, "it is empty")
-	f.refuses(destruction("fact"), graven.ErrDenied, "own records")
-	f.refuses(destruction(""), graven.ErrInvalid, "expected a key")
+	f.refuses(destruction("absent"), base.ErrNotFound, "absent")
+	f.refuses(destruction("empty"), base.ErrDenied, "it is empty")
+	f.refuses(destruction("fact"), base.ErrDenied, "own records")
+	f.refuses(destruction(""), base.ErrInvalid, "expected a key")
 	f.sound()
 }
 
@@ -158,8 +160,8 @@ func TestDestructionOverridesAGovernancePeriodWithAnApproval(t *testing.T) {
 	f.put("gone/p", text("gone/p", 100), "c", "")
 	f.put("kept", text("kept", 100), "c", "")
 	r := destruction("gone/p")
-	f.refuses(r, graven.ErrDenied, "requires an override")
-	approvals := f.Vault.Retention()
+	f.refuses(r, base.ErrDenied, "requires an override")
+	approvals := disposal.RetentionOf(f.Vault)
 	_, err := approvals.SetApprovers(ctx, retention.Approvers{Actions: []retention.ActionKind{retention.ActionOverride}, Actors: []string{"carol"}}, retentiontest.By)
 	f.Must(err)
 	r.Override = true
@@ -230,7 +232,7 @@ func TestRuleJudgesADestruction(t *testing.T) {
 			disposal := retain.Disposal{Record: sealed.Seq, From: seq, To: seq, Table: stub.Table}
 			tx.Put([]byte(retain.DisposeKey(sealed.ID)), vault.Bytes(disposal.Encode()), vault.PutOptions{})
 		}
-		if _, err := f.engine().Commit(ctx, tx); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), says) {
+		if _, err := f.engine().Commit(ctx, tx); !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%v, expected a refusal with %q", err, says)
 		}
 	}
@@ -260,13 +262,13 @@ func TestExpiredClearTextIsFreedFromAnOpenClass(t *testing.T) {
 	f := newFixture(t)
 	c := retention.Class{Name: "plain", Keep: retention.Period{Seconds: 32 * 86400}, Mode: retention.Compliance}
 	f.setClass(c)
-	_, err := f.Vault.Retention().Bind(ctx, retention.Binding{Class: "plain", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "gone/"}}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).Bind(ctx, retention.Binding{Class: "plain", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "gone/"}}, retentiontest.By)
 	f.Must(err)
 	f.put("kept", text("kept", 500), "", "")
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for _, key := range []string{"gone/p", "other"} {
 		f.values[key] = text(key, 50)
-		tx.Put([]byte(key), graven.Bytes(f.values[key]), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes(f.values[key]), vault.PutOptions{})
 	}
 	_, err = f.Vault.Commit(ctx, tx)
 	f.Must(err)
@@ -282,15 +284,15 @@ func TestExpiredClearTextIsFreedFromAnOpenClass(t *testing.T) {
 		t.Fatal("the value has outlived its period by a 32nd")
 	}
 	f.sound()
-	if policy, _ := f.Vault.Policy(); !slices.Contains(policy.Features, graven.FeatureRecords) {
+	if policy, _ := f.Vault.Policy(); !slices.Contains(policy.Features, retain.RecordsFeature) {
 		t.Errorf("the policy has only %q", policy.Features)
 	}
 }
 
 func TestNoncurrentDaysEndAtMidnight(t *testing.T) {
 	f := newFixture(t) // it is noon
-	tx := &graven.Tx{}
-	f.Must(tx.SetPruneRules([]retention.PruneRule{{After: retention.Period{Seconds: 2 * 86400}}}))
+	tx := &vault.Tx{}
+	f.Must(retentionadmin.SetPruneRules(tx, []retention.PruneRule{{After: retention.Period{Seconds: 2 * 86400}}}))
 	_, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)
 	f.Put("k", text("gone/p", 3000), "", "")

@@ -7,11 +7,14 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/block"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
@@ -37,7 +40,7 @@ func TestDispose(t *testing.T) {
 	f.sound()
 	for key, want := range map[string]uint64{"gone/p0": r.Disposed[0].Seq, "gone/p4": r.Disposed[0].Seq, "gone/s0": r.Shred.Shredded[0].Seq, "gone/s4": r.Shred.Shredded[0].Seq} {
 		_, err := retentiontest.Get(f.Vault.View(), key)
-		versions, showErr := f.Vault.Retention().Show(ctx, []byte(key))
+		versions, showErr := retentionadmin.New(f.Vault).Show(ctx, []byte(key))
 		f.Must(showErr)
 		if erased, is := errors.AsType[*retention.ErasedError](err); !is || erased.Seq != want || erased.Time.IsZero() || versions[0].Erased == nil || *versions[0].Erased != *erased {
 			t.Errorf("%s gives %v and shows %+v, expected record %d", key, err, versions[0].Erased, want)
@@ -46,13 +49,13 @@ func TestDispose(t *testing.T) {
 	if found := f.scrub(); len(found) > 0 {
 		t.Errorf("the scrub finds %v", found)
 	}
-	if report, err := f.Vault.VerifySnapshot(ctx, snapshot.Number, graven.SnapshotOptions{Replay: true}); err != nil || report.Damaged() {
+	if report, err := check.VerifySnapshot(ctx, f.Vault, snapshot.Number, check.SnapshotOptions{Replay: true}); err != nil || report.Damaged() {
 		t.Errorf("the snapshot: %v, %+v", err, report)
 	}
 	if again := f.dispose(false); len(again.Disposed) > 0 {
 		t.Errorf("a second run disposes of %+v", again.Disposed)
 	}
-	if _, err := f.TryPut("again", f.values["gone/p0"], "plain", ""); !errors.Is(err, graven.ErrDenied) {
+	if _, err := f.TryPut("again", f.values["gone/p0"], "plain", ""); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("a put into the closed class gives %v", err)
 	}
 	f.put("new", text("new", 10), "secret", "anna")
@@ -86,7 +89,7 @@ func TestWhatStays(t *testing.T) {
 	f.Clock.Pass(2 * day)
 	f.put("young/new", text("new", 100), "young", "")
 	f.close("young")
-	_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "anna", Change: retentiontest.By})
+	_, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: "anna", Change: retentiontest.By})
 	f.Must(err)
 	delete(f.values, "anna")
 	r := f.dispose(false)
@@ -204,13 +207,13 @@ func TestCommitterRefuses(t *testing.T) {
 		{"main", nil, "neither shredded"},
 		{"log", nil, "is not that of a block"},
 	} {
-		if err := f.forge(c.class, 0, c.change); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), c.want) {
+		if err := f.forge(c.class, 0, c.change); !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("class %s: got %v, expected a refusal with %q", c.class, err, c.want)
 		}
 	}
-	_, err := f.Vault.Retention().ReleaseHold(ctx, "case", nil, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).ReleaseHold(ctx, "case", nil, retentiontest.By)
 	f.Must(err)
-	if err := f.forge("plain", 0, func(d *retain.Disposal) { d.Table[0]++ }); !errors.Is(err, graven.ErrDenied) {
+	if err := f.forge("plain", 0, func(d *retain.Disposal) { d.Table[0]++ }); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("a wrong table gives %v", err)
 	}
 	f.Must(f.forge("plain", 0, nil))
@@ -259,8 +262,8 @@ func TestProtectedBlocksArePending(t *testing.T) {
 func TestStubNeedsItsRecord(t *testing.T) {
 	f := expired(t)
 	f.dispose(false)
-	backup := fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	saved := fsx.NewMem()
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(err)
 	blocks := f.engine().Ledger().Blocks
 	id, count, _ := blocks.SealedOf("long", 0)
@@ -274,7 +277,7 @@ func TestStubNeedsItsRecord(t *testing.T) {
 		f.Must(g.Disk.Remove(folder + block.SealedFile(id)))
 		vaulttest.WritePlain(t, g.Disk, folder+block.StubFile(id), st.Text(), false)
 		g.open()
-		if _, err := retentiontest.Get(g.Vault.View(), "kept/0"); !errors.Is(err, graven.ErrDamaged) || errors.Is(err, retention.ErrErased) {
+		if _, err := retentiontest.Get(g.Vault.View(), "kept/0"); !errors.Is(err, base.ErrDamaged) || errors.Is(err, retention.ErrErased) {
 			t.Errorf("a read gives %v", err)
 		}
 		if found := g.findings(); len(found) != 1 || found[0].File != block.StubFile(id) {
@@ -283,13 +286,13 @@ func TestStubNeedsItsRecord(t *testing.T) {
 		if found := g.scrub(); len(found) != 1 {
 			t.Errorf("the scrub finds %v", found)
 		}
-		if _, err := g.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{LedgerOnly: true}); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := backup.Run(ctx, g.Store, "main", fsx.NewMem(), backup.Options{}); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("a backup gives %v", err)
 		}
-		if err := g.syncTo(g.on(fsx.NewMem())); !errors.Is(err, graven.ErrDamaged) {
+		if err := g.syncTo(g.on(fsx.NewMem())); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("a sync gives %v", err)
 		}
-		g.repair(backup)
+		g.repair(saved)
 		g.sound()
 	}
 }

@@ -255,7 +255,7 @@ func (d *run) hide(ctx context.Context, hidings []*hiding) error {
 		}
 	}
 	tx, since := &vault.Tx{Actor: d.request.Actor, Sign: d.request.Sign}, hidings[0].since
-	retentionadmin.RequireRules(tx, since, versions)
+	retentionadmin.RequireRules(tx, since, versions...)
 	tx.In(record.SpaceSystem)
 	tx.RequireUnchanged([]byte(retain.LifecycleKey), []byte(retain.LifecycleKey+"\x00"), since)
 	tx.In(record.SpaceHidden)

@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/s3/object"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
@@ -93,13 +95,15 @@ func (h *history) class(c retention.Class) {
 
 func (h *history) bind(c retention.Class) {
 	h.class(c)
-	_, err := h.Vault.Retention().Bind(ctx, retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: "bound/"}, Class: c.Name}, retentiontest.By)
+	_, err := retentionadmin.New(h.Vault).Bind(ctx, retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: "bound/"}, Class: c.Name}, retentiontest.By)
 	h.Must(err)
 }
 
 func (h *history) lifecycle(rule retention.PruneRule) {
 	h.bucket = true
-	h.commit(func(_ *object.Bucket, tx *graven.Tx) error { return tx.SetPruneRules([]retention.PruneRule{rule}) })
+	h.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+		return retentionadmin.SetPruneRules(tx, []retention.PruneRule{rule})
+	})
 }
 
 func (h *history) step() {
@@ -149,13 +153,13 @@ func (h *history) changeRule(key string) {
 	h.Clock.Pass(time.Minute)
 	h.written++
 	if h.random.IntN(2) == 0 {
-		_, err := h.Vault.Retention().Extend(ctx, h.someScope(key), h.Clock.Now().Add(2*day), retentiontest.By)
+		_, err := retentionadmin.New(h.Vault).Extend(ctx, h.someScope(key), h.Clock.Now().Add(2*day), retentiontest.By)
 		h.Must(err)
 		return
 	}
 	name := fmt.Sprint("new-", h.written)
 	h.Class(name, "1d", retention.Governance, true)
-	_, err := h.Vault.Retention().Bind(ctx, retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: name}, Class: name}, retentiontest.By)
+	_, err := retentionadmin.New(h.Vault).Bind(ctx, retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: name}, Class: name}, retentiontest.By)
 	h.Must(err)
 }
 
@@ -165,7 +169,7 @@ func (h *history) toggleHold(key string) {
 		h.hold(scope.Kind, scope.Value)
 		return
 	}
-	_, err := h.Vault.Retention().ReleaseHold(ctx, "case", nil, retentiontest.By)
+	_, err := retentionadmin.New(h.Vault).ReleaseHold(ctx, "case", nil, retentiontest.By)
 	h.Must(err)
 }
 
@@ -186,9 +190,9 @@ func (h *history) write(key string) {
 	case h.bucket && class != "people":
 		h.putObject(key, value, retention.Lock{})
 	case strings.HasPrefix(class, "bound"):
-		h.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-			tx.Put([]byte("bound/"+key), graven.Bytes(value[:1000]), graven.PutOptions{})
-			tx.Put([]byte("unbound/"+key), graven.Bytes(nil), graven.PutOptions{})
+		h.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+			tx.Put([]byte("bound/"+key), vault.Bytes(value[:1000]), vault.PutOptions{})
+			tx.Put([]byte("unbound/"+key), vault.Bytes(nil), vault.PutOptions{})
 			return nil
 		})
 	case class == "people":
@@ -204,23 +208,23 @@ func (h *history) changeObject(key string) {
 	newest, _ := h.Vault.View().Get([]byte(key)) // it may be deleted
 	switch n := h.random.IntN(3); {
 	case n == 0 && current.Seq != 0:
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		tx.In(record.SpaceHidden)
-		tx.Put(retain.HiddenKey([]byte(key), current.N), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put(retain.HiddenKey([]byte(key), current.N), vault.Bytes(nil), vault.PutOptions{})
 		_, err := h.Vault.Commit(ctx, tx)
 		h.Must(err)
 	case n == 1 && current.Live && current.Seq == newest.Seq && len(h.classes) <= 4 && !slices.Contains(h.classes, "people"):
 		h.tag(key, fmt.Sprint(h.written))
 	default:
-		h.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte(key), nil) })
+		h.commit(func(b *object.Bucket, tx *vault.Tx) error { return b.Deletion(tx).Mark([]byte(key), nil) })
 	}
 }
 
 // endPeriod does what the values of a class wait for.
 func (h *history) endPeriod(key string) {
-	switch admin := h.Vault.Retention(); h.classes[max(0, len(h.classes)-1-h.random.IntN(3))] {
+	switch admin := disposal.RetentionOf(h.Vault); h.classes[max(0, len(h.classes)-1-h.random.IntN(3))] {
 	case "people":
-		if _, err := admin.Shred(ctx, retention.ShredRequest{DataSubject: max(key, "k1"), Partial: true, Change: retentiontest.By}); !errors.Is(err, graven.ErrNotFound) && !errors.Is(err, graven.ErrRetained) {
+		if _, err := admin.Shred(ctx, retention.ShredRequest{DataSubject: max(key, "k1"), Partial: true, Change: retentiontest.By}); !errors.Is(err, base.ErrNotFound) && !errors.Is(err, retention.ErrRetained) {
 			h.Must(err)
 		}
 	case "event":
@@ -275,7 +279,7 @@ func TestPlanFindsRareCauses(t *testing.T) {
 			for i := range retain.Window {
 				f.put("bob", text("bob", i), "people", "bob")
 			}
-			_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "ann", Change: retentiontest.By})
+			_, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: "ann", Change: retentiontest.By})
 			f.Must(err)
 		},
 		"a moved value": func(f *fixture) {
@@ -290,7 +294,7 @@ func TestPlanFindsRareCauses(t *testing.T) {
 			*f = *newFixture(f.T)
 			(&history{fixture: f}).class(retention.Class{Name: "drafts", PruneAfter: oneDay})
 			f.put("a", text("old", 3000), "drafts", "")
-			f.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte("a"), nil) })
+			f.commit(func(b *object.Bucket, tx *vault.Tx) error { return b.Deletion(tx).Mark([]byte("a"), nil) })
 			f.Clock.Pass(2 * day)
 			f.dispose(false)
 			f.put("b", text("old", 3000), "drafts", "")

@@ -10,13 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
@@ -47,7 +49,7 @@ func fixtureWithWAL(t testing.TB, walBytes int64) *fixture {
 	f := &fixture{&retentiontest.Fixture{T: t, Disk: fsx.NewMem(), Clock: retentiontest.NewClock()}, map[string][]byte{}, walBytes}
 	s, err := store.Create(ctx, f.host(), base.CreateOptions{Genesis: small}, f.options(), scrub.New)
 	f.Must(err)
-	f.use((*graven.Store)(s))
+	f.use((*store.Store)(s))
 	return f
 }
 
@@ -67,7 +69,7 @@ func (f *fixture) Reopen() {
 	f.open()
 }
 
-func (f *fixture) use(s *graven.Store) {
+func (f *fixture) use(s *store.Store) {
 	f.T.Helper()
 	f.T.Cleanup(func() { _ = s.Close() }) // the test may have closed it
 	v, err := s.Vault(ctx, "main")
@@ -84,7 +86,7 @@ func (f *fixture) open() *fixture {
 	f.T.Helper()
 	s, err := store.Open(ctx, f.host(), f.options(), scrub.New)
 	f.Must(err)
-	f.use((*graven.Store)(s))
+	f.use((*store.Store)(s))
 	return f
 }
 
@@ -122,13 +124,13 @@ func (f *fixture) close(class string) {
 
 func (f *fixture) hold(kind retention.ScopeKind, value string) {
 	f.T.Helper()
-	_, err := f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: kind, Value: value}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: kind, Value: value}, retentiontest.By)
 	f.Must(err)
 }
 
 func (f *fixture) dispose(dryRun bool) *retention.DisposeReport {
 	f.T.Helper()
-	r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{DryRun: dryRun, Change: retentiontest.By})
+	r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{DryRun: dryRun, Change: retentiontest.By})
 	f.Must(err)
 	return r
 }
@@ -153,7 +155,7 @@ func (f *fixture) mismatch() error {
 	for key, want := range f.values {
 		got, err := retentiontest.Get(f.Vault.View(), key)
 		if strings.HasPrefix(key, "gone/") {
-			if !errors.Is(err, retention.ErrErased) || errors.Is(err, graven.ErrDamaged) {
+			if !errors.Is(err, retention.ErrErased) || errors.Is(err, base.ErrDamaged) {
 				return fmt.Errorf("%s gives %d bytes and %v, expected that it is erased", key, len(got), err)
 			}
 		} else if err != nil || !bytes.Equal(got, want) {
@@ -163,9 +165,9 @@ func (f *fixture) mismatch() error {
 	return nil
 }
 
-func (f *fixture) findings() []graven.Finding {
+func (f *fixture) findings() []base.Finding {
 	f.T.Helper()
-	r, err := f.Store.Check(ctx, "main", graven.CheckOptions{})
+	r, err := check.Run(ctx, f.Store, "main", check.Options{})
 	f.Must(err)
 	return r.Findings
 }

@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/s3/object"
 	"graven/internal/testkit/retentiontest"
 )
@@ -25,8 +27,8 @@ func TestExpirationVector(t *testing.T) {
 // lapsing returns a vault whose rules delete every key after a day.
 func lapsing(t *testing.T) *fixture {
 	f := newFixture(t)
-	f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-		return tx.SetPruneRules([]retention.PruneRule{{Prefix: "r", ExpireDays: 9}, {ExpireDays: 1}})
+	f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+		return retentionadmin.SetPruneRules(tx, []retention.PruneRule{{Prefix: "r", ExpireDays: 9}, {ExpireDays: 1}})
 	})
 	if policy, _ := f.Vault.Policy(); !slices.Contains(policy.Features, retain.MoveFeature) {
 		t.Fatalf("the policy has only the features %q", policy.Features)
@@ -53,8 +55,8 @@ func TestExpirationLeavesWhatMustStayCurrent(t *testing.T) {
 		f.Put(key, []byte(key), "", "")
 	}
 	locked := f.putObject("locked", []byte("v"), retention.Lock{Mode: retention.Compliance, Until: f.Clock.Now().Add(9 * day)})
-	f.hide("restored", f.commit(func(b *object.Bucket, tx *graven.Tx) error {
-		tx.Put([]byte(".graven-meta.00000001"), graven.Bytes(nil), graven.PutOptions{Type: "application/vnd.graven.tree+jsonl"})
+	f.hide("restored", f.commit(func(b *object.Bucket, tx *vault.Tx) error {
+		tx.Put([]byte(".graven-meta.00000001"), vault.Bytes(nil), vault.PutOptions{Type: "application/vnd.graven.tree+jsonl"})
 		return b.Deletion(tx).Mark([]byte("restored"), nil)
 	}))
 	f.Clock.SetWrong(2 * day)
@@ -96,7 +98,7 @@ func expectSpared(t *testing.T, change func(f *fixture, current uint64)) {
 	}
 	f.Clock.Pass(2 * day)
 	meanwhile := whilePlanning{ctx, sync.OnceFunc(func() { change(f, current) })}
-	r, err := f.Vault.Retention().Dispose(meanwhile, retention.DisposeRequest{Change: retentiontest.By})
+	r, err := disposal.RetentionOf(f.Vault).Dispose(meanwhile, retention.DisposeRequest{Change: retentiontest.By})
 	f.Must(err)
 	if r.Deleted != 1 {
 		t.Errorf("%d objects were deleted, expected 1", r.Deleted)
@@ -127,8 +129,8 @@ func TestExpirationSparesAnObjectWhoseVersionIsHiddenMeanwhile(t *testing.T) {
 
 func TestExpirationSparesAnObjectWhoseRuleIsRemovedMeanwhile(t *testing.T) {
 	expectSpared(t, func(f *fixture, _ uint64) {
-		f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-			return tx.SetPruneRules([]retention.PruneRule{{Prefix: "idle", ExpireDays: 1}})
+		f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+			return retentionadmin.SetPruneRules(tx, []retention.PruneRule{{Prefix: "idle", ExpireDays: 1}})
 		})
 	})
 }
@@ -139,7 +141,7 @@ func TestExpirationOfOneClassSparesTheOthers(t *testing.T) {
 	f.Put("inside", []byte("a"), "chosen", "")
 	f.Put("outside", []byte("b"), "", "")
 	f.Clock.Pass(2 * day)
-	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Class: "chosen", Change: retentiontest.By})
+	_, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Class: "chosen", Change: retentiontest.By})
 	f.Must(err)
 	f.expectCurrent(false, "inside")
 	f.expectCurrent(true, "outside")

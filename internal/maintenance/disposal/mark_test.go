@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/vaulttest"
@@ -94,7 +94,7 @@ func TestADisposalRemovesTheBlocksThatACopyHasKept(t *testing.T) {
 	f, blocks := manyDisposed(t)
 	names := slices.Sorted(maps.Keys(blocks))
 	for way, c := range map[string]struct {
-		disk graven.Disk
+		disk fsx.Disk
 		kept []string
 	}{
 		"two blocks in another folder":  {copiedFolder{Mem: f.Disk.(*fsx.Mem).Clone()}, []string{names[0], names[len(names)-1]}},
@@ -120,7 +120,7 @@ func TestABlockThatComesBackIsRemovedAgain(t *testing.T) {
 			f.Must(f.Store.Close())
 			s, v := vaulttest.OpenScrubbed(t, f.Disk, vaulttest.NewScriptClock(), vaulttest.ScriptOptions())
 			vaulttest.ScrubOnce(t, v)
-			f.use((*graven.Store)(s))
+			f.use((*store.Store)(s))
 		},
 	}
 	for way, remove := range ways {

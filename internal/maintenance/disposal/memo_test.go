@@ -10,10 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
@@ -74,7 +76,7 @@ func TestAWrongMemoDoesNotOutliveAMonth(t *testing.T) {
 func TestARebuildEndsAWrongMemo(t *testing.T) {
 	f := withKeptBlocks(t)
 	f.falsify(`"blocks":.*`, `"blocks":[]}`)
-	f.Must(errorOf(f.Vault.Check(ctx, graven.CheckOptions{Rebuild: true}, func(found graven.Finding) { t.Error(found) })))
+	f.Must(errorOf(check.Live(ctx, f.Vault, check.Options{Rebuild: true}, func(found base.Finding) { t.Error(found) })))
 	f.bothPlans(retention.DisposeRequest{})
 }
 
@@ -99,10 +101,10 @@ func TestScheduledShredsMissNoKey(t *testing.T) {
 			f.hold(retention.OfPrefix, "k")
 			held = true
 		case n < 14 && held:
-			f.Must(errorOf(f.Vault.Retention().ReleaseHold(ctx, "case", nil, retentiontest.By)))
+			f.Must(errorOf(retentionadmin.New(f.Vault).ReleaseHold(ctx, "case", nil, retentiontest.By)))
 			held = false
 		default:
-			f.Must(errorOf(f.Vault.Retention().Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By})))
+			f.Must(errorOf(retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By})))
 			erased += f.requireShredded(live, period, held)
 		}
 	}

@@ -5,12 +5,13 @@ import (
 
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
 func (f *fixture) shred(subject string) {
 	f.T.Helper()
-	_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
+	_, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
 	f.Must(err)
 }
 
@@ -52,7 +53,7 @@ func TestAKeptBlockIsReadAgainOnlyForACause(t *testing.T) {
 		"a hold":          {func(f *fixture) { f.hold(retention.OfKey, "bob") }, 1},
 		"a month":         {func(f *fixture) { f.Clock.Pass(30 * day); f.put("other", nil, "", "") }, 3},
 		"a release": {func(f *fixture) {
-			_, err := f.Vault.Retention().ReleaseHold(ctx, "case", nil, retentiontest.By)
+			_, err := retentionadmin.New(f.Vault).ReleaseHold(ctx, "case", nil, retentiontest.By)
 			f.Must(err)
 		}, 1},
 	} {

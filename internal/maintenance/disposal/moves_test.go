@@ -12,13 +12,16 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
 	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/server/s3/object"
 	"graven/internal/storage/fsx"
@@ -32,14 +35,14 @@ func roomy(t testing.TB, runRecords uint64) *fixture {
 	f := &fixture{&retentiontest.Fixture{T: t, Disk: fsx.NewMem(), Clock: retentiontest.NewClock()}, map[string][]byte{}, 64 << 10}
 	s, err := store.Create(ctx, f.host(), base.CreateOptions{Genesis: func(g *record.Genesis) { g.RunRecords = runRecords }}, f.options(), scrub.New)
 	f.Must(err)
-	f.use((*graven.Store)(s))
+	f.use((*store.Store)(s))
 	return f
 }
 
 // pruneDaily makes the default class prune, and leaves its facts in the open block.
 func (f *fixture) pruneDaily() *fixture {
-	f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-		return tx.SetPruneRules([]retention.PruneRule{{After: retention.Period{Seconds: 86400}}})
+	f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+		return retentionadmin.SetPruneRules(tx, []retention.PruneRule{{After: retention.Period{Seconds: 86400}}})
 	})
 	return f
 }
@@ -74,7 +77,7 @@ func (f *fixture) disposeAsPlanned() (moved uint64) {
 }
 
 func (f *fixture) tag(key, value string) {
-	f.commit(func(b *object.Bucket, tx *graven.Tx) error {
+	f.commit(func(b *object.Bucket, tx *vault.Tx) error {
 		e, err := f.Vault.View().Get([]byte(key))
 		f.Must(err)
 		p, err := b.Protection(e)
@@ -113,7 +116,7 @@ func TestSpaceComesBack(t *testing.T) {
 			tags[key] = fmt.Sprintf("(tag %d %d)", round, i)
 			f.tag(key, "shared by all")
 			f.tag(key, tags[key])
-			file, err := f.Vault.View().ProveKey([]byte(key))
+			file, err := prove.Key(f.Vault.View(), []byte(key))
 			f.Must(err)
 			proofs = append(proofs, file)
 		}
@@ -190,19 +193,19 @@ func (f *fixture) movedAndRewritten() {
 	}
 }
 
-func (f *fixture) salvaged(backup fsx.Disk) *fixture {
+func (f *fixture) salvaged(saved fsx.Disk) *fixture {
 	f.T.Helper()
 	restored := f.on(fsx.NewMem())
-	s, err := graven.OpenForRestore(ctx, restored.Host(), graven.Options{})
+	s, err := store.OpenForRestore(ctx, restored.Host(), base.Options{}, scrub.New)
 	f.Must(err)
-	_, err = s.Restore(ctx, graven.BackupIn(backup), graven.RestoreOptions{Salvage: true})
+	_, err = backup.Restore(ctx, s, backup.In(saved), backup.RestoreOptions{Salvage: true})
 	f.Must(errors.Join(err, s.Close()))
 	return restored.open()
 }
 
 func (f *fixture) expectDamaged(key string) {
 	f.T.Helper()
-	if _, err := retentiontest.Get(f.Vault.View(), key); !errors.Is(err, graven.ErrDamaged) || errors.Is(err, retention.ErrErased) {
+	if _, err := retentiontest.Get(f.Vault.View(), key); !errors.Is(err, base.ErrDamaged) || errors.Is(err, retention.ErrErased) {
 		f.T.Fatalf("%s gives %v, expected damage", key, err)
 	}
 }
@@ -222,15 +225,15 @@ func TestEveryCopyOfTheVaultFollowsMoves(t *testing.T) {
 	r := &vaulttest.Replica{Script: &vaulttest.Script{T: t}, Log: log, Mem: f.Disk.(*fsx.Mem).Clone(), Part: &vaulttest.Part{Log: log}}
 	r.Part.All = []*vaulttest.Replica{r}
 	old := f.open().crowd()
-	early, fresh, replica, backup := f.on(fsx.NewMem()), f.on(fsx.NewMem()), f.on(r.Mem), fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	early, fresh, replica, saved := f.on(fsx.NewMem()), f.on(fsx.NewMem()), f.on(r.Mem), fsx.NewMem()
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(errors.Join(err, f.syncTo(early)))
 	f.movedAndRewritten()
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	_, err = backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(errors.Join(err, f.syncTo(early), f.syncTo(fresh), r.Open()))
 	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
-	replica.use((*graven.Store)(r.Store))
-	for _, g := range []*fixture{f.withoutIndex(), early, fresh, replica, f.on(vaulttest.MustRestore(t, backup)).open(), f.salvaged(backup)} {
+	replica.use((*store.Store)(r.Store))
+	for _, g := range []*fixture{f.withoutIndex(), early, fresh, replica, f.on(vaulttest.MustRestore(t, saved)).open(), f.salvaged(saved)} {
 		g.sound()
 		g.expectErased("old", old, true)
 	}
@@ -260,12 +263,12 @@ func TestEveryCopyOfTheVaultTakesStubsOfAnySize(t *testing.T) {
 	if stubs := f.files("blocks/disposed/"); len(stubs) < 30 {
 		t.Fatalf("only %d blocks were disposed of", len(stubs))
 	}
-	mirror, replica, backup := f.on(fsx.NewMem()), f.on(r.Mem), fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	mirror, replica, saved := f.on(fsx.NewMem()), f.on(r.Mem), fsx.NewMem()
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(errors.Join(err, f.syncTo(mirror), r.Open()))
 	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
-	replica.use((*graven.Store)(r.Store))
-	for _, g := range []*fixture{f.withoutIndex(), mirror, replica, f.on(vaulttest.MustRestore(t, backup)).open(), f.salvaged(backup)} {
+	replica.use((*store.Store)(r.Store))
+	for _, g := range []*fixture{f.withoutIndex(), mirror, replica, f.on(vaulttest.MustRestore(t, saved)).open(), f.salvaged(saved)} {
 		g.sound()
 	}
 }
@@ -273,10 +276,10 @@ func TestEveryCopyOfTheVaultTakesStubsOfAnySize(t *testing.T) {
 func TestRepairFromABackupBeforeTheMove(t *testing.T) {
 	f, whileOpen, whileSealed := roomy(t, 16).pruneDaily(), fsx.NewMem(), fsx.NewMem()
 	f.put("early", text("early", 500), "", "")
-	_, err := f.Store.Backup(ctx, "main", whileOpen, graven.BackupOptions{LedgerOnly: true})
+	_, err := backup.Run(ctx, f.Store, "main", whileOpen, backup.Options{})
 	f.Must(err)
 	f.crowd()
-	_, err = f.Store.Backup(ctx, "main", whileSealed, graven.BackupOptions{LedgerOnly: true})
+	_, err = backup.Run(ctx, f.Store, "main", whileSealed, backup.Options{})
 	f.Must(err)
 	f.dispose(false)
 	for key, backup := range map[string]fsx.Disk{"early": whileOpen, "kept": whileSealed} {
@@ -307,10 +310,10 @@ func TestADryRunWarnsOfAFullDisk(t *testing.T) {
 }
 
 func TestALostSurvivorIsDamage(t *testing.T) {
-	f, backup := roomy(t, 16).pruneDaily(), fsx.NewMem()
+	f, saved := roomy(t, 16).pruneDaily(), fsx.NewMem()
 	f.crowd()
 	f.dispose(false)
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(errors.Join(err, f.Store.Close(), f.Disk.Remove(f.blockWith(f.values["kept"]))))
 	damaged := f.Disk.(*fsx.Mem).Clone()
 	f.open().expectDamaged("kept")
@@ -318,12 +321,12 @@ func TestALostSurvivorIsDamage(t *testing.T) {
 	if len(f.findings()) == 0 {
 		t.Error("the check finds nothing")
 	}
-	f.repair(backup)
+	f.repair(saved)
 	f.sound()
 
 	for _, lost := range [][]byte{f.values["kept"], []byte(`"moved":`)} {
-		f.Must(backup.Remove(f.on(backup).blockWith(lost)))
-		g := f.salvaged(backup)
+		f.Must(saved.Remove(f.on(saved).blockWith(lost)))
+		g := f.salvaged(saved)
 		g.expectDamaged("kept")
 		g.expectErased("old", g.Vault.View().Seq(), false)
 	}
@@ -345,7 +348,7 @@ func TestAnotherProcessFollowsAMove(t *testing.T) {
 	old := f.crowd()
 	f.Reopen()
 	reader := f.on(f.Disk)
-	reader.Options = graven.Options{ReadOnly: true}
+	reader.Options = base.Options{ReadOnly: true}
 	reader.open()
 	f.dispose(false)
 	reader.expectErased("old", old, true)
@@ -443,7 +446,7 @@ func TestADisposalDoesNotSwitchMovesOn(t *testing.T) {
 	moving := func(id record.ID) error {
 		return f.forge("secret", 0, func(d *retain.Disposal) { d.Moved = retain.MovedOf(id) })
 	}
-	if err := moving(e.Value); !errors.Is(err, graven.ErrDenied) {
+	if err := moving(e.Value); !errors.Is(err, base.ErrDenied) {
 		t.Fatalf("a move without the feature gives %v", err)
 	}
 	f.pruneDaily()

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
 	"graven/internal/testkit/retentiontest"
@@ -32,10 +32,10 @@ func (f *fixture) diskUse() (n int64) {
 }
 
 func (f *fixture) putMany(count, size int, prefix string) {
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for i := range count {
 		key := fmt.Sprint(prefix, i)
-		tx.Put([]byte(key), graven.Bytes(text(fmt.Sprint(i, size, prefix), size)), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes(text(fmt.Sprint(i, size, prefix), size)), vault.PutOptions{})
 	}
 	_, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)
@@ -96,11 +96,11 @@ func TestReportsCountEvents(t *testing.T) {
 			{v2 + "; gzip=1", []byte("not\ngzip\n")},
 			{"application/vnd.graven.events.v9", []byte("a\nlater\nformat\n")},
 		} {
-			tx := &graven.Tx{Class: class}
+			tx := &vault.Tx{Class: class}
 			key := (&events.Batch{Stream: class, Hour: hour, Arrived: hour}).Key(fmt.Sprint(i, "_u0y0z0"))
 			value, err := f.Vault.StageBytes(ctx, batch.value, class)
 			f.Must(err)
-			tx.Put(key, value, graven.PutOptions{Type: batch.mediaType})
+			tx.Put(key, value, vault.PutOptions{Type: batch.mediaType})
 			_, err = f.Vault.Commit(ctx, tx)
 			f.Must(err)
 		}

@@ -7,8 +7,11 @@ import (
 	"slices"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/s3/object"
 	"graven/internal/testkit/retentiontest"
 )
@@ -36,7 +39,7 @@ func TestBytesWrittenMeanwhileDropOut(t *testing.T) {
 	f.put("cache", text("last", 3000), "", "")
 	f.Clock.Pass(2 * day)
 	again := 0
-	r, err := f.Vault.Retention().Dispose(meanwhile{ctx, func() {
+	r, err := disposal.RetentionOf(f.Vault).Dispose(meanwhile{ctx, func() {
 		if again < busy {
 			f.put(fmt.Sprint("again/", again), text(fmt.Sprint(again), 3000), "", "")
 			again++
@@ -55,11 +58,11 @@ func TestBytesWrittenMeanwhileDropOut(t *testing.T) {
 
 func TestMarkerGoesWithItsVersions(t *testing.T) {
 	f := pruning(t, false)
-	f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-		return tx.SetPruneRules([]retention.PruneRule{{Markers: true}})
+	f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+		return retentionadmin.SetPruneRules(tx, []retention.PruneRule{{Markers: true}})
 	})
 	seq := f.putObject("a", text("a", 3000), retention.Lock{})
-	f.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte("a"), nil) })
+	f.commit(func(b *object.Bucket, tx *vault.Tx) error { return b.Deletion(tx).Mark([]byte("a"), nil) })
 	f.Clock.Pass(2 * day)
 	plan, done := f.dispose(true), f.dispose(false)
 	if plan.Expired != 2 || done.Expired != 2 || plan.Freed != done.Freed {
@@ -70,8 +73,8 @@ func TestMarkerGoesWithItsVersions(t *testing.T) {
 
 func TestRemovingAMarkerRestartsNoDelay(t *testing.T) {
 	f := roomy(t, 16)
-	f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-		return tx.SetPruneRules([]retention.PruneRule{{After: retention.Period{Seconds: 10 * 86400}, Markers: true}})
+	f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+		return retentionadmin.SetPruneRules(tx, []retention.PruneRule{{After: retention.Period{Seconds: 10 * 86400}, Markers: true}})
 	})
 	seqs := map[string]uint64{}
 	for key, size := range map[string]int{"early": 5000, "late": 60_000, "revived": 100} {
@@ -79,7 +82,7 @@ func TestRemovingAMarkerRestartsNoDelay(t *testing.T) {
 	}
 	mark := func(key string) uint64 {
 		delete(f.values, key)
-		return f.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte(key), nil) })
+		return f.commit(func(b *object.Bucket, tx *vault.Tx) error { return b.Deletion(tx).Mark([]byte(key), nil) })
 	}
 	mark("early")
 	f.hide("revived", mark("revived"))
@@ -120,14 +123,14 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 }
 
 // expectAnswers requires that all ways to ask about a version name the record that erased it, or none for 0.
-func (f *fixture) expectAnswers(e graven.Entry, erasedBy uint64) {
+func (f *fixture) expectAnswers(e ledger.Entry, erasedBy uint64) {
 	f.T.Helper()
 	w := f.Vault.View()
 	ops, err := w.Ops(e.Seq)
 	f.Must(err)
-	where, err := w.Locate(e)
+	where, err := w.LocateEntry(e)
 	f.Must(err)
-	answers := map[string]error{"ReadValues": w.ReadValues([]graven.Entry{e}, func(int, []byte) error { return nil }), "Locate": nil}
+	answers := map[string]error{"ReadValues": w.ReadValues([]ledger.Entry{e}, func(int, []byte) error { return nil }), "Locate": nil}
 	_, answers["Value"] = w.Value(e)
 	_, answers["ValueAt"] = w.ValueAt(e.Seq, &ops[0])
 	if where.State != retention.Readable {

@@ -11,11 +11,16 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server/s3/object"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
@@ -31,9 +36,9 @@ func pruning(t testing.TB, encrypt bool) *fixture {
 	return f
 }
 
-func (f *fixture) commit(plan func(*object.Bucket, *graven.Tx) error) uint64 {
+func (f *fixture) commit(plan func(*object.Bucket, *vault.Tx) error) uint64 {
 	f.T.Helper()
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	f.Must(plan(object.Open(f.Vault), tx))
 	r, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)
@@ -47,14 +52,14 @@ func (f *fixture) putObject(key string, value []byte, lock retention.Lock) uint6
 	f.Must(err)
 	defer c.Discard()
 	f.values[key] = value
-	return f.commit(func(b *object.Bucket, tx *graven.Tx) error {
+	return f.commit(func(b *object.Bucket, tx *vault.Tx) error {
 		return b.Put(tx, &object.Put{Key: []byte(key), Content: c, Lock: lock, Meta: object.Meta{Size: int64(len(value)), ETag: c.ID().Hex()}})
 	})
 }
 
 func (f *fixture) hide(key string, seq uint64) {
 	f.T.Helper()
-	f.commit(func(b *object.Bucket, tx *graven.Tx) error {
+	f.commit(func(b *object.Bucket, tx *vault.Tx) error {
 		d := b.Deletion(tx)
 		_, err := d.Hide([]byte(key), seq, nil, false)
 		return errors.Join(err, d.Finish())
@@ -91,7 +96,7 @@ func TestPruningWaitsForEveryRule(t *testing.T) {
 		f.putObject("twin", text("same", 3000), retention.Lock{})
 		f.hide("restored", f.putObject("restored", text("mistake", 10), retention.Lock{}))
 		f.hide("hidden", first["hidden"])
-		f.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte("deleted"), nil) })
+		f.commit(func(b *object.Bucket, tx *vault.Tx) error { return b.Deletion(tx).Mark([]byte("deleted"), nil) })
 		f.hold(retention.OfKey, "held")
 		if f.Clock.Pass(day - time.Second); len(f.dispose(false).Disposed) > 0 {
 			t.Fatal("a block went before the period ended")
@@ -126,13 +131,13 @@ func TestRulesForPrefixes(t *testing.T) {
 		other = append(other, f.putObject("other", text(fmt.Sprint("other", i), 2000), retention.Lock{}))
 	}
 	f.putObject("tmp/a", text("tmp", 2000), retention.Lock{})
-	f.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte("tmp/a"), nil) })
+	f.commit(func(b *object.Bucket, tx *vault.Tx) error { return b.Deletion(tx).Mark([]byte("tmp/a"), nil) })
 	if f.Clock.Pass(2 * day); len(f.dispose(false).Disposed) > 0 {
 		t.Fatal("a block went without a rule")
 	}
-	f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
+	f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
 		after := retention.Period{Seconds: 86400}
-		return tx.SetPruneRules([]retention.PruneRule{{Prefix: "logs/", After: after, Newer: 1}, {Prefix: "tmp/", After: after, Markers: true}})
+		return retentionadmin.SetPruneRules(tx, []retention.PruneRule{{Prefix: "logs/", After: after, Newer: 1}, {Prefix: "tmp/", After: after, Markers: true}})
 	})
 	f.dispose(false)
 	for i := range 4 {
@@ -146,8 +151,8 @@ func TestRulesForPrefixes(t *testing.T) {
 
 func TestAClassPrunesNothingThatAPrefixKeeps(t *testing.T) {
 	f := pruning(t, false)
-	f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-		return tx.SetPruneRules([]retention.PruneRule{{Prefix: "keep/", After: retention.Period{Months: 12}}, {Markers: true}})
+	f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+		return retentionadmin.SetPruneRules(tx, []retention.PruneRule{{Prefix: "keep/", After: retention.Period{Months: 12}}, {Markers: true}})
 	})
 	first := map[string]uint64{}
 	for _, key := range []string{"keep/a", "other"} {
@@ -211,7 +216,7 @@ func TestTheRuleKeepsWhatIsCurrent(t *testing.T) {
 		_, scanned := facts.Classes.Judge(logOnly{log}, &judged)
 		_, committed := f.engine().Commit(ctx, tx)
 		if refused := keep != nil; errors.Is(outdated, retain.ErrOutdated) != refused || errors.As(scanned, new(*retain.Breach)) != refused ||
-			errors.Is(committed, graven.ErrDenied) != refused || !refused && errors.Join(outdated, scanned, committed) != nil {
+			errors.Is(committed, base.ErrDenied) != refused || !refused && errors.Join(outdated, scanned, committed) != nil {
 			t.Errorf("with %s: the verdict gives %v, a scan %v, and the commit %v", name, outdated, scanned, committed)
 		}
 	}
@@ -247,18 +252,18 @@ func TestPrunedBytesCanBeWrittenAgain(t *testing.T) {
 	f := rewritten(t)
 	f.sound()
 	for _, key := range []string{"small", "large"} {
-		if versions, err := f.Vault.Retention().Show(ctx, []byte(key)); err != nil || versions[0].Erased != nil {
+		if versions, err := retentionadmin.New(f.Vault).Show(ctx, []byte(key)); err != nil || versions[0].Erased != nil {
 			t.Errorf("%s: %+v, %v", key, versions, err)
 		}
 	}
 	f.Reopen()
 	f.sound()
-	mirror, backup := f.on(fsx.NewMem()), fsx.NewMem()
+	mirror, saved := f.on(fsx.NewMem()), fsx.NewMem()
 	f.Must(f.syncTo(mirror))
 	mirror.sound()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(err)
-	f.on(vaulttest.MustRestore(t, backup)).open().sound()
+	f.on(vaulttest.MustRestore(t, saved)).open().sound()
 
 	need(t, "sh", "basenc", "python3")
 	f.Must(f.Store.Close())
@@ -291,10 +296,10 @@ func TestAMissingCopyIsDamageAndNoErasure(t *testing.T) {
 	}
 	f.Reopen()
 	for _, key := range []string{"small", "large"} {
-		if _, err := retentiontest.Get(f.Vault.View(), key); !errors.Is(err, graven.ErrDamaged) || errors.Is(err, retention.ErrErased) {
+		if _, err := retentiontest.Get(f.Vault.View(), key); !errors.Is(err, base.ErrDamaged) || errors.Is(err, retention.ErrErased) {
 			t.Errorf("reading %s: %v", key, err)
 		}
-		if versions, err := f.Vault.Retention().Show(ctx, []byte(key)); err != nil || versions[0].State != retention.Missing || versions[0].Erased != nil {
+		if versions, err := retentionadmin.New(f.Vault).Show(ctx, []byte(key)); err != nil || versions[0].State != retention.Missing || versions[0].Erased != nil {
 			t.Errorf("showing %s: %+v, %v", key, versions, err)
 		}
 	}
@@ -302,13 +307,13 @@ func TestAMissingCopyIsDamageAndNoErasure(t *testing.T) {
 
 func TestSalvageFindsCopies(t *testing.T) {
 	f := rewritten(t)
-	backup := fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
-	f.Must(errors.Join(err, backup.Remove("backup.txt")))
+	saved := fsx.NewMem()
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
+	f.Must(errors.Join(err, saved.Remove("backup.txt")))
 	restored := f.on(fsx.NewMem())
-	s, err := graven.OpenForRestore(ctx, restored.Host(), graven.Options{})
+	s, err := store.OpenForRestore(ctx, restored.Host(), base.Options{}, scrub.New)
 	f.Must(err)
-	_, err = s.Restore(ctx, graven.BackupIn(backup), graven.RestoreOptions{Salvage: true})
+	_, err = backup.Restore(ctx, s, backup.In(saved), backup.RestoreOptions{Salvage: true})
 	f.Must(errors.Join(err, s.Close()))
 	restored.open().sound()
 }
@@ -321,9 +326,9 @@ func TestAValueThatWasPrunedAfterItsStagingIsRefused(t *testing.T) {
 	f.Must(err)
 	f.Clock.Pass(2 * day)
 	f.dispose(false)
-	tx := &graven.Tx{}
-	tx.Put([]byte("k"), staged, graven.PutOptions{})
-	if _, err := f.Vault.Commit(ctx, tx); !errors.Is(err, graven.ErrBusy) {
+	tx := &vault.Tx{}
+	tx.Put([]byte("k"), staged, vault.PutOptions{})
+	if _, err := f.Vault.Commit(ctx, tx); !errors.Is(err, base.ErrBusy) {
 		t.Fatalf("the commit gives %v", err)
 	}
 	f.put("k", text("old", 2000), "", "")
@@ -336,19 +341,19 @@ func TestASmallValueThatIsPrunedWhileItWaitsGetsItsCopy(t *testing.T) {
 	for round := range 20 {
 		value := text(fmt.Sprint("old", round), 300)
 		f.put("k", value, "", "")
-		f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-			tx.Delete([]byte("k"), graven.DeleteOptions{})
+		f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+			tx.Delete([]byte("k"), vault.DeleteOptions{})
 			return nil
 		})
 		f.Clock.Pass(2 * day)
 		disposed := make(chan error)
 		go func() {
-			_, err := f.Vault.Retention().Dispose(context.Background(), retention.DisposeRequest{})
+			_, err := disposal.RetentionOf(f.Vault).Dispose(context.Background(), retention.DisposeRequest{})
 			disposed <- err
 		}()
 		for range round {
-			f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
-				tx.Delete([]byte("absent"), graven.DeleteOptions{AllowAbsent: true})
+			f.commit(func(_ *object.Bucket, tx *vault.Tx) error {
+				tx.Delete([]byte("absent"), vault.DeleteOptions{AllowAbsent: true})
 				return nil
 			})
 		}
@@ -369,7 +374,7 @@ func TestBytesOfAFactAreNeverPruned(t *testing.T) {
 	f.Clock.Pass(2 * day)
 	f.dispose(false)
 	f.expectErased("k", first, false)
-	_, err = f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "k"}, retention.Change{Reason: "audit"})
+	_, err = retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "k"}, retention.Change{Reason: "audit"})
 	f.Must(err)
 	f.sound()
 }
@@ -378,7 +383,7 @@ func TestReportsCountCurrentValues(t *testing.T) {
 	f := expired(t)
 	f.put("gone/s0", text("again", 10), "secret", "anna")
 	f.Clock.Pass(2 * day)
-	shred, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{Expired: true, DryRun: true})
+	shred, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{Expired: true, DryRun: true})
 	f.Must(err)
 	var values, current uint64
 	for _, k := range shred.Shredded {
@@ -391,17 +396,17 @@ func TestReportsCountCurrentValues(t *testing.T) {
 
 func TestPruningSoonerNeedsAnApproval(t *testing.T) {
 	f := pruning(t, false)
-	_, err := f.Vault.Retention().SetApprovers(ctx, retention.Approvers{Actors: []string{"ann", "bob"}, Actions: []retention.ActionKind{retention.ActionShred}}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).SetApprovers(ctx, retention.Approvers{Actors: []string{"ann", "bob"}, Actions: []retention.ActionKind{retention.ActionShred}}, retentiontest.By)
 	f.Must(err)
 	for seconds, allowed := range map[int64]bool{3600: false, 2 * 86400: true} {
 		after := retention.Period{Seconds: seconds}
-		_, err := f.Vault.Retention().SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: after}, retention.Change{Actor: "ann"})
+		_, err := retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: after}, retention.Change{Actor: "ann"})
 		if (err == nil) != allowed {
 			t.Errorf("pruning after %v: %v", after, err)
 		}
 	}
-	tx := &graven.Tx{Actor: "ann"}
-	f.Must(tx.SetPruneRules([]retention.PruneRule{{After: retention.Period{Seconds: 1}}}))
+	tx := &vault.Tx{Actor: "ann"}
+	f.Must(retentionadmin.SetPruneRules(tx, []retention.PruneRule{{After: retention.Period{Seconds: 1}}}))
 	if _, err := f.Vault.Commit(ctx, tx); !strings.Contains(fmt.Sprint(err), "approve override lifecycle") {
 		t.Errorf("a rule for a prefix gives %v", err)
 	}

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/s3/object"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
@@ -59,7 +60,7 @@ func (m *pruneModel) run() {
 		case n < 19:
 			m.write(key)
 		case n < 22:
-			seq := m.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte(key), nil) })
+			seq := m.commit(func(b *object.Bucket, tx *vault.Tx) error { return b.Deletion(tx).Mark([]byte(key), nil) })
 			m.versions[key] = append(m.versions[key], &modelVersion{seq: seq, written: m.Clock.Now()})
 		case n < 25:
 			m.deleteVersion(key)
@@ -121,7 +122,7 @@ func (m *pruneModel) toggleHold(key string) {
 		m.hold(retention.OfKey, key)
 		return
 	}
-	_, err := m.Vault.Retention().ReleaseHold(ctx, "case", &retention.Scope{Kind: retention.OfKey, Value: key}, retention.Change{Reason: "settled"})
+	_, err := retentionadmin.New(m.Vault).ReleaseHold(ctx, "case", &retention.Scope{Kind: retention.OfKey, Value: key}, retention.Change{Reason: "settled"})
 	m.Must(err)
 }
 

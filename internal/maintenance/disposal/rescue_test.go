@@ -13,6 +13,7 @@ import (
 
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
@@ -62,7 +63,7 @@ func TestRescueWithoutTheProgram(t *testing.T) {
 	f.Must(f.Vault.Keyring().Rotate(func(record.VaultID) ([32]byte, error) { return outer, nil }))
 	_, err := retentiontest.CopyKeyring(ctx, f.Vault, keys, "before the shred")
 	f.Must(err)
-	shred, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "shredded", Change: retentiontest.By})
+	shred, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: "shredded", Change: retentiontest.By})
 	f.Must(errors.Join(err, f.Vault.Keyring().Rotate(nil)))
 	seq := f.dispose(false).Disposed[0].Seq
 	f.Must(f.Store.Close())

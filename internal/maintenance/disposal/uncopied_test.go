@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
@@ -35,7 +34,7 @@ func uncopiedMove(t *testing.T) (f *fixture, move *vault.Request, survivor recor
 	o.Scripted = true
 	s, err := store.Open(ctx, f.host(), o, scrub.New)
 	f.Must(err)
-	f.use((*graven.Store)(s))
+	f.use((*store.Store)(s))
 	survivor = record.IDOf([]byte("new"))
 	move, err = f.engine().Encode(f.forged("pruned", 0, func(d *retain.Disposal) { d.Moved = retain.MovedOf(survivor) }))
 	f.Must(err)

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -19,6 +18,7 @@ import (
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
@@ -52,7 +52,7 @@ func (f *fixture) overtake(write func(*fixture) error, destroy func(queued func(
 	f.Must(f.Store.Close())
 	s, err := store.Open(ctx, host, f.options(), scrub.New)
 	f.Must(err)
-	f.use((*graven.Store)(s))
+	f.use((*store.Store)(s))
 	armed.Store(true)
 	go func() { written <- write(f) }()
 	select {
@@ -69,15 +69,15 @@ func (f *fixture) overtake(write func(*fixture) error, destroy func(queued func(
 
 func holding(key string) func(*fixture) error {
 	return func(f *fixture) error {
-		_, err := f.Vault.Retention().PlaceHold(ctx, "late", retention.Scope{Kind: retention.OfKey, Value: key}, retentiontest.By)
+		_, err := retentionadmin.New(f.Vault).PlaceHold(ctx, "late", retention.Scope{Kind: retention.OfKey, Value: key}, retentiontest.By)
 		return err
 	}
 }
 
 func locking(key string) func(*fixture) error {
 	return func(f *fixture) error {
-		tx := &graven.Tx{}
-		err := tx.Lock(retention.VersionScope([]byte(key), 1), retention.Lock{Mode: retention.Compliance, Until: f.Clock.Now().Add(day)})
+		tx := &vault.Tx{}
+		err := retentionadmin.Lock(tx, retention.VersionScope([]byte(key), 1), retention.Lock{Mode: retention.Compliance, Until: f.Clock.Now().Add(day)})
 		if err == nil {
 			_, err = f.Vault.Commit(ctx, tx)
 		}
@@ -87,9 +87,9 @@ func locking(key string) func(*fixture) error {
 
 func stamping(key string) func(*fixture) error {
 	return func(f *fixture) error {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		tx.In(record.SpaceSystem)
-		tx.Put([]byte(key), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes(nil), vault.PutOptions{})
 		_, err := f.Vault.Commit(ctx, tx)
 		return err
 	}
@@ -111,12 +111,12 @@ func TestWriteBetweenVerdictAndDisposal(t *testing.T) {
 		"hold": {holding("gone/p1"), 0},
 		"lock": {locking("gone/p1"), 0},
 		"first extension": {func(f *fixture) error {
-			_, err := f.Vault.Retention().Extend(ctx, retention.Scope{Kind: retention.OfPrefix, Value: "gone/"}, f.Clock.Now().Add(day), retentiontest.By)
+			_, err := retentionadmin.New(f.Vault).Extend(ctx, retention.Scope{Kind: retention.OfPrefix, Value: "gone/"}, f.Clock.Now().Add(day), retentiontest.By)
 			return err
 		}, 0},
 		"longer period": {func(f *fixture) error {
 			c := retention.Class{Name: "plain", Keep: retention.Period{Unlimited: true}, Mode: retention.Compliance, Closed: true}
-			_, err := f.Vault.Retention().SetClass(ctx, c, retentiontest.By)
+			_, err := retentionadmin.New(f.Vault).SetClass(ctx, c, retentiontest.By)
 			return err
 		}, 0},
 		"first authority": {stamping(stampkeys.Settings), 0},
@@ -167,7 +167,7 @@ func TestWriteBetweenVerdictAndShred(t *testing.T) {
 			f.put("first", []byte("first"), "people", "anna")
 			f.put(retain.LaneReceipts+"a/1", []byte("receipt"), "people", "anna")
 			_, err := f.overtake(c.write, func(queued func()) error {
-				_, err := retentionadmin.New(f.engine()).Shred(ctx, retention.ShredRequest{DataSubject: "anna"}, func(_ *ledger.View, tx *vault.Tx, _ []encryption.KeyID) error {
+				_, err := retentionadmin.New(f.engine()).ShredWith(ctx, retention.ShredRequest{DataSubject: "anna"}, func(_ *ledger.View, tx *vault.Tx, _ []encryption.KeyID) error {
 					tx.Queued = queued
 					return nil
 				})
@@ -203,19 +203,19 @@ func TestVerdictNeedsAClockThatHasNotGoneBack(t *testing.T) {
 func TestBoundValuesInBlocksOfTheDefaultClass(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for _, class := range []string{"plain", "secret", "other"} {
 		f.Class(class, "1d", retention.Compliance, class != "plain")
-		_, err := f.Vault.Retention().Bind(ctx, retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: class}, Class: class}, retentiontest.By)
+		_, err := retentionadmin.New(f.Vault).Bind(ctx, retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: class}, Class: class}, retentiontest.By)
 		f.Must(err)
 	}
-	tx.Put([]byte("plain"), graven.Bytes(text("plain", 10)), graven.PutOptions{})
-	tx.Put([]byte("secret"), graven.Bytes(text("secret", 1000)), graven.PutOptions{}) // its ciphertext needs a block of its own
+	tx.Put([]byte("plain"), vault.Bytes(text("plain", 10)), vault.PutOptions{})
+	tx.Put([]byte("secret"), vault.Bytes(text("secret", 1000)), vault.PutOptions{}) // its ciphertext needs a block of its own
 	_, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)
 	f.Clock.Pass(2 * day)
 	for class, want := range map[string][2]int{"other": {0, 0}, "plain": {0, 1}, "secret": {1, 0}} {
-		r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Class: class})
+		r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Class: class})
 		if f.Must(err); [2]int{len(r.Disposed), len(r.Kept)} != want {
 			t.Errorf("class %s: %+v go and %+v stay, expected %v", class, r.Disposed, r.Kept, want)
 		} else if class == "plain" && !strings.Contains(r.Kept[0].Text.Text, `class "plain" are not encrypted, and are rows of a table, or are in blocks of class "main"`) {

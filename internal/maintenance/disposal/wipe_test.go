@@ -13,11 +13,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
@@ -35,8 +36,8 @@ func TestNoCopyStaysInTheWriteAheadLog(t *testing.T) {
 	var writers sync.WaitGroup
 	writers.Go(func() {
 		for i := range 50 {
-			tx := &graven.Tx{}
-			tx.Put(fmt.Append(nil, "other/", i), graven.Bytes([]byte("x")), graven.PutOptions{})
+			tx := &vault.Tx{}
+			tx.Put(fmt.Append(nil, "other/", i), vault.Bytes([]byte("x")), vault.PutOptions{})
 			if _, err := f.Vault.Commit(ctx, tx); err != nil {
 				t.Error(err)
 			}
@@ -95,11 +96,11 @@ func TestShredFailsWhileTheKeyringHasTheKeys(t *testing.T) {
 	})
 	f.Reopen()
 	broken.Store(true)
-	r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+	r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
 	if !errors.Is(err, retentionadmin.ErrKeysRemain) || len(r.Disposed) == 0 {
 		t.Fatalf("the disposal returns %+v and %v", r, err)
 	}
-	if _, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By}); !errors.Is(err, retentionadmin.ErrKeysRemain) {
+	if _, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By}); !errors.Is(err, retentionadmin.ErrKeysRemain) {
 		t.Errorf("a later shred with nothing to do returns %v", err)
 	}
 	broken.Store(false)

@@ -7,7 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/maintenance/evict"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
@@ -56,7 +57,7 @@ func TestCrashDuringEviction(t *testing.T) {
 		if err := g.unsound(); err != nil {
 			return err
 		}
-		if r, err := g.run(graven.EvictOptions{}); err != nil || r.Local > 0 || g.onDisk("<small") != "" || len(g.files(".new-")) > 0 {
+		if r, err := g.run(evict.Options{}); err != nil || r.Local > 0 || g.onDisk("<small") != "" || len(g.files(".new-")) > 0 {
 			return fmt.Errorf("the next eviction gives %+v and %v, and leaves %v", r, err, g.files("blocks/"))
 		}
 		return g.unsound()
@@ -80,13 +81,13 @@ func TestCrashDuringRecall(t *testing.T) {
 	f.upload("main")
 	f.evict().reopen()
 	f.Disk.(*fsx.Mem).Record()
-	_, _, err := f.Vault.Recall(ctx)
+	_, _, err := evict.Recall(ctx, f.Vault)
 	f.Must(err)
 	eachCrash(t, f, 60, func(g *fixture) error {
 		if err := g.unsound(); err != nil {
 			return err
 		}
-		if _, _, err := g.Vault.Recall(ctx); err != nil || len(g.files("evicted")) > 0 {
+		if _, _, err := evict.Recall(ctx, g.Vault); err != nil || len(g.files("evicted")) > 0 {
 			return fmt.Errorf("the next recall gives %v, and leaves %v", err, g.files("evicted"))
 		}
 		return g.unsound()
@@ -96,7 +97,7 @@ func TestCrashDuringRecall(t *testing.T) {
 // A full disk has no space for a checkpoint or a stub, until some of the reserve is given up.
 func TestEvictionOnAFullDisk(t *testing.T) {
 	f := filled(t)
-	_, err := f.run(graven.EvictOptions{Above: 1 << 40})
+	_, err := f.run(evict.Options{Above: 1 << 40})
 	f.Must(errors.Join(err, f.Store.Close()))
 	var fits atomic.Int64 // how many such files
 	fits.Store(100)
@@ -127,7 +128,7 @@ func TestCrashWhileWritingEvictedBytes(t *testing.T) {
 	eachCrash(t, f, 30, func(g *fixture) error {
 		g.archive.down = true
 		_, err := g.get("again")
-		if g.archive.down = false; err != nil && !errors.Is(err, graven.ErrNotFound) {
+		if g.archive.down = false; err != nil && !errors.Is(err, base.ErrNotFound) {
 			return err
 		}
 		return g.unsound()

@@ -12,11 +12,19 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/copy/delta"
+	"graven/internal/copy/repair"
 	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
 	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/evict"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
@@ -26,13 +34,13 @@ import (
 func TestEvictAndRecall(t *testing.T) {
 	f := filled(t)
 	before := f.files("blocks/")
-	all, err := f.run(graven.EvictOptions{Above: 1 << 40})
+	all, err := f.run(evict.Options{Above: 1 << 40})
 	f.Must(err)
-	first, err := f.run(graven.EvictOptions{Above: all.Local - 1})
+	first, err := f.run(evict.Options{Above: all.Local - 1})
 	if f.Must(err); all.Evicted != 0 || first.Evicted != 1 || f.onDisk("<large 0>") != "" || f.onDisk("<small0 0>") == "" {
 		t.Fatalf("under the limit: %+v; just over it: %+v; expected that only the block with the oldest record goes", all, first)
 	}
-	rest, err := f.run(graven.EvictOptions{})
+	rest, err := f.run(evict.Options{})
 	if f.Must(err); rest.Local != 0 || rest.Freed <= 0 || f.onDisk("<small") != "" || f.onDisk("<large") != "" {
 		t.Fatalf("%+v; expected that no value is left", rest)
 	}
@@ -40,7 +48,7 @@ func TestEvictAndRecall(t *testing.T) {
 	f.reopen()
 	f.Must(f.unsound())
 
-	blocks, size, err := f.Vault.Recall(ctx)
+	blocks, size, err := evict.Recall(ctx, f.Vault)
 	if f.Must(err); blocks != 1+rest.Evicted || size != all.Local {
 		t.Errorf("%d blocks with %d bytes came back, expected %d with %d", blocks, size, 1+rest.Evicted, all.Local)
 	}
@@ -54,10 +62,10 @@ func TestEvictAndRecall(t *testing.T) {
 func TestWhatIsNotEvicted(t *testing.T) {
 	f := filled(t)
 	f.archive.until = f.Clock.Now().Add(-time.Second)
-	if r, err := f.run(graven.EvictOptions{}); err != nil || r.Unlocked == 0 || r.Evicted > 0 {
+	if r, err := f.run(evict.Options{}); err != nil || r.Unlocked == 0 || r.Evicted > 0 {
 		t.Errorf("with expired locks: %+v, %v", r, err)
 	}
-	waived := graven.EvictOptions{AllowUnlocked: true}
+	waived := evict.Options{AllowUnlocked: true}
 	f.archive.down = true
 	_, err := f.run(waived)
 	if wantOutage(t, "an eviction", err); len(f.files(".stub")) > 0 {
@@ -73,7 +81,7 @@ func TestWhatIsNotEvicted(t *testing.T) {
 	f.Must(f.Vault.Publish())
 	f.archive.flip("<small0 0>")
 	r, err := f.run(waived)
-	if !errors.Is(err, graven.ErrDamaged) || r.Unarchived != 1 || r.Staying != 1 || f.onDisk("<small0 0>") == "" || f.onDisk("<large 0>") != "" {
+	if !errors.Is(err, base.ErrDamaged) || r.Unarchived != 1 || r.Staying != 1 || f.onDisk("<small0 0>") == "" || f.onDisk("<large 0>") != "" {
 		t.Errorf("%+v, %v; expected that the damaged, the unarchived and the system's block stay, and no others", r, err)
 	}
 	f.Must(f.unsound())
@@ -89,14 +97,14 @@ func TestOutage(t *testing.T) {
 	f.Must(f.Store.Close())
 	f.Must(fsx.NewDir(f.Disk, fsx.Rules{{Pattern: "**", Verbs: fsx.Discard}}).DiscardAll(folder + "index"))
 	f.open()
-	f.Must(errors.Join(f.check(graven.CheckOptions{Rebuild: true}), f.check(graven.CheckOptions{Quick: true})))
+	f.Must(errors.Join(f.check(check.Options{Rebuild: true}), f.check(check.Options{Quick: true})))
 	f.reopen()
 	for key := range f.values {
-		_, err := f.Vault.View().ProveKey([]byte(key))
+		_, err := prove.Key(f.Vault.View(), []byte(key))
 		f.Must(err)
 	}
 	f.put("new", 100, "plain")
-	_, err := f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfClass, Value: "plain"}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfClass, Value: "plain"}, retentiontest.By)
 	f.Must(err)
 	if got, err := f.getSystem("twin"); err != nil || !bytes.Equal(got, f.values["small1"]) {
 		t.Errorf("a value of the system space gives %d bytes and %v", len(got), err)
@@ -109,11 +117,11 @@ func TestOutage(t *testing.T) {
 		_, err := f.get(key)
 		wantOutage(t, key, err)
 	}
-	wantOutage(t, "a check", f.check(graven.CheckOptions{}))
-	_, err = f.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{LedgerOnly: true})
+	wantOutage(t, "a check", f.check(check.Options{}))
+	_, err = backup.Run(ctx, f.Store, "main", fsx.NewMem(), backup.Options{})
 	wantOutage(t, "a backup", err)
 	wantOutage(t, "a sync", f.syncTo(f.on(fsx.NewMem())))
-	_, _, err = f.Vault.Recall(ctx)
+	_, _, err = evict.Recall(ctx, f.Vault)
 	wantOutage(t, "a recall", err)
 	f.Must(f.Vault.Publish())
 	if found := f.scrub(); len(found) > 0 {
@@ -129,14 +137,14 @@ func TestOutage(t *testing.T) {
 func TestMetadataOfObjectsStays(t *testing.T) {
 	f := newFixture(t)
 	f.put("object", 2000, "")
-	tx := &graven.Tx{Actor: "test"}
+	tx := &vault.Tx{Actor: "test"}
 	tx.In(record.SpaceObject)
-	tx.Put([]byte("object"), graven.Bytes([]byte("its metadata")), graven.PutOptions{})
+	tx.Put([]byte("object"), vault.Bytes([]byte("its metadata")), vault.PutOptions{})
 	_, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)
 	f.upload("main")
 	f.evict().archive.down = true
-	if _, err := retentiontest.Get(f.Vault.View(), "object"); !errors.Is(err, graven.ErrUnavailable) {
+	if _, err := retentiontest.Get(f.Vault.View(), "object"); !errors.Is(err, base.ErrUnavailable) {
 		t.Errorf("the object was not evicted: %v", err)
 	}
 	if got, err := retentiontest.Get(f.Vault.View().In(record.SpaceObject), "object"); string(got) != "its metadata" {
@@ -156,7 +164,7 @@ func TestWritingEvictedBytesAgain(t *testing.T) {
 	if f.putSystem("twin", f.values["small1"]); f.archive.reads > 0 {
 		t.Errorf("the archive was asked %d times", f.archive.reads)
 	}
-	_, err := f.run(graven.EvictOptions{})
+	_, err := f.run(evict.Options{})
 	wantOutage(t, "an eviction", err)
 	f.archive.down = false
 	flipped := f.archive.flip("<small0 0>")
@@ -172,25 +180,25 @@ func TestWritingEvictedBytesAgain(t *testing.T) {
 
 func TestWrongBytesFromTheArchive(t *testing.T) {
 	for _, key := range []string{"small2", "large", "plain"} {
-		f, backup := filled(t), fsx.NewMem()
-		_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+		f, saved := filled(t), fsx.NewMem()
+		_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 		f.Must(err)
 		f.evict().archive.flip("<" + key + " 7>")
-		if got, err := f.get(key); !errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrUnavailable) {
+		if got, err := f.get(key); !errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrUnavailable) {
 			t.Errorf("%s gives %d bytes and %v, expected damage", key, len(got), err)
 		}
-		wantText(t, "a check", f.check(graven.CheckOptions{}), "the archive's copy is damaged: test://")
+		wantText(t, "a check", f.check(check.Options{}), "the archive's copy is damaged: test://")
 		if key == "plain" { // the only artifact of its block, so every sample takes it
 			wantText(t, "a scrub", f.scrub(), "the archive's copy is damaged: test://")
 		}
-		if _, err := f.Store.Backup(ctx, "main", fsx.NewMem(), graven.BackupOptions{LedgerOnly: true}); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := backup.Run(ctx, f.Store, "main", fsx.NewMem(), backup.Options{}); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("a backup gives %v", err)
 		}
-		if _, _, err := f.Vault.Recall(ctx); !errors.Is(err, graven.ErrDamaged) || len(f.files(".stub")) != 1 {
+		if _, _, err := evict.Recall(ctx, f.Vault); !errors.Is(err, base.ErrDamaged) || len(f.files(".stub")) != 1 {
 			t.Errorf("a recall gives %v and leaves %v, expected the damaged block's stub", err, f.files(".stub"))
 		}
 		f.Must(f.Store.Release("main"))
-		_, err = f.Store.Repair(ctx, "main", backup, graven.RepairOptions{})
+		_, err = repair.Run(ctx, f.Store, "main", saved, repair.Options{})
 		f.reopen()
 		f.Must(errors.Join(err, f.unsound()))
 	}
@@ -212,7 +220,7 @@ func (f *fixture) scrub() []base.Finding {
 func (f *fixture) syncTo(m *fixture) error {
 	s, err := store.OpenForSync(ctx, m.host(), m.options(), scrub.New)
 	f.Must(err)
-	_, err = graven.Sync(ctx, f.Vault, (*graven.Store)(s).Mirror("main", graven.SyncOptions{}))
+	_, err = delta.Sync(ctx, delta.SourceOf(f.Vault), delta.NewMirror((*store.Store)(s), "main", delta.Options{}))
 	return errors.Join(err, s.Close())
 }
 
@@ -221,45 +229,45 @@ func TestCopiesAreComplete(t *testing.T) {
 	snapshot, err := f.Vault.Snapshot(ctx)
 	f.Must(errors.Join(err, f.Vault.Publish()))
 	f.evict()
-	if r, err := f.Vault.VerifySnapshot(ctx, snapshot.Number, graven.SnapshotOptions{}); err != nil || r.Damaged() {
+	if r, err := check.VerifySnapshot(ctx, f.Vault, snapshot.Number, check.SnapshotOptions{}); err != nil || r.Damaged() {
 		t.Errorf("the snapshot: %+v, %v", r, err)
 	}
-	backup, mirror := fsx.NewMem(), f.on(fsx.NewMem())
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	saved, mirror := fsx.NewMem(), f.on(fsx.NewMem())
+	_, err = backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(errors.Join(err, f.syncTo(mirror)))
 	f.archive.down = true
-	_, err = f.Vault.VerifySnapshot(ctx, snapshot.Number, graven.SnapshotOptions{})
+	_, err = check.VerifySnapshot(ctx, f.Vault, snapshot.Number, check.SnapshotOptions{})
 	wantOutage(t, "the snapshot", err)
-	_, err = f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true}) // it has all blocks
+	_, err = backup.Run(ctx, f.Store, "main", saved, backup.Options{}) // it has all blocks
 	f.Must(err)
 	delete(f.values, "secret") // copies lack the keyring
-	f.Must(errors.Join(mirror.open().unsound(), f.on(vaulttest.MustRestore(t, backup)).open().unsound()))
-	if _, err := mirror.Vault.Evictor(); !errors.Is(err, graven.ErrUnsupported) {
+	f.Must(errors.Join(mirror.open().unsound(), f.on(vaulttest.MustRestore(t, saved)).open().unsound()))
+	if _, err := evict.New(mirror.Vault); !errors.Is(err, base.ErrUnsupported) {
 		t.Errorf("a mirror's evictor: %v", err)
 	}
 }
 
 func TestRepair(t *testing.T) {
-	f, backup := filled(t), fsx.NewMem()
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	f, saved := filled(t), fsx.NewMem()
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(errors.Join(err, f.evict().Store.Close()))
 	stubs := f.files(".stub")
 	vaulttest.HurtAt(t, f.Disk, stubs[0], 200)
 	vaulttest.HurtAt(t, f.Disk, stubs[1], int64(len(vaulttest.ReadAll(f.Disk, stubs[1])))-50)
-	r, err := vaulttest.Repair(f.Disk.(*fsx.Mem).Clone(), backup)
+	r, err := vaulttest.Repair(f.Disk.(*fsx.Mem).Clone(), saved)
 	if f.Must(err); len(r.Files) != 2 || r.Failed() {
 		t.Errorf("the repair: %+v, expected two blocks", r)
 	}
 	s, err := store.Open(ctx, f.host(), f.options(), scrub.New)
 	f.Must(err)
-	f.Store = (*graven.Store)(s)
+	f.Store = (*store.Store)(s)
 	for _, stub := range stubs[:2] {
-		wantText(t, "a quick check", f.check(graven.CheckOptions{Quick: true}), strings.TrimPrefix(stub, folder))
+		wantText(t, "a quick check", f.check(check.Options{Quick: true}), strings.TrimPrefix(stub, folder))
 	}
 	f.Must(errors.Join(s.Close(), f.Disk.Remove(stubs[2])))
-	_, err = vaulttest.Repair(f.Disk, backup)
+	_, err = vaulttest.Repair(f.Disk, saved)
 	f.Must(errors.Join(err, f.open().unsound()))
-	if blocks, _, err := f.Vault.Recall(ctx); err != nil || blocks != len(stubs)-3 || len(f.files("evicted")) > 0 {
+	if blocks, _, err := evict.Recall(ctx, f.Vault); err != nil || blocks != len(stubs)-3 || len(f.files("evicted")) > 0 {
 		t.Errorf("%d of %d blocks were still evicted, and a recall gives %v and leaves %v", blocks, len(stubs), err, f.files("evicted"))
 	}
 }
@@ -271,18 +279,18 @@ func TestDisposalOfEvictedBlocks(t *testing.T) {
 	stubs := len(f.evict().files("evicted/"))
 	f.archive.down = true
 	closed := retention.Class{Name: "plain", Keep: retention.Period{Seconds: 86400}, Mode: retention.Compliance, Closed: true}
-	_, err := f.Vault.Retention().SetClass(ctx, closed, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).SetClass(ctx, closed, retentiontest.By)
 	f.Must(err)
 	f.Clock.Pass(48 * time.Hour)
-	r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Class: "plain", Change: retentiontest.By})
+	r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Class: "plain", Change: retentiontest.By})
 	if f.Must(err); len(r.Disposed) != 2 || len(f.files("evicted/")) != stubs-2 {
 		t.Errorf("%+v leaves %v", r, f.files("evicted/"))
 	}
 	f.archive.down = false
-	_, _, err = f.Vault.Recall(ctx)
+	_, _, err = evict.Recall(ctx, f.Vault)
 	f.Must(err)
 	for _, key := range []string{"plain", "plain/large"} {
-		if _, err := f.get(key); !errors.Is(err, graven.ErrErased) || f.onDisk("<"+key) != "" {
+		if _, err := f.get(key); !errors.Is(err, retention.ErrErased) || f.onDisk("<"+key) != "" {
 			t.Errorf("%s gives %v", key, err)
 		}
 		delete(f.values, key)
@@ -308,7 +316,7 @@ func TestReadersMeanwhile(t *testing.T) {
 		})
 	}
 	defer readers.Wait()
-	_, _, err := f.evict().Vault.Recall(ctx)
+	_, _, err := evict.Recall(ctx, f.evict().Vault)
 	f.Must(err)
 	f.evict()
 }

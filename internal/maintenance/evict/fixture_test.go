@@ -14,12 +14,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/evict"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/block"
 	"graven/internal/storage/fsx"
@@ -52,11 +53,11 @@ func (a *archive) read(location string, p []byte, off int64) error {
 	return nil
 }
 
-func (a *archive) locate(_ context.Context, id record.ID) (graven.ArchivedBlock, error) {
+func (a *archive) locate(_ context.Context, id record.ID) (evict.Copy, error) {
 	if a.objects[location(id)] == nil {
-		return graven.ArchivedBlock{}, fs.ErrNotExist
+		return evict.Copy{}, fs.ErrNotExist
 	}
-	return graven.ArchivedBlock{Location: location(id), LockedUntil: a.until}, nil
+	return evict.Copy{Location: location(id), LockedUntil: a.until}, nil
 }
 
 // flip changes one bit of the first byte of a text in the archive. A second call with the result changes it back.
@@ -103,7 +104,7 @@ func (f *fixture) use(s *store.Store) *fixture {
 	f.T.Cleanup(func() { _ = s.Close() }) // the test may have closed it
 	v, err := s.Vault(ctx, "main")
 	f.Must(err)
-	f.Store, f.Vault = (*graven.Store)(s), (*graven.Vault)(v)
+	f.Store, f.Vault = (*store.Store)(s), (*vault.Vault)(v)
 	return f
 }
 
@@ -142,9 +143,9 @@ func (f *fixture) put(key string, size int, class string) {
 
 func (f *fixture) putSystem(key string, value []byte) {
 	f.T.Helper()
-	tx := &graven.Tx{Actor: "test"}
+	tx := &vault.Tx{Actor: "test"}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(key), graven.Bytes(value), graven.PutOptions{})
+	tx.Put([]byte(key), vault.Bytes(value), vault.PutOptions{})
 	_, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)
 }
@@ -180,8 +181,8 @@ func (f *fixture) upload(classes ...string) {
 	}
 }
 
-func (f *fixture) run(o graven.EvictOptions) (graven.EvictReport, error) {
-	e, err := f.Vault.Evictor()
+func (f *fixture) run(o evict.Options) (evict.Report, error) {
+	e, err := evict.New(f.Vault)
 	f.Must(err)
 	o.Locate = f.archive.locate
 	return e.Run(ctx, o)
@@ -189,7 +190,7 @@ func (f *fixture) run(o graven.EvictOptions) (graven.EvictReport, error) {
 
 func (f *fixture) evict() *fixture {
 	f.T.Helper()
-	_, err := f.run(graven.EvictOptions{})
+	_, err := f.run(evict.Options{})
 	f.Must(err)
 	return f
 }
@@ -211,8 +212,8 @@ func (f *fixture) onDisk(text string) string {
 
 func (f *fixture) get(key string) ([]byte, error) { return retentiontest.Get(f.Vault.View(), key) }
 
-func (f *fixture) check(o graven.CheckOptions) error {
-	r, err := f.Store.Check(ctx, "main", o)
+func (f *fixture) check(o check.Options) error {
+	r, err := check.Run(ctx, f.Store, "main", o)
 	if err == nil && r.Damaged() {
 		return fmt.Errorf("the check finds %v", r.Findings)
 	}
@@ -226,12 +227,12 @@ func (f *fixture) unsound() error {
 			return fmt.Errorf("%s gives %d bytes and %v, expected its %d bytes", key, len(got), err, len(want))
 		}
 	}
-	return f.check(graven.CheckOptions{})
+	return f.check(check.Options{})
 }
 
 func wantOutage(t testing.TB, what string, err error) {
 	t.Helper()
-	if !errors.Is(err, graven.ErrUnavailable) || !errors.Is(err, graven.ErrBusy) || errors.Is(err, graven.ErrDamaged) {
+	if !errors.Is(err, base.ErrUnavailable) || !errors.Is(err, base.ErrBusy) || errors.Is(err, base.ErrDamaged) {
 		t.Errorf("%s gives %v, expected that the archive is unavailable", what, err)
 	}
 }

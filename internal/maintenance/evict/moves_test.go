@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -12,7 +14,7 @@ import (
 func withSurvivor(t *testing.T, write func(*fixture)) *fixture {
 	f := newFixture(t)
 	class := retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}
-	_, err := f.Vault.Retention().SetClass(ctx, class, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).SetClass(ctx, class, retentiontest.By)
 	f.Must(err)
 	write(f)
 	for _, size := range []int{2000, 2001, 2002, 3000} {
@@ -25,7 +27,7 @@ func withSurvivor(t *testing.T, write func(*fixture)) *fixture {
 
 func (f *fixture) wantMoves(blocks int) {
 	f.T.Helper()
-	r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+	r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
 	if err != nil || len(r.Disposed) != blocks {
 		f.T.Fatalf("the disposal gives %+v and %v, expected %d blocks", r, err, blocks)
 	}

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 )
@@ -45,27 +45,27 @@ func (r Rules) Class(name string) retention.Class {
 // Weaker says how a class protects its values less than another one, or returns "".
 func (r Rules) Weaker(class, than string) string { return r.classes.Weaker(class, than) }
 
-// Binding is [graven.View.KeyBinding], also for the other Unicode spellings of a bound prefix.
-func (r Rules) Binding(key []byte) graven.Bound { return r.bound(r.classes.MeantBinding(key)) }
+// Binding is [ledger.View.KeyBinding], also for the other Unicode spellings of a bound prefix.
+func (r Rules) Binding(key []byte) ledger.Bound { return r.bound(r.classes.MeantBinding(key)) }
 
 // NearMiss returns an encrypted binding that would cover a key if that were spelled a little differently.
-func (r Rules) NearMiss(key []byte) graven.Bound { return r.bound(r.classes.NearMiss(key)) }
+func (r Rules) NearMiss(key []byte) ledger.Bound { return r.bound(r.classes.NearMiss(key)) }
 
 // LossAgainst says what a value lacks that an encrypted binding would have given to it, or returns "".
-func (r Rules) LossAgainst(b graven.Bound, class string, hasSubject bool) string {
+func (r Rules) LossAgainst(b ledger.Bound, class string, hasSubject bool) string {
 	return r.classes.LossAgainst(&b.Binding, class, hasSubject)
 }
 
 // TableBinding returns the binding that a new table would get.
-func (r Rules) TableBinding(schema, name string) graven.Bound {
+func (r Rules) TableBinding(schema, name string) ledger.Bound {
 	return r.bound(r.classes.TableBinding(strings.TrimPrefix(schema+"."+name, "public."), nil))
 }
 
-func (r Rules) bound(b *retention.Binding) graven.Bound {
+func (r Rules) bound(b *retention.Binding) ledger.Bound {
 	if b == nil {
-		return graven.Bound{}
+		return ledger.Bound{}
 	}
-	return graven.Bound{Binding: *b, Encrypted: r.classes.Encrypts(b.Class)}
+	return ledger.Bound{Binding: *b, Encrypted: r.classes.Encrypts(b.Class)}
 }
 
 // EncryptsUnder reports whether a prefix that begins with this one is bound to an encrypted class.

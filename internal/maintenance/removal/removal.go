@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
@@ -201,9 +200,9 @@ func remains(s *store.Store, name string) []string {
 		"lanes, exports and audit packages",
 	}
 	if names, err := s.Vaults(context.Background()); err != nil {
-		list = append(list, fmt.Sprintf("the read ledger %q, if there is one; the vaults cannot be listed: %v", name+delta.ReadsSuffix, err))
-	} else if slices.Contains(names, name+delta.ReadsSuffix) {
-		list = append(list, fmt.Sprintf("the read ledger %q, which names the keys that were read", name+delta.ReadsSuffix))
+		list = append(list, fmt.Sprintf("the read ledger %q, if there is one; the vaults cannot be listed: %v", name+base.ReadsSuffix, err))
+	} else if slices.Contains(names, name+base.ReadsSuffix) {
+		list = append(list, fmt.Sprintf("the read ledger %q, which names the keys that were read", name+base.ReadsSuffix))
 	}
 	retired, err := s.Dir().ReadDir(vaultdir.AsideName)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // most stores have no such folder

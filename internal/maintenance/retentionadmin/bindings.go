@@ -85,9 +85,6 @@ func tablesFit(w *ledger.View, b *retention.Binding) error {
 		"set them with ALTER TABLE … SET (class = …, data_subject = …) first", base.ErrDenied, tables)
 }
 
-// Misfits returns the existing tables that a binding would cover, and whose definitions do not fit it.
-func (a *Admin) Misfits(b retention.Binding) ([]string, error) { return misfits(a.vault.View(), &b) }
-
 func misfits(w *ledger.View, b *retention.Binding) (names []string, err error) {
 	if b.Scope.Kind == retention.OfPrefix && b.Scope.Value != "" {
 		return nil, nil
@@ -165,4 +162,13 @@ func (a *Admin) Rebind(ctx context.Context, b retention.Binding, by retention.Ch
 		return 0, err
 	}
 	return a.commitScoped(ctx, a.bindingFacts(a.vault.View(), b, by))
+}
+
+// Misfits returns the existing tables that a binding would cover, and whose definitions do not fit it. It writes nothing,
+// and returns an error if the rules of retention refuse the binding for another reason.
+func (a *Admin) Misfits(b retention.Binding, by retention.Change) ([]string, error) {
+	if err := a.CheckBinding(b, by); err != nil {
+		return nil, err
+	}
+	return misfits(a.vault.View(), &b)
 }

@@ -87,7 +87,7 @@ func markFeatures(tx *vault.Tx, n retain.Note) {
 
 // RequireRules makes a transaction depend on the facts that can keep some versions. It leaves out the locks and holds of
 // other versions, which change with every locked put.
-func RequireRules(tx *vault.Tx, since uint64, versions []retention.Scope) {
+func RequireRules(tx *vault.Tx, since uint64, versions ...retention.Scope) {
 	end := func(prefix string) string { return prefix[:len(prefix)-1] + "0" } // '0' follows '/'
 	ranges := [][2]string{
 		{retain.BindPrefix, end(retain.BindPrefix)}, // a binding can bring an old version under the hold of a subject

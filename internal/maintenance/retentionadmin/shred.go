@@ -28,8 +28,13 @@ type Companion func(w *ledger.View, tx *vault.Tx, keys []encryption.KeyID) error
 // ErrKeysRemain means that a shred is in the ledger, but its keys are still on the disk.
 var ErrKeysRemain = errors.New("the shred is recorded, but the keyring could not be rewritten")
 
-// Shred implements [retention.Manager]. with may be nil.
-func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Companion) (*retention.Report, error) {
+// Shred implements [retention.Manager].
+func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest) (*retention.Report, error) {
+	return a.ShredWith(ctx, r, nil)
+}
+
+// ShredWith is [Admin.Shred] with a companion, which may be nil. After a conflict it plans again, and calls that again.
+func (a *Admin) ShredWith(ctx context.Context, r retention.ShredRequest, with Companion) (*retention.Report, error) {
 	if r.Expired == (r.DataSubject != "") {
 		return nil, fmt.Errorf("%w: name either a data subject or the expired values", base.ErrInvalid)
 	}

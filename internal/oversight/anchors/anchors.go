@@ -30,7 +30,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/anchor"
 	"graven/internal/format/record"
@@ -64,11 +66,11 @@ type Anchorer struct {
 var _ anchoring.Manager = (*Anchorer)(nil)
 
 // Opener opens a vault, for reading or for writing, runs fn with it, and closes it.
-type Opener func(readOnly bool, fn func(*graven.Vault) error) error
+type Opener func(readOnly bool, fn func(*vault.Vault) error) error
 
 // New returns the anchorer of an open vault.
-func New(v *graven.Vault, o Options) *Anchorer {
-	return Unlocked(func(_ bool, fn func(*graven.Vault) error) error { return fn(v) }, o)
+func New(v *vault.Vault, o Options) *Anchorer {
+	return Unlocked(func(_ bool, fn func(*vault.Vault) error) error { return fn(v) }, o)
 }
 
 // Unlocked returns an anchorer that keeps the vault closed while it waits for the other log, so that other processes can
@@ -90,7 +92,7 @@ func Unlocked(open Opener, o Options) *Anchorer {
 
 // Status implements [anchoring.Manager].
 func (a *Anchorer) Status(context.Context) (status *anchoring.Status, err error) {
-	err = a.with(true, func(v *graven.Vault) (err error) {
+	err = a.with(true, func(v *vault.Vault) (err error) {
 		status, err = StatusOf(v.View(), a.options.Now())
 		return err
 	})
@@ -99,8 +101,8 @@ func (a *Anchorer) Status(context.Context) (status *anchoring.Status, err error)
 
 // List implements [anchoring.Manager].
 func (a *Anchorer) List(_ context.Context, after uint64) ([]anchoring.Anchor, error) {
-	list, q := []anchoring.Anchor{}, graven.Query{From: append(anchorKey(after), 0), Limit: anchoring.MaxList}
-	err := a.with(true, func(v *graven.Vault) error {
+	list, q := []anchoring.Anchor{}, ledger.Query{From: append(anchorKey(after), 0), Limit: anchoring.MaxList}
+	err := a.with(true, func(v *vault.Vault) error {
 		return each(v.View(), q, func(s *Stored) { list = append(list, s.Anchor) })
 	})
 	return list, err
@@ -109,24 +111,24 @@ func (a *Anchorer) List(_ context.Context, after uint64) ([]anchoring.Anchor, er
 // Set implements [anchoring.Manager].
 func (a *Anchorer) Set(ctx context.Context, settings *anchoring.Settings, by retention.Change) (seq uint64, err error) {
 	if len(by.Reason) > retention.MaxReason || !utf8.ValidString(by.Reason) {
-		return 0, fmt.Errorf("%w: the reason must be at most %d bytes of UTF-8", graven.ErrInvalid, retention.MaxReason)
+		return 0, fmt.Errorf("%w: the reason must be at most %d bytes of UTF-8", base.ErrInvalid, retention.MaxReason)
 	}
 	if settings != nil {
 		if err := a.try(ctx, settings); err != nil {
 			return 0, err
 		}
 	}
-	tx := &graven.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}
+	tx := &vault.Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign}
 	if tx.In(record.SpaceSystem); by.Sign != nil && by.ID == "" {
 		tx.ID = rand.Text() // a signature counts once, and the same settings may be set again
 	}
-	err = a.with(false, func(v *graven.Vault) (err error) {
+	err = a.with(false, func(v *vault.Vault) (err error) {
 		if settings != nil {
 			seq, err = put(ctx, v, tx, []byte(stampkeys.Anchoring), storedSettings{version, *settings, by.Reason}, nil)
 			return err
 		}
-		tx.Delete([]byte(stampkeys.Anchoring), graven.DeleteOptions{})
-		if seq, err = commit(ctx, v, tx); errors.Is(err, graven.ErrNotFound) {
+		tx.Delete([]byte(stampkeys.Anchoring), vault.DeleteOptions{})
+		if seq, err = commit(ctx, v, tx); errors.Is(err, base.ErrNotFound) {
 			return anchoring.ErrNoLog
 		}
 		return err
@@ -137,11 +139,11 @@ func (a *Anchorer) Set(ctx context.Context, settings *anchoring.Settings, by ret
 // try checks new settings, and that their log answers.
 func (a *Anchorer) try(ctx context.Context, settings *anchoring.Settings) error {
 	if err := settings.Check(); err != nil {
-		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
-	err := a.with(false, func(v *graven.Vault) error {
+	err := a.with(false, func(v *vault.Vault) error {
 		if settings.Key == v.VKeys()[0] {
-			return fmt.Errorf("%w: this is the vault's own verifier key; an anchor needs another log", graven.ErrInvalid)
+			return fmt.Errorf("%w: this is the vault's own verifier key; an anchor needs another log", base.ErrInvalid)
 		}
 		return writable(v)
 	})
@@ -151,9 +153,9 @@ func (a *Anchorer) try(ctx context.Context, settings *anchoring.Settings) error 
 	return a.ask(ctx, settings.Log, func(ctx context.Context, log otherLog, _ proof.VKey) error { return log.try(ctx) })
 }
 
-func writable(v *graven.Vault) error {
+func writable(v *vault.Vault) error {
 	if status := v.Status(); !status.Writable {
-		return fmt.Errorf("vault %q: %w: %w", status.Name, graven.ErrReadOnly, status.Why)
+		return fmt.Errorf("vault %q: %w: %w", status.Name, base.ErrReadOnly, status.Why)
 	}
 	return nil
 }
@@ -162,7 +164,7 @@ func writable(v *graven.Vault) error {
 func (a *Anchorer) Anchor(ctx context.Context, force bool) (recorded *anchoring.Anchor, err error) {
 	var made *Stored
 	var head proof.Checkpoint
-	err = a.with(false, func(v *graven.Vault) error {
+	err = a.with(false, func(v *vault.Vault) error {
 		w := v.View()
 		status, err := StatusOf(w, a.options.Now())
 		switch {
@@ -195,7 +197,7 @@ func (a *Anchorer) Anchor(ctx context.Context, force bool) (recorded *anchoring.
 	if err != nil {
 		return nil, err
 	}
-	err = a.with(false, func(v *graven.Vault) (err error) {
+	err = a.with(false, func(v *vault.Vault) (err error) {
 		recorded, err = store(ctx, v, head, made)
 		return err
 	})
@@ -203,14 +205,14 @@ func (a *Anchorer) Anchor(ctx context.Context, force bool) (recorded *anchoring.
 }
 
 // store records an anchor. A crash before its commit leaves only an entry in the other log that nothing refers to.
-func store(ctx context.Context, v *graven.Vault, head proof.Checkpoint, made *Stored) (*anchoring.Anchor, error) {
+func store(ctx context.Context, v *vault.Vault, head proof.Checkpoint, made *Stored) (*anchoring.Anchor, error) {
 	if have, err := v.View().HeadAt(head.Size); err != nil || have != head {
-		return nil, fmt.Errorf("%w: the vault was replaced while its checkpoint was submitted", graven.ErrConflict)
+		return nil, fmt.Errorf("%w: the vault was replaced while its checkpoint was submitted", base.ErrConflict)
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
 	_, err := put(ctx, v, tx, anchorKey(made.Size), made, &record.Cond{Kind: record.Absent})
-	if err != nil && !errors.Is(err, graven.ErrConflict) { // in a conflict, another anchorer has recorded this checkpoint
+	if err != nil && !errors.Is(err, base.ErrConflict) { // in a conflict, another anchorer has recorded this checkpoint
 		return nil, err
 	}
 	recorded, unreadable := Covering(v.View(), made.Size-1)
@@ -247,7 +249,7 @@ func (a *Anchorer) ask(ctx context.Context, l anchoring.Log, exchange func(conte
 }
 
 // put commits a transaction with one value as JSON.
-func put(ctx context.Context, v *graven.Vault, tx *graven.Tx, key []byte, value any, cond *record.Cond) (uint64, error) {
+func put(ctx context.Context, v *vault.Vault, tx *vault.Tx, key []byte, value any, cond *record.Cond) (uint64, error) {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return 0, err
@@ -257,11 +259,11 @@ func put(ctx context.Context, v *graven.Vault, tx *graven.Tx, key []byte, value 
 		return 0, err
 	}
 	defer content.Discard()
-	tx.Put(key, content, graven.PutOptions{Type: "application/json", If: cond})
+	tx.Put(key, content, vault.PutOptions{Type: "application/json", If: cond})
 	return commit(ctx, v, tx)
 }
 
-func commit(ctx context.Context, v *graven.Vault, tx *graven.Tx) (uint64, error) {
+func commit(ctx context.Context, v *vault.Vault, tx *vault.Tx) (uint64, error) {
 	receipt, err := v.Commit(ctx, tx)
 	if err != nil {
 		return 0, err

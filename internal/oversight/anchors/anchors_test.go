@@ -13,7 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/testkit/anchortest"
@@ -26,7 +27,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{retentiontest.New(t, graven.Options{}), anchortest.New(t)}
+	f := &fixture{retentiontest.New(t, base.Options{}), anchortest.New(t)}
 	_, err := f.anchorer().Set(t.Context(), &anchoring.Settings{Log: f.log.Log}, retentiontest.By)
 	f.Must(err)
 	return f
@@ -184,7 +185,7 @@ func TestPatienceWithALog(t *testing.T) {
 func TestCrashBeforeTheRecord(t *testing.T) {
 	f := newFixture(t)
 	size, crash := f.Vault.View().Size(), errors.New("crash")
-	_, err := Unlocked(func(_ bool, fn func(*graven.Vault) error) error {
+	_, err := Unlocked(func(_ bool, fn func(*vault.Vault) error) error {
 		if f.log.Submitted() > 0 {
 			return crash
 		}
@@ -201,7 +202,7 @@ func TestCrashBeforeTheRecord(t *testing.T) {
 func TestTwoAnchorersRecordOnce(t *testing.T) {
 	f := newFixture(t)
 	var first *anchoring.Anchor
-	second, err := Unlocked(func(_ bool, fn func(*graven.Vault) error) error {
+	second, err := Unlocked(func(_ bool, fn func(*vault.Vault) error) error {
 		if f.log.Submitted() == 1 {
 			first = f.anchor(false)
 		}

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/anchoring"
@@ -39,7 +40,7 @@ type Stored struct {
 }
 
 // decode reads a stored value into a struct whose field of the version is v.
-func decode(w *graven.View, e graven.Entry, into any, v *int) error {
+func decode(w *ledger.View, e ledger.Entry, into any, v *int) error {
 	value, err := w.StoredValue(e)
 	if err != nil {
 		return fmt.Errorf("the key %q of the system space: %w", e.Key, err)
@@ -50,18 +51,18 @@ func decode(w *graven.View, e graven.Entry, into any, v *int) error {
 	}
 	switch err := json.Unmarshal(text, into); {
 	case *v > version:
-		return fmt.Errorf("%w: the key %q of the system space has version %d; use a newer release", graven.ErrUnsupported, e.Key, *v)
+		return fmt.Errorf("%w: the key %q of the system space has version %d; use a newer release", base.ErrUnsupported, e.Key, *v)
 	case err != nil || *v != version:
-		return fmt.Errorf("%w: the key %q of the system space does not hold JSON of version %d", graven.ErrDamaged, e.Key, version)
+		return fmt.Errorf("%w: the key %q of the system space does not hold JSON of version %d", base.ErrDamaged, e.Key, version)
 	}
 	return nil
 }
 
 // settingsOf returns the settings in force and their record, or nil if anchoring is off.
-func settingsOf(w *graven.View) (*anchoring.Settings, uint64, error) {
+func settingsOf(w *ledger.View) (*anchoring.Settings, uint64, error) {
 	w = w.In(record.SpaceSystem)
 	e, err := w.Get([]byte(stampkeys.Anchoring))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return nil, 0, nil
 	}
 	var s storedSettings
@@ -75,7 +76,7 @@ func settingsOf(w *graven.View) (*anchoring.Settings, uint64, error) {
 }
 
 // each calls fn with the anchors that a query selects.
-func each(w *graven.View, q graven.Query, fn func(*Stored)) error {
+func each(w *ledger.View, q ledger.Query, fn func(*Stored)) error {
 	w, q.Prefix = w.In(record.SpaceSystem), []byte(anchorPrefix)
 	for e, err := range w.List(q) {
 		s := &Stored{}
@@ -86,7 +87,7 @@ func each(w *graven.View, q graven.Query, fn func(*Stored)) error {
 			return err
 		}
 		if !slices.Equal(e.Key, anchorKey(s.Size)) || s.Size > e.Seq {
-			return fmt.Errorf("%w: the key %q of the system space holds an anchor of size %d", graven.ErrDamaged, e.Key, s.Size)
+			return fmt.Errorf("%w: the key %q of the system space holds an anchor of size %d", base.ErrDamaged, e.Key, s.Size)
 		}
 		f, err := frameOf(w, e.Seq)
 		if err != nil {
@@ -98,7 +99,7 @@ func each(w *graven.View, q graven.Query, fn func(*Stored)) error {
 	return nil
 }
 
-func frameOf(w *graven.View, seq uint64) (record.Frame, error) {
+func frameOf(w *ledger.View, seq uint64) (record.Frame, error) {
 	line, err := w.Record(seq)
 	if err != nil {
 		return record.Frame{}, err
@@ -107,19 +108,19 @@ func frameOf(w *graven.View, seq uint64) (record.Frame, error) {
 }
 
 // Newest returns the anchor of the largest checkpoint, or nil if the vault has none.
-func Newest(w *graven.View) (newest *Stored, err error) {
-	err = each(w, graven.Query{Reverse: true, Limit: 1}, func(s *Stored) { newest = s })
+func Newest(w *ledger.View) (newest *Stored, err error) {
+	err = each(w, ledger.Query{Reverse: true, Limit: 1}, func(s *Stored) { newest = s })
 	return newest, err
 }
 
 // Covering returns the first anchor that covers a record, or nil if none does.
-func Covering(w *graven.View, seq uint64) (first *Stored, err error) {
-	err = each(w, graven.Query{From: anchorKey(seq + 1), Limit: 1}, func(s *Stored) { first = s })
+func Covering(w *ledger.View, seq uint64) (first *Stored, err error) {
+	err = each(w, ledger.Query{From: anchorKey(seq + 1), Limit: 1}, func(s *Stored) { first = s })
 	return first, err
 }
 
 // StatusOf returns the state of a vault's anchors at a time. Its cost does not grow with their number.
-func StatusOf(w *graven.View, now time.Time) (*anchoring.Status, error) {
+func StatusOf(w *ledger.View, now time.Time) (*anchoring.Status, error) {
 	settings, _, err := settingsOf(w)
 	if err != nil {
 		return nil, err

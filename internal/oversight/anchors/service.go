@@ -6,7 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/oversight/timestamps"
 )
@@ -31,7 +32,7 @@ func NewService(o Options) *Service { return &Service{options: o, health: map[st
 
 // Job returns the periodic work, which anchors each vault at the interval of its settings.
 func (s *Service) Job() timestamps.Job {
-	return timestamps.Job{Name: "anchoring", Plan: plan, Run: func(ctx context.Context, v *graven.Vault) error {
+	return timestamps.Job{Name: "anchoring", Plan: plan, Run: func(ctx context.Context, v *vault.Vault) error {
 		_, err := s.Manager(v).Anchor(ctx, false)
 		if errors.Is(err, anchoring.ErrNoLog) { // it was turned off a moment ago
 			return nil
@@ -40,7 +41,7 @@ func (s *Service) Job() timestamps.Job {
 	}}
 }
 
-func plan(w *graven.View) (every time.Duration, revision uint64, err error) {
+func plan(w *ledger.View) (every time.Duration, revision uint64, err error) {
 	settings, revision, err := settingsOf(w)
 	if settings == nil {
 		return 0, 0, err
@@ -49,12 +50,12 @@ func plan(w *graven.View) (every time.Duration, revision uint64, err error) {
 }
 
 // Manager returns the anchorer of a vault, whose status includes the failures.
-func (s *Service) Manager(v *graven.Vault) anchoring.Manager { return &served{New(v, s.options), s, v} }
+func (s *Service) Manager(v *vault.Vault) anchoring.Manager { return &served{New(v, s.options), s, v} }
 
 type served struct {
 	*Anchorer
 	service *Service
-	vault   *graven.Vault
+	vault   *vault.Vault
 }
 
 func (m *served) Anchor(ctx context.Context, force bool) (*anchoring.Anchor, error) {

@@ -6,7 +6,8 @@ import (
 	"os"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/anchor"
 	"graven/internal/format/record"
@@ -16,16 +17,16 @@ import (
 
 // TestVectors reads stored values of version 1, and refuses those of a later version.
 func TestVectors(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	for f.Vault.View().Size() < 11 {
 		f.Put("a", nil, "", "")
 	}
 	plant := func(key []byte, name, version string) {
 		text, err := os.ReadFile("../../../testdata/format/anchors/" + name)
 		f.Must(err)
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		tx.In(record.SpaceSystem)
-		tx.Put(key, graven.Bytes(bytes.Replace(text, []byte(`"v":1`), []byte(`"v":`+version), 1)), graven.PutOptions{})
+		tx.Put(key, vault.Bytes(bytes.Replace(text, []byte(`"v":1`), []byte(`"v":`+version), 1)), vault.PutOptions{})
 		_, err = f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
 	}
@@ -42,11 +43,11 @@ func TestVectors(t *testing.T) {
 		t.Errorf("%+v proves %+v (%v)", stored, r, err)
 	}
 	plant(anchorKey(12), "anchor.json", "1")
-	if _, err := Newest(f.Vault.View()); !errors.Is(err, graven.ErrDamaged) {
+	if _, err := Newest(f.Vault.View()); !errors.Is(err, base.ErrDamaged) {
 		t.Errorf("an anchor under another key: %v", err)
 	}
 	plant(anchorKey(13), "anchor.json", "2")
-	if _, err := Newest(f.Vault.View()); !errors.Is(err, graven.ErrUnsupported) {
+	if _, err := Newest(f.Vault.View()); !errors.Is(err, base.ErrUnsupported) {
 		t.Errorf("version 2: %v", err)
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
@@ -22,12 +23,12 @@ type Change struct {
 	WaitMillis uint64 `json:"wait_ms"`
 }
 
-// Propose makes the proposal for [graven.Vault.Enact]. Beyond what the format refuses, these are
-// [graven.ErrInvalid]: an address that is not of HTTP or has a password, records in the clear beyond
+// Propose makes the proposal for [vault.Vault.Enact]. Beyond what the format refuses, these are
+// [base.ErrInvalid]: an address that is not of HTTP or has a password, records in the clear beyond
 // this machine, and a quorum that those with an address cannot reach.
-func (c Change) Propose(v *graven.Vault) (*proof.Proposal, error) {
+func (c Change) Propose(v *vault.Vault) (*proof.Proposal, error) {
 	if err := c.check(v.View().Head()); err != nil {
-		return nil, fmt.Errorf("%w: %v", graven.ErrInvalid, err) //nolint:errorlint // no proof has failed
+		return nil, fmt.Errorf("%w: %v", base.ErrInvalid, err) //nolint:errorlint // no proof has failed
 	}
 	doc := record.Witnesses{Mirrors: slices.Compact(slices.Sorted(slices.Values(c.Mirrors))), Wait: c.WaitMillis}
 	for line := range strings.Lines(c.Policy) {

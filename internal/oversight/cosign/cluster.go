@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/wire/tlog"
 )
@@ -17,18 +18,18 @@ type Cluster interface {
 	// Leads reports whether this node leads a vault. It may be wrong for a moment after an election.
 	Leads(vault string) bool
 	// Barrier returns when this node's replica has everything that was committed before the call.
-	Barrier(ctx context.Context, vault string) (*graven.Vault, error)
+	Barrier(ctx context.Context, vault string) (*vault.Vault, error)
 	// AwaitWitnessed implements [Collector.AwaitRecords] at any node.
-	AwaitWitnessed(ctx context.Context, vault string, size uint64) (*graven.View, error)
+	AwaitWitnessed(ctx context.Context, vault string, size uint64) (*ledger.View, error)
 	// AwaitCosigned implements [Collector.Await] at any node.
-	AwaitCosigned(ctx context.Context, vault string, size uint64) (*graven.View, error)
+	AwaitCosigned(ctx context.Context, vault string, size uint64) (*ledger.View, error)
 	// WitnessStatus returns the status that the leader's collector has.
 	WitnessStatus(ctx context.Context, vault string) (Status, error)
 }
 
 // AwaitRecords is [Collector.Await] for a receipt. In a cluster it does not wait for the cosignatures of the nodes,
 // and the view may serve only proofs of records and of consistency.
-func (c *Collector) AwaitRecords(ctx context.Context, v *graven.Vault, size uint64) (*graven.View, error) {
+func (c *Collector) AwaitRecords(ctx context.Context, v *vault.Vault, size uint64) (*ledger.View, error) {
 	if c.opts.Cluster != nil {
 		return c.opts.Cluster.AwaitWitnessed(ctx, v.Name(), size)
 	}
@@ -36,13 +37,13 @@ func (c *Collector) AwaitRecords(ctx context.Context, v *graven.Vault, size uint
 }
 
 // Contacts reports whether it is this collector's job to contact a vault's witnesses now.
-func (c *Collector) Contacts(v *graven.Vault) bool {
+func (c *Collector) Contacts(v *vault.Vault) bool {
 	return c.opts.Cluster == nil || c.opts.Cluster.Leads(v.Name())
 }
 
 // Newest returns the newest view for which this collector has a quorum, and the witnesses' cosignatures, which the
 // caller must not change. The view is nil if there is none. The collector follows the vault from now on.
-func (c *Collector) Newest(v *graven.Vault) (*graven.View, []proof.NoteSignature) {
+func (c *Collector) Newest(v *vault.Vault) (*ledger.View, []proof.NoteSignature) {
 	f := c.follow(v)
 	if f == nil {
 		return nil, nil
@@ -57,7 +58,7 @@ func (c *Collector) Newest(v *graven.Vault) (*graven.View, []proof.NoteSignature
 
 // LeaderStatus is [Collector.Status] of the node that leads the vault. If the leader does not answer within the
 // timeout, the status has what this node knows, and a problem that says so.
-func (c *Collector) LeaderStatus(ctx context.Context, v *graven.Vault) Status {
+func (c *Collector) LeaderStatus(ctx context.Context, v *vault.Vault) Status {
 	if c.opts.Cluster == nil || !v.View().Witnesses().Any() {
 		return c.Status(v)
 	}

@@ -8,7 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/oversight/cosign"
 	"graven/internal/wire/tlog"
 )
@@ -16,12 +17,12 @@ import (
 // deposed is a node that still believes that it leads.
 type deposed struct {
 	cosign.Cluster
-	catchUp func() (*graven.Vault, error)
+	catchUp func() (*vault.Vault, error)
 }
 
 func (deposed) Leads(string) bool { return true }
 
-func (d deposed) Barrier(context.Context, string) (*graven.Vault, error) { return d.catchUp() }
+func (d deposed) Barrier(context.Context, string) (*vault.Vault, error) { return d.catchUp() }
 
 // A witness that is ahead of a replica contradicts the log only if the cluster has no more either.
 func TestWitnessAheadOfAReplica(t *testing.T) {
@@ -41,13 +42,13 @@ func TestWitnessAheadOfAReplica(t *testing.T) {
 			w.WriteHeader(http.StatusConflict)
 			fmt.Fprintln(w, ahead)
 		})
-		c := cosign.New(cosign.Options{Timeout: time.Hour, Cluster: deposed{catchUp: func() (*graven.Vault, error) {
+		c := cosign.New(cosign.Options{Timeout: time.Hour, Cluster: deposed{catchUp: func() (*vault.Vault, error) {
 			switch cluster {
 			case "is out of reach":
-				return nil, graven.ErrBusy
+				return nil, base.ErrBusy
 			case "has more":
-				tx := &graven.Tx{}
-				tx.Append(graven.Bytes(nil), "")
+				tx := &vault.Tx{}
+				tx.Append(vault.Bytes(nil), "")
 				must(s.vault.Commit(t.Context(), tx))
 			}
 			return s.vault, nil

@@ -11,7 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 )
 
 // Options say how witnesses are asked. The zero value of each is its default.
@@ -39,7 +41,7 @@ type Collector struct {
 	running sync.WaitGroup
 
 	mu     sync.Mutex
-	vaults map[*graven.Vault]*followed // guarded by mu
+	vaults map[*vault.Vault]*followed // guarded by mu
 }
 
 // New makes a collector. It asks nobody yet.
@@ -50,7 +52,7 @@ func New(o Options) *Collector {
 	o.Every = cmp.Or(max(0, o.Every), time.Second)
 	o.Refresh = cmp.Or(max(0, o.Refresh), 10*time.Minute)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	c := &Collector{opts: o, vaults: map[*graven.Vault]*followed{}, http: &http.Client{
+	c := &Collector{opts: o, vaults: map[*vault.Vault]*followed{}, http: &http.Client{
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: o.Timeout, IdleConnTimeout: time.Minute,
 			MaxIdleConnsPerHost: 16, MaxResponseHeaderBytes: 64 << 10,
@@ -71,10 +73,10 @@ func (c *Collector) Timeout() time.Duration { return c.opts.Timeout }
 // Follow collects for a vault from now on, until one of the two is closed; later witness records
 // are followed too. It does nothing, and costs next to nothing, if the vault has no witnesses now.
 // One that cannot be written, as a mirror, is passed over.
-func (c *Collector) Follow(v *graven.Vault) { c.follow(v) }
+func (c *Collector) Follow(v *vault.Vault) { c.follow(v) }
 
 //safeguard:witness
-func (c *Collector) follow(v *graven.Vault) *followed {
+func (c *Collector) follow(v *vault.Vault) *followed {
 	if !v.View().Witnesses().Any() {
 		return nil
 	}
@@ -109,11 +111,11 @@ func (c *Collector) all() []*followed {
 // quorum of the vault's witnesses. The vault has that size already. If it asks for no quorum, or
 // not any more, that is its newest view.
 //
-// When ctx ends first, the error wraps its error and says who is missing. [graven.ErrClosed]: nothing
+// When ctx ends first, the error wraps its error and says who is missing. [base.ErrClosed]: nothing
 // is collected for this vault.
 //
 // In a cluster, the checkpoint also has the cosignatures of the nodes if they can be had.
-func (c *Collector) Await(ctx context.Context, v *graven.Vault, size uint64) (*graven.View, error) {
+func (c *Collector) Await(ctx context.Context, v *vault.Vault, size uint64) (*ledger.View, error) {
 	if c.opts.Cluster != nil {
 		return c.opts.Cluster.AwaitCosigned(ctx, v.Name(), size)
 	}
@@ -122,7 +124,7 @@ func (c *Collector) Await(ctx context.Context, v *graven.Vault, size uint64) (*g
 
 // Collect is like [Collector.Await], but waits for this collector's own requests. In a cluster it sends
 // requests only while its node leads the vault.
-func (c *Collector) Collect(ctx context.Context, v *graven.Vault, size uint64) (*graven.View, error) {
+func (c *Collector) Collect(ctx context.Context, v *vault.Vault, size uint64) (*ledger.View, error) {
 	for {
 		w := v.View()
 		if !wantsQuorum(w) {
@@ -152,7 +154,7 @@ func (c *Collector) Collect(ctx context.Context, v *graven.Vault, size uint64) (
 	}
 }
 
-func wantsQuorum(w *graven.View) bool {
+func wantsQuorum(w *ledger.View) bool {
 	if !w.Witnesses().Any() {
 		return false
 	}
@@ -160,8 +162,8 @@ func wantsQuorum(w *graven.View) bool {
 	return ok
 }
 
-func errNotFollowed(v *graven.Vault) error {
-	return fmt.Errorf("vault %q: witnesses are not contacted, because the vault cannot be written or is being %w", v.Name(), graven.ErrClosed)
+func errNotFollowed(v *vault.Vault) error {
+	return fmt.Errorf("vault %q: witnesses are not contacted, because the vault cannot be written or is being %w", v.Name(), base.ErrClosed)
 }
 
 // Close gives the witnesses one more Timeout for the newest checkpoints, which the vaults then

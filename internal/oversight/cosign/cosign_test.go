@@ -16,8 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/oversight/cosign"
@@ -176,9 +177,9 @@ func TestRestart(t *testing.T) {
 	s.stop()
 	a.does(dies)
 	copied := t.TempDir()
-	from := must(local.Open(t.Context(), s.dir, graven.Options{ReadOnly: true}))
-	to := must(local.OpenForSync(t.Context(), copied, graven.Options{}))
-	must(graven.Sync(t.Context(), must(from.Vault(t.Context(), "main")), to.Mirror("main", graven.SyncOptions{Where: "a test"})))
+	from := must(local.Open(t.Context(), s.dir, base.Options{ReadOnly: true}))
+	to := must(local.OpenForSync(t.Context(), copied, base.Options{}))
+	must(delta.Sync(t.Context(), delta.SourceOf(must(from.Vault(t.Context(), "main"))), delta.NewMirror(to, "main", delta.Options{Where: "a test"})))
 	must(0, errors.Join(from.Close(), to.Close()))
 	for dir, collecting := range map[string]bool{s.dir: true, copied: false} {
 		s := serve(t, dir, patient())

@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/oversight/cosign"
@@ -39,7 +41,7 @@ func must[T any](v T, err error) T {
 type served struct {
 	t        *testing.T
 	dir, url string
-	vault    *graven.Vault
+	vault    *vault.Vault
 	handler  *server.Server
 	client   *client.Client
 	stop     func()
@@ -47,12 +49,12 @@ type served struct {
 
 // serve serves the store in a folder; empty: a new one. Without options it asks no witnesses.
 func serve(t *testing.T, dir string, o *cosign.Options) *served {
-	var store *graven.Store
+	var store *store.Store
 	if dir == "" {
 		dir = t.TempDir()
-		store = must(local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{}))
+		store = must(local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{}))
 	} else {
-		store = must(local.Open(t.Context(), dir, graven.Options{}))
+		store = must(local.Open(t.Context(), dir, base.Options{}))
 	}
 	options := server.Options{Token: token}
 	if o != nil {
@@ -152,8 +154,8 @@ func (s *served) logs() []proof.PolicyLog {
 }
 
 // inMemory is where cosigners run, so that no disk decides whether they answer in time.
-func inMemory() graven.Host {
-	return graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader}
+func inMemory() base.Host {
+	return base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader}
 }
 
 // witness starts one that knows the log by its present key.

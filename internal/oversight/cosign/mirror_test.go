@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/oversight/cosign"
 	"graven/internal/oversight/mirror"
 	"graven/internal/wire/tlog"
@@ -22,8 +22,8 @@ func TestMirror(t *testing.T) {
 	s := serve(t, "", &cosign.Options{Timeout: limit, Every: time.Millisecond})
 	defer s.stop()
 	grow := func() {
-		tx := &graven.Tx{}
-		tx.Append(graven.Bytes(nil), "")
+		tx := &vault.Tx{}
+		tx.Append(vault.Bytes(nil), "")
 		must(s.vault.Commit(t.Context(), tx))
 	}
 	for s.vault.View().Size() < 300 {

@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/oversight/cosign"
 	"graven/internal/oversight/mirror"
@@ -24,12 +25,12 @@ func TestNewerCheckpointFromAThirdParty(t *testing.T) {
 		var overtaken atomic.Bool
 		o.does(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == path && !overtaken.Swap(true) {
-				tx := &graven.Tx{}
-				tx.Append(graven.Bytes(nil), "")
+				tx := &vault.Tx{}
+				tx.Append(vault.Bytes(nil), "")
 				must(s.vault.Commit(t.Context(), tx))
 				view := s.vault.View()
 				log := tlog.Log(func(path string) ([]byte, error) {
-					body, _, err := view.Resource(path)
+					body, _, err := prove.Resource(view, path)
 					return body, err
 				})
 				peer := tlog.Peer{URL: third.url, HTTP: http.DefaultClient}

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/rules"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/wire/tlog"
@@ -45,7 +47,7 @@ type peer struct {
 	notBefore time.Time
 }
 
-func peersOf(by *graven.Witnesses, client *http.Client) (peers []*peer) {
+func peersOf(by *rules.Witnesses, client *http.Client) (peers []*peer) {
 	for _, w := range by.Quorum.Witnesses() {
 		if w.URL == "" {
 			continue
@@ -72,11 +74,11 @@ func peerAt(peers []*peer, url string) *peer {
 
 // submit brings a checkpoint, and to a mirror its records. With an error there may be signatures of
 // a mirror that is a witness too.
-func (p *peer) submit(ctx context.Context, w *graven.View, limit time.Duration) ([]proof.NoteSignature, error) {
+func (p *peer) submit(ctx context.Context, w *ledger.View, limit time.Duration) ([]proof.NoteSignature, error) {
 	soon, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	log := tlog.Log(func(path string) ([]byte, error) {
-		body, _, err := w.Resource(path)
+		body, _, err := prove.Resource(w, path)
 		return body, err
 	})
 	sigs, err := p.line.AddCheckpoint(soon, w.Head(), w.Checkpoint(), func(old uint64) ([]merkle.Hash, error) {
@@ -127,7 +129,7 @@ func (p *peer) answered(r *round, sigs []proof.NoteSignature, err error, log *sl
 }
 
 // explain says what an error means to an operator, and whether it contradicts the log.
-func (p *peer) explain(w *graven.View, err error) (advice string, disputes bool) {
+func (p *peer) explain(w *ledger.View, err error) (advice string, disputes bool) {
 	status := 0
 	if refused, ok := errors.AsType[*tlog.RefusedError](err); ok {
 		status = refused.Status

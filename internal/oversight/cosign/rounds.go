@@ -7,7 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/util/syncx"
 	"graven/internal/wire/tlog"
@@ -15,7 +18,7 @@ import (
 
 // round is one checkpoint before all witnesses.
 type round struct {
-	view   *graven.View // fixed
+	view   *ledger.View // fixed
 	began  time.Time    // fixed
 	*tally              // shared with the rounds that refresh it
 }
@@ -23,14 +26,14 @@ type round struct {
 // tally is what a checkpoint has got. It outlives its round, and pins no view.
 type tally struct {
 	head proof.Checkpoint
-	by   *graven.Witnesses
+	by   *rules.Witnesses
 	sigs []proof.NoteSignature // verified; replaced, never changed
 }
 
 func (t *tally) missing() error { return t.by.Quorum.Met(t.head, t.sigs) }
 
 // tallyOf is what stands under the checkpoint of a view with witnesses already.
-func tallyOf(w *graven.View) *tally {
+func tallyOf(w *ledger.View) *tally {
 	t := &tally{head: w.Head(), by: w.Witnesses()}
 	if all, err := w.Endorsed(); err == nil { // else they are asked for again
 		t.sigs = t.by.Quorum.Cosignatures(t.head, all.Checkpoint())
@@ -46,20 +49,20 @@ const (
 // followed is a vault that is collected for.
 type followed struct {
 	c      *Collector
-	vault  *graven.Vault
+	vault  *vault.Vault
 	wake   chan struct{} // buffered 1: there may be something to do
 	gone   chan struct{} // closed when run has ended
 	asking sync.WaitGroup
 
-	mu      sync.Mutex        // guards what follows, tallies and peers; never held over a disk or a line
-	by      *graven.Witnesses // whom peers are of
+	mu      sync.Mutex       // guards what follows, tallies and peers; never held over a disk or a line
+	by      *rules.Witnesses // whom peers are of
 	peers   []*peer
 	round   *round        // the newest; nil: there are no witnesses
 	recent  []*tally      // oldest first
 	best    *round        // the newest that has its quorum
 	unshown bool          // best has signatures that the vault has not
 	failure error         // why it did not take them
-	shown   *graven.View  // that of best with its signatures, as the vault has them
+	shown   *ledger.View  // that of best with its signatures, as the vault has them
 	wanted  uint64        // the greatest size that somebody has waited for
 	changed chan struct{} // closed and made anew when shown or by changes
 
@@ -72,7 +75,7 @@ func (f *followed) tell() {
 }
 
 // want returns a view of a size or more that has its quorum, or else when to ask again.
-func (f *followed) want(size uint64) (*graven.View, <-chan struct{}) {
+func (f *followed) want(size uint64) (*ledger.View, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.shown != nil && f.shown.Size() >= size {
@@ -99,7 +102,7 @@ func (f *followed) run() {
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		pause := f.step(ctx)
-		if err := f.show(); errors.Is(err, graven.ErrBusy) {
+		if err := f.show(); errors.Is(err, base.ErrBusy) {
 			pause = min(pause, showAgain)
 		} else if err != nil {
 			pause = min(pause, f.c.opts.Every)
@@ -112,7 +115,7 @@ func (f *followed) run() {
 		}
 	}
 	f.asking.Wait()
-	if errors.Is(f.show(), graven.ErrBusy) && f.vault.Publish() == nil { // which waits for who publishes
+	if errors.Is(f.show(), base.ErrBusy) && f.vault.Publish() == nil { // which waits for who publishes
 		_ = f.show() // or the next start asks for them again
 	}
 }
@@ -158,7 +161,7 @@ func (f *followed) step(ctx context.Context) time.Duration {
 
 // turnTo leaves the old witnesses for those of a view. A mirror that is none any more gets no
 // further record.
-func (f *followed) turnTo(w *graven.View, now time.Time) {
+func (f *followed) turnTo(w *ledger.View, now time.Time) {
 	var first *tally
 	if w.Witnesses().Any() {
 		first = tallyOf(w)
@@ -180,7 +183,7 @@ func (f *followed) turnTo(w *graven.View, now time.Time) {
 }
 
 // nextRound is when the next round is due, while w is the newest view.
-func (f *followed) nextRound(w *graven.View) time.Time {
+func (f *followed) nextRound(w *ledger.View) time.Time {
 	r, o := f.round, &f.c.opts
 	switch {
 	case w.Size() == r.head.Size:

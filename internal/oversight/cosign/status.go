@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 )
 
@@ -50,12 +52,12 @@ type Witness struct {
 }
 
 // Status tells of a vault, which it follows from now on. In a cluster, see [Collector.LeaderStatus].
-func (c *Collector) Status(v *graven.Vault) Status { return status(v, c.follow(v)) }
+func (c *Collector) Status(v *vault.Vault) Status { return status(v, c.follow(v)) }
 
 // StatusOf tells of a vault that nobody collects for in this process.
-func StatusOf(v *graven.Vault) Status { return status(v, nil) }
+func StatusOf(v *vault.Vault) Status { return status(v, nil) }
 
-func status(v *graven.Vault, f *followed) Status {
+func status(v *vault.Vault, f *followed) Status {
 	w := v.View()
 	st, by := Status{Size: w.Size()}, w.Witnesses()
 	if by != nil {
@@ -72,7 +74,7 @@ func status(v *graven.Vault, f *followed) Status {
 }
 
 // describe fills in a status, unless other witnesses than these are being asked.
-func (f *followed) describe(st *Status, by *graven.Witnesses) bool {
+func (f *followed) describe(st *Status, by *rules.Witnesses) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.by != by {
@@ -83,13 +85,13 @@ func (f *followed) describe(st *Status, by *graven.Witnesses) bool {
 	if f.shown != nil { // so readers get it
 		st.Witnessed = f.shown.Size()
 	}
-	if f.failure != nil && !errors.Is(f.failure, graven.ErrBusy) {
+	if f.failure != nil && !errors.Is(f.failure, base.ErrBusy) {
 		st.Problems = append(st.Problems, fmt.Sprintf("cosignatures cannot be published: %v", f.failure))
 	}
 	return true
 }
 
-func (st *Status) add(by *graven.Witnesses, recent []*tally, peers []*peer) {
+func (st *Status) add(by *rules.Witnesses, recent []*tally, peers []*peer) {
 	for i, t := range slices.Backward(recent) {
 		r := Reached{Size: t.head.Size, By: []string{}}
 		for _, w := range t.by.Quorum.Witnesses() {

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/oversight/witness"
@@ -102,7 +102,7 @@ func (l *logCopy) usable() error {
 }
 
 func damaged(file, format string, args ...any) error {
-	return fmt.Errorf("%w: %s: %s; move the copy's folder away, and the log will upload everything again", graven.ErrDamaged, file, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s: %s; move the copy's folder away, and the log will upload everything again", base.ErrDamaged, file, fmt.Sprintf(format, args...))
 }
 
 // found reads a file at the start; nil: there is none. What a killed process left may be gone after
@@ -137,7 +137,7 @@ func (l *logCopy) load(own []proof.VKey, pending uint64) error {
 		l.cosigned.Store(&cosigned{checkpoint{head, note}, seconds})
 	}
 	if pending < l.durable {
-		return fmt.Errorf("%w: the mirror has %d entries, but the pending checkpoint under logs/ has size %d; replace it with the log's newest checkpoint", graven.ErrDamaged, l.durable, pending)
+		return fmt.Errorf("%w: the mirror has %d entries, but the pending checkpoint under logs/ has size %d; replace it with the log's newest checkpoint", base.ErrDamaged, l.durable, pending)
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func (l *logCopy) readBundle(index uint64) ([][]byte, error) {
 }
 
 func badBundle(index uint64) error {
-	return fmt.Errorf("%w: %[2]s is missing, or differs from what the log has signed; replace it with the log's tile/%[2]s", graven.ErrDamaged, bundleFile(index))
+	return fmt.Errorf("%w: %[2]s is missing, or differs from what the log has signed; replace it with the log's tile/%[2]s", base.ErrDamaged, bundleFile(index))
 }
 
 // leaves hashes the entries of full bundles.
@@ -266,11 +266,11 @@ func (l *logCopy) bundle(index uint64, width int) ([]byte, error) {
 // holds demands that a checkpoint is over entries that are durable here.
 func (l *logCopy) holds(head proof.Checkpoint) error {
 	if head.Origin != l.origin || head.Size > l.durable {
-		return fmt.Errorf("%w: the checkpoint is of %q at size %d, but the mirror has %d entries of %q", graven.ErrDamaged, head.Origin, head.Size, l.durable, l.origin)
+		return fmt.Errorf("%w: the checkpoint is of %q at size %d, but the mirror has %d entries of %q", base.ErrDamaged, head.Origin, head.Size, l.durable, l.origin)
 	}
 	root, err := merkle.RootFrom(head.Size, merkle.TileHashReader(head.Size, l.tile))
 	if err == nil && root != head.Root {
-		err = fmt.Errorf("%w: the first %d entries have root %v, a checkpoint says %v", graven.ErrDamaged, head.Size, root, head.Root)
+		err = fmt.Errorf("%w: the first %d entries have root %v, a checkpoint says %v", base.ErrDamaged, head.Size, root, head.Root)
 	}
 	return err
 }

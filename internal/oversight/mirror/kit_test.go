@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
@@ -90,8 +90,8 @@ type tested struct {
 	t testing.TB
 }
 
-func hostOf(disk fsx.Disk) graven.Host {
-	return graven.Host{Disk: disk, Now: time.Now, Rand: rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, rand.Uint64()))), Owner: "a test"}
+func hostOf(disk fsx.Disk) base.Host {
+	return base.Host{Disk: disk, Now: time.Now, Rand: rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, rand.Uint64()))), Owner: "a test"}
 }
 
 func open(t testing.TB, disk fsx.Disk) tested {

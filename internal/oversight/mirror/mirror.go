@@ -14,7 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/proof"
 	"graven/internal/oversight/witness"
 	"graven/internal/storage/fsx"
@@ -27,18 +29,18 @@ type Options struct {
 	Logs    []proof.PolicyLog
 	Origins map[string]string
 	Name    string
-	Keys    graven.Options
+	Keys    base.Options
 	Logger  *slog.Logger
 	// Vaults are those of the logs, by origin, of which the values are kept too, in Store. That
 	// stays the caller's, who may offer it to readers.
 	Vaults map[string]Vault
-	Store  *graven.Store
+	Store  *store.Store
 }
 
 // Vault is a log of Graven.
 type Vault struct {
 	Name string // of its mirror in the store
-	From graven.Source
+	From delta.Source
 }
 
 // Mirror keeps logs. It is safe for concurrent use.
@@ -56,7 +58,7 @@ type Mirror struct {
 
 // Open opens the folder of a mirror, the host's disk. It is the only one there until Close. What
 // is damaged of single logs is said to the logger, and they are refused; all else is an error.
-func Open(host graven.Host, o Options) (m *Mirror, err error) {
+func Open(host base.Host, o Options) (m *Mirror, err error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	m = &Mirror{opts: o, now: host.Now, logs: map[string]*logCopy{}, room: semaphore.NewWeighted(roomBytes), requests: newRequests()}
 	dir := fsx.NewDir(host.Disk, rules)
@@ -70,7 +72,7 @@ func Open(host graven.Host, o Options) (m *Mirror, err error) {
 	}
 	for origin, v := range o.Vaults {
 		if m.logs[tlog.OriginHash(origin)] == nil {
-			return nil, fmt.Errorf("%w: the vault %q has the origin %q, which does not match the key name of any configured log", graven.ErrInvalid, v.Name, origin)
+			return nil, fmt.Errorf("%w: the vault %q has the origin %q, which does not match the key name of any configured log", base.ErrInvalid, v.Name, origin)
 		}
 	}
 	if m.pending, err = witness.Open(host, witness.Options{Logs: o.Logs, Origins: o.Origins, Unsigned: true, Logger: o.Logger}); err != nil {
@@ -89,14 +91,14 @@ func Open(host graven.Host, o Options) (m *Mirror, err error) {
 
 // openKeys makes or finds the folder of the copies, and then the keys. So keys without it are a witness's,
 // whose signatures say less, or have lost what they have signed for.
-func (m *Mirror) openKeys(host graven.Host, dir fsx.Dir) error {
+func (m *Mirror) openKeys(host base.Host, dir fsx.Dir) error {
 	hasKeys, errKeys := dir.Exists(witness.KeysFolder)
 	hasCopies, err := dir.Exists(copiesFolder)
 	if err = errors.Join(errKeys, err); err != nil {
 		return err
 	}
 	if hasKeys && !hasCopies {
-		return fmt.Errorf("%w: keys exist but the folder %s does not: a mirror must not use a witness's keys; if the folder was lost, create an empty one, and the logs will upload everything again", graven.ErrDamaged, copiesFolder)
+		return fmt.Errorf("%w: keys exist but the folder %s does not: a mirror must not use a witness's keys; if the folder was lost, create an empty one, and the logs will upload everything again", base.ErrDamaged, copiesFolder)
 	}
 	if err := dir.MakeFolder(copiesFolder); err != nil {
 		return err
@@ -175,7 +177,7 @@ func (m *Mirror) holdValues(ctx context.Context, l *logCopy, head proof.Checkpoi
 		}
 		has, err := v.View().HeadAt(head.Size)
 		if err == nil && has != head {
-			err = fmt.Errorf("%w: at size %d the fetched vault has root %v, but the log submitted root %v", graven.ErrFork, head.Size, has.Root, head.Root)
+			err = fmt.Errorf("%w: at size %d the fetched vault has root %v, but the log submitted root %v", base.ErrFork, head.Size, has.Root, head.Root)
 		}
 		return err
 	}
@@ -185,12 +187,12 @@ func (m *Mirror) holdValues(ctx context.Context, l *logCopy, head proof.Checkpoi
 	defer l.fetching.Unlock()
 	err := holds()
 	if err != nil {
-		if _, err = graven.Sync(ctx, vault.From, m.opts.Store.Mirror(vault.Name, graven.SyncOptions{VKey: l.keys[0].String()})); err == nil {
+		if _, err = delta.Sync(ctx, vault.From, delta.NewMirror(m.opts.Store, vault.Name, delta.Options{VKey: l.keys[0].String()})); err == nil {
 			err = holds()
 		}
 	}
 	l.lacksValues.Store(err != nil)
-	if errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrFork) {
+	if errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrFork) {
 		l.log.Error("a checkpoint was not cosigned: the records or values that it covers failed verification", "log", l.origin, "size", head.Size, "why", err)
 		return errDamagedValues
 	}

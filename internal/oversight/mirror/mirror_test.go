@@ -9,9 +9,14 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/oversight/witness"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
@@ -201,7 +206,7 @@ func TestOneRole(t *testing.T) {
 	check(t, errors.Join(open(t, ofMirror).Close(), must(witness.Open(hostOf(ofWitness), witness.Options{Name: "w"})).Close()))
 	_, errWitness := witness.Open(hostOf(ofMirror), witness.Options{})
 	_, errMirror := Open(hostOf(ofWitness), Options{})
-	if !errors.Is(errWitness, graven.ErrInvalid) || !errors.Is(errMirror, graven.ErrDamaged) {
+	if !errors.Is(errWitness, base.ErrInvalid) || !errors.Is(errMirror, base.ErrDamaged) {
 		t.Error(errWitness, errMirror)
 	}
 }
@@ -209,19 +214,19 @@ func TestOneRole(t *testing.T) {
 // TestValues: a vault is cosigned only with its values.
 func TestValues(t *testing.T) {
 	ctx, source := t.Context(), fsx.NewMem()
-	from := must(graven.Create(ctx, hostOf(source), graven.CreateOptions{Origin: origin}, graven.Options{}))
+	from := must(store.Create(ctx, hostOf(source), base.CreateOptions{Origin: origin}, base.Options{}, scrub.New))
 	defer from.Close()
-	v, store := must(from.Vault(ctx, "main")), must(graven.OpenForSync(ctx, hostOf(fsx.NewMem()), graven.Options{}))
+	v, store := must(from.Vault(ctx, "main")), must(store.OpenForSync(ctx, hostOf(fsx.NewMem()), base.Options{}, scrub.New))
 	defer store.Close()
 	m := tested{must(Open(hostOf(fsx.NewMem()), Options{
-		Name: "m", Logs: []proof.PolicyLog{{Key: must(proof.ParseVKey(v.VKeys()[0]))}}, Store: store, Vaults: map[string]Vault{origin: {"theirs", v}},
+		Name: "m", Logs: []proof.PolicyLog{{Key: must(proof.ParseVKey(v.VKeys()[0]))}}, Store: store, Vaults: map[string]Vault{origin: {"theirs", delta.SourceOf(v)}},
 	})), t}
-	tx := &graven.Tx{}
-	tx.Put([]byte("k"), graven.Bytes([]byte("a value")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("k"), vault.Bytes([]byte("a value")), vault.PutOptions{})
 	must(v.Commit(ctx, tx))
 	w := v.View()
 	log := func(path string) ([]byte, error) {
-		file, _, err := w.Resource(path)
+		file, _, err := prove.Resource(w, path)
 		return file, err
 	}
 	check(t, m.announce(w.Head(), w.Checkpoint(), log))

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/mod/sumdb/note"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
 	"graven/internal/wire/tlog"
@@ -79,7 +79,7 @@ func TestOriginUnlikeTheKeyName(t *testing.T) {
 	}
 	for origin, name := range map[string]string{"": "sum.test", "two\nlines": "sum.test", strings.Repeat("x", 256): "sum.test", spaced: "unknown.test"} {
 		o.Origins = map[string]string{origin: name}
-		if _, err := Open(hostOf(mem), o); !errors.Is(err, graven.ErrInvalid) {
+		if _, err := Open(hostOf(mem), o); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("origin %q of key %s: %v", origin, name, err)
 		}
 	}

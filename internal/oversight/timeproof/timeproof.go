@@ -12,7 +12,9 @@ import (
 	"fmt"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
@@ -27,19 +29,19 @@ import (
 // Options say what a time proof carries. At least one must be set.
 type Options struct{ Stamped, Anchored bool }
 
-// Make returns the time proof of a subject, as [graven.View.Prove] takes it. w is the vault's newest view, and vkey the
+// Make returns the time proof of a subject, as [prove.Subject] takes it. w is the vault's newest view, and vkey the
 // key that signed its checkpoint. If no stamp or anchor covers the claim, the error wraps [stamping.ErrNotStamped]
 // or [anchoring.ErrNotAnchored].
-func Make(ctx context.Context, w *graven.View, vkey, subject string, o Options) ([]byte, error) {
+func Make(ctx context.Context, w *ledger.View, vkey, subject string, o Options) ([]byte, error) {
 	if !o.Stamped && !o.Anchored {
-		return nil, fmt.Errorf("%w: a time proof needs a stamp or an anchor", graven.ErrInvalid)
+		return nil, fmt.Errorf("%w: a time proof needs a stamp or an anchor", base.ErrInvalid)
 	}
 	verifier, err := proof.NewVerifier(vkey)
 	if err != nil {
 		return nil, err
 	}
 	m := &maker{view: w, verifier: verifier}
-	if m.proof, err = w.Prove(subject); err != nil {
+	if m.proof, err = prove.Subject(w, subject); err != nil {
 		return nil, err
 	}
 	if m.claim, err = verifier.Verify(m.proof); err != nil {
@@ -63,13 +65,13 @@ func Make(ctx context.Context, w *graven.View, vkey, subject string, o Options) 
 func encode(f timed.File) ([]byte, error) {
 	file := f.Encode()
 	if len(file) > proof.MaxFile {
-		return nil, &graven.LimitError{Field: "time proof", Value: uint64(len(file)), Limit: proof.MaxFile}
+		return nil, &base.LimitError{Field: "time proof", Value: uint64(len(file)), Limit: proof.MaxFile}
 	}
 	return file, nil
 }
 
 type maker struct {
-	view     *graven.View
+	view     *ledger.View
 	verifier *proof.Verifier
 	proof    []byte
 	claim    *proof.Result
@@ -143,14 +145,14 @@ func (m *maker) anchor() (*timed.Part, error) {
 // checkpoint, it returns missing.
 func (m *maker) link(p *timed.Part, size uint64, f *timed.File, missing error) (err error) {
 	tiles := tlog.Log(func(path string) ([]byte, error) {
-		tile, _, err := m.view.Resource(path)
+		tile, _, err := prove.Resource(m.view, path)
 		return tile, err
 	})
 	if p.Path, err = merkle.ConsistencyProof(size, m.view.Size(), tiles.Hashes(m.view.Size())); err != nil {
 		return err
 	}
 	if !bytes.HasPrefix(p.Checkpoint, []byte(m.view.Head().Origin+"\n")) {
-		if p.Handover, err = m.view.ProveHandover(); err != nil {
+		if p.Handover, err = prove.Handover(m.view); err != nil {
 			return err
 		}
 	}
@@ -159,7 +161,7 @@ func (m *maker) link(p *timed.Part, size uint64, f *timed.File, missing error) (
 		return err
 	}
 	if subject := m.need.Support(m.claim, size, op); subject != "" {
-		if p.Support, err = m.view.Prove(subject); err != nil {
+		if p.Support, err = prove.Subject(m.view, subject); err != nil {
 			return err
 		}
 	}
@@ -188,5 +190,5 @@ func (m *maker) opNumber() (uint64, error) {
 			return uint64(i), err
 		}
 	}
-	return 0, fmt.Errorf("%w: record %d does not have the version that the state attributes to it", graven.ErrDamaged, m.need.Seq)
+	return 0, fmt.Errorf("%w: record %d does not have the version that the state attributes to it", base.ErrDamaged, m.need.Seq)
 }

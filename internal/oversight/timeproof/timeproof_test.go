@@ -12,7 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/anchor"
 	"graven/internal/format/proof/timed"
@@ -38,7 +39,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{Fixture: retentiontest.New(t, graven.Options{}), log: anchortest.New(t)}
+	f := &fixture{Fixture: retentiontest.New(t, base.Options{}), log: anchortest.New(t)}
 	f.authority = tsatest.New(f.Clock.Real)
 	listening := httptest.NewServer(f.authority)
 	t.Cleanup(listening.Close)
@@ -71,15 +72,15 @@ func (f *fixture) date() dating {
 
 func (f *fixture) put(key string) uint64 { return f.Put(key, []byte(rand.Text()), "", "") }
 
-func (f *fixture) commit(tx *graven.Tx) uint64 {
+func (f *fixture) commit(tx *vault.Tx) uint64 {
 	receipt, err := f.Vault.Commit(f.T.Context(), tx)
 	f.Must(err)
 	return receipt.Seq
 }
 
 func (f *fixture) delete(key string) uint64 {
-	tx := &graven.Tx{}
-	tx.Delete([]byte(key), graven.DeleteOptions{})
+	tx := &vault.Tx{}
+	tx.Delete([]byte(key), vault.DeleteOptions{})
 	return f.commit(tx)
 }
 
@@ -117,9 +118,9 @@ func TestEachClaimGetsItsTime(t *testing.T) {
 	f, long := newFixture(t), strings.Repeat("k", record.MaxKey)
 	old, changed := f.put("old"), f.put("changed")
 	f.put("gone")
-	wide := &graven.Tx{}
+	wide := &vault.Tx{}
 	for i := range 60 {
-		wide.Put(fmt.Appendf(nil, "wide/%02d", i), graven.Bytes([]byte{byte(i)}), graven.PutOptions{})
+		wide.Put(fmt.Appendf(nil, "wide/%02d", i), vault.Bytes([]byte{byte(i)}), vault.PutOptions{})
 	}
 	f.commit(wide)
 	first := f.date()

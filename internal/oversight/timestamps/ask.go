@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/record/stamping"
@@ -21,7 +21,7 @@ import (
 // writes nothing.
 func (s *Stamper) Try(ctx context.Context, settings stamping.Settings) (failures []stamping.Failure, err error) {
 	if err := settings.Check(); err != nil {
-		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	for i := range settings.Authorities {
 		digest := sha256.Sum256([]byte(rand.Text()))

@@ -11,7 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
@@ -44,8 +45,8 @@ var errEnough = errors.New("there are enough findings")
 // settings under which it was written, that what is recorded of it is true, and that it covers the records and values as
 // they are. It contacts nobody, and holds one page of each renewal in memory. The error is for what kept it from checking.
 //
-// It assumes that the log and the values are intact, which [graven.Store.Check] establishes.
-func Check(ctx context.Context, w *graven.View, o CheckOptions) (*CheckReport, error) {
+// It assumes that the log and the values are intact, which [check.Run] establishes.
+func Check(ctx context.Context, w *ledger.View, o CheckOptions) (*CheckReport, error) {
 	c := &checker{Reader: NewReader(w), options: o, expiries: map[string]string{}, goodCRLs: map[string]bool{}}
 	c.objects.view = c.view
 	if first, err := c.view.NextWritten([]byte(stampkeys.Prefix)); err != nil || !bytes.HasPrefix(first, []byte(stampkeys.Prefix)) {
@@ -85,10 +86,10 @@ func (c *checker) found(err error) error {
 		c.newer = cmp.Or(c.newer, err)
 		return nil
 	}
-	if !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrInvalid) && !errors.Is(err, graven.ErrFuture) {
+	if !errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrInvalid) && !errors.Is(err, base.ErrFuture) {
 		return err
 	}
-	if text := strings.TrimPrefix(err.Error(), graven.ErrDamaged.Error()+": "); !slices.Contains(c.report.Findings, text) {
+	if text := strings.TrimPrefix(err.Error(), base.ErrDamaged.Error()+": "); !slices.Contains(c.report.Findings, text) {
 		c.report.Findings = append(c.report.Findings, text)
 	}
 	if len(c.report.Findings) == MaxFindings {
@@ -116,7 +117,7 @@ func (c *checker) run(ctx context.Context) error {
 
 func (c *checker) readHistory(context.Context) error {
 	for e, err := range c.view.History([]byte(stampkeys.Settings)) {
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			break
 		}
 		v := settingsVersion{seq: e.Seq}
@@ -131,7 +132,7 @@ func (c *checker) readHistory(context.Context) error {
 	return nil
 }
 
-func (c *checker) readSettings(e graven.Entry, v *settingsVersion) error {
+func (c *checker) readSettings(e ledger.Entry, v *settingsVersion) error {
 	text, err := c.bytesOf(e)
 	if err != nil {
 		return err
@@ -276,18 +277,18 @@ func (c *checker) checkHeads(ctx context.Context) error {
 		return malformed(stampkeys.Head, "it does not name the newest stamp")
 	}
 	for e, err := range c.view.History([]byte(stampkeys.Head)) {
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			break
 		}
 		var key []byte
 		if err = errors.Join(err, ctx.Err()); err == nil && e.Live {
 			key, err = c.bytesOf(e)
 		}
-		var stamp graven.Entry
+		var stamp ledger.Entry
 		if _, _, ok := stampkeys.ParseStamp(string(key)); ok {
 			stamp, err = c.view.Get(key)
 		}
-		if errors.Is(err, graven.ErrNotFound) || err == nil && stamp.Seq != e.Seq {
+		if errors.Is(err, base.ErrNotFound) || err == nil && stamp.Seq != e.Seq {
 			err = malformed(stampkeys.Head, fmt.Sprintf("in record %d it does not name a stamp of that record", e.Seq))
 		}
 		if err != nil {
@@ -298,7 +299,7 @@ func (c *checker) checkHeads(ctx context.Context) error {
 }
 
 func (c *checker) checkExpiries(context.Context) error {
-	for e, err := range c.view.List(graven.Query{Prefix: []byte(stampkeys.ExpiryPrefix)}) {
+	for e, err := range c.view.List(ledger.Query{Prefix: []byte(stampkeys.ExpiryPrefix)}) {
 		var key []byte
 		if err == nil {
 			key, err = c.bytesOf(e)
@@ -320,7 +321,7 @@ func (c *checker) checkExpiries(context.Context) error {
 // checkWrittenOnce finds stamps that were replaced or deleted, and so were not verified.
 func (c *checker) checkWrittenOnce(ctx context.Context) error {
 	for _, prefix := range []string{stampkeys.StampPrefix, stampkeys.RenewalPrefix} {
-		for e, err := range c.view.List(graven.Query{Prefix: []byte(prefix), Deleted: true}) {
+		for e, err := range c.view.List(ledger.Query{Prefix: []byte(prefix), Deleted: true}) {
 			if err = errors.Join(err, ctx.Err()); err == nil && e.N != 1 {
 				err = malformed(string(e.Key), fmt.Sprintf("record %d has replaced or deleted it", e.Seq))
 			}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
@@ -39,7 +39,7 @@ func (f *fixture) forge(values map[string][]byte) {
 	defer w.discard()
 	for key, value := range values {
 		if value == nil {
-			w.tx.Delete([]byte(key), graven.DeleteOptions{})
+			w.tx.Delete([]byte(key), vault.DeleteOptions{})
 		} else {
 			w.put(ctx, key, value, "", nil)
 		}

@@ -6,8 +6,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
@@ -17,7 +19,7 @@ import (
 // on opens a disk with the fixture's clock, authority and values.
 func (f *fixture) on(disk fsx.Disk) (_ *fixture, err error) {
 	next := &fixture{Fixture: &retentiontest.Fixture{T: f.T, Disk: disk, Clock: f.Clock}, authority: f.authority, hosts: f.hosts, values: f.values}
-	if next.Store, err = graven.Open(ctx, next.Host(), graven.Options{}); err != nil {
+	if next.Store, err = store.Open(ctx, next.Host(), base.Options{}, scrub.New); err != nil {
 		return nil, err
 	}
 	if next.Vault, err = next.Store.Vault(ctx, "main"); err != nil {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/record"
@@ -145,7 +145,7 @@ func (r *Reader) Value(ctx context.Context, seq uint64, value record.ID) (*evide
 	}
 	leaf, ok := p.places[object{valueObject, seq, value}]
 	if !ok {
-		return nil, fmt.Errorf("%w: record %d does not write the value %v", graven.ErrNotFound, seq, value)
+		return nil, fmt.Errorf("%w: record %d does not write the value %v", base.ErrNotFound, seq, value)
 	}
 	return r.evidence(ctx, t, leaf)
 }

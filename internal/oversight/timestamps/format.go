@@ -9,7 +9,7 @@ import (
 	"sort"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
@@ -52,7 +52,7 @@ func (s *seal) pageKey(from uint64) string {
 	return fmt.Sprintf("%s%s/%s/%s/%016x", stampkeys.PagePrefix, strings.TrimPrefix(s.key, stampkeys.RenewalPrefix), s.Kind, s.Hash, from)
 }
 
-var errAlgorithm = fmt.Errorf("%w: unknown algorithm", graven.ErrUnsupported)
+var errAlgorithm = fmt.Errorf("%w: unknown algorithm", base.ErrUnsupported)
 
 // malformed is the error for a stored value that this program cannot have written. That is damage, unless it has a
 // token with an unknown algorithm.
@@ -60,11 +60,11 @@ func malformed(key string, why any) error {
 	if err, is := why.(error); is && errors.Is(err, errors.ErrUnsupported) {
 		return fmt.Errorf("%w: the key %q of the system space: %v", errAlgorithm, key, err)
 	}
-	return fmt.Errorf("%w: the key %q of the system space: %v", graven.ErrDamaged, key, why)
+	return fmt.Errorf("%w: the key %q of the system space: %v", base.ErrDamaged, key, why)
 }
 
 func unknownVersion(key string, v int) error {
-	return fmt.Errorf("%w: the key %q of the system space has version %d; use a newer release", graven.ErrUnsupported, key, v)
+	return fmt.Errorf("%w: the key %q of the system space has version %d; use a newer release", base.ErrUnsupported, key, v)
 }
 
 func parseSettings(text []byte) (stamping.Settings, error) {

@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
@@ -59,7 +60,7 @@ func settingsFor(root *x509.Certificate, hosts ...string) (s stamping.Settings) 
 }
 
 func unstamped(t testing.TB) *fixture {
-	f := &fixture{Fixture: retentiontest.New(t, graven.Options{})}
+	f := &fixture{Fixture: retentiontest.New(t, base.Options{})}
 	f.authority = tsatest.New(f.Clock.Real)
 	f.hosts = handlers{"tsa.test": f.authority}
 	return f
@@ -87,11 +88,11 @@ func (f *fixture) stamper() *Stamper {
 // write commits one transaction with n values.
 func (f *fixture) write(n int) uint64 {
 	f.T.Helper()
-	tx, first := &graven.Tx{}, len(f.values)
+	tx, first := &vault.Tx{}, len(f.values)
 	for i := range n {
 		value := fmt.Appendf(nil, "value %d", first+i)
 		f.values = append(f.values, written{bytes: value})
-		tx.Put(fmt.Appendf(nil, "key/%d", first+i), graven.Bytes(value), graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "key/%d", first+i), vault.Bytes(value), vault.PutOptions{})
 	}
 	receipt, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)

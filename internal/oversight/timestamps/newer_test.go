@@ -7,7 +7,7 @@ import (
 	"errors"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof/tsa"
 )
 
@@ -30,7 +30,7 @@ func TestCheckLeavesOutUnknownAlgorithms(t *testing.T) {
 		})
 		for findings := range 2 { // the second time, a forged stamp follows
 			got, err := Check(ctx, f.Vault.View(), CheckOptions{})
-			if !errors.Is(err, graven.ErrUnsupported) || errors.Is(err, graven.ErrDamaged) || len(got.Findings) != findings {
+			if !errors.Is(err, base.ErrUnsupported) || errors.Is(err, base.ErrDamaged) || len(got.Findings) != findings {
 				t.Errorf("%s: %+v, %v; expected %d findings", name, got, err, findings)
 			}
 			f.write(1)

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/util/iox"
 )
@@ -45,7 +45,7 @@ var (
 
 const hexLength = 2 * len(record.ID{})
 
-func (list objects) addGroup(w *graven.View, g *graven.Group) (objects, error) {
+func (list objects) addGroup(w *ledger.View, g *ledger.Group) (objects, error) {
 	list = append(list, object{groupObject, g.First, g.ID})
 	for i, line := range g.Lines {
 		if !bytes.HasPrefix(line, txFrame) {
@@ -81,7 +81,7 @@ func (list objects) addInline(seq uint64, line []byte) objects {
 }
 
 // blockBytes returns the size of the blocks that a group records. Every large value has one.
-func blockBytes(g *graven.Group) (size uint64) {
+func blockBytes(g *ledger.Group) (size uint64) {
 	for _, line := range g.Lines {
 		if !bytes.HasPrefix(line, blockFrame) {
 			continue
@@ -99,7 +99,7 @@ func idAt(text []byte) (id record.ID) {
 	return id
 }
 
-func (list objects) addCheckpoint(w *graven.View, size uint64) (objects, error) {
+func (list objects) addCheckpoint(w *ledger.View, size uint64) (objects, error) {
 	head, err := w.HeadAt(size)
 	return append(list, object{checkpointObject, size, record.IDOf(head.Text())}), err
 }
@@ -114,7 +114,7 @@ func (list objects) leaves() []byte {
 
 // objectReader reads the data of objects. It is fastest in their order.
 type objectReader struct {
-	view  *graven.View
+	view  *ledger.View
 	bytes uint64 // read so far
 
 	seq uint64 // the transaction that was read last

@@ -7,7 +7,8 @@ import (
 	"iter"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
@@ -16,7 +17,7 @@ import (
 // Reader reads the time stamps of one view. It keeps the pages that it used last, so ask it in the order of records. It
 // is for one goroutine.
 type Reader struct {
-	view   *graven.View // in the system space
+	view   *ledger.View // in the system space
 	loaded bool
 	// renewals are in the order in which they were made.
 	renewals []*tree
@@ -25,9 +26,9 @@ type Reader struct {
 
 // NewReader returns a reader of the stamps that a view has. Use the vault's newest view also for earlier records, because
 // a stamp is always later than what it covers.
-func NewReader(w *graven.View) *Reader { return &Reader{view: w.In(record.SpaceSystem)} }
+func NewReader(w *ledger.View) *Reader { return &Reader{view: w.In(record.SpaceSystem)} }
 
-func (r *Reader) bytesOf(e graven.Entry) ([]byte, error) {
+func (r *Reader) bytesOf(e ledger.Entry) ([]byte, error) {
 	value, err := r.view.StoredValue(e)
 	if err != nil {
 		return nil, fmt.Errorf("the key %q of the system space: %w", e.Key, err)
@@ -38,7 +39,7 @@ func (r *Reader) bytesOf(e graven.Entry) ([]byte, error) {
 // get returns the value of a key, or nil if it is absent.
 func (r *Reader) get(key string) (value []byte, seq uint64, err error) {
 	e, err := r.view.Get([]byte(key))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return nil, 0, nil
 	}
 	if err == nil {
@@ -59,7 +60,7 @@ func (r *Reader) Settings() (stamping.Settings, error) {
 // Roots returns every root certificate that the settings have ever named.
 func (r *Reader) Roots() (roots []*x509.Certificate, err error) {
 	for e, err := range r.view.History([]byte(stampkeys.Settings)) {
-		if errors.Is(err, graven.ErrNotFound) || err == nil && !e.Live {
+		if errors.Is(err, base.ErrNotFound) || err == nil && !e.Live {
 			continue
 		}
 		if err == nil {
@@ -72,7 +73,7 @@ func (r *Reader) Roots() (roots []*x509.Certificate, err error) {
 	return roots, nil
 }
 
-func (r *Reader) addRoots(roots []*x509.Certificate, e graven.Entry) ([]*x509.Certificate, error) {
+func (r *Reader) addRoots(roots []*x509.Certificate, e ledger.Entry) ([]*x509.Certificate, error) {
 	text, err := r.bytesOf(e)
 	if err != nil {
 		return nil, err
@@ -95,7 +96,7 @@ func (r *Reader) addRoots(roots []*x509.Certificate, e graven.Entry) ([]*x509.Ce
 // seals yields the stamps or renewals from a key on.
 func (r *Reader) seals(prefix, from string) iter.Seq2[*seal, error] {
 	return func(yield func(*seal, error) bool) {
-		for e, err := range r.view.List(graven.Query{Prefix: []byte(prefix), From: []byte(from)}) {
+		for e, err := range r.view.List(ledger.Query{Prefix: []byte(prefix), From: []byte(from)}) {
 			var s *seal
 			var text []byte
 			if err == nil {

@@ -8,9 +8,10 @@ import (
 	"iter"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof/evidence"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 )
 
@@ -21,7 +22,7 @@ import (
 func (s *Stamper) Renew(ctx context.Context, request stamping.RenewRequest, progress func(stamping.Progress)) (*stamping.Report, error) {
 	report := &stamping.Report{Stamps: []stamping.Stamp{}}
 	if request.Hash != "" && request.Hash != stamping.SHA512 {
-		return report, fmt.Errorf("%w: evidence cannot be renewed to the hash %.40q; use %s", graven.ErrInvalid, request.Hash, stamping.SHA512)
+		return report, fmt.Errorf("%w: evidence cannot be renewed to the hash %.40q; use %s", base.ErrInvalid, request.Hash, stamping.SHA512)
 	}
 	before, _, err := s.reader().expires()
 	if err == nil {
@@ -48,7 +49,7 @@ func (s *Stamper) Renew(ctx context.Context, request stamping.RenewRequest, prog
 	for i, step := range steps {
 		run := &renewal{Stamper: s, reader: s.reader(), report: report, progress: progress, expires: before}
 		err := run.do(ctx, &seal{V: version, Stamp: step, key: renewalKey(len(r.renewals) + 1 + i)})
-		if errors.Is(err, graven.ErrConflict) {
+		if errors.Is(err, base.ErrConflict) {
 			err = fmt.Errorf("another renewal of this vault is running: %w", err)
 		}
 		if err != nil {
@@ -93,7 +94,7 @@ func (n *renewal) do(ctx context.Context, made *seal) error {
 		return err
 	}
 	if made.key != renewalKey(len(n.reader.renewals)+1) {
-		return graven.ErrConflict
+		return base.ErrConflict
 	}
 	n.made, n.next, n.objects.view = made, made.From, n.reader.view
 	n.table, n.page = newSections(made.hash()), newSections(made.hash())
@@ -267,7 +268,7 @@ func (n *renewal) rehashPage(ctx context.Context, t *tree) (leaves []byte, err e
 	h, told := n.made.hash(), n.objects.bytes
 	for i, o := range t.page.objects {
 		digest, err := n.objects.digest(ctx, h, o, t.page.to)
-		if errors.Is(err, graven.ErrErased) {
+		if errors.Is(err, retention.ErrErased) {
 			n.report.Disposed++
 			leaves = append(leaves, make([]byte, h.Size())...)
 			continue

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -20,7 +22,7 @@ func withPeople(f *fixture) *fixture {
 }
 
 func (f *fixture) shred(subject string) error {
-	_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject})
+	_, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: subject})
 	return err
 }
 
@@ -33,7 +35,7 @@ func (f *fixture) keeps(subject, reason string) {
 
 func (f *fixture) checks() {
 	f.T.Helper()
-	report, err := f.Store.Check(ctx, "main", graven.CheckOptions{})
+	report, err := check.Run(ctx, f.Store, "main", check.Options{})
 	if err != nil || len(report.Findings) > 0 {
 		f.T.Fatalf("check: %+v, %v", report, err)
 	}
@@ -49,7 +51,7 @@ func TestAPeriodRunsFromStampToStamp(t *testing.T) {
 	f.stamp()
 	f.Clock.Pass(5 * day)
 	f.keeps("ann", "until 2030-02-14T12:00:00Z by the newest time stamp")
-	overview, err := f.Vault.Retention().Overview(ctx)
+	overview, err := retentionadmin.New(f.Vault).Overview(ctx)
 	if err != nil || overview.Clock != retention.StampClock || !overview.Now.Equal(f.status().Newest.Time) {
 		t.Errorf("%+v, %v", overview, err)
 	}
@@ -63,7 +65,7 @@ func TestAConfirmedWrongClockEndsNoPeriod(t *testing.T) {
 	f.Put("a", []byte("Ann"), "people", "ann")
 	f.stamp()
 	f.Clock.SetWrong(30 * day)
-	_, err := f.Vault.Retention().ConfirmClock(ctx, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).ConfirmClock(ctx, retentiontest.By)
 	f.Must(err)
 	if _, err := f.stamper().Stamp(ctx); !errors.Is(err, stamping.ErrUnavailable) {
 		t.Errorf("a stamp 30 days from the host's clock: %v", err)
@@ -97,7 +99,7 @@ func TestAStampConfirmsTheClockAfterAPause(t *testing.T) {
 		f.Clock.Reboot()
 		f.Reopen()
 		f.stamp()
-		versions, err := f.Vault.Retention().Show(ctx, []byte("a"))
+		versions, err := retentionadmin.New(f.Vault).Show(ctx, []byte("a"))
 		if err != nil || versions[0].Kept {
 			t.Errorf("after %v: %+v, %v", pause, versions, err)
 		}
@@ -144,7 +146,7 @@ func TestHashRenewalNeedsNoDataKeyAndSkipsWhatIsGone(t *testing.T) {
 	}
 	f.stamp()
 	f.Must(f.shred("ann"))
-	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{})
+	_, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{})
 	f.Must(errors.Join(err, f.shred("bob")))
 
 	if report := f.renew(stamping.SHA512); report.Disposed != 1 {
@@ -157,7 +159,7 @@ func TestHashRenewalNeedsNoDataKeyAndSkipsWhatIsGone(t *testing.T) {
 			t.Errorf("value %d has %d stamps, want %d", i, got, want)
 		}
 	}
-	if _, err := retentiontest.Get(f.Vault.View(), "shredded"); !errors.Is(err, graven.ErrErased) {
+	if _, err := retentiontest.Get(f.Vault.View(), "shredded"); !errors.Is(err, retention.ErrErased) {
 		t.Errorf("the shredded value: %v", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/stampkeys"
@@ -124,7 +124,7 @@ func (w *write) putCRLs(ctx context.Context, s *seal) {
 		if slices.ContainsFunc(s.CRLs[:i], func(other crl) bool { return other.SHA256 == c.SHA256 }) {
 			continue
 		}
-		if _, err := view.Get([]byte(c.key())); errors.Is(err, graven.ErrNotFound) {
+		if _, err := view.Get([]byte(c.key())); errors.Is(err, base.ErrNotFound) {
 			w.put(ctx, c.key(), c.der, "application/pkix-crl", nil)
 		} else if w.err == nil {
 			w.err = err

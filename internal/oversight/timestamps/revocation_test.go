@@ -13,7 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
@@ -48,7 +49,7 @@ func (f *revoking) reissue() {
 func (f *revoking) publish(revoked bool) { f.published = f.authority.CRL(7*day, revoked) }
 
 func (f *fixture) storedCRLs() (versions uint64) {
-	for e, err := range f.Vault.View().In(record.SpaceSystem).List(graven.Query{Prefix: []byte(stampkeys.CRLPrefix)}) {
+	for e, err := range f.Vault.View().In(record.SpaceSystem).List(ledger.Query{Prefix: []byte(stampkeys.CRLPrefix)}) {
 		f.Must(err)
 		versions += e.N
 	}
@@ -60,7 +61,7 @@ func TestCRLsAreKeptOnceAndGoIntoTheEvidence(t *testing.T) {
 	first := f.published
 	for range 3 {
 		f.write(1)
-		report, err := StampUnlocked(ctx, func(fn func(*graven.Vault) error) error { return fn(f.Vault) }, f.stamper().options)
+		report, err := StampUnlocked(ctx, func(fn func(*vault.Vault) error) error { return fn(f.Vault) }, f.stamper().options)
 		if err != nil || len(report.Warnings) > 0 {
 			t.Errorf("%+v, %v", report, err)
 		}
@@ -141,7 +142,7 @@ func TestTheCRLOfAnUntrustedTokenIsNotFetched(t *testing.T) {
 
 func TestScheduleReportsAMissingCRL(t *testing.T) {
 	f := newRevoking(t)
-	schedule := NewSchedule(ScheduleOptions{Options: f.stamper().options, Leads: func(*graven.Vault) bool { return false }})
+	schedule := NewSchedule(ScheduleOptions{Options: f.stamper().options, Leads: func(*vault.Vault) bool { return false }})
 	defer schedule.Close()
 	m := schedule.Manager(f.Vault)
 	for _, warnings := range []int{1, 0} {

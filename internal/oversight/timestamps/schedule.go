@@ -7,7 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/stampkeys"
 	"graven/internal/util/syncx"
 )
@@ -28,9 +29,9 @@ type Job struct {
 	// Plan returns the interval between runs, or 0 for none, and a number that changes with the job's settings, such as
 	// that of their record. A new number makes the job due at once. Plan must be quick, because it is asked every second
 	// while the vault grows.
-	Plan func(*graven.View) (every time.Duration, revision uint64, err error)
+	Plan func(*ledger.View) (every time.Duration, revision uint64, err error)
 	// Run does the work. It must write nothing unless there is work to do, and must return when ctx ends.
-	Run func(ctx context.Context, v *graven.Vault) error
+	Run func(ctx context.Context, v *vault.Vault) error
 	// Costly makes the pause after a failure begin with a minute, and double up to the interval.
 	Costly bool
 }
@@ -52,9 +53,9 @@ type ScheduleOptions struct {
 	// Jobs run in addition to the stamps.
 	Jobs []Job
 	// Vaults returns open vaults to follow. It is asked every second, and may be nil.
-	Vaults func(context.Context) []*graven.Vault
+	Vaults func(context.Context) []*vault.Vault
 	// Leads reports whether this process does a vault's periodic work now. The default is that it always does.
-	Leads func(*graven.Vault) bool
+	Leads func(*vault.Vault) bool
 	// Logger is told when a job or an authority begins to fail, and when it works again. It may be nil.
 	Logger *slog.Logger
 }
@@ -77,7 +78,7 @@ type Schedule struct {
 
 // followed is a vault with the state of its jobs and authorities.
 type followed struct {
-	vault  *graven.Vault
+	vault  *vault.Vault
 	health health
 	// renewing is held during a renewal.
 	renewing sync.Mutex
@@ -114,13 +115,13 @@ func NewSchedule(o ScheduleOptions) *Schedule {
 
 // Add adds a job, which is due at once. The function that it returns gives the job's state for a vault, or false if the
 // job does not fall to this process, as for a mirror or on a follower.
-func (s *Schedule) Add(job Job) func(*graven.Vault) (JobStatus, bool) {
+func (s *Schedule) Add(job Job) func(*vault.Vault) (JobStatus, bool) {
 	defer s.Wake()
 	s.adding.Lock()
 	defer s.adding.Unlock()
 	i := len(s.options.Jobs)
 	s.options.Jobs = append(s.options.Jobs, job)
-	return func(v *graven.Vault) (JobStatus, bool) {
+	return func(v *vault.Vault) (JobStatus, bool) {
 		f, ours := s.follow(v), s.leads(v) && v.Status().Mirror == ""
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -128,7 +129,7 @@ func (s *Schedule) Add(job Job) func(*graven.Vault) (JobStatus, bool) {
 	}
 }
 
-func (s *Schedule) leads(v *graven.Vault) bool { return s.options.Leads == nil || s.options.Leads(v) }
+func (s *Schedule) leads(v *vault.Vault) bool { return s.options.Leads == nil || s.options.Leads(v) }
 
 // task returns the state of job i. The caller holds f.mu.
 func (f *followed) task(i int) *task {
@@ -146,9 +147,9 @@ func (s *Schedule) Close() {
 
 // Follow adds a vault, in place of any other with its name. Its jobs are due at once. For a vault that is already
 // followed it is only a lookup.
-func (s *Schedule) Follow(v *graven.Vault) { s.follow(v) }
+func (s *Schedule) Follow(v *vault.Vault) { s.follow(v) }
 
-func (s *Schedule) follow(v *graven.Vault) *followed {
+func (s *Schedule) follow(v *vault.Vault) *followed {
 	for {
 		old, known := s.vaults.Load(v.Name())
 		if known && old.(*followed).vault == v {
@@ -268,7 +269,7 @@ func (s *Schedule) run(ctx context.Context, f *followed, job *Job, t *task) {
 	t.cancel = nil
 }
 
-func planStamps(w *graven.View) (every time.Duration, revision uint64, err error) {
+func planStamps(w *ledger.View) (every time.Duration, revision uint64, err error) {
 	text, revision, err := NewReader(w).get(stampkeys.Settings)
 	if err != nil || text == nil {
 		return 0, 0, err
@@ -277,7 +278,7 @@ func planStamps(w *graven.View) (every time.Duration, revision uint64, err error
 	return settings.Every(), revision, err
 }
 
-func (s *Schedule) stampWaiting(ctx context.Context, v *graven.Vault) error {
+func (s *Schedule) stampWaiting(ctx context.Context, v *vault.Vault) error {
 	m := s.Manager(v)
 	_, err := m.noted(m.stamper.StampWaiting(ctx))
 	return err

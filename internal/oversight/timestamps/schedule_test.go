@@ -11,7 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record/stamping"
@@ -44,7 +46,7 @@ func (f *fixture) expectWaiting(want bool, when string) {
 func TestScheduleFollowsSettings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leads atomic.Bool
-		f, _ := scheduled(t, ScheduleOptions{Leads: func(*graven.Vault) bool { return leads.Load() }})
+		f, _ := scheduled(t, ScheduleOptions{Leads: func(*vault.Vault) bool { return leads.Load() }})
 		settings := settingsFor(f.authority.Root, "tsa.test")
 		f.set(settings)
 		pass(3 * poll)
@@ -111,15 +113,15 @@ func TestScheduleIsNotHeldUp(t *testing.T) {
 		var runs atomic.Int64
 		f, s := scheduled(t, ScheduleOptions{Options: Options{Timeout: time.Hour}, Jobs: []Job{{
 			Name: "counting",
-			Plan: func(*graven.View) (time.Duration, uint64, error) { return time.Second, 0, nil },
-			Run:  func(context.Context, *graven.Vault) error { runs.Add(1); return errors.New("it fails") },
+			Plan: func(*ledger.View) (time.Duration, uint64, error) { return time.Second, 0, nil },
+			Run:  func(context.Context, *vault.Vault) error { runs.Add(1); return errors.New("it fails") },
 		}}})
 		f.set(settingsFor(f.authority.Root, "hangs.test"))
 		if pass(5 * time.Second); runs.Load() != 6 {
 			t.Errorf("another job ran %d times, expected 6", runs.Load())
 		}
 
-		second, err := f.Store.CreateVault(ctx, graven.CreateOptions{Vault: "second"})
+		second, err := f.Store.CreateVault(ctx, base.CreateOptions{Vault: "second"})
 		f.Must(err)
 		_, err = s.Manager(second).Set(ctx, settingsFor(f.authority.Root, "tsa.test"), retentiontest.By)
 		f.Must(err)

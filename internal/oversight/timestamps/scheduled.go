@@ -8,7 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -26,7 +27,7 @@ type Scheduled struct {
 var _ stamping.Manager = (*Scheduled)(nil)
 
 // Manager follows a vault, and returns the administration of its stamps.
-func (s *Schedule) Manager(v *graven.Vault) *Scheduled {
+func (s *Schedule) Manager(v *vault.Vault) *Scheduled {
 	f := s.follow(v)
 	return &Scheduled{stamper: New(v, s.options.Options), schedule: s, followed: f}
 }
@@ -51,10 +52,10 @@ func (m *Scheduled) Stamp(ctx context.Context) (*stamping.Report, error) {
 	return m.noted(m.stamper.Stamp(ctx))
 }
 
-// Renew implements [stamping.Manager]. While another renewal of the vault runs here, the error is [graven.ErrBusy].
+// Renew implements [stamping.Manager]. While another renewal of the vault runs here, the error is [base.ErrBusy].
 func (m *Scheduled) Renew(ctx context.Context, r stamping.RenewRequest, progress func(stamping.Progress)) (*stamping.Report, error) {
 	if !m.followed.renewing.TryLock() {
-		return &stamping.Report{Stamps: []stamping.Stamp{}}, fmt.Errorf("%w: another renewal of this vault is running", graven.ErrBusy)
+		return &stamping.Report{Stamps: []stamping.Stamp{}}, fmt.Errorf("%w: another renewal of this vault is running", base.ErrBusy)
 	}
 	defer m.followed.renewing.Unlock()
 	return m.noted(m.stamper.Renew(ctx, r, progress))

@@ -16,13 +16,15 @@ import (
 
 	"github.com/notaryproject/tspclient-go"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/format/stampkeys"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -119,7 +121,7 @@ func TestConcurrentStampsLeaveNoGapAndNoOverlap(t *testing.T) {
 		f.write(3)
 		s := f.stamper()
 		wg.Go(func() {
-			if _, err := s.Stamp(ctx); err != nil && !errors.Is(err, graven.ErrConflict) {
+			if _, err := s.Stamp(ctx); err != nil && !errors.Is(err, base.ErrConflict) {
 				t.Error(err)
 			}
 		})
@@ -228,11 +230,11 @@ func TestSettings(t *testing.T) {
 	} {
 		settings := settingsFor(f.authority.Root, "tsa.test")
 		spoil(&settings)
-		if _, err := f.stamper().Set(ctx, settings, retentiontest.By); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), reason) || strings.Contains(err.Error(), "secret") {
+		if _, err := f.stamper().Set(ctx, settings, retentiontest.By); !errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), reason) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", reason, err)
 		}
 	}
-	if policy, _ := f.Vault.Policy(); slices.Contains(policy.Features, graven.FeatureTimestamps) {
+	if policy, _ := f.Vault.Policy(); slices.Contains(policy.Features, stampkeys.Feature) {
 		t.Error("refused settings have enabled the feature")
 	}
 
@@ -244,7 +246,7 @@ func TestSettings(t *testing.T) {
 	if err != nil || !slices.EqualFunc(roots, []*x509.Certificate{other.Root, f.authority.Root}, (*x509.Certificate).Equal) {
 		t.Errorf("%d roots, %v", len(roots), err)
 	}
-	if policy, number := f.Vault.Policy(); !slices.Contains(policy.Features, graven.FeatureTimestamps) || number != 1 {
+	if policy, number := f.Vault.Policy(); !slices.Contains(policy.Features, stampkeys.Feature) || number != 1 {
 		t.Errorf("policy %d has the features %q", number, policy.Features)
 	}
 }
@@ -260,7 +262,7 @@ func TestAVaultThatRefusesOtherActorsIsStamped(t *testing.T) {
 	if got := f.verified(f.values[0]); got.Stamps != 2 {
 		t.Errorf("%+v", got)
 	}
-	if _, err := f.stamper().Set(ctx, stamping.Settings{}, retention.Change{}); !errors.Is(err, graven.ErrDenied) {
+	if _, err := f.stamper().Set(ctx, stamping.Settings{}, retention.Change{}); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("settings without an actor: %v", err)
 	}
 }
@@ -270,16 +272,16 @@ func TestEveryKindOfValue(t *testing.T) {
 	f := newFixture(t)
 	f.write(1)
 	absent := record.IDOf([]byte("never written"))
-	tx := &graven.Tx{Actor: `","value":"` + absent.String() + `","size":1`}
+	tx := &vault.Tx{Actor: `","value":"` + absent.String() + `","size":1`}
 	tx.Require([]byte("key/0"), record.Cond{Kind: record.HasValue, Value: record.IDOf(f.values[0].bytes)})
 	values := [][]byte{{}, []byte("same"), []byte("same"), bytes.Repeat([]byte("long"), 100_000)}
 	for i, value := range values {
 		c, err := f.Vault.StageBytes(ctx, value, "")
 		f.Must(err)
-		tx.Put([]byte{0xff, byte(i)}, c, graven.PutOptions{Type: tx.Actor})
+		tx.Put([]byte{0xff, byte(i)}, c, vault.PutOptions{Type: tx.Actor})
 	}
 	values = append(values, []byte("appended"))
-	tx.Append(graven.Bytes(values[4]), "")
+	tx.Append(vault.Bytes(values[4]), "")
 	receipt, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)
 	f.renew(stamping.SHA512)
@@ -289,7 +291,7 @@ func TestEveryKindOfValue(t *testing.T) {
 		}
 	}
 	for _, id := range []record.ID{absent, record.IDOf(f.values[0].bytes)} {
-		if _, err := f.stamper().Evidence(ctx, receipt.Seq, id); !errors.Is(err, graven.ErrNotFound) {
+		if _, err := f.stamper().Evidence(ctx, receipt.Seq, id); !errors.Is(err, base.ErrNotFound) {
 			t.Errorf("evidence for %v, which the record does not write: %v", id, err)
 		}
 	}

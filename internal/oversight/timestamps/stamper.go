@@ -11,12 +11,15 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // Options configure a [Stamper]. The zero value is ready to use.
@@ -32,7 +35,7 @@ type Options struct {
 // Stamper implements [stamping.Manager] for an open vault. It has no state and starts no goroutine. It is safe for
 // concurrent use, also beside stampers on other nodes of a cluster.
 type Stamper struct {
-	vault   *graven.Vault
+	vault   *vault.Vault
 	options Options
 	// A page ends when it has pageObjects objects, or about pageBytes of values, which bounds what an interrupted renewal
 	// repeats. stampPages does the same for the first stamp of a large vault. Readers depend on none of them.
@@ -47,7 +50,7 @@ var _ stamping.Manager = (*Stamper)(nil)
 // New returns the stamper of a vault.
 //
 //safeguard:timestamp
-func New(v *graven.Vault, o Options) *Stamper {
+func New(v *vault.Vault, o Options) *Stamper {
 	if o.Client == nil {
 		o.Client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	}
@@ -65,17 +68,17 @@ func (s *Stamper) reader() *Reader { return NewReader(s.vault.View()) }
 // Set implements [stamping.Manager]. It does not contact the authorities; see [Stamper.Try].
 func (s *Stamper) Set(ctx context.Context, settings stamping.Settings, by retention.Change) (uint64, error) {
 	if err := settings.Check(); err != nil {
-		return 0, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return 0, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	if len(by.Reason) > retention.MaxReason || !utf8.ValidString(by.Reason) {
-		return 0, fmt.Errorf("%w: the reason must be at most %d bytes of UTF-8", graven.ErrInvalid, retention.MaxReason)
+		return 0, fmt.Errorf("%w: the reason must be at most %d bytes of UTF-8", base.ErrInvalid, retention.MaxReason)
 	}
 	text, err := json.Marshal(storedSettings{version, settings, by.Reason})
 	if err != nil {
 		return 0, err
 	}
 	if len(text) > stamping.MaxSettings {
-		return 0, &graven.LimitError{Field: "time-stamp settings with their certificates", Value: uint64(len(text)), Limit: stamping.MaxSettings}
+		return 0, &base.LimitError{Field: "time-stamp settings with their certificates", Value: uint64(len(text)), Limit: stamping.MaxSettings}
 	}
 	w := s.write()
 	defer w.discard()
@@ -83,12 +86,12 @@ func (s *Stamper) Set(ctx context.Context, settings stamping.Settings, by retent
 		w.tx.ID = rand.Text() // a signature counts once, and the same settings may be set again
 	}
 	if len(settings.Authorities) == 0 {
-		w.tx.Delete([]byte(stampkeys.Settings), graven.DeleteOptions{})
+		w.tx.Delete([]byte(stampkeys.Settings), vault.DeleteOptions{})
 	} else {
 		w.put(ctx, stampkeys.Settings, text, jsonType, nil)
 	}
 	seq, err := w.commit(ctx)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		err = stamping.ErrNoAuthority
 	}
 	return seq, err
@@ -142,7 +145,7 @@ func (s *Stamper) stampUpTo(ctx context.Context, size uint64, report *stamping.R
 			return err
 		}
 		switch err := s.stampOnce(ctx, r, &settings, from, head, report); {
-		case errors.Is(err, graven.ErrConflict) && conflicts < attempts:
+		case errors.Is(err, base.ErrConflict) && conflicts < attempts:
 			conflicts++
 		case err != nil:
 			return err
@@ -157,7 +160,7 @@ func (s *Stamper) ready(r *Reader) (stamping.Settings, error) {
 		err = stamping.ErrNoAuthority
 	}
 	if status := s.vault.Status(); err == nil && !status.Writable {
-		err = fmt.Errorf("vault %q: %w: %w", status.Name, graven.ErrReadOnly, status.Why)
+		err = fmt.Errorf("vault %q: %w: %w", status.Name, base.ErrReadOnly, status.Why)
 	}
 	return settings, err
 }
@@ -181,7 +184,7 @@ func initialSeal(from uint64, table *sections) *seal {
 
 func (s *Stamper) storeInitial(ctx context.Context, made *seal, table *sections, head uint64, report *stamping.Report) error {
 	// After a leap of the clock, the vault takes no write until the clock is confirmed.
-	if err := s.vault.Retention().CompareClock(ctx, made.Time, made.Authority); err != nil {
+	if err := retentionadmin.New(s.vault).CompareClock(ctx, made.Time, made.Authority); err != nil {
 		return err
 	}
 	made.key = stampkeys.Stamp(made.To, made.Time)
@@ -193,7 +196,7 @@ func (s *Stamper) storeInitial(ctx context.Context, made *seal, table *sections,
 }
 
 // paginate returns the table of an initial stamp from a record on.
-func (s *Stamper) paginate(ctx context.Context, w *graven.View, from uint64) (*sections, error) {
+func (s *Stamper) paginate(ctx context.Context, w *ledger.View, from uint64) (*sections, error) {
 	table, list, size := newSections(crypto.SHA256), objects{}, uint64(0)
 	for g, err := range w.Groups(from, w.Size()) {
 		if err == nil {

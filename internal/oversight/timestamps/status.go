@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/stamping"
@@ -87,7 +87,7 @@ func (r *Reader) waiting() (time.Time, error) {
 
 // Waiting returns the time of the first record from seq on that needs a stamp or an anchor, or the zero time. The records
 // that stamps and anchors cause need neither, or each would cause the next.
-func Waiting(w *graven.View, seq uint64) (time.Time, error) {
+func Waiting(w *ledger.View, seq uint64) (time.Time, error) {
 	for ; seq < w.Size(); seq++ {
 		line, err := w.Record(seq)
 		if err != nil {
@@ -126,7 +126,7 @@ func (r *Reader) expires() (first, lapsed time.Time, err error) {
 	for i, t := range r.renewals { // a later renewal covers all of it or none
 		consider(t.Expires, t.To-1, r.renewals[i+1:])
 	}
-	for e, err := range r.view.List(graven.Query{Prefix: []byte(stampkeys.ExpiryPrefix)}) {
+	for e, err := range r.view.List(ledger.Query{Prefix: []byte(stampkeys.ExpiryPrefix)}) {
 		var key []byte
 		if err == nil {
 			key, err = r.bytesOf(e)

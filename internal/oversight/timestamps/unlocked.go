@@ -8,20 +8,21 @@ import (
 	"fmt"
 	"reflect"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/stamping"
 )
 
 // StampUnlocked is [Stamper.Stamp] for a store that other processes write to. open must open the vault for writing, run
 // a function, and close the vault. It is closed while the authorities are asked, because even a reader keeps writers
 // out. Records that arrive meanwhile are left to the next stamp. It returns the report also with an error.
-func StampUnlocked(ctx context.Context, open func(func(*graven.Vault) error) error, o Options) (*stamping.Report, error) {
+func StampUnlocked(ctx context.Context, open func(func(*vault.Vault) error) error, o Options) (*stamping.Report, error) {
 	report := &stamping.Report{Stamps: []stamping.Stamp{}}
 	var size uint64 // of the log at the start
 	for conflicts := 0; ; {
 		var p *pending
 		closed := New(nil, o)
-		err := open(func(v *graven.Vault) (err error) {
+		err := open(func(v *vault.Vault) (err error) {
 			if size == 0 {
 				size = v.View().Size()
 			}
@@ -36,8 +37,8 @@ func StampUnlocked(ctx context.Context, open func(func(*graven.Vault) error) err
 		if err := closed.ask(ctx, &p.settings, p.made, p.table.root(crypto.SHA256), renewing{}, report); err != nil {
 			return report, err
 		}
-		switch err := open(func(v *graven.Vault) error { return New(v, o).finish(ctx, p, report) }); {
-		case errors.Is(err, graven.ErrConflict) && conflicts < attempts:
+		switch err := open(func(v *vault.Vault) error { return New(v, o).finish(ctx, p, report) }); {
+		case errors.Is(err, base.ErrConflict) && conflicts < attempts:
 			conflicts++
 		case err != nil || p.made.To >= size:
 			return report, err
@@ -81,10 +82,10 @@ func (s *Stamper) finish(ctx context.Context, p *pending, report *stamping.Repor
 		return err
 	}
 	if !reflect.DeepEqual(settings, p.settings) {
-		return fmt.Errorf("%w: the time-stamp settings changed while an authority was asked", graven.ErrConflict)
+		return fmt.Errorf("%w: the time-stamp settings changed while an authority was asked", base.ErrConflict)
 	}
 	if end, err := r.view.HeadAt(p.made.To); err != nil || !bytes.Equal(end.Text(), p.checkpoint) {
-		return errors.Join(fmt.Errorf("%w: the vault was replaced while an authority was asked", graven.ErrConflict), err)
+		return errors.Join(fmt.Errorf("%w: the vault was replaced while an authority was asked", base.ErrConflict), err)
 	}
 	return s.storeInitial(ctx, p.made, p.table, p.head, report)
 }

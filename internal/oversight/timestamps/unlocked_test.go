@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/stamping"
 )
 
@@ -42,7 +42,7 @@ func TestStampUnlocked(t *testing.T) {
 				}
 				f.authority.ServeHTTP(w, r)
 			})}
-			report, err := StampUnlocked(ctx, func(fn func(*graven.Vault) error) error {
+			report, err := StampUnlocked(ctx, func(fn func(*vault.Vault) error) error {
 				isOpen = true
 				defer func() { isOpen = false }()
 				return fn(f.Vault)

@@ -12,11 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/record"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/retentiontest"
@@ -50,7 +53,7 @@ func writeVectors(t *testing.T) {
 	f.write(1)
 	f.stamp()
 	dir, packed := t.TempDir(), &bytes.Buffer{}
-	_, err := f.Store.Backup(ctx, "main", folder(t, dir), graven.BackupOptions{LedgerOnly: true})
+	_, err := backup.Run(ctx, f.Store, "main", folder(t, dir), backup.Options{})
 	f.Must(err)
 	archive := zip.NewWriter(packed)
 	f.Must(archive.AddFS(os.DirFS(dir)))
@@ -75,7 +78,7 @@ func TestVectors(t *testing.T) {
 		f.Must(err)
 		return file
 	}
-	store, err := graven.OpenForRestore(ctx, graven.Host{Disk: fsx.NewMem(), Now: retentiontest.NewClock().Now, Rand: rand.Reader}, graven.Options{})
+	store, err := store.OpenForRestore(ctx, base.Host{Disk: fsx.NewMem(), Now: retentiontest.NewClock().Now, Rand: rand.Reader}, base.Options{}, scrub.New)
 	f.Must(err)
 	defer store.Close()
 	archive, err := zip.OpenReader(filepath.Join(vectors, "backup.zip"))
@@ -83,7 +86,7 @@ func TestVectors(t *testing.T) {
 	defer archive.Close()
 	dir := t.TempDir()
 	f.Must(os.CopyFS(dir, archive))
-	_, err = store.Restore(ctx, graven.BackupIn(folder(t, dir)), graven.RestoreOptions{})
+	_, err = backup.Restore(ctx, store, backup.In(folder(t, dir)), backup.RestoreOptions{})
 	f.Must(err)
 	v, err := store.Vault(ctx, "main")
 	f.Must(err)

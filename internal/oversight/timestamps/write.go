@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/stamping"
 )
@@ -13,9 +13,9 @@ const jsonType = "application/json"
 
 // write is a transaction in the system space under construction.
 type write struct {
-	vault  *graven.Vault
-	tx     graven.Tx
-	staged []graven.Content
+	vault  *vault.Vault
+	tx     vault.Tx
+	staged []vault.Content
 	err    error // the first one
 }
 
@@ -32,10 +32,10 @@ func (w *write) put(ctx context.Context, key string, value []byte, mediaType str
 	if w.err != nil {
 		return
 	}
-	var c graven.Content
+	var c vault.Content
 	if c, w.err = w.vault.StageBytes(ctx, value, ""); w.err == nil {
 		w.staged = append(w.staged, c)
-		w.tx.Put([]byte(key), c, graven.PutOptions{Type: mediaType, If: cond})
+		w.tx.Put([]byte(key), c, vault.PutOptions{Type: mediaType, If: cond})
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
@@ -182,10 +182,10 @@ func TestFailedCalls(t *testing.T) {
 			switch {
 			case err == nil: // it was of no consequence
 				cosigned(t, w, lines, a.head(5))
-			case errors.Is(cause, fsx.ErrIO) && !errors.Is(err, graven.ErrPoisoned), errors.Is(cause, fsx.ErrNoSpace) && !errors.Is(err, graven.ErrFull), lines != nil:
+			case errors.Is(cause, fsx.ErrIO) && !errors.Is(err, base.ErrPoisoned), errors.Is(cause, fsx.ErrNoSpace) && !errors.Is(err, base.ErrFull), lines != nil:
 				t.Errorf("call %d fails with %v: %q, %v", fail, cause, lines, err)
 			}
-			if _, again := w.Submit(a.body(2, 5)); err != nil && errors.Is(cause, fsx.ErrIO) != errors.Is(again, graven.ErrPoisoned) {
+			if _, again := w.Submit(a.body(2, 5)); err != nil && errors.Is(cause, fsx.ErrIO) != errors.Is(again, base.ErrPoisoned) {
 				t.Errorf("call %d fails with %v, and then: %v", fail, cause, again)
 			}
 			check(t, w.Close())

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
 )
@@ -26,8 +26,8 @@ var newKeys = []struct {
 // OpenKeys opens the keys in a cosigner's folder, each of which signs: type 4 and type 6. If there is
 // no folder of keys, both are made under this name, or after a crash none. Keys that are there must
 // have the name, unless it is empty. Of the options OpenKey and SealKey count. Errors wrap
-// [graven.ErrNotFound], [graven.ErrInvalid], [graven.ErrPassphrase] or those of [proof.NewCosigner].
-func OpenKeys(disk fsx.Disk, rand io.Reader, name string, o graven.Options) ([]*proof.Cosigner, error) {
+// [base.ErrNotFound], [base.ErrInvalid], [base.ErrPassphrase] or those of [proof.NewCosigner].
+func OpenKeys(disk fsx.Disk, rand io.Reader, name string, o base.Options) ([]*proof.Cosigner, error) {
 	dir := fsx.NewDir(disk, fsx.Rules{{Pattern: KeysFolder, Verbs: fsx.Publish | fsx.Private}})
 	skeys, err := o.ReadKeys(dir.Sub(KeysFolder))
 	if errors.Is(err, fs.ErrNotExist) && name != "" {
@@ -37,7 +37,7 @@ func OpenKeys(disk fsx.Disk, rand io.Reader, name string, o graven.Options) ([]*
 		skeys, err = o.ReadKeys(dir.Sub(KeysFolder))
 	}
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(skeys) == 0 {
-		return nil, fmt.Errorf("%w: there are no signing keys in %s; new keys are created only if a name is given and that folder does not exist", graven.ErrNotFound, KeysFolder)
+		return nil, fmt.Errorf("%w: there are no signing keys in %s; new keys are created only if a name is given and that folder does not exist", base.ErrNotFound, KeysFolder)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", KeysFolder, err)
@@ -49,14 +49,14 @@ func OpenKeys(disk fsx.Disk, rand io.Reader, name string, o graven.Options) ([]*
 			return nil, fmt.Errorf("%s/%s: %w", KeysFolder, file, err)
 		}
 		if has := c.Key().Name(); name != "" && has != name {
-			return nil, fmt.Errorf("%w: the key %s/%s has the name %q, expected %q; use a separate folder for each name", graven.ErrInvalid, KeysFolder, file, has, name)
+			return nil, fmt.Errorf("%w: the key %s/%s has the name %q, expected %q; use a separate folder for each name", base.ErrInvalid, KeysFolder, file, has, name)
 		}
 		cosigners = append(cosigners, c)
 	}
 	return cosigners, nil
 }
 
-func makeKeys(dir fsx.Dir, rand io.Reader, name string, o graven.Options) error {
+func makeKeys(dir fsx.Dir, rand io.Reader, name string, o base.Options) error {
 	return dir.PublishFolder(KeysFolder, func(d fsx.Disk) error {
 		dir := fsx.NewDir(d, fsx.Rules{{Pattern: "*", Verbs: fsx.Publish | fsx.Private}})
 		for _, k := range newKeys {

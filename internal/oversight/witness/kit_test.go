@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
@@ -107,8 +107,8 @@ type clock struct{ time.Time }
 
 func (c *clock) now() time.Time { return c.Time }
 
-func hostOf(disk fsx.Disk, c *clock) graven.Host {
-	return graven.Host{Disk: disk, Now: c.now, Rand: random("witness"), Owner: "a test"}
+func hostOf(disk fsx.Disk, c *clock) base.Host {
+	return base.Host{Disk: disk, Now: c.now, Rand: random("witness"), Owner: "a test"}
 }
 
 func noon() *clock { return &clock{time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)} }

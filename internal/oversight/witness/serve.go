@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/wire/tlog"
 )
@@ -62,7 +62,7 @@ func (w *Witness) post(rw http.ResponseWriter, r *http.Request, sign func(body [
 		case w.long <- struct{}{}:
 			defer func() { <-w.long }()
 		default:
-			w.answer(rw, nil, fmt.Errorf("%w: too many large requests at once", graven.ErrBusy))
+			w.answer(rw, nil, fmt.Errorf("%w: too many large requests at once", base.ErrBusy))
 			return
 		}
 		var rest []byte
@@ -87,7 +87,7 @@ func (w *Witness) answer(rw http.ResponseWriter, lines []byte, err error) {
 		status, kind, text = refused.Status, tlog.SizeType, fmt.Appendf(nil, "%d\n", refused.Size)
 	case refused != nil:
 		status, text = refused.Status, fmt.Appendf(nil, "%v\n", err)
-	case errors.Is(err, graven.ErrBusy), errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrBusy), errors.Is(err, base.ErrFull):
 		status, text = http.StatusServiceUnavailable, []byte("the witness is out of resources; try again later\n")
 	default: // why, the operator knows: it is about his disk
 		status, text = http.StatusInternalServerError, []byte("the witness cannot cosign this log until its operator repairs it\n")

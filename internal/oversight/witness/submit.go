@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
@@ -26,8 +26,8 @@ func (r *Refusal) Error() string { return r.Err.Error() }
 func (r *Refusal) Unwrap() error { return r.Err }
 
 // Submit takes the body of add-checkpoint and returns the lines of the cosignatures, which are
-// for a checkpoint that is durable. Its errors are a [*Refusal], or wrap [graven.ErrFull],
-// [graven.ErrBusy], [graven.ErrPoisoned] or [graven.ErrDamaged].
+// for a checkpoint that is durable. Its errors are a [*Refusal], or wrap [base.ErrFull],
+// [base.ErrBusy], [base.ErrPoisoned] or [base.ErrDamaged].
 func (w *Witness) Submit(body []byte) (lines []byte, err error) {
 	s, err := tlog.ParseSubmission(body)
 	if err != nil {
@@ -139,12 +139,12 @@ func (w *Witness) keep(l *watched, next *taken, first bool) (err error) {
 	switch {
 	case errors.Is(err, fsx.ErrNoSpace): // no signature left for what may be there or not
 		w.log.Error("a checkpoint was not cosigned: the disk is full", "log", l.origin, "why", err)
-		return fmt.Errorf("%w: saving the checkpoint of %q: %w", graven.ErrFull, l.origin, err)
+		return fmt.Errorf("%w: saving the checkpoint of %q: %w", base.ErrFull, l.origin, err)
 	case errors.Is(err, fsx.ErrTooManyFiles): // likewise; strangers can bring it about, with connections
 		w.log.Error("a checkpoint was not cosigned: too many files are open", "log", l.origin, "why", err)
-		return fmt.Errorf("%w: saving the checkpoint of %q: %w", graven.ErrBusy, l.origin, err)
+		return fmt.Errorf("%w: saving the checkpoint of %q: %w", base.ErrBusy, l.origin, err)
 	case err != nil:
-		return w.refuse(l, fmt.Errorf("%w: saving the checkpoint of %q: %w; this log is refused until the witness is restarted", graven.ErrPoisoned, l.origin, err))
+		return w.refuse(l, fmt.Errorf("%w: saving the checkpoint of %q: %w; this log is refused until the witness is restarted", base.ErrPoisoned, l.origin, err))
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
@@ -229,7 +229,7 @@ func TestFork(t *testing.T) {
 	check(t, err)
 	check(t, w.Close())
 	w = open(t, disk, noon(), "a.example/log")
-	if err := w.Forked(); !errors.Is(err, graven.ErrFork) || !strings.Contains(err.Error(), "a.example/log") {
+	if err := w.Forked(); !errors.Is(err, base.ErrFork) || !strings.Contains(err.Error(), "a.example/log") {
 		t.Errorf("after a restart: %v", err)
 	}
 }
@@ -269,7 +269,7 @@ func TestDamage(t *testing.T) {
 		}
 		if intact, _, other := proof.OpenForeign(w.Newest(origins[0]), w.logs[origins[0]].keys...); other == nil && intact == a.head(5) && status(err) == 409 {
 			rotten++ // in the name of one of our signatures; the other one vouches for it
-		} else if !errors.Is(err, graven.ErrDamaged) || !strings.Contains(err.Error(), name) || w.Newest(origins[0]) != nil {
+		} else if !errors.Is(err, base.ErrDamaged) || !strings.Contains(err.Error(), name) || w.Newest(origins[0]) != nil {
 			t.Errorf("%s: %v", what, err)
 		}
 		if _, err := w.Submit(b.body(5, 7)); err != nil {
@@ -281,7 +281,7 @@ func TestDamage(t *testing.T) {
 	}
 	d := disk.Clone()
 	check(t, errors.Join(d.Remove(name), d.Remove(other), d.Remove(w.logs[origins[0]].folder), d.Remove(w.logs[origins[1]].folder), d.Remove(logsFolder)))
-	if _, err := tryOpen(t, d, noon(), origins...); !errors.Is(err, graven.ErrDamaged) {
+	if _, err := tryOpen(t, d, noon(), origins...); !errors.Is(err, base.ErrDamaged) {
 		t.Errorf("without any memory: %v", err)
 	}
 }
@@ -289,7 +289,7 @@ func TestDamage(t *testing.T) {
 // TestKeys: keys are made once, under one name, and nobody else reads them.
 func TestKeys(t *testing.T) {
 	disk := fsx.NewMem()
-	if _, err := Open(hostOf(disk, noon()), Options{}); !errors.Is(err, graven.ErrNotFound) {
+	if _, err := Open(hostOf(disk, noon()), Options{}); !errors.Is(err, base.ErrNotFound) {
 		t.Errorf("without a name: %v", err)
 	}
 	w := open(t, disk, noon())
@@ -297,7 +297,7 @@ func TestKeys(t *testing.T) {
 	if len(made) != 2 || w.vkeys[0].Type() != proof.TypeCosignEd25519 || w.vkeys[1].Type() != proof.TypeMLDSA44 {
 		t.Errorf("its keys are %v", made)
 	}
-	if _, err := tryOpen(t, disk, noon()); !errors.Is(err, graven.ErrLocked) {
+	if _, err := tryOpen(t, disk, noon()); !errors.Is(err, base.ErrLocked) {
 		t.Errorf("a second one in the same folder: %v", err)
 	}
 	check(t, w.Close())
@@ -307,7 +307,7 @@ func TestKeys(t *testing.T) {
 		t.Errorf("after a restart: %v, wanted %v", again, made)
 	}
 	check(t, w.Close())
-	if _, err := Open(hostOf(disk, noon()), Options{Name: "witness.example/w2"}); !errors.Is(err, graven.ErrInvalid) {
+	if _, err := Open(hostOf(disk, noon()), Options{Name: "witness.example/w2"}); !errors.Is(err, base.ErrInvalid) {
 		t.Errorf("another name: %v", err)
 	}
 	for _, k := range newKeys {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 )
 
@@ -76,7 +76,7 @@ func (w *Witness) load(l *watched) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w; %s", graven.ErrDamaged, name, err, mendHint)
+		return fmt.Errorf("%w: %s: %w; %s", base.ErrDamaged, name, err, mendHint)
 	}
 	// What a killed process left may be gone after a power cut. Who shows it makes it last.
 	if err := w.dir.Sync(name); err != nil {

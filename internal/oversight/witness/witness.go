@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
 	"graven/internal/wire/tlog"
@@ -27,7 +27,7 @@ type Options struct {
 	// are none; those that are there must have it. Empty: they must be there.
 	Name string
 	// Keys opens the files of signing keys and makes new ones: OpenKey and SealKey count.
-	Keys graven.Options
+	Keys base.Options
 	// Unsigned: there are no keys, and checkpoints are only taken and kept. A mirror wants it so,
 	// which signs when it has the records.
 	Unsigned bool
@@ -66,7 +66,7 @@ var rules = fsx.Rules{
 
 // Open opens the folder of a witness, the host's disk. It is the only one there until Close. What
 // is damaged of single logs is said to the logger, and they are refused; all else is an error.
-func Open(host graven.Host, o Options) (w *Witness, err error) {
+func Open(host base.Host, o Options) (w *Witness, err error) {
 	keys, err := KeysByOrigin(o.Logs, o.Origins)
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (w *Witness) loadAll() {
 }
 
 // begin makes or finds the memory, and then the keys. So who has keys and no memory has lost it.
-func (w *Witness) begin(host graven.Host, o Options) (err error) {
+func (w *Witness) begin(host base.Host, o Options) (err error) {
 	hasKeys, err := w.dir.Exists(KeysFolder)
 	if err != nil {
 		return err
@@ -119,13 +119,13 @@ func (w *Witness) begin(host graven.Host, o Options) (err error) {
 	if remembers, err := w.dir.Exists(logsFolder); err != nil {
 		return err
 	} else if hasKeys && !remembers {
-		return fmt.Errorf("%w: %s is missing, and it records what these keys have cosigned; restore its latest version, or start with new keys; if the keys never cosigned anything, create an empty folder", graven.ErrDamaged, logsFolder)
+		return fmt.Errorf("%w: %s is missing, and it records what these keys have cosigned; restore its latest version, or start with new keys; if the keys never cosigned anything, create an empty folder", base.ErrDamaged, logsFolder)
 	}
 	if err := errors.Join(w.dir.MakeFolder(logsFolder), w.dir.Sweep(logsFolder)); err != nil || o.Unsigned {
 		return err
 	}
 	if copies, err := w.dir.Exists(CopiesFolder); err != nil || copies {
-		return cmp.Or(err, fmt.Errorf("%w: this folder belongs to a tlog mirror, whose signatures assert that it stores the entries; a witness requires its own folder", graven.ErrInvalid))
+		return cmp.Or(err, fmt.Errorf("%w: this folder belongs to a tlog mirror, whose signatures assert that it stores the entries; a witness requires its own folder", base.ErrInvalid))
 	}
 	if w.cosigners, err = OpenKeys(host.Disk, host.Rand, o.Name, o.Keys); err != nil {
 		return err
@@ -155,13 +155,13 @@ func (w *Witness) Newest(origin string) []byte {
 	return nil
 }
 
-// Forked is an error that names the logs that have shown two histories, and wraps [graven.ErrFork];
+// Forked is an error that names the logs that have shown two histories, and wraps [base.ErrFork];
 // nil: none has. It does so until the evidence was moved away.
 func (w *Witness) Forked() error {
 	var errs []error
 	for _, l := range w.logs {
 		if l.forked.Load() {
-			errs = append(errs, fmt.Errorf("%w: the log %q has signed two histories; the evidence is in %s/%s", graven.ErrFork, l.origin, l.folder, forkFolder))
+			errs = append(errs, fmt.Errorf("%w: the log %q has signed two histories; the evidence is in %s/%s", base.ErrFork, l.origin, l.folder, forkFolder))
 		}
 	}
 	slices.SortFunc(errs, func(a, b error) int { return cmp.Compare(a.Error(), b.Error()) })

@@ -13,7 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/proof"
 	"graven/internal/server/reads"
@@ -70,11 +71,11 @@ type Rights struct {
 // Desk is a vault with the rights of one caller.
 type Desk struct {
 	Rights
-	open *graven.Vault
+	open *vault.Vault
 }
 
 // NewDesk puts a vault behind a caller's rights.
-func NewDesk(v *graven.Vault, r Rights) Desk { return Desk{r, v} }
+func NewDesk(v *vault.Vault, r Rights) Desk { return Desk{r, v} }
 
 // Facts is what the server must know of a vault to record a request, even one that it refuses.
 type Facts interface {
@@ -92,7 +93,7 @@ func (d *Desk) Head() proof.Checkpoint { return d.open.View().Head() }
 func (d *Desk) Encrypts() bool { return reads.Encrypts(d.open.View()) }
 
 // Granted returns the vault if the caller has a role in it now, and otherwise nil.
-func (d *Desk) Granted() *graven.Vault {
+func (d *Desk) Granted() *vault.Vault {
 	if d.Root || len(d.Roles) > 0 && !d.Expired {
 		return d.open
 	}
@@ -100,7 +101,7 @@ func (d *Desk) Granted() *graven.Vault {
 }
 
 // ForTables returns the vault if SQL must check the caller's rights table by table. It returns nil if the roles alone decide.
-func (d *Desk) ForTables() *graven.Vault {
+func (d *Desk) ForTables() *vault.Vault {
 	if len(d.Parts) > 0 {
 		return d.partsForTables()
 	}
@@ -113,7 +114,7 @@ func (d *Desk) ForTables() *graven.Vault {
 }
 
 // May is the one place that decides.
-func (d *Desk) May(a Action, prefix []byte) (*graven.Vault, error) {
+func (d *Desk) May(a Action, prefix []byte) (*vault.Vault, error) {
 	if len(d.Parts) > 0 {
 		return d.anyPartMay(a, prefix)
 	}
@@ -129,33 +130,33 @@ func (d *Desk) May(a Action, prefix []byte) (*graven.Vault, error) {
 	live := !g.Expired
 	switch {
 	case self && (a == Write || a == Manage):
-		return nil, fmt.Errorf("%w: vault %q is a read ledger, and only the server writes to it", graven.ErrDenied, d.open.Name())
+		return nil, fmt.Errorf("%w: vault %q is a read ledger, and only the server writes to it", base.ErrDenied, d.open.Name())
 	case self && !g.Root && !all && (g.Prefix != "" || !slices.Contains(g.Roles, "audit") && !slices.Contains(g.Roles, "admin")):
-		return nil, errreason.NeedsGrant.Errorf("%w: reading a read ledger requires the audit or admin role for the entire vault", graven.ErrDenied)
+		return nil, errreason.NeedsGrant.Errorf("%w: reading a read ledger requires the audit or admin role for the entire vault", base.ErrDenied)
 	case g.Root, all, can && within && live:
 		return d.open, nil
 	case !live:
-		return nil, errreason.NeedsGrant.Errorf("%w: the grant to %q in vault %q expired at %s", graven.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
+		return nil, errreason.NeedsGrant.Errorf("%w: the grant to %q in vault %q expired at %s", base.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
 	case len(g.Roles) == 0 && g.Tables:
-		return nil, errreason.NeedsGrant.Errorf("%w: the grant to %q in vault %q covers only SQL tables, not keys or the log; to use those tables, connect with a PostgreSQL client, or send statements to /sql/%s", graven.ErrDenied, g.Actor, d.open.Name(), d.open.Name())
+		return nil, errreason.NeedsGrant.Errorf("%w: the grant to %q in vault %q covers only SQL tables, not keys or the log; to use those tables, connect with a PostgreSQL client, or send statements to /sql/%s", base.ErrDenied, g.Actor, d.open.Name(), d.open.Name())
 	case !can:
 		wanted := slices.DeleteFunc(slices.Clone(Roles), func(role string) bool {
 			return !slices.Contains(roles[role], a) || a == Prove && g.Prefix != "" && role != "prove"
 		})
-		return nil, errreason.NeedsGrant.Errorf("%w: %q has the roles %q in vault %q, but this request requires %s", graven.ErrDenied, g.Actor, g.Roles, d.open.Name(), strings.Join(wanted, " or "))
+		return nil, errreason.NeedsGrant.Errorf("%w: %q has the roles %q in vault %q, but this request requires %s", base.ErrDenied, g.Actor, g.Roles, d.open.Name(), strings.Join(wanted, " or "))
 	case len(prefix) == 0:
-		return nil, errreason.NeedsGrant.Errorf("%w: %q may see in vault %q only keys that begin with %q, but this request covers other keys too, as every proof of a record or of the past does", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
+		return nil, errreason.NeedsGrant.Errorf("%w: %q may see in vault %q only keys that begin with %q, but this request covers other keys too, as every proof of a record or of the past does", base.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
 	}
-	return nil, errreason.NeedsGrant.Errorf("%w: %q may do this in vault %q only to keys that begin with %q", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
+	return nil, errreason.NeedsGrant.Errorf("%w: %q may do this in vault %q only to keys that begin with %q", base.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
 }
 
 // Hush takes out of an error what a key holds that the caller may write and not read, or that he would have read without a
 // record of it.
 func (d *Desk) Hush(err error) error {
-	if c := new(graven.ConflictError); errors.As(err, &c) && c.Key != "" {
+	if c := new(base.ConflictError); errors.As(err, &c) && c.Key != "" {
 		how, _ := d.open.Reads()
 		if _, no := d.mayReadWritten(); no != nil || how != "" {
-			return fmt.Errorf("%w: a condition is not met", graven.ErrConflict)
+			return fmt.Errorf("%w: a condition is not met", base.ErrConflict)
 		}
 	}
 	return err

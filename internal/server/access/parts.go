@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/vault"
 )
 
 // parts returns a desk for each of the caller's grants.
@@ -26,7 +26,7 @@ func (d *Desk) parts() []Desk {
 }
 
 // anyPartMay is [Desk.May] for several grants. A refusal lists them.
-func (d *Desk) anyPartMay(a Action, prefix []byte) (*graven.Vault, error) {
+func (d *Desk) anyPartMay(a Action, prefix []byte) (*vault.Vault, error) {
 	var refusal error
 	var held []string
 	for _, part := range d.parts() {
@@ -53,7 +53,7 @@ func (r *Rights) describe() string {
 }
 
 // partsForTables is [Desk.ForTables] for several grants.
-func (d *Desk) partsForTables() (v *graven.Vault) {
+func (d *Desk) partsForTables() (v *vault.Vault) {
 	for _, part := range d.parts() {
 		if part.allows(Read, nil) && part.allows(Write, nil) {
 			return nil
@@ -109,7 +109,7 @@ func (d *Desk) ScopeOf(a Action, key []byte) (prefix []byte, found bool) {
 }
 
 // mayReadWritten refuses a caller that may write some key without reading it.
-func (d *Desk) mayReadWritten() (*graven.Vault, error) {
+func (d *Desk) mayReadWritten() (*vault.Vault, error) {
 	for _, prefix := range d.Scopes(Write) {
 		if _, err := d.May(Read, prefix); err != nil {
 			return nil, err

@@ -6,23 +6,24 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
 // Check returns the error that the class, the data subject or the reason of tx would cause for the value of a key, and
 // reports whether the value would be encrypted. An empty key stands for an appended value. tx must have no ops.
-func Check(v *graven.Vault, tx graven.Tx, key []byte) (encrypted bool, err error) {
+func Check(v *vault.Vault, tx vault.Tx, key []byte) (encrypted bool, err error) {
 	if err := record.CheckReason(tx.Reason); tx.Reason != "" && err != nil {
-		return false, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return false, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	if tx.Reason = ""; len(key) == 0 { // the reason may be encrypted although the value is not
-		tx.Append(graven.Content{}, "")
+		tx.Append(vault.Content{}, "")
 	} else {
-		tx.Put(key, graven.Content{}, graven.PutOptions{})
+		tx.Put(key, vault.Content{}, vault.PutOptions{})
 	}
 	encrypted, err = v.CheckFiling(&tx)
-	if op, is := errors.AsType[*graven.OpError](err); is {
+	if op, is := errors.AsType[*base.OpError](err); is {
 		err = op.Err // the number is not that of the caller's op
 	}
 	return encrypted, err

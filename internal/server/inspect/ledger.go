@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/maintenance/check"
 	"graven/internal/server/reads"
 )
 
@@ -23,21 +25,21 @@ func LedgerMissing(vault string) string {
 }
 
 // compareWithLedger checks a vault against its read ledger, if it has one.
-func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err error) {
+func (c *contents) compareWithLedger(ctx context.Context, of *vault.Vault) (err error) {
 	r, st, complete := c.report, of.Status(), !c.Quick
-	end := of.ExtendCheck("read ledger", r)
+	end := check.Extend(of, "read ledger", r)
 	defer func() { end(err == nil && complete) }()
 	// A discrepancy that may be innocent does not overrule an earlier check that knew better.
 	judge := func(kind notice.Kind, what string, mayBeInnocent bool) {
-		if mayBeInnocent && !slices.ContainsFunc(st.Damage, func(d graven.Damage) bool { return subject(d.What) == subject(what) }) {
+		if mayBeInnocent && !slices.ContainsFunc(st.Damage, func(d vault.KnownDamage) bool { return subject(d.What) == subject(what) }) {
 			r.Notes, complete = append(r.Notes, notice.Of(what)), false
 		} else {
-			r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: what, Kind: kind})
+			r.Findings = append(r.Findings, base.Finding{Offset: -1, What: what, Kind: kind})
 		}
 	}
 	known := reads.Known(of.View()) // first, because a server may create the ledger at any moment
 	own, err := c.open(ctx, r.Vault+reads.Suffix)
-	if errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrNoVault) {
 		switch gone := LedgerMissing(r.Vault); {
 		case !known:
 		case st.Mirror != "" || st.Epoch > 0: // only one of the two was copied
@@ -52,7 +54,7 @@ func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err
 	}
 	catchUp := c.CatchUp
 	if catchUp == nil {
-		catchUp = func(*graven.Vault) error { return nil }
+		catchUp = func(*vault.Vault) error { return nil }
 	}
 	mayLag := !c.atRest(of) || !c.atRest(own)
 	noted := len(r.Notes)
@@ -78,7 +80,7 @@ func subject(finding string) string {
 }
 
 // mayBeCopy reports whether a vault may have been copied here by itself. A locked key does not make it a copy.
-func (c *contents) mayBeCopy(v *graven.Vault) bool {
+func (c *contents) mayBeCopy(v *vault.Vault) bool {
 	if c.Files == nil {
 		return c.unwritable
 	}
@@ -93,7 +95,7 @@ func (c *contents) mayBeCopy(v *graven.Vault) bool {
 // atRest reports whether a vault was written in this store and closed at the size of its view. A writer replaces the mark
 // before it adds a record, so no view that was opened before this call can honestly refer to a later one. Without its
 // keys the folder may be a copy that includes the mark.
-func (c *contents) atRest(v *graven.Vault) bool {
+func (c *contents) atRest(v *vault.Vault) bool {
 	if c.Files == nil {
 		return false
 	}

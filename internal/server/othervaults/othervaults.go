@@ -13,9 +13,11 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/reads"
 )
 
@@ -23,8 +25,8 @@ import (
 type Search struct {
 	// Vaults may return names together with an error that says why there may be more.
 	Vaults func(context.Context) ([]string, error)
-	// Open returns [graven.ErrDenied] for a vault that must not be named.
-	Open func(ctx context.Context, name string) (*graven.Vault, error)
+	// Open returns [base.ErrDenied] for a vault that must not be named.
+	Open func(ctx context.Context, name string) (*vault.Vault, error)
 }
 
 // holder is a vault with readable values of the subject.
@@ -42,7 +44,7 @@ func (h holder) warning(format string, args ...any) notice.Notice {
 // Annotate adds warnings to the report of a shred in the vault own, and returns the shred's error. If that vault has
 // nothing of the subject, there is no report, and the error gets the warnings.
 func (s Search) Annotate(ctx context.Context, own, subject string, report *retention.Report, err error) error {
-	if subject == "" || report == nil && !errors.Is(err, graven.ErrNotFound) {
+	if subject == "" || report == nil && !errors.Is(err, base.ErrNotFound) {
 		return err
 	}
 	holders, doubts := s.find(ctx, own, subject)
@@ -116,7 +118,7 @@ func (s Search) find(ctx context.Context, own, subject string) (holders []holder
 			continue
 		}
 		switch h, err := s.ask(ctx, name, subject); {
-		case errors.Is(err, graven.ErrDenied):
+		case errors.Is(err, base.ErrDenied):
 			hidden = true
 		case err != nil:
 			doubts = append(doubts, fmt.Sprintf("vault %q was not searched for the subject: %v", name, err))
@@ -136,11 +138,11 @@ func (s Search) ask(ctx context.Context, name, subject string) (*holder, error) 
 	if err != nil {
 		return nil, err
 	}
-	if has, err := v.Retention().HasSubject(ctx, subject); err != nil || !has {
+	if has, err := retentionadmin.New(v).HasSubject(ctx, subject); err != nil || !has {
 		return nil, err
 	}
-	switch report, err := v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true}); {
-	case errors.Is(err, graven.ErrNotFound): // all its values are older than their binding
+	switch report, err := retentionadmin.New(v).Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true}); {
+	case errors.Is(err, base.ErrNotFound): // all its values are older than their binding
 		return &holder{name: name}, nil
 	case err != nil:
 		return nil, err

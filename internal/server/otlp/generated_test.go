@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/testkit/hostile"
 )
 
@@ -95,7 +95,7 @@ func randomJSONValue(r *rand.Rand, f protoreflect.FieldDescriptor, depth int) st
 func agreesWithTheLibrary(t *testing.T, request []byte, isJSON bool) string {
 	repaired := bytes.Clone(request)
 	got, err := convert(repaired, isJSON, 1<<24)
-	if errors.Is(err, graven.ErrLimit) {
+	if errors.Is(err, base.ErrLimit) {
 		return ""
 	}
 	expected, refusal := plainLines(request, isJSON)
@@ -103,9 +103,9 @@ func agreesWithTheLibrary(t *testing.T, request []byte, isJSON bool) string {
 		expected, refusal = plainLines(withValidStrings(repaired, requestType()), false)
 	}
 	if isJSON && !json.Valid(request) { // protojson overlooks a few errors of syntax
-		expected, refusal = "", graven.ErrInvalid
+		expected, refusal = "", base.ErrInvalid
 	}
-	if got != expected || errors.Is(err, graven.ErrInvalid) != (refusal != nil) {
+	if got != expected || errors.Is(err, base.ErrInvalid) != (refusal != nil) {
 		t.Fatalf("%q gives\n%s%v, expected\n%s%v", request, got, err, expected, refusal)
 	}
 	for line := range strings.Lines(got) {
@@ -202,17 +202,17 @@ func TestMemoryIsReservedBeforeItIsTaken(t *testing.T) {
 	}{
 		"empty scopes":             {wrap(resource+wrap(many("a"), 3)+many(wrap("", 2)), 1), nil},
 		"a resource, some records": {wrap(resource+strings.Repeat(wrap("", 2, 2), 100), 1), nil},
-		"a resource, many records": {wrap(resource+many(wrap("", 2, 2)), 1), graven.ErrLimit},
+		"a resource, many records": {wrap(resource+many(wrap("", 2, 2)), 1), base.ErrLimit},
 		"empty records":            {wrap(many(wrap("", 2)), 1, 2), nil},
 		"empty attributes":         {wrap(many(wrap("", 6)), 1, 2, 2), nil},
 		"merged arrays":            {wrap(many(wrap("", 5, 5, 1)), 1, 2, 2), nil},
 		"keys of entities":         {wrap(many(wrap("", 3)), 1, 1, 3), nil},
 		"escapes":                  {wrap(many("\x00"), 1, 2, 2, 5, 1), nil},
-		"JSON numbers":             {inJSON(many("0,") + "0"), graven.ErrInvalid},
+		"JSON numbers":             {inJSON(many("0,") + "0"), base.ErrInvalid},
 		"JSON records":             {inJSON(many("{},") + "{}"), nil},
 		"JSON repeats":             {inJSON("{" + many(`"body":{},"flags":1e1,`) + `"a":0}`), nil},
 		"JSON broken Unicode":      {inJSON(`{"eventName":"` + many("\xff") + `","a":[` + many("0,") + `0]}`), nil},
-		"JSON of another kind":     {"{" + many(`"a":0,`) + `"a":0}`, graven.ErrInvalid},
+		"JSON of another kind":     {"{" + many(`"a":0,`) + `"a":0}`, base.ErrInvalid},
 	} {
 		request, reserved := []byte(c.request), 0
 		var err error

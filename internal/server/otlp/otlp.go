@@ -25,7 +25,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // Options are the settings of [Parse] and [Lines].
@@ -38,7 +38,7 @@ type Options struct {
 
 func (o *Options) checkMessages(n int) error {
 	if most := o.Limit / 64; n > most {
-		return &graven.LimitError{Field: "records and attributes in the request", Value: uint64(n), Limit: uint64(most)}
+		return &base.LimitError{Field: "records and attributes in the request", Value: uint64(n), Limit: uint64(most)}
 	}
 	return nil
 }
@@ -48,7 +48,7 @@ func requestType() protoreflect.MessageDescriptor {
 }
 
 func malformed(format string, args ...any) error {
-	return fmt.Errorf("%w: the body is not an OTLP request with logs: %s", graven.ErrInvalid, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: the body is not an OTLP request with logs: %s", base.ErrInvalid, fmt.Sprintf(format, args...))
 }
 
 // Request is a request that is well formed and within its limit.
@@ -61,7 +61,7 @@ type Request struct {
 }
 
 // Parse checks a request, and reserves the memory for [Request.Each]. It keeps the request's bytes, and may change them. A
-// malformed request gives an error that matches [graven.ErrInvalid], and one with too many lines a [*graven.LimitError].
+// malformed request gives an error that matches [base.ErrInvalid], and one with too many lines a [*base.LimitError].
 func Parse(ctx context.Context, request []byte, o Options) (_ *Request, err error) {
 	r := &Request{data: request, fromJSON: o.JSON}
 	if o.JSON {
@@ -77,7 +77,7 @@ func Parse(ctx context.Context, request []byte, o Options) (_ *Request, err erro
 	measure := lineWriter{pass: pass{ctx: ctx}, fromJSON: o.JSON, emit: func(start, end int) error {
 		r.Size += end - start
 		if r.Size > o.Limit {
-			return &graven.LimitError{Field: "events of the request, each with its resource", Value: uint64(r.Size), Limit: uint64(o.Limit)}
+			return &base.LimitError{Field: "events of the request, each with its resource", Value: uint64(r.Size), Limit: uint64(o.Limit)}
 		}
 		return nil
 	}}

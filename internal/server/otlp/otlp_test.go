@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 const (
@@ -70,8 +70,8 @@ func TestRefusals(t *testing.T) {
 		return `{"resourceLogs":[{"scopeLogs":[{"scope":{"name":"` + name + `"},"logRecords":[{}` + strings.Repeat(",{}", records) + `]}]}]}`
 	}
 	for input, expected := range map[string]error{
-		`{}`: nil, `{"resourceLogs":[]}`: nil, `{"user":"u-17"}`: graven.ErrInvalid, `{"resourceSpans":[{}]}`: graven.ErrInvalid, `{"resourceLogs":`: graven.ErrInvalid,
-		many(2000, ""): graven.ErrLimit, many(100, strings.Repeat("x", 1000)): graven.ErrLimit,
+		`{}`: nil, `{"resourceLogs":[]}`: nil, `{"user":"u-17"}`: base.ErrInvalid, `{"resourceSpans":[{}]}`: base.ErrInvalid, `{"resourceLogs":`: base.ErrInvalid,
+		many(2000, ""): base.ErrLimit, many(100, strings.Repeat("x", 1000)): base.ErrLimit,
 	} {
 		if _, err := convert([]byte(input), true, limit); !errors.Is(err, expected) {
 			t.Errorf("%.60s gives %v, expected %v", input, err, expected)

@@ -11,7 +11,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -59,7 +60,7 @@ type owed struct {
 
 // RecordAhead is [Ledger.Record] for reads that are bounded: most answers may leave before their record is durable, and have
 // no receipt.
-func (l *Ledger) RecordAhead(ctx context.Context, actor string, e *Event) (*graven.Receipt, error) {
+func (l *Ledger) RecordAhead(ctx context.Context, actor string, e *Event) (*vault.Receipt, error) {
 	o := owed{actor, e.kept(), l.node.nextID()}
 	if left, err := l.leave(ctx, o); left || err != nil {
 		return nil, err
@@ -85,7 +86,7 @@ func (l *Ledger) RecordAhead(ctx context.Context, actor string, e *Event) (*grav
 		return r, err
 	}
 	r, err := l.write(ctx, o, l.marked())
-	if errors.Is(err, graven.ErrConflict) { // another server uses the key: this one does without
+	if errors.Is(err, base.ErrConflict) { // another server uses the key: this one does without
 		l.ahead.mark = 0
 		return l.write(ctx, o, nil)
 	}
@@ -158,9 +159,9 @@ func (l *Ledger) end(ctx context.Context) error {
 	if l.ahead.mark == 0 {
 		return nil
 	}
-	tx := &graven.Tx{}
-	tx.Delete([]byte(aheadKey), graven.DeleteOptions{If: l.marked()})
-	if _, err := l.own.Commit(context.WithoutCancel(ctx), tx); err != nil && !errors.Is(err, graven.ErrConflict) {
+	tx := &vault.Tx{}
+	tx.Delete([]byte(aheadKey), vault.DeleteOptions{If: l.marked()})
+	if _, err := l.own.Commit(context.WithoutCancel(ctx), tx); err != nil && !errors.Is(err, base.ErrConflict) {
 		return err
 	}
 	l.ahead.mark, l.ahead.until = 0, time.Time{}
@@ -238,7 +239,7 @@ func Gaps(w Log) (list []Gap, err error) {
 		list = append(list, ws.gap(node, seq))
 	}
 	for e, err := range w.History([]byte(gapKey)) {
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			break
 		}
 		if err != nil {

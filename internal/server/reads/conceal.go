@@ -4,7 +4,8 @@ import (
 	"errors"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/sql/syntax"
@@ -12,9 +13,9 @@ import (
 
 // Encrypts reports whether a vault has an encrypted class. Its events about SQL must then be concealed, because the read
 // ledger can erase nothing. If the answer cannot be read, it is true.
-func Encrypts(w *graven.View) bool {
+func Encrypts(w *ledger.View) bool {
 	_, err := w.In(record.SpaceSystem).Get([]byte(retain.PseudonymKey))
-	return !errors.Is(err, graven.ErrNotFound)
+	return !errors.Is(err, base.ErrNotFound)
 }
 
 // Conceal makes statements of SQL the event's query, without their literals, comments and parameters. It also withholds

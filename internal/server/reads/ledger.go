@@ -10,13 +10,15 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
 
 // Suffix ends the names of read ledgers, and of nothing else.
-const Suffix = graven.ReadsSuffix
+const Suffix = base.ReadsSuffix
 
 // Of finds the vault that a name is the read ledger of; false: it is none.
 func Of(name string) (vault string, is bool) { return strings.CutSuffix(name, Suffix) }
@@ -29,7 +31,7 @@ const AnchorWithin = time.Minute
 
 // Ledger is the read ledger of a vault. It is safe for concurrent use.
 type Ledger struct {
-	of, own *graven.Vault
+	of, own *vault.Vault
 	node    *member // nil outside a cluster
 	ahead   ahead
 
@@ -40,25 +42,25 @@ type Ledger struct {
 
 // Open takes up the read ledger of a vault. make founds it: a vault that has heard of one never gets another. now is the
 // host's clock.
-func Open(ctx context.Context, of *graven.Vault, now func() time.Time, find func(name string) (*graven.Vault, error), make func(name string) (*graven.Vault, error)) (*Ledger, error) {
+func Open(ctx context.Context, of *vault.Vault, now func() time.Time, find func(name string) (*vault.Vault, error), make func(name string) (*vault.Vault, error)) (*Ledger, error) {
 	return open(ctx, of, nil, now, find, make)
 }
 
-func open(ctx context.Context, of *graven.Vault, node *member, now func() time.Time, find, make func(name string) (*graven.Vault, error)) (*Ledger, error) {
+func open(ctx context.Context, of *vault.Vault, node *member, now func() time.Time, find, make func(name string) (*vault.Vault, error)) (*Ledger, error) {
 	name := of.Name() + Suffix
 	known, unheard := anchorOf(of.View())
-	if unheard != nil && !errors.Is(unheard, graven.ErrNotFound) {
+	if unheard != nil && !errors.Is(unheard, base.ErrNotFound) {
 		return nil, unheard
 	}
 	own, err := find(name)
-	if errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrNoVault) {
 		if unheard == nil {
-			return nil, fmt.Errorf("%w: the read ledger %q is missing, but vault %q had one; restore it from a copy", graven.ErrDamaged, name, of.Name())
+			return nil, fmt.Errorf("%w: the read ledger %q is missing, but vault %q had one; restore it from a copy", base.ErrDamaged, name, of.Name())
 		}
 		if st := of.Status(); st.Why.Text != "" {
-			return nil, fmt.Errorf("%w: reads of this vault must be recorded, but a new read ledger cannot be registered in it: %w", graven.ErrReadOnly, st.Why)
+			return nil, fmt.Errorf("%w: reads of this vault must be recorded, but a new read ledger cannot be registered in it: %w", base.ErrReadOnly, st.Why)
 		}
-		if own, err = make(name); errors.Is(err, graven.ErrVaultExists) {
+		if own, err = make(name); errors.Is(err, base.ErrVaultExists) {
 			own, err = find(name)
 		}
 	}
@@ -77,26 +79,26 @@ func open(ctx context.Context, of *graven.Vault, node *member, now func() time.T
 func (l *Ledger) Name() string { return l.of.Name() }
 
 // Record makes an event durable. Answer when it has returned, and not if that was an error. actor is who reads.
-func (l *Ledger) Record(ctx context.Context, actor string, e *Event) (*graven.Receipt, error) {
+func (l *Ledger) Record(ctx context.Context, actor string, e *Event) (*vault.Receipt, error) {
 	return l.write(ctx, owed{actor, e.kept(), l.node.nextID()}, nil)
 }
 
 // write makes an event durable. mark: others may leave ahead from then on, if this holds of the key that says so.
-func (l *Ledger) write(ctx context.Context, o owed, mark *record.Cond) (*graven.Receipt, error) {
+func (l *Ledger) write(ctx context.Context, o owed, mark *record.Cond) (*vault.Receipt, error) {
 	tx := o.tx()
 	if mark != nil {
-		tx.Put([]byte(aheadKey), graven.Bytes(o.event.text()), graven.PutOptions{Type: "application/json", If: mark})
+		tx.Put([]byte(aheadKey), vault.Bytes(o.event.text()), vault.PutOptions{Type: "application/json", If: mark})
 	}
 	r, err := l.commit(ctx, l.own, tx)
 	return r, unrecorded(err)
 }
 
 // tx is the transaction that records an event.
-func (o owed) tx() *graven.Tx {
-	doc := graven.Bytes(o.event.text())
-	tx := &graven.Tx{Actor: o.actor, ID: o.id}
+func (o owed) tx() *vault.Tx {
+	doc := vault.Bytes(o.event.text())
+	tx := &vault.Tx{Actor: o.actor, ID: o.id}
 	for _, key := range o.event.keys(o.actor) {
-		tx.Put(key, doc, graven.PutOptions{Type: "application/json"})
+		tx.Put(key, doc, vault.PutOptions{Type: "application/json"})
 	}
 	return tx
 }
@@ -152,8 +154,8 @@ func (l *Ledger) Due() bool {
 	return due
 }
 
-// anchorOf is what a vault knows of its read ledger. The error is [graven.ErrNotFound] if that is nothing.
-func anchorOf(w *graven.View) (proof.Checkpoint, error) {
+// anchorOf is what a vault knows of its read ledger. The error is [base.ErrNotFound] if that is nothing.
+func anchorOf(w *ledger.View) (proof.Checkpoint, error) {
 	w = w.In(record.SpaceSystem)
 	e, err := w.Get([]byte(anchorKey))
 	if err != nil {
@@ -163,14 +165,14 @@ func anchorOf(w *graven.View) (proof.Checkpoint, error) {
 }
 
 // Known reports whether a vault has ever had a read ledger.
-func Known(w *graven.View) bool {
+func Known(w *ledger.View) bool {
 	_, err := anchorOf(w)
-	return !errors.Is(err, graven.ErrNotFound)
+	return !errors.Is(err, base.ErrNotFound)
 }
 
 // Belongs reports whether a read ledger has the records that its vault knows of it. They include the ledger's key, so
 // whoever trusts the vault can trust the ledger.
-func Belongs(ledger, vault *graven.View) bool {
+func Belongs(ledger, vault *ledger.View) bool {
 	anchor, err := anchorOf(vault)
 	if err != nil {
 		return false
@@ -179,7 +181,7 @@ func Belongs(ledger, vault *graven.View) bool {
 	return err == nil && head.Root == anchor.Root
 }
 
-func readAnchor(w *graven.View, e graven.Entry) (proof.Checkpoint, error) {
+func readAnchor(w *ledger.View, e ledger.Entry) (proof.Checkpoint, error) {
 	value, err := w.Value(e)
 	if err != nil {
 		return proof.Checkpoint{}, err
@@ -209,10 +211,10 @@ func (l *Ledger) Anchor(ctx context.Context) error {
 	if w.Size() <= known {
 		return nil
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(anchorKey), graven.Bytes(w.Checkpoint()), graven.PutOptions{Type: "text/plain"})
-	if _, err := l.commit(ctx, l.of, tx); err != nil && !errors.Is(err, graven.ErrDenied) {
+	tx.Put([]byte(anchorKey), vault.Bytes(w.Checkpoint()), vault.PutOptions{Type: "text/plain"})
+	if _, err := l.commit(ctx, l.of, tx); err != nil && !errors.Is(err, base.ErrDenied) {
 		return err
 	}
 	l.mu.Lock()

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // unreadable returns the error for a document that has the right hash and does not parse. It is damage unless its
@@ -12,7 +12,7 @@ import (
 func unreadable(seq uint64, doc []byte, newest int, fault string, why error) error {
 	var head struct{ V int }
 	if json.Unmarshal(doc, &head) == nil && head.V > newest {
-		return fmt.Errorf("%w: a newer release wrote record %d of the read ledger in version %d; upgrade Graven", graven.ErrUnsupported, seq, head.V)
+		return fmt.Errorf("%w: a newer release wrote record %d of the read ledger in version %d; upgrade Graven", base.ErrUnsupported, seq, head.V)
 	}
-	return fmt.Errorf("%w: record %d %s: %w", graven.ErrDamaged, seq, fault, why)
+	return fmt.Errorf("%w: record %d %s: %w", base.ErrDamaged, seq, fault, why)
 }

@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 )
 
 // Node is the cluster node on which a [Ledger] records. Its functions are called concurrently.
@@ -16,11 +18,11 @@ type Node struct {
 	// Name is the node's name in the cluster.
 	Name string
 	// Vault returns the node's present replica of a vault.
-	Vault func(ctx context.Context, name string) (*graven.Vault, error)
+	Vault func(ctx context.Context, name string) (*vault.Vault, error)
 	// Barrier is like Vault, but the replica has everything that was committed before the call.
-	Barrier func(ctx context.Context, name string) (*graven.Vault, error)
+	Barrier func(ctx context.Context, name string) (*vault.Vault, error)
 	// Create founds a vault.
-	Create func(ctx context.Context, name string) (*graven.Vault, error)
+	Create func(ctx context.Context, name string) (*vault.Vault, error)
 	// Now is the node's clock.
 	Now func() time.Time
 	// After is a timer, such as [time.After].
@@ -44,15 +46,15 @@ type member struct {
 
 // OpenOnNode is [Open] for a replicated vault. The ledger outlasts changes of the leader and of the node's replicas.
 // Each node must have only one Ledger for a vault while it runs.
-func OpenOnNode(ctx context.Context, vault string, n Node) (*Ledger, error) {
+func OpenOnNode(ctx context.Context, vaultName string, n Node) (*Ledger, error) {
 	m := &member{Node: n}
-	of, err := m.newest(ctx, vault)
+	of, err := m.newest(ctx, vaultName)
 	if err != nil {
 		return nil, err
 	}
 	return open(ctx, of, m, n.Now,
-		func(name string) (*graven.Vault, error) { return m.newest(ctx, name) },
-		func(name string) (*graven.Vault, error) { return n.Create(ctx, name) })
+		func(name string) (*vault.Vault, error) { return m.newest(ctx, name) },
+		func(name string) (*vault.Vault, error) { return n.Create(ctx, name) })
 }
 
 // nextID returns an idempotency id, so that a transaction can be sent to the next leader without being recorded twice.
@@ -70,10 +72,10 @@ func (m *member) patiently(ctx context.Context, try func(context.Context) error)
 	for {
 		err := try(within)
 		if err != nil && within.Err() != nil && ctx.Err() == nil {
-			return fmt.Errorf("%w: node %s did not reach a majority of the cluster within %v: %v", graven.ErrBusy, m.Name, commitWithin, err) //nolint:errorlint // the deadline is not the caller's
+			return fmt.Errorf("%w: node %s did not reach a majority of the cluster within %v: %v", base.ErrBusy, m.Name, commitWithin, err) //nolint:errorlint // the deadline is not the caller's
 		}
-		steppedAside := errors.Is(err, graven.ErrNotLeader) // the reader should ask another node
-		if ctx.Err() != nil || steppedAside || !errors.Is(err, graven.ErrBusy) && !errors.Is(err, graven.ErrClosed) {
+		steppedAside := errors.Is(err, base.ErrNotLeader) // the reader should ask another node
+		if ctx.Err() != nil || steppedAside || !errors.Is(err, base.ErrBusy) && !errors.Is(err, base.ErrClosed) {
 			return err
 		}
 		select {
@@ -83,7 +85,7 @@ func (m *member) patiently(ctx context.Context, try func(context.Context) error)
 	}
 }
 
-func (m *member) newest(ctx context.Context, name string) (v *graven.Vault, err error) {
+func (m *member) newest(ctx context.Context, name string) (v *vault.Vault, err error) {
 	err = m.patiently(ctx, func(ctx context.Context) error {
 		v, err = m.Barrier(ctx, name)
 		return err
@@ -92,7 +94,7 @@ func (m *member) newest(ctx context.Context, name string) (v *graven.Vault, err 
 }
 
 // commit commits to one of the ledger's two vaults. On a node it uses the present replica.
-func (l *Ledger) commit(ctx context.Context, v *graven.Vault, tx *graven.Tx) (r *graven.Receipt, err error) {
+func (l *Ledger) commit(ctx context.Context, v *vault.Vault, tx *vault.Tx) (r *vault.Receipt, err error) {
 	if l.node == nil {
 		return v.Commit(ctx, tx)
 	}
@@ -110,7 +112,7 @@ func (l *Ledger) commit(ctx context.Context, v *graven.Vault, tx *graven.Tx) (r 
 }
 
 // view returns the newest view of the read ledger on this machine.
-func (l *Ledger) view(ctx context.Context) *graven.View {
+func (l *Ledger) view(ctx context.Context) *ledger.View {
 	if l.node != nil {
 		if v, err := l.node.Vault(ctx, l.own.Name()); err == nil {
 			return v.View()

@@ -9,7 +9,9 @@ import (
 	"math"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -26,7 +28,7 @@ type Read struct {
 // Log is a read ledger at one position: see [View].
 type Log interface {
 	Seq() uint64
-	History(key []byte) iter.Seq2[graven.Entry, error]
+	History(key []byte) iter.Seq2[ledger.Entry, error]
 	Record(seq uint64) ([]byte, error)
 	Ops(seq uint64) ([]record.Op, error)
 	// Document reads the value of an op of a record.
@@ -34,9 +36,9 @@ type Log interface {
 }
 
 // View is a read ledger that is here.
-func View(w *graven.View) Log { return here{w} }
+func View(w *ledger.View) Log { return here{w} }
 
-type here struct{ *graven.View }
+type here struct{ *ledger.View }
 
 // Document implements [Log].
 func (w here) Document(seq uint64, op *record.Op) ([]byte, error) {
@@ -57,7 +59,7 @@ func Refused(w Log) iter.Seq2[Read, error] { return history(w, []byte("refused")
 
 // About yields the reads of a key, the newest first: those of the key itself, of ranges that have it, of the log, and
 // queries that may have shown it although they failed. With none, nobody has read it through a server, and
-// [graven.View.Prove] of the histories of [Keys] shows that to others.
+// [prove.Subject] of the histories of [Keys] shows that to others.
 func About(w Log, key []byte) iter.Seq2[Read, error] {
 	var lists []iter.Seq2[Read, error]
 	for _, at := range Keys(key) {
@@ -104,7 +106,7 @@ func Keys(key []byte) [][]byte {
 	return append(list, []byte("log"), []byte(FailedKey))
 }
 
-// All yields every event, the newest first. Behind one that is none (the error wraps [graven.ErrDamaged]) it goes on.
+// All yields every event, the newest first. Behind one that is none (the error wraps [base.ErrDamaged]) it goes on.
 func All(w Log) iter.Seq2[Read, error] { return Scan(w, ScanOptions{}) }
 
 // ScanOptions narrow a [Scan]. An event that they exclude is not read.
@@ -118,9 +120,9 @@ type ScanOptions struct {
 }
 
 // Touching selects the records of a read ledger whose events may touch a prefix, the newest first; see [Event.Touches].
-func Touching(prefix []byte) graven.RecordQuery {
+func Touching(prefix []byte) ledger.RecordQuery {
 	under := [][]byte{append([]byte("key/"), prefix...), append([]byte("range/"), prefix...), []byte("long/")}
-	return graven.RecordQuery{Last: math.MaxUint64, Reverse: true, Keys: Keys(prefix), Prefixes: under}
+	return ledger.RecordQuery{Last: math.MaxUint64, Reverse: true, Keys: Keys(prefix), Prefixes: under}
 }
 
 // records yields those that the scan reads.
@@ -152,7 +154,7 @@ func Scan(w Log, o ScanOptions) iter.Seq2[Read, error] {
 			if errors.Is(err, errTooOld) {
 				return
 			}
-			ends := err != nil && !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrUnsupported)
+			ends := err != nil && !errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrUnsupported)
 			if (err != nil || is) && !yield(r, err) || ends {
 				return
 			}
@@ -166,7 +168,7 @@ func history(w Log, key []byte) iter.Seq2[Read, error] {
 			var r Read
 			if err == nil {
 				r, _, err = at(w, e.Seq)
-			} else if errors.Is(err, graven.ErrNotFound) {
+			} else if errors.Is(err, base.ErrNotFound) {
 				return
 			}
 			if !yield(r, err) || err != nil {
@@ -186,7 +188,7 @@ func (o ScanOptions) at(w Log, seq uint64) (r Read, is bool, err error) {
 	}
 	rec, err := record.Parse(line)
 	if err != nil {
-		return r, false, fmt.Errorf("%w: record %d: %w", graven.ErrDamaged, seq, err)
+		return r, false, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 	}
 	if rec.Time.Before(o.Since) {
 		return r, false, errTooOld
@@ -224,7 +226,7 @@ func (o ScanOptions) at(w Log, seq uint64) (r Read, is bool, err error) {
 	}
 	for i, key := range keys {
 		if len(ops) != len(keys) || !bytes.Equal(ops[i].Key, key) || ops[i].Value != ops[0].Value {
-			return r, false, fmt.Errorf("%w: record %d is not stored under the keys that its event requires", graven.ErrDamaged, seq)
+			return r, false, fmt.Errorf("%w: record %d is not stored under the keys that its event requires", base.ErrDamaged, seq)
 		}
 	}
 	return r, true, nil
@@ -236,13 +238,13 @@ const clockSlip = 10 * time.Second
 // Check holds a vault and its read ledger against each other. What it finds is damage: checkpoints of one that the other
 // contradicts, and events that are none. notes are what may be honest too: a clock that went back, or what one of them had
 // behind the backup from which it was restored.
-func Check(of, own *graven.Vault) (found, notes []string, err error) {
-	return CheckReplicas(of, own, func(*graven.Vault) error { return nil })
+func Check(of, own *vault.Vault) (found, notes []string, err error) {
+	return CheckReplicas(of, own, func(*vault.Vault) error { return nil })
 }
 
 // CheckReplicas is [Check] for two replicas that a running cluster node holds, each of which may lag behind the other.
 // catchUp returns when a replica has everything that was committed before the call.
-func CheckReplicas(of, own *graven.Vault, catchUp func(*graven.Vault) error) (found, notes []string, err error) {
+func CheckReplicas(of, own *vault.Vault, catchUp func(*vault.Vault) error) (found, notes []string, err error) {
 	var beyond []string
 	found, notes, err = Compare(of, own, catchUp, func(what string) { beyond = append(beyond, what) })
 	return found, append(notes, beyond...), err
@@ -251,9 +253,9 @@ func CheckReplicas(of, own *graven.Vault, catchUp func(*graven.Vault) error) (fo
 // Compare is [CheckReplicas] for a caller that knows whether the vaults are being written. A read-only vault may lag
 // behind its writer, which looks like a rollback. So if either is read-only, each reference beyond the end of a log
 // goes to undecided instead of into the results.
-func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided func(what string)) (found, notes []string, err error) {
-	var views [3]*graven.View // each knows no more of another one than that has
-	for i, v := range []*graven.Vault{of, own, of} {
+func Compare(of, own *vault.Vault, catchUp func(*vault.Vault) error, undecided func(what string)) (found, notes []string, err error) {
+	var views [3]*ledger.View // each knows no more of another one than that has
+	for i, v := range []*vault.Vault{of, own, of} {
 		if err := catchUp(v); err != nil {
 			return nil, nil, err
 		}
@@ -279,7 +281,7 @@ func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided
 	}
 	system := before.In(record.SpaceSystem)
 	for e, err := range system.History([]byte(anchorKey)) {
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			break
 		}
 		if err != nil {
@@ -300,9 +302,9 @@ func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided
 	gaps, err := Gaps(View(w))
 	var newer error // the first record of a newer release; the others are still compared
 	switch {
-	case errors.Is(err, graven.ErrUnsupported):
+	case errors.Is(err, base.ErrUnsupported):
 		newer = err
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		say(false, "%v", err)
 	case err != nil:
 		return found, notes, err
@@ -312,11 +314,11 @@ func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided
 	}
 	var last *Event
 	for r, err := range All(View(w)) {
-		if errors.Is(err, graven.ErrUnsupported) {
+		if errors.Is(err, base.ErrUnsupported) {
 			newer = cmp.Or(newer, err)
 			continue
 		}
-		if errors.Is(err, graven.ErrDamaged) {
+		if errors.Is(err, base.ErrDamaged) {
 			say(false, "%v", err)
 			continue
 		}
@@ -349,31 +351,31 @@ func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided
 }
 
 // Kept finds the event that a receipt names: the number of its record, and a checkpoint that covers it. The error wraps
-// [graven.ErrDamaged] if the read ledger has another history than its own signature says.
-func Kept(own *graven.Vault, seq uint64, checkpoint []byte) (r Read, err error) {
+// [base.ErrDamaged] if the read ledger has another history than its own signature says.
+func Kept(own *vault.Vault, seq uint64, checkpoint []byte) (r Read, err error) {
 	c, err := own.OpenCheckpoint(checkpoint)
 	if err != nil {
 		return r, fmt.Errorf("the receipt does not belong to %s: %w", own.Name(), err)
 	}
 	if seq >= c.Size {
-		return r, fmt.Errorf("%w: the checkpoint of the receipt does not cover record %d", graven.ErrInvalid, seq)
+		return r, fmt.Errorf("%w: the checkpoint of the receipt does not cover record %d", base.ErrInvalid, seq)
 	}
 	w := own.View()
-	if loss := proof.LossOf(w.Predecessors(), c.Origin); loss != nil && c.Size > loss.Size || own.Status().Epoch > 0 && c.Size > w.Size() {
-		return r, fmt.Errorf("%w: the receipt is newer than the backup from which %s was restored", graven.ErrNotFound, own.Name())
+	if loss := proof.LossOf(w.Authority().Predecessors(), c.Origin); loss != nil && c.Size > loss.Size || own.Status().Epoch > 0 && c.Size > w.Size() {
+		return r, fmt.Errorf("%w: the receipt is newer than the backup from which %s was restored", base.ErrNotFound, own.Name())
 	}
 	if why := contradicts(w, c.Size, c.Root); why != "" {
-		return r, fmt.Errorf("%w: %s has signed %d records: %s", graven.ErrDamaged, own.Name(), c.Size, why)
+		return r, fmt.Errorf("%w: %s has signed %d records: %s", base.ErrDamaged, own.Name(), c.Size, why)
 	}
 	r, is, err := at(View(w), seq)
 	if err == nil && !is {
-		err = fmt.Errorf("%w: record %d is not a read event", graven.ErrInvalid, seq)
+		err = fmt.Errorf("%w: record %d is not a read event", base.ErrInvalid, seq)
 	}
 	return r, err
 }
 
 // contradicts says why a log is not one that had this root at a size; empty: it is.
-func contradicts(w *graven.View, size uint64, root merkle.Hash) string {
+func contradicts(w *ledger.View, size uint64, root merkle.Hash) string {
 	if size == 0 || size > w.Size() {
 		return fmt.Sprintf("the log has %d records", w.Size())
 	}

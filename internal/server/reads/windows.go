@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -95,7 +97,7 @@ func listsWindows(ops []record.Op) bool {
 // single machine has the empty name.
 func openWindows(w Log) (ws windows, seq uint64, err error) {
 	for e, err := range w.History([]byte(aheadKey)) {
-		if errors.Is(err, graven.ErrNotFound) || err == nil && !e.Live {
+		if errors.Is(err, base.ErrNotFound) || err == nil && !e.Live {
 			break
 		}
 		if err != nil {
@@ -121,16 +123,16 @@ func (ws windows) gap(node string, seq uint64) Gap {
 }
 
 // store adds the op that replaces the version of the key ahead in record seq.
-func (ws windows) store(tx *graven.Tx, seq uint64) {
+func (ws windows) store(tx *vault.Tx, seq uint64) {
 	cond := &record.Cond{Kind: record.AtSeq, Seq: seq}
 	if seq == 0 {
 		cond = &record.Cond{Kind: record.Absent}
 	}
 	if len(ws) == 0 {
-		tx.Delete([]byte(aheadKey), graven.DeleteOptions{If: cond})
+		tx.Delete([]byte(aheadKey), vault.DeleteOptions{If: cond})
 		return
 	}
-	tx.Put([]byte(aheadKey), graven.Bytes(ws.text()), graven.PutOptions{Type: "application/json", If: cond})
+	tx.Put([]byte(aheadKey), vault.Bytes(ws.text()), vault.PutOptions{Type: "application/json", If: cond})
 }
 
 // maxTries bounds how often a node loses the key ahead to others before it gives up.
@@ -138,7 +140,7 @@ const maxTries = 100
 
 // changeWindows commits the transaction that change returns, with the list as change leaves it. If another node comes
 // first, change is called again with the new list. It returns nil if there is nothing to commit.
-func (l *Ledger) changeWindows(ctx context.Context, w *graven.View, change func(ws windows, seq uint64) *graven.Tx) (*graven.Receipt, error) {
+func (l *Ledger) changeWindows(ctx context.Context, w *ledger.View, change func(ws windows, seq uint64) *vault.Tx) (*vault.Receipt, error) {
 	for try := 1; ; try++ {
 		ws, seq, err := openWindows(View(w))
 		if err != nil {
@@ -150,7 +152,7 @@ func (l *Ledger) changeWindows(ctx context.Context, w *graven.View, change func(
 		}
 		ws.store(tx, seq)
 		r, err := l.commit(ctx, l.own, tx)
-		if !errors.Is(err, graven.ErrConflict) || l.node == nil || try == maxTries {
+		if !errors.Is(err, base.ErrConflict) || l.node == nil || try == maxTries {
 			return r, err
 		}
 		v, err := l.node.newest(ctx, l.own.Name())
@@ -162,9 +164,9 @@ func (l *Ledger) changeWindows(ctx context.Context, w *graven.View, change func(
 }
 
 // openWindow makes an event durable, together with this node's window.
-func (l *Ledger) openWindow(ctx context.Context, o owed, from time.Time) (*graven.Receipt, error) {
+func (l *Ledger) openWindow(ctx context.Context, o owed, from time.Time) (*vault.Receipt, error) {
 	l.ahead.listed = true // also if the outcome stays unknown
-	r, err := l.changeWindows(ctx, l.view(ctx), func(ws windows, _ uint64) *graven.Tx {
+	r, err := l.changeWindows(ctx, l.view(ctx), func(ws windows, _ uint64) *vault.Tx {
 		ws[l.node.Name] = from
 		return o.tx()
 	})
@@ -181,12 +183,12 @@ func (l *Ledger) closeWindow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = l.changeWindows(ctx, v.View(), func(ws windows, _ uint64) *graven.Tx {
+	_, err = l.changeWindows(ctx, v.View(), func(ws windows, _ uint64) *vault.Tx {
 		if _, listed := ws[l.node.Name]; !listed {
 			return nil
 		}
 		delete(ws, l.node.Name)
-		return &graven.Tx{}
+		return &vault.Tx{}
 	})
 	l.ahead.listed = err != nil
 	return err
@@ -195,18 +197,18 @@ func (l *Ledger) closeWindow(ctx context.Context) error {
 // lookBack writes a gap for each window whose server is gone. On a node these are its own and that of a single machine.
 func (l *Ledger) lookBack(ctx context.Context) error {
 	for {
-		r, err := l.changeWindows(ctx, l.view(ctx), func(ws windows, seq uint64) *graven.Tx {
+		r, err := l.changeWindows(ctx, l.view(ctx), func(ws windows, seq uint64) *vault.Tx {
 			for _, node := range slices.Sorted(maps.Keys(ws)) {
 				if l.node == nil || node == "" || node == l.node.Name {
-					g, tx := ws.gap(node, seq), &graven.Tx{}
-					tx.Put([]byte(gapKey), graven.Bytes(g.text()), graven.PutOptions{Type: "application/json"})
+					g, tx := ws.gap(node, seq), &vault.Tx{}
+					tx.Put([]byte(gapKey), vault.Bytes(g.text()), vault.PutOptions{Type: "application/json"})
 					delete(ws, node)
 					return tx
 				}
 			}
 			return nil
 		})
-		if l.node == nil && errors.Is(err, graven.ErrConflict) { // another server goes on with it
+		if l.node == nil && errors.Is(err, base.ErrConflict) { // another server goes on with it
 			return nil
 		}
 		if r == nil {

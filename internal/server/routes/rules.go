@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/wire/conditional"
 )
 
@@ -216,5 +216,5 @@ func IsStream(r *http.Request) bool {
 }
 
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", graven.ErrInvalid, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", base.ErrInvalid, fmt.Sprintf(format, args...))
 }

@@ -7,13 +7,13 @@ import (
 	"iter"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/keyprefix"
 )
 
 // Catalog lists the current keys with a prefix in the key space of SQL.
-type Catalog func(prefix []byte) iter.Seq2[graven.Entry, error]
+type Catalog func(prefix []byte) iter.Seq2[ledger.Entry, error]
 
 // relations begin the keys of what a grant can name (docs/format.md §19).
 var relations = []string{appendonly.TablePrefix, "/view ", "/sequence "}
@@ -53,9 +53,9 @@ func (list Catalog) GrantedTable(name string) []string {
 }
 
 // Keys adapts the listing of a view.
-func Keys(list func(graven.Query) iter.Seq2[graven.Entry, error]) keyprefix.Keys {
+func Keys(list func(ledger.Query) iter.Seq2[ledger.Entry, error]) keyprefix.Keys {
 	return func(prefix, from string) (string, error) {
-		for e, err := range list(graven.Query{Prefix: []byte(prefix), From: []byte(from), Limit: 1, Deleted: true}) {
+		for e, err := range list(ledger.Query{Prefix: []byte(prefix), From: []byte(from), Limit: 1, Deleted: true}) {
 			return string(e.Key), err
 		}
 		return "", nil
@@ -63,7 +63,7 @@ func Keys(list func(graven.Query) iter.Seq2[graven.Entry, error]) keyprefix.Keys
 }
 
 // Prefix warns if no key has the prefix of a grant, but some have it in another case.
-func Prefix(list func(graven.Query) iter.Seq2[graven.Entry, error], prefix string) []string {
+func Prefix(list func(ledger.Query) iter.Seq2[ledger.Entry, error], prefix string) []string {
 	other, _ := keyprefix.OtherCase(prefix, Keys(list))
 	if other == "" {
 		return nil

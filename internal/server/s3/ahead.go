@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/vault"
 )
 
 // A large value is read up to aheadBuffers × aheadSize bytes ahead of the vault.
@@ -16,7 +16,7 @@ var aheadPool = sync.Pool{New: func() any { return new([aheadSize]byte) }}
 
 // stageAhead stages a value of size bytes, or of an unknown size if that is negative. Another goroutine reads a large
 // one, so its digests are computed while the vault hashes and writes it. from is not used after stageAhead returns.
-func stageAhead(ctx context.Context, v *graven.Vault, key []byte, from io.Reader, size int64) (graven.Content, error) {
+func stageAhead(ctx context.Context, v *vault.Vault, key []byte, from io.Reader, size int64) (vault.Content, error) {
 	if 0 <= size && size <= aheadSize {
 		return v.StageKey(ctx, from, "", key)
 	}
@@ -27,7 +27,7 @@ func stageAhead(ctx context.Context, v *graven.Vault, key []byte, from io.Reader
 			return v.StageKey(ctx, bytes.NewReader(head[:n]), "", key)
 		}
 		if err != nil {
-			return graven.Content{}, err
+			return vault.Content{}, err
 		}
 		from = io.MultiReader(bytes.NewReader(head), from)
 	}

@@ -10,7 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/s3/object"
 )
 
@@ -33,7 +34,7 @@ func (q *request) listBuckets() error {
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(vaults, func(a, b *graven.Vault) int { return strings.Compare(a.Name(), b.Name()) })
+	slices.SortFunc(vaults, func(a, b *vault.Vault) int { return strings.Compare(a.Name(), b.Name()) })
 	for _, v := range vaults {
 		if in := q.query.Get("bucket-region"); in != "" && in != region ||
 			!strings.HasPrefix(v.Name(), result.Prefix) || v.Name() <= q.query.Get("continuation-token") {
@@ -85,9 +86,9 @@ func (q *request) createBucket() error {
 			return refuse(http.StatusBadRequest, "InvalidBucketName", "the name of a new bucket must be a DNS name of 3 to 63 characters, in lower case")
 		}
 	}
-	if _, err = q.caller.CreateBucket(q.bucket); errors.Is(err, graven.ErrVaultExists) && errors.Is(q.look(), errDeleted) {
+	if _, err = q.caller.CreateBucket(q.bucket); errors.Is(err, base.ErrVaultExists) && errors.Is(q.look(), errDeleted) {
 		q.caller = q.server
-		_, err = q.commit(Manage, nil, func(b *object.Bucket, tx *graven.Tx) error {
+		_, err = q.commit(Manage, nil, func(b *object.Bucket, tx *vault.Tx) error {
 			return errors.Join(setLifecycle(b, tx, nil), b.SetDeleted(tx, false))
 		})
 	}
@@ -112,7 +113,7 @@ func (q *request) deleteBucket() error {
 	if err != nil {
 		return err
 	}
-	_, err = q.commit(Manage, nil, func(b *object.Bucket, tx *graven.Tx) error {
+	_, err = q.commit(Manage, nil, func(b *object.Bucket, tx *vault.Tx) error {
 		if empty, err := b.Empty(); !empty {
 			return cmp.Or(err, errNotEmpty)
 		}
@@ -135,10 +136,10 @@ func (q *request) deleteBucket() error {
 type existing struct {
 	Caller
 	handler *Handler
-	checked map[string]*graven.Vault // by bucket
+	checked map[string]*vault.Vault // by bucket
 }
 
-func (c *existing) Open(bucket string, a Action, prefix []byte) (*graven.Vault, string, error) {
+func (c *existing) Open(bucket string, a Action, prefix []byte) (*vault.Vault, string, error) {
 	v, actor, err := c.Caller.Open(bucket, a, prefix)
 	if err != nil || v == c.checked[bucket] {
 		return v, actor, err
@@ -147,7 +148,7 @@ func (c *existing) Open(bucket string, a Action, prefix []byte) (*graven.Vault, 
 		return nil, "", cmp.Or(err, errDeleted)
 	}
 	if c.checked == nil {
-		c.checked = map[string]*graven.Vault{}
+		c.checked = map[string]*vault.Vault{}
 	}
 	c.checked[bucket] = v
 	_ = c.handler.uploads.Load(v) // so that abandoned ones expire; a request for an upload reports the error

@@ -3,7 +3,8 @@ package s3
 import (
 	"io"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
 )
 
@@ -24,19 +25,19 @@ const (
 type Caller interface {
 	// Open returns a vault and the caller's name in its records, if the caller may do something to the keys with a
 	// prefix. A nil prefix means the whole vault.
-	Open(bucket string, a Action, prefix []byte) (v *graven.Vault, actor string, err error)
-	// Commit commits a transaction. After a condition has failed, the error matches [graven.ErrConflict].
-	Commit(v *graven.Vault, tx *graven.Tx) (*graven.Receipt, error)
+	Open(bucket string, a Action, prefix []byte) (v *vault.Vault, actor string, err error)
+	// Commit commits a transaction. After a condition has failed, the error matches [base.ErrConflict].
+	Commit(v *vault.Vault, tx *vault.Tx) (*vault.Receipt, error)
 	// Show records what the answer to the last Open with [Read] will show. It precedes the answer.
 	Show(e reads.Event, items *reads.Items) error
 	// Value opens the plaintext of a version.
-	Value(v *graven.Vault, e graven.Entry) (Value, error)
+	Value(v *vault.Vault, e ledger.Entry) (Value, error)
 	// Reserve counts memory against the server's limit, until the request ends.
 	Reserve(bytes int64) error
 	// Buckets returns the vaults in which the caller has a grant.
-	Buckets() ([]*graven.Vault, error)
-	// CreateBucket creates a vault. The error is [graven.ErrVaultExists] if the caller has a grant in one of that name.
-	CreateBucket(name string) (*graven.Vault, error)
+	Buckets() ([]*vault.Vault, error)
+	// CreateBucket creates a vault. The error is [base.ErrVaultExists] if the caller has a grant in one of that name.
+	CreateBucket(name string) (*vault.Vault, error)
 }
 
 // Value is an open value. One goroutine at a time may read it.

@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -33,7 +35,7 @@ func (c *client) nowhere(secret string) {
 
 func (c *client) dispose() *retention.DisposeReport {
 	c.T.Helper()
-	r, err := c.Vault.Retention().Dispose(context.Background(), retention.DisposeRequest{})
+	r, err := disposal.RetentionOf(c.Vault).Dispose(context.Background(), retention.DisposeRequest{})
 	c.Must(err)
 	return r
 }
@@ -85,7 +87,7 @@ func TestLaterTagsAreErasedWithTheirObject(t *testing.T) {
 	c.nowhere("measles")
 	c.put("unnamed", "scan", "Graven-Data-Subject: anna")
 	c.want("400 InvalidRequest", "PUT /main/unnamed?tagging", tagging("diagnosis", "measles"))
-	report, err := c.Vault.Retention().Shred(context.Background(), retention.ShredRequest{DataSubject: "anna"})
+	report, err := retentionadmin.New(c.Vault).Shred(context.Background(), retention.ShredRequest{DataSubject: "anna"})
 	c.Must(err)
 	c.equal("values that were shredded", report.Shredded[0].Values, 5)
 	c.want("410 ObjectErased", "GET /main/k?tagging", "")
@@ -238,7 +240,7 @@ func TestLargeCopyStoresNothing(t *testing.T) {
 	c.Class("main", "none", retention.Governance, true)
 	c.equal("a copy into an encrypted class", c.want("200", "PUT /main/secret", "", "x-amz-copy-source: main/k").header(encryptionHeader), "AES256")
 	c.has("secret", body)
-	if e, err := c.Vault.View().Get([]byte("secret")); err != nil || e.Value == graven.Bytes([]byte(body)).ID() {
+	if e, err := c.Vault.View().Get([]byte("secret")); err != nil || e.Value == vault.Bytes([]byte(body)).ID() {
 		t.Errorf("the copy is %v, %v", e.Value, err)
 	}
 	c.check()

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/s3/multipart"
 	"graven/internal/server/s3/object"
 	"graven/internal/server/s3/sigv4"
@@ -69,7 +69,7 @@ func (c *completion) pick(uploaded []*multipart.Part) (parts []*multipart.Part, 
 }
 
 func (q *request) completeUpload() error {
-	return q.withUpload(func(v *graven.Vault, u *multipart.Upload) error {
+	return q.withUpload(func(v *vault.Vault, u *multipart.Upload) error {
 		var list completion
 		if err := q.readXML(largeDocument, &list); err != nil {
 			return err
@@ -113,7 +113,7 @@ func (q *request) answerCompletion(result *multipart.Result) error {
 }
 
 // assemble stores parts as one object.
-func (q *request) assemble(v *graven.Vault, u *multipart.Upload, parts []*multipart.Part, etag string) (*multipart.Result, error) {
+func (q *request) assemble(v *vault.Vault, u *multipart.Upload, parts []*multipart.Part, etag string) (*multipart.Result, error) {
 	p := u.Object
 	p.Meta.ETag = etag
 	for _, part := range parts {
@@ -141,7 +141,7 @@ func (q *request) assemble(v *graven.Vault, u *multipart.Upload, parts []*multip
 
 // planOf says how the value of an upload would be staged now, and whether it would be encrypted. wanted is the algorithm
 // of a checksum that only the completion names, or empty.
-func planOf(v *graven.Vault, u *multipart.Upload, wanted sigv4.Algorithm) (plan multipart.Plan, encrypted bool, err error) {
+func planOf(v *vault.Vault, u *multipart.Upload, wanted sigv4.Algorithm) (plan multipart.Plan, encrypted bool, err error) {
 	p := u.Object
 	if encrypted, err = file(v, &p); err != nil {
 		return plan, false, err
@@ -154,7 +154,7 @@ func planOf(v *graven.Vault, u *multipart.Upload, wanted sigv4.Algorithm) (plan 
 }
 
 // stageParts gives p the parts as one value, and its checksum. That must equal the one in the request, if there is one.
-func (q *request) stageParts(v *graven.Vault, u *multipart.Upload, parts []*multipart.Part, p *object.Put) error {
+func (q *request) stageParts(v *vault.Vault, u *multipart.Upload, parts []*multipart.Part, p *object.Put) error {
 	wanted, err := sigv4.HeaderChecksum(q.r.Header)
 	if err != nil {
 		return refuse(http.StatusBadRequest, "BadDigest", "%v", err)

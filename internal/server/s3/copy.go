@@ -9,7 +9,8 @@ import (
 	"net/url"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/s3/multipart"
 	"graven/internal/server/s3/object"
 	"graven/internal/server/s3/sigv4"
@@ -29,7 +30,7 @@ func (q *request) source() (v version, same bool, err error) {
 	}
 	path, err := url.PathUnescape(escaped)
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	if err != nil || graven.CheckName(bucket) != nil || key == "" {
+	if err != nil || base.CheckName(bucket) != nil || key == "" {
 		return v, false, invalidArgument("x-amz-copy-source must be BUCKET/KEY in URL encoding, but is %.100q", text)
 	}
 	if v, err = q.read(bucket, []byte(key), query); errors.Is(err, errMarker) {
@@ -44,7 +45,7 @@ func (q *request) source() (v version, same bool, err error) {
 }
 
 // copyFrom records the read of a source, and passes its bytes to use.
-func (q *request) copyFrom(from version, to *graven.Vault, p object.Put, s span, a sigv4.Algorithm, use func(multipart.Source) error) error {
+func (q *request) copyFrom(from version, to *vault.Vault, p object.Put, s span, a sigv4.Algorithm, use func(multipart.Source) error) error {
 	if err := keepsEncryption(from, to, p); err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ type copyXML struct {
 
 // stageCopy gives p the value and the digests of a source. In the same vault and class, a large value in clear text is
 // not stored again. It is not read either, if its metadata has the digests.
-func (q *request) stageCopy(v *graven.Vault, p *object.Put, from version, source multipart.Source, a sigv4.Algorithm) (err error) {
+func (q *request) stageCopy(v *vault.Vault, p *object.Put, from version, source multipart.Source, a sigv4.Algorithm) (err error) {
 	var stored bool
 	if from.vault == v {
 		p.Content, stored, err = v.StageStored(from.Entry, p.Key)
@@ -102,7 +103,7 @@ func (q *request) stageCopy(v *graven.Vault, p *object.Put, from version, source
 	return nil
 }
 
-func (q *request) copyObject(v *graven.Vault, p *object.Put) error {
+func (q *request) copyObject(v *vault.Vault, p *object.Put) error {
 	newHeaders, err1 := q.replaces("x-amz-metadata-directive")
 	newTags, err2 := q.replaces("x-amz-tagging-directive")
 	algorithm, err3 := wantedAlgorithm(q.r.Header)

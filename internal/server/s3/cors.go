@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/s3/object"
 )
 
@@ -75,7 +75,7 @@ func (r *corsRule) allows(origin, method, headers string) bool {
 
 // AllowOrigin sets the headers by which the CORS rules of a vault let a browser see the answer to a request. It needs no
 // caller, and v is nil if the bucket does not exist. It answers a preflight request, and reports whether it has.
-func AllowOrigin(w http.ResponseWriter, r *http.Request, v *graven.Vault) (answered bool) {
+func AllowOrigin(w http.ResponseWriter, r *http.Request, v *vault.Vault) (answered bool) {
 	h, origin := w.Header(), r.Header.Get("Origin")
 	preflight, method, headers := r.Method == http.MethodOptions, r.Method, ""
 	if asked := r.Header.Get("Access-Control-Request-Method"); asked != "" || preflight {
@@ -131,7 +131,7 @@ func (q *request) putCORS() error {
 			return err
 		}
 	}
-	_, err := q.commit(Manage, nil, func(b *object.Bucket, tx *graven.Tx) error {
+	_, err := q.commit(Manage, nil, func(b *object.Bucket, tx *vault.Tx) error {
 		return object.SetRules(b, tx, object.CORSSetting, wanted.Rules)
 	})
 	return err
@@ -148,7 +148,7 @@ func (q *request) getCORS() error {
 	return q.answer("CORSConfiguration", corsXML{Rules: rules})
 }
 
-func removeCORS(b *object.Bucket, tx *graven.Tx) error {
+func removeCORS(b *object.Bucket, tx *vault.Tx) error {
 	return object.SetRules[corsRule](b, tx, object.CORSSetting, nil)
 }
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/routes"
 	"graven/internal/server/s3/object"
@@ -29,7 +29,7 @@ type target struct {
 }
 
 // plan adds the target to a deletion.
-func (t *target) plan(v *graven.Vault, d *object.Deletion) error {
+func (t *target) plan(v *vault.Vault, d *object.Deletion) error {
 	if t.VersionID == nil {
 		t.marker = true
 		return d.Mark([]byte(t.Key), precondition(t.conditions))
@@ -77,7 +77,7 @@ func (q *request) deleteAll(targets []*target) (seq uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	seq, err = q.commit(Write, []byte(admitted[0].Key), func(b *object.Bucket, tx *graven.Tx) error {
+	seq, err = q.commit(Write, []byte(admitted[0].Key), func(b *object.Bucket, tx *vault.Tx) error {
 		tx.DataSubject = subject // of the reason
 		d := b.Deletion(tx)
 		for _, t := range admitted {

@@ -9,7 +9,8 @@ import (
 	"net/http"
 	"os"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/server/s3/multipart"
 	"graven/internal/server/s3/object"
 	"graven/internal/server/s3/sigv4"
@@ -56,26 +57,26 @@ var codes = []struct {
 }{
 	{multipart.ErrNoUpload, http.StatusNotFound, "NoSuchUpload"},
 	{multipart.ErrLostPart, http.StatusBadRequest, "InvalidPart"},
-	{graven.ErrDenied, http.StatusForbidden, "AccessDenied"},
+	{base.ErrDenied, http.StatusForbidden, "AccessDenied"},
 	{errkind.ErrElsewhere, http.StatusMisdirectedRequest, "MisdirectedRequest"},
-	{graven.ErrNoVault, http.StatusNotFound, "NoSuchBucket"},
-	{graven.ErrVaultExists, http.StatusConflict, "BucketAlreadyOwnedByYou"},
-	{graven.ErrWrittenOff, http.StatusGone, "ObjectLost"},
-	{graven.ErrErased, http.StatusGone, "ObjectErased"},
-	{graven.ErrDamaged, http.StatusInternalServerError, "InternalError"},
-	{graven.ErrUnavailable, http.StatusServiceUnavailable, "ServiceUnavailable"},
-	{graven.ErrBusy, http.StatusServiceUnavailable, "SlowDown"},
-	{graven.ErrFull, http.StatusInsufficientStorage, "InsufficientStorage"},
-	{graven.ErrNotLeader, http.StatusServiceUnavailable, "ServiceUnavailable"},
-	{graven.ErrUnknown, http.StatusServiceUnavailable, "ServiceUnavailable"},
-	{graven.ErrClosed, http.StatusServiceUnavailable, "ServiceUnavailable"},
-	{graven.ErrPoisoned, http.StatusServiceUnavailable, "ServiceUnavailable"},
-	{graven.ErrUnfinished, http.StatusServiceUnavailable, "ServiceUnavailable"},
-	{graven.ErrFuture, http.StatusServiceUnavailable, "ServiceUnavailable"},
-	{graven.ErrNoKey, http.StatusServiceUnavailable, "ServiceUnavailable"},
-	{graven.ErrReadOnly, http.StatusForbidden, "AccessDenied"},
-	{graven.ErrLimit, http.StatusBadRequest, "EntityTooLarge"},
-	{graven.ErrInvalid, http.StatusBadRequest, "InvalidRequest"},
+	{base.ErrNoVault, http.StatusNotFound, "NoSuchBucket"},
+	{base.ErrVaultExists, http.StatusConflict, "BucketAlreadyOwnedByYou"},
+	{retention.ErrWrittenOff, http.StatusGone, "ObjectLost"},
+	{retention.ErrErased, http.StatusGone, "ObjectErased"},
+	{base.ErrDamaged, http.StatusInternalServerError, "InternalError"},
+	{base.ErrUnavailable, http.StatusServiceUnavailable, "ServiceUnavailable"},
+	{base.ErrBusy, http.StatusServiceUnavailable, "SlowDown"},
+	{base.ErrFull, http.StatusInsufficientStorage, "InsufficientStorage"},
+	{base.ErrNotLeader, http.StatusServiceUnavailable, "ServiceUnavailable"},
+	{base.ErrUnknown, http.StatusServiceUnavailable, "ServiceUnavailable"},
+	{base.ErrClosed, http.StatusServiceUnavailable, "ServiceUnavailable"},
+	{base.ErrPoisoned, http.StatusServiceUnavailable, "ServiceUnavailable"},
+	{base.ErrUnfinished, http.StatusServiceUnavailable, "ServiceUnavailable"},
+	{base.ErrFuture, http.StatusServiceUnavailable, "ServiceUnavailable"},
+	{retention.ErrNoKey, http.StatusServiceUnavailable, "ServiceUnavailable"},
+	{base.ErrReadOnly, http.StatusForbidden, "AccessDenied"},
+	{base.ErrLimit, http.StatusBadRequest, "EntityTooLarge"},
+	{base.ErrInvalid, http.StatusBadRequest, "InvalidRequest"},
 	{os.ErrDeadlineExceeded, http.StatusBadRequest, "RequestTimeout"},
 	{io.ErrUnexpectedEOF, http.StatusBadRequest, "IncompleteBody"},
 	{context.DeadlineExceeded, http.StatusServiceUnavailable, "ServiceUnavailable"},

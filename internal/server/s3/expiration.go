@@ -7,20 +7,20 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/internal/server/s3/object"
 )
 
 // announceExpiration sets X-Amz-Expiration if a lifecycle rule will delete the version that a record wrote. The header is
 // only advice, so a read or a committed write does not fail for it.
-func (q *request) announceExpiration(v *graven.Vault, key []byte, seq uint64) {
+func (q *request) announceExpiration(v *vault.Vault, key []byte, seq uint64) {
 	if text, err := expirationOf(v, key, seq); err == nil && text != "" {
 		q.w.Header().Set("X-Amz-Expiration", text)
 	}
 }
 
-func expirationOf(v *graven.Vault, key []byte, seq uint64) (string, error) {
+func expirationOf(v *vault.Vault, key []byte, seq uint64) (string, error) {
 	b := object.Open(v)
 	if !b.Prunes() {
 		return "", nil

@@ -6,7 +6,8 @@ import (
 	"mime"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/filing"
 	"graven/internal/server/routes"
 	"graven/internal/server/s3/object"
@@ -49,21 +50,21 @@ func decodeWords(text string) string {
 
 // file refuses an object that its commit would refuse for its class, data subject or reason, and reports whether it will
 // be encrypted. It fills in a data subject that is part of the key.
-func file(v *graven.Vault, p *object.Put) (encrypted bool, err error) {
+func file(v *vault.Vault, p *object.Put) (encrypted bool, err error) {
 	bound, err := v.View().KeyBinding(p.Key)
 	if err != nil {
 		return false, err
 	}
 	p.DataSubject = cmp.Or(p.DataSubject, bound.SubjectIn(p.Key))
 	if bound.RequireSubject && bound.SubjectSegment == 0 && p.DataSubject == "" {
-		return false, fmt.Errorf("%w: %v; name it in %s", graven.ErrDenied, bound, metaName(routes.SubjectHeader))
+		return false, fmt.Errorf("%w: %v; name it in %s", base.ErrDenied, bound, metaName(routes.SubjectHeader))
 	}
-	return filing.Check(v, graven.Tx{DataSubject: p.DataSubject, Reason: p.Reason}, p.Key)
+	return filing.Check(v, vault.Tx{DataSubject: p.DataSubject, Reason: p.Reason}, p.Key)
 }
 
 // fileNew is [file] for the object that a request asks for. It refuses one that the request wants encrypted, unless its
 // class is. Another class would have other periods and holds, so the header cannot choose one.
-func (q *request) fileNew(v *graven.Vault, p *object.Put) (encrypted bool, err error) {
+func (q *request) fileNew(v *vault.Vault, p *object.Put) (encrypted bool, err error) {
 	if encrypted, err = file(v, p); err == nil && !encrypted && q.r.Header[encryptionHeader] != nil {
 		err = invalidRequest(`the request asks for encryption, but the key's class is not encrypted; run "graven retention set CLASS --encrypt --vault %[1]s", `+
 			`and "graven retention bind CLASS --prefix PREFIX --vault %[1]s" unless it is the vault's default class`, v.Name())
@@ -86,7 +87,7 @@ func (v version) subject() (string, error) {
 
 // keepsEncryption refuses a copy that would be in clear text although its source is not, or would escape the erasure of a
 // data subject.
-func keepsEncryption(from version, to *graven.Vault, p object.Put) error {
+func keepsEncryption(from version, to *vault.Vault, p object.Put) error {
 	subject, err := from.subject()
 	if err != nil {
 		return err

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -28,7 +29,7 @@ func newBoundClient(t *testing.T) *client {
 		{Class: "people", Scope: prefixScope("c/"), SubjectSegment: 2},
 		{Class: "logs", Scope: prefixScope("l/")},
 	} {
-		_, err := c.Vault.Retention().Bind(t.Context(), b, retentiontest.By)
+		_, err := retentionadmin.New(c.Vault).Bind(t.Context(), b, retentiontest.By)
 		c.Must(err)
 	}
 	return c
@@ -74,7 +75,7 @@ func TestBoundObjectsAreErased(t *testing.T) {
 	c.has("p/3", large)
 	c.equal("a delete's reason", c.reasonOf(c.want("204", "DELETE /main/p/4", "", subject, reason).header("x-amz-version-id")), "top secret why")
 
-	_, err := c.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "zoë"})
+	_, err := retentionadmin.New(c.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "zoë"})
 	c.Must(err)
 	for _, key := range []string{"p/1", "p/2", "p/3", "c/zoë/1"} {
 		c.want("410 ObjectErased", "GET /main/"+key, "")
@@ -100,7 +101,7 @@ func TestBoundObjectsAreKept(t *testing.T) {
 	c.want("403 AccessDenied", newer, "") // its record has the default class
 	c.Clock.Pass(24 * time.Hour)
 	c.beforeCommit = func() {
-		_, err := c.Vault.Retention().PlaceHold(t.Context(), "case", held, retentiontest.By)
+		_, err := retentionadmin.New(c.Vault).PlaceHold(t.Context(), "case", held, retentiontest.By)
 		c.Must(err)
 	}
 	c.want("403 AccessDenied", newer, "")
@@ -109,9 +110,9 @@ func TestBoundObjectsAreKept(t *testing.T) {
 }
 
 func TestBoundAndUnboundValuesOfOneRecord(t *testing.T) {
-	c, tx, keys := newBoundClient(t), &graven.Tx{}, []string{"c/ann/1", "free"}
+	c, tx, keys := newBoundClient(t), &vault.Tx{}, []string{"c/ann/1", "free"}
 	for _, key := range keys {
-		tx.Put([]byte(key), graven.Bytes([]byte(key)), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes([]byte(key)), vault.PutOptions{})
 	}
 	_, err := c.Vault.Commit(t.Context(), tx)
 	c.Must(err)

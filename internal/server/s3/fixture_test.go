@@ -13,7 +13,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/check"
 	"graven/internal/server/reads"
 	"graven/internal/testkit/retentiontest"
 )
@@ -30,7 +33,7 @@ type client struct {
 }
 
 func newClient(t testing.TB) *client {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	h := New(Options{Now: f.Clock.Now, Disposes: true})
 	t.Cleanup(h.Close)
 	return &client{Fixture: f, handler: h, actor: "root", actions: []Action{Look, Read, Write, Manage, Override}}
@@ -56,16 +59,16 @@ type caller struct {
 	owes     bool // it was allowed to read, and nothing was shown since
 }
 
-func (c *caller) Open(bucket string, a Action, prefix []byte) (*graven.Vault, string, error) {
+func (c *caller) Open(bucket string, a Action, prefix []byte) (*vault.Vault, string, error) {
 	if !slices.Contains(c.actions, a) || a != Look && !bytes.HasPrefix(prefix, []byte(c.prefix)) {
-		return nil, "", graven.ErrDenied
+		return nil, "", base.ErrDenied
 	}
 	c.owes = c.owes || a == Read
 	v, err := c.Store.Vault(context.Background(), bucket)
 	return v, c.actor, err
 }
 
-func (c *caller) Commit(v *graven.Vault, tx *graven.Tx) (*graven.Receipt, error) {
+func (c *caller) Commit(v *vault.Vault, tx *vault.Tx) (*vault.Receipt, error) {
 	if race := c.beforeCommit; race != nil {
 		c.beforeCommit = nil
 		race()
@@ -78,7 +81,7 @@ func (c *caller) Show(reads.Event, *reads.Items) error {
 	return nil
 }
 
-func (c *caller) Value(v *graven.Vault, e graven.Entry) (Value, error) {
+func (c *caller) Value(v *vault.Vault, e ledger.Entry) (Value, error) {
 	value, err := v.View().Value(e)
 	return struct {
 		io.ReaderAt
@@ -91,7 +94,7 @@ func (c *caller) Reserve(n int64) error {
 	return nil
 }
 
-func (c *caller) Buckets() (vaults []*graven.Vault, err error) {
+func (c *caller) Buckets() (vaults []*vault.Vault, err error) {
 	names, err := c.Store.Vaults(context.Background())
 	for _, name := range names {
 		v, failed := c.Store.Vault(context.Background(), name)
@@ -100,8 +103,8 @@ func (c *caller) Buckets() (vaults []*graven.Vault, err error) {
 	return vaults, err
 }
 
-func (c *caller) CreateBucket(name string) (*graven.Vault, error) {
-	return c.Store.CreateVault(context.Background(), graven.CreateOptions{Vault: name})
+func (c *caller) CreateBucket(name string) (*vault.Vault, error) {
+	return c.Store.CreateVault(context.Background(), base.CreateOptions{Vault: name})
 }
 
 type response struct{ *httptest.ResponseRecorder }
@@ -162,7 +165,7 @@ func (c *client) equal(what string, got, expected any) {
 // check verifies the vault, which applies the rule of retention to the whole log again.
 func (c *client) check() {
 	c.T.Helper()
-	report, err := c.Vault.Check(context.Background(), graven.CheckOptions{}, nil)
+	report, err := check.Live(context.Background(), c.Vault, check.Options{}, nil)
 	if c.Must(err); len(report.Findings) > 0 {
 		c.T.Errorf("check finds %+v", report.Findings)
 	}

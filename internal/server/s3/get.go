@@ -12,14 +12,15 @@ import (
 	"strings"
 	"unicode"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
 	"graven/internal/server/s3/object"
 )
 
 // find returns the live version of a key that a query names: the one with its versionId, or else the current one. If
 // that is a delete marker, it returns the marker with an error.
-func find(b *object.Bucket, key []byte, query url.Values) (e graven.Entry, err error) {
+func find(b *object.Bucket, key []byte, query url.Values) (e ledger.Entry, err error) {
 	if !query.Has("versionId") {
 		if e, err = b.Current(key); err == nil && !e.Live {
 			err = errNoKey
@@ -42,7 +43,7 @@ func find(b *object.Bucket, key []byte, query url.Values) (e graven.Entry, err e
 // version is a live version that the caller may read.
 type version struct {
 	*object.Info
-	vault      *graven.Vault
+	vault      *vault.Vault
 	protection *object.Protection
 }
 
@@ -68,7 +69,7 @@ func (q *request) read(bucket string, key []byte, query url.Values) (v version, 
 }
 
 // describe fills in a live version. It fails for one whose value is gone.
-func (v *version) describe(b *object.Bucket, e graven.Entry) (err error) {
+func (v *version) describe(b *object.Bucket, e ledger.Entry) (err error) {
 	if v.Info, err = b.Describe(e); err != nil {
 		return err
 	}

@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/s3/multipart"
 	"graven/internal/server/s3/object"
@@ -188,7 +189,7 @@ func (q *request) dispatch() (err error) {
 	switch {
 	case bucket == "" && key == "":
 		routes = serviceRoutes
-	case graven.CheckName(bucket) != nil:
+	case base.CheckName(bucket) != nil:
 		return refuse(http.StatusBadRequest, "InvalidBucketName", "%.70q is not the name of a bucket; name the bucket in the path, or see graven serve --s3-domain", bucket)
 	case key == "":
 		routes = bucketRoutes
@@ -218,7 +219,7 @@ func (q *request) dispatch() (err error) {
 // may reports whether the caller may do something to the request's key. An error is not a refusal.
 func (q *request) may(a Action, key []byte) (bool, error) {
 	_, _, err := q.caller.Open(q.bucket, a, key)
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		return false, nil
 	}
 	return err == nil, err
@@ -229,13 +230,13 @@ const maxRaces = 100
 
 // commit lets plan fill a transaction, and commits it. It checks the caller's access again, because a grant may have
 // ended while the body arrived. It returns the record, or 0 if plan added nothing.
-func (q *request) commit(a Action, prefix []byte, plan func(*object.Bucket, *graven.Tx) error) (uint64, error) {
+func (q *request) commit(a Action, prefix []byte, plan func(*object.Bucket, *vault.Tx) error) (uint64, error) {
 	for race := range maxRaces {
 		v, actor, err := q.caller.Open(q.bucket, a, prefix)
 		if err != nil {
 			return 0, err
 		}
-		tx := &graven.Tx{Actor: actor, Reason: q.reason}
+		tx := &vault.Tx{Actor: actor, Reason: q.reason}
 		if err := plan(object.Open(v), tx); err != nil || tx.Len() == 0 {
 			return 0, err
 		}
@@ -244,7 +245,7 @@ func (q *request) commit(a Action, prefix []byte, plan func(*object.Bucket, *gra
 			q.warn(receipt.Warnings)
 			return receipt.Seq, nil
 		}
-		if !errors.Is(err, graven.ErrConflict) {
+		if !errors.Is(err, base.ErrConflict) {
 			return 0, err
 		}
 		select { // a replica that is behind needs time to catch up

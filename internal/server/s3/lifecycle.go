@@ -9,9 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/s3/object"
 )
 
@@ -155,12 +156,12 @@ func pruneRules(rules []lifecycleRule) (list []retention.PruneRule) {
 }
 
 // setLifecycle adds new rules to a transaction. A vault that never pruned does not begin to for rules that do not.
-func setLifecycle(b *object.Bucket, tx *graven.Tx, rules []lifecycleRule) error {
+func setLifecycle(b *object.Bucket, tx *vault.Tx, rules []lifecycleRule) error {
 	if err := object.SetRules(b, tx, object.LifecycleSetting, rules); err != nil {
 		return err
 	}
 	if pruning := pruneRules(rules); len(pruning) > 0 || tx.Len() > 0 && b.Prunes() {
-		return tx.SetPruneRules(pruning)
+		return retentionadmin.SetPruneRules(tx, pruning)
 	}
 	return nil
 }
@@ -184,7 +185,7 @@ func (q *request) putLifecycle() error {
 		}
 		rules = append(rules, r)
 	}
-	_, err := q.commit(Manage, nil, func(b *object.Bucket, tx *graven.Tx) error {
+	_, err := q.commit(Manage, nil, func(b *object.Bucket, tx *vault.Tx) error {
 		if len(pruneRules(rules)) > 0 && !q.opts.Disposes {
 			return invalidRequest("this server runs no disposals, so it would never apply these rules; start it with --dispose-every 1d")
 		}
@@ -209,11 +210,11 @@ func (q *request) getLifecycle() error {
 }
 
 func (q *request) deleteLifecycle() error {
-	return q.deleteSetting(func(b *object.Bucket, tx *graven.Tx) error { return setLifecycle(b, tx, nil) })
+	return q.deleteSetting(func(b *object.Bucket, tx *vault.Tx) error { return setLifecycle(b, tx, nil) })
 }
 
 // abortTime returns when a lifecycle rule ends an upload that begins now, or zero if none does.
-func (q *request) abortTime(v *graven.Vault) (at time.Time, err error) {
+func (q *request) abortTime(v *vault.Vault) (at time.Time, err error) {
 	rules, err := object.Rules[lifecycleRule](object.Open(v), object.LifecycleSetting)
 	for _, r := range rules {
 		if end := retain.LapseTime(q.now(), r.AbortDays); !r.Disabled && r.AbortDays > 0 && strings.HasPrefix(string(q.key), r.Prefix) && (at.IsZero() || end.Before(at)) {

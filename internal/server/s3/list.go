@@ -8,7 +8,8 @@ import (
 	"net/url"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/server/reads"
 	"graven/internal/server/s3/object"
@@ -24,7 +25,7 @@ const (
 // listing has what the requests for all listings have in common.
 type listing struct {
 	object.Query
-	vault    *graven.Vault
+	vault    *vault.Vault
 	encoding string
 }
 
@@ -184,7 +185,7 @@ func resume(b *object.Bucket, token string) (_ *object.Bucket, after string, err
 	if err != nil || len(text) <= 8 {
 		return nil, "", incorrect
 	}
-	if b, err = b.At(binary.BigEndian.Uint64(text)); errors.Is(err, graven.ErrFuture) {
+	if b, err = b.At(binary.BigEndian.Uint64(text)); errors.Is(err, base.ErrFuture) {
 		err = incorrect
 	}
 	return b, string(text[8:]), err

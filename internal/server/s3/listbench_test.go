@@ -6,16 +6,16 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 )
 
 // BenchmarkListingOverMarkers reports how much slower a listing over 20,000 delete markers is once a version is deleted.
 func BenchmarkListingOverMarkers(b *testing.B) {
 	var clients [2]*client
 	for i := range clients {
-		c, tx := newClient(b), &graven.Tx{}
+		c, tx := newClient(b), &vault.Tx{}
 		for n := range 20_000 {
-			tx.Delete(fmt.Appendf(nil, "k/%06d", n), graven.DeleteOptions{AllowAbsent: true})
+			tx.Delete(fmt.Appendf(nil, "k/%06d", n), vault.DeleteOptions{AllowAbsent: true})
 		}
 		_, err := c.Vault.Commit(context.Background(), tx)
 		c.Must(err)

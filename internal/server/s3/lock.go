@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/server/s3/object"
 )
@@ -93,20 +95,20 @@ func (q *request) bypasses(key []byte) (bool, error) {
 
 // protect commits a change to the protection of the version that the request names. A lock can block an erasure for
 // good, so a caller without [Manage] may protect only the versions that it wrote.
-func (q *request) protect(a Action, change func(*object.Protection, *graven.Tx) error) error {
+func (q *request) protect(a Action, change func(*object.Protection, *vault.Tx) error) error {
 	manages, err := q.may(Manage, q.key)
 	if err != nil {
 		return err
 	}
-	var e graven.Entry
-	_, err = q.commit(a, q.key, func(b *object.Bucket, tx *graven.Tx) (err error) {
+	var e ledger.Entry
+	_, err = q.commit(a, q.key, func(b *object.Bucket, tx *vault.Tx) (err error) {
 		if e, err = find(b, q.key, q.query); err != nil {
 			return err
 		}
 		if writer, err := b.Writer(e); err != nil {
 			return err
 		} else if !manages && writer != tx.Actor {
-			return fmt.Errorf("%w: another actor wrote this version, so changing its retention or its hold requires the role admin", graven.ErrDenied)
+			return fmt.Errorf("%w: another actor wrote this version, so changing its retention or its hold requires the role admin", base.ErrDenied)
 		}
 		p, err := b.Protection(e)
 		if err != nil {
@@ -148,7 +150,7 @@ func (q *request) putRetention() error {
 	if err != nil {
 		return err
 	}
-	return q.protect(Write, func(p *object.Protection, tx *graven.Tx) error { return p.SetLock(tx, l, bypass) })
+	return q.protect(Write, func(p *object.Protection, tx *vault.Tx) error { return p.SetLock(tx, l, bypass) })
 }
 
 func (q *request) getRetention() error {
@@ -179,7 +181,7 @@ func (q *request) putLegalHold() error {
 	} else if !on {
 		return malformedXML("Status must be ON or OFF, but is %.40q", wanted.Status)
 	}
-	return q.protect(a, func(p *object.Protection, tx *graven.Tx) error { return p.SetHold(tx, on) })
+	return q.protect(a, func(p *object.Protection, tx *vault.Tx) error { return p.SetHold(tx, on) })
 }
 
 func (q *request) getLegalHold() error {
@@ -236,7 +238,7 @@ func (q *request) putLockConfiguration() error {
 	if err != nil {
 		return err
 	}
-	_, err = q.commit(Manage, nil, func(_ *object.Bucket, tx *graven.Tx) error {
+	_, err = q.commit(Manage, nil, func(_ *object.Bucket, tx *vault.Tx) error {
 		object.SetDefault(tx, d)
 		return nil
 	})

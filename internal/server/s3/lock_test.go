@@ -9,8 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -42,7 +45,7 @@ func TestComplianceLock(t *testing.T) {
 	c := newClient(t)
 	key := strings.Repeat("k", 1024)
 	free, id := c.put(key, "free"), c.put(key, "kept", locked("COMPLIANCE", 20)...)
-	versions, err := c.Vault.Retention().Show(t.Context(), []byte(key))
+	versions, err := retentionadmin.New(c.Vault).Show(t.Context(), []byte(key))
 	c.Must(err)
 	c.equal("kept by Graven", []any{versions[0].Kept, timeText(versions[0].Until), versions[0].Rules[0].Seq, versions[1].Kept}, []any{true, january(20), id, false})
 	c.equal("the header", c.has(key, "kept").header("x-amz-object-lock-retain-until-date"), january(20))
@@ -52,9 +55,9 @@ func TestComplianceLock(t *testing.T) {
 	for _, weaker := range []string{retentionXML("COMPLIANCE", 19), retentionXML("GOVERNANCE", 25), "<Retention/>"} {
 		c.want(denied, "PUT /main/"+key+"?retention", weaker, bypass)
 	}
-	tx := &graven.Tx{}
-	c.Must(errors.Join(tx.Lock(retention.VersionScope([]byte(key), 2), retention.Lock{}), tx.Override("a test")))
-	if _, err := c.Vault.Commit(t.Context(), tx); !errors.Is(err, graven.ErrRetained) {
+	tx := &vault.Tx{}
+	c.Must(errors.Join(retentionadmin.Lock(tx, retention.VersionScope([]byte(key), 2), retention.Lock{}), retentionadmin.Override(tx, "a test")))
+	if _, err := c.Vault.Commit(t.Context(), tx); !errors.Is(err, retention.ErrRetained) {
 		t.Errorf("removing the lock without S3: %v", err)
 	}
 	c.want("200", "PUT /main/"+key+"?retention", retentionXML("COMPLIANCE", 21))
@@ -88,7 +91,7 @@ func TestGovernanceLockAndRights(t *testing.T) {
 
 	writer.want("200", "PUT /main/k?legal-hold", holdXML("ON"))
 	writer.want("200", "PUT /main/k?legal-hold", holdXML("ON"))
-	holds, err := c.Vault.Retention().Holds(t.Context(), 0)
+	holds, err := retentionadmin.New(c.Vault).Holds(t.Context(), 0)
 	c.Must(err)
 	c.equal("Graven's holds", []any{len(holds), holds[0].Matter, holds[0].Scope, holds[0].Actor}, `[1 s3 version "k@1" writer]`)
 	c.want(denied, "DELETE /main/k?versionId="+id, "", bypass)
@@ -96,7 +99,7 @@ func TestGovernanceLockAndRights(t *testing.T) {
 	admin.want("200", "PUT /main/k?legal-hold", holdXML("OFF"))
 	c.want(denied, "DELETE /main/k?versionId="+id, "")
 	c.want("204", "DELETE /main/k?versionId="+id, "", bypass)
-	versions, err := c.Vault.Retention().Show(t.Context(), []byte("k"))
+	versions, err := retentionadmin.New(c.Vault).Show(t.Context(), []byte("k"))
 	c.equal("kept after the bypass", fmt.Sprint(versions[0].Kept, err), "false <nil>")
 	c.check()
 }
@@ -105,7 +108,7 @@ func TestVaultRulesProtectObjects(t *testing.T) {
 	c := newClient(t)
 	id := c.put("case/1", "kept")
 	c.want("404 NoSuchObjectLockConfiguration", "GET /main/case/1?retention", "")
-	_, err := c.Vault.Retention().PlaceHold(t.Context(), "tax", retention.Scope{Kind: retention.OfPrefix, Value: "case/"}, retentiontest.By)
+	_, err := retentionadmin.New(c.Vault).PlaceHold(t.Context(), "tax", retention.Scope{Kind: retention.OfPrefix, Value: "case/"}, retentiontest.By)
 	c.Must(err)
 	c.want("200", "PUT /main/case/1?legal-hold", holdXML("OFF"))
 	c.equal("the hold", c.want("200", "GET /main/case/1?legal-hold", "").text("LegalHold/Status"), "ON")
@@ -125,7 +128,7 @@ func TestProtectionRacesWithDelete(t *testing.T) {
 		"hold":  func(c *client) { c.want("200", "PUT /main/k?legal-hold", holdXML("ON")) },
 		"class": func(c *client) { c.Class("main", "1d", retention.Compliance, false) },
 		"matter": func(c *client) {
-			_, err := c.Vault.Retention().PlaceHold(t.Context(), "tax", retention.Scope{Kind: retention.OfPrefix}, retentiontest.By)
+			_, err := retentionadmin.New(c.Vault).PlaceHold(t.Context(), "tax", retention.Scope{Kind: retention.OfPrefix}, retentiontest.By)
 			c.Must(err)
 		},
 	} {
@@ -158,7 +161,7 @@ func TestConcurrentLockedPuts(t *testing.T) {
 func TestFeatureIsAddedWhenNeeded(t *testing.T) {
 	features := func(c *client) []string {
 		policy, _ := c.Vault.Policy()
-		return slices.DeleteFunc(policy.Features, func(f string) bool { return f != graven.FeatureLocks && f != graven.FeatureRetention })
+		return slices.DeleteFunc(policy.Features, func(f string) bool { return f != retain.LocksFeature && f != retain.Feature })
 	}
 	for name, first := range map[string]func(*client){
 		"a lock": func(c *client) { c.put("k", "", locked("GOVERNANCE", 20)...) },
@@ -207,7 +210,7 @@ func TestShredRespectsLocks(t *testing.T) {
 	c.put("free", large+"f")
 	dispose := func(after time.Duration) {
 		c.Clock.Pass(after)
-		_, err := c.Vault.Retention().Dispose(t.Context(), retention.DisposeRequest{Change: retentiontest.By})
+		_, err := disposal.RetentionOf(c.Vault).Dispose(t.Context(), retention.DisposeRequest{Change: retentiontest.By})
 		c.Must(err)
 	}
 	dispose(day)

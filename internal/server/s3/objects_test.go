@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -279,7 +280,7 @@ func TestEncryptedObjects(t *testing.T) {
 		}
 	}
 	c.Clock.Pass(2 * day)
-	_, err := c.Vault.Retention().Dispose(t.Context(), retention.DisposeRequest{Change: retentiontest.By})
+	_, err := disposal.RetentionOf(c.Vault).Dispose(t.Context(), retention.DisposeRequest{Change: retentiontest.By})
 	c.Must(err)
 	c.want("410 ObjectErased", "GET /main/large", "")
 	c.equal("sizes after the erasure", c.want("200", "GET /main", "").texts("Size"), []int{len(large), 5})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -13,7 +14,7 @@ import (
 func prunedWithoutS3(t *testing.T, class retention.Class) *client {
 	c := newClient(t)
 	class.Mode, class.PruneAfter = retention.Governance, retention.Period{Seconds: 60}
-	_, err := c.Vault.Retention().SetClass(t.Context(), class, retentiontest.By)
+	_, err := retentionadmin.New(c.Vault).SetClass(t.Context(), class, retentiontest.By)
 	c.Must(err)
 	for _, letter := range []string{"a", "b", "c"} {
 		c.Put("report", []byte(strings.Repeat(letter, 300_000)), class.Name, "")
@@ -38,12 +39,12 @@ func TestPrunedVersionsOfOtherAPIsAreNotListed(t *testing.T) {
 func TestExpiredVersionsStayListedBesidePrunedOnes(t *testing.T) {
 	c := prunedWithoutS3(t, retention.Class{Name: "main"})
 	books := retention.Class{Name: "books", Mode: retention.Governance, Keep: retention.Period{Seconds: 60}}
-	_, err := c.Vault.Retention().SetClass(t.Context(), books, retentiontest.By)
+	_, err := retentionadmin.New(c.Vault).SetClass(t.Context(), books, retentiontest.By)
 	c.Must(err)
 	c.Put("book", []byte("expires"), "books", "")
 	c.Put("book", []byte("stays"), "main", "")
 	books.Closed = true
-	_, err = c.Vault.Retention().SetClass(t.Context(), books, retentiontest.By)
+	_, err = retentionadmin.New(c.Vault).SetClass(t.Context(), books, retentiontest.By)
 	c.Must(err)
 	c.Clock.Pass(time.Hour)
 	c.dispose()

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/reads"
 	"graven/internal/server/routes"
 	"graven/internal/server/s3/multipart"
@@ -17,7 +17,7 @@ import (
 )
 
 // newObject checks that the caller may write the request's key, and returns what its headers say about the object.
-func (q *request) newObject() (v *graven.Vault, actor string, p *object.Put, err error) {
+func (q *request) newObject() (v *vault.Vault, actor string, p *object.Put, err error) {
 	if v, actor, err = q.caller.Open(q.bucket, Write, q.key); err != nil {
 		return nil, "", nil, err
 	}
@@ -44,7 +44,7 @@ func (q *request) newObject() (v *graven.Vault, actor string, p *object.Put, err
 
 // guard gives a new version the request's preconditions, if it has any. It also tests the version's preconditions now,
 // which saves storing a large value in vain.
-func (q *request) guard(v *graven.Vault, p *object.Put) (err error) {
+func (q *request) guard(v *vault.Vault, p *object.Put) (err error) {
 	conditions := conditionsOf(q.r.Header, "")
 	if err := q.mayCompare(p.Key, conditions); err != nil {
 		return err
@@ -79,7 +79,7 @@ func (q *request) mayCompare(key []byte, c conditional.Conditions) error {
 
 // store commits a new version whose value is staged, and sets the header with its id.
 func (q *request) store(p *object.Put) (uint64, error) {
-	seq, err := q.commit(Write, p.Key, func(b *object.Bucket, tx *graven.Tx) error {
+	seq, err := q.commit(Write, p.Key, func(b *object.Bucket, tx *vault.Tx) error {
 		put := *p
 		if put.Lock.Mode == "" {
 			fallback, err := b.Default()
@@ -101,7 +101,7 @@ func (q *request) store(p *object.Put) (uint64, error) {
 }
 
 // stage reads a value, and puts it and its digests into p. size is -1 if it is unknown. Discard p.Content afterwards.
-func (q *request) stage(v *graven.Vault, p *object.Put, from multipart.Source, size int64) (err error) {
+func (q *request) stage(v *vault.Vault, p *object.Put, from multipart.Source, size int64) (err error) {
 	if 0 <= size && size <= smallObject {
 		value := make([]byte, size+1) // the extra byte makes the read reach the end, where the digests are verified
 		var n int
@@ -139,7 +139,7 @@ func (q *request) putObject() error {
 }
 
 // putFrom stores the request's payload as a new version, and sets the headers that describe it.
-func (q *request) putFrom(v *graven.Vault, p *object.Put, payload multipart.Source, size int64) error {
+func (q *request) putFrom(v *vault.Vault, p *object.Put, payload multipart.Source, size int64) error {
 	encrypted, err := q.fileNew(v, p)
 	if err != nil {
 		return err

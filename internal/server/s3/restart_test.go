@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server/s3/multipart"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
@@ -116,7 +117,7 @@ func TestShredCoversThePartsOfAnObject(t *testing.T) {
 	c.Must(err)
 	c.Must(f.Close())
 	c.complete("200", "k", id, parts)
-	report, err := c.Vault.Retention().Shred(context.Background(), retention.ShredRequest{DataSubject: "anna"})
+	report, err := retentionadmin.New(c.Vault).Shred(context.Background(), retention.ShredRequest{DataSubject: "anna"})
 	if c.Must(err); !strings.Contains(fmt.Sprint(report.Shredded), fmt.Sprintf("%x", head[9:])) {
 		t.Errorf("the part had the data key %x, but the shred destroyed %+v", head[9:], report.Shredded)
 	}

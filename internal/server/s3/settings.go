@@ -7,7 +7,7 @@ import (
 	"encoding/xml"
 	"net/http"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/s3/object"
 )
 
@@ -20,7 +20,7 @@ func settingOf[T any](q *request, s object.Setting) ([]T, error) {
 	return object.Rules[T](object.Open(v), s)
 }
 
-func (q *request) deleteSetting(plan func(*object.Bucket, *graven.Tx) error) error {
+func (q *request) deleteSetting(plan func(*object.Bucket, *vault.Tx) error) error {
 	err := q.skipBody()
 	if err == nil {
 		_, err = q.commit(Manage, nil, plan)
@@ -58,7 +58,7 @@ func constant(root string, document any) func(*request) error {
 
 // deleteAbsent removes a setting that no bucket has.
 func (q *request) deleteAbsent() error {
-	return q.deleteSetting(func(*object.Bucket, *graven.Tx) error { return nil })
+	return q.deleteSetting(func(*object.Bucket, *vault.Tx) error { return nil })
 }
 
 type granteeXML struct {
@@ -122,7 +122,7 @@ func (q *request) getEncryption() error {
 	if err != nil {
 		return err
 	}
-	if encrypts, err := v.CheckFiling(&graven.Tx{Class: bound.Class}); err != nil {
+	if encrypts, err := v.CheckFiling(&vault.Tx{Class: bound.Class}); err != nil {
 		return err
 	} else if !encrypts {
 		return refuse(http.StatusNotFound, "ServerSideEncryptionConfigurationNotFoundError", "the bucket's default class is not encrypted")

@@ -7,7 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/server/s3/object"
 )
 
@@ -25,7 +27,7 @@ func (q *request) writeStandIns(targets []*target) {
 		return
 	}
 	var repeated []string
-	_, common := q.commit(Write, []byte(keys[0]), func(b *object.Bucket, tx *graven.Tx) error {
+	_, common := q.commit(Write, []byte(keys[0]), func(b *object.Bucket, tx *vault.Tx) error {
 		tx.Reason, repeated = "", nil // the delete has it
 		for _, key := range keys {
 			switch s, err := b.StandIn([]byte(key)); {
@@ -41,10 +43,10 @@ func (q *request) writeStandIns(targets []*target) {
 	})
 	for _, key := range repeated {
 		err := q.writeStandIn([]byte(key), true)
-		if errors.Is(err, graven.ErrBusy) { // a shred has overtaken the plan
+		if errors.Is(err, base.ErrBusy) { // a shred has overtaken the plan
 			err = q.writeStandIn([]byte(key), true)
 		}
-		if errors.Is(err, graven.ErrDenied) || errors.Is(err, graven.ErrErased) { // as in a closed class, or after a shred
+		if errors.Is(err, base.ErrDenied) || errors.Is(err, retention.ErrErased) { // as in a closed class, or after a shred
 			err = q.writeStandIn([]byte(key), false)
 		}
 		failed[key] = err
@@ -58,9 +60,9 @@ func (q *request) writeStandIns(targets []*target) {
 
 // writeStandIn commits the stand-in of one key. Without repeat, it is a delete.
 func (q *request) writeStandIn(key []byte, repeat bool) error {
-	var value graven.Content
+	var value vault.Content
 	defer func() { value.Discard() }() // a transaction that is durable keeps it
-	_, err := q.commit(Write, key, func(b *object.Bucket, tx *graven.Tx) error {
+	_, err := q.commit(Write, key, func(b *object.Bucket, tx *vault.Tx) error {
 		value.Discard()
 		tx.Reason = ""
 		s, err := b.StandIn(key)

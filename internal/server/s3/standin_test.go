@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -40,18 +43,18 @@ func (c *client) ledgerFails(key string, expected error) {
 	}
 }
 
-func (c *client) newest(key string) (graven.Entry, retention.Version) {
+func (c *client) newest(key string) (ledger.Entry, retention.Version) {
 	c.T.Helper()
 	e, err := c.Vault.View().Get([]byte(key))
 	c.Must(err)
-	v, _, err := c.Vault.Retention().Explain(c.Vault.View(), e)
+	v, _, err := retentionadmin.New(c.Vault).Explain(c.Vault.View(), e)
 	c.Must(err)
 	return e, v
 }
 
 func (c *client) shred(subject string) {
 	c.T.Helper()
-	_, err := c.Vault.Retention().Shred(c.T.Context(), retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
+	_, err := retentionadmin.New(c.Vault).Shred(c.T.Context(), retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
 	c.Must(err)
 }
 
@@ -75,7 +78,7 @@ func TestOtherAPIsFollowTheDeleteOfAVersion(t *testing.T) {
 		c.equal("the record after a repeated delete", fmt.Sprint(again.Seq), fmt.Sprint(e.Seq))
 		c.equal("the version", fmt.Sprint(again.N), "7")
 		c.withdraw(key, first)
-		c.ledgerFails(key, graven.ErrNotFound)
+		c.ledgerFails(key, base.ErrNotFound)
 		c.want("204", "DELETE /main", "")
 		c.check()
 	}
@@ -99,10 +102,10 @@ func TestOtherAPIsFollowABatchOfDeletes(t *testing.T) {
 		c.agrees(key, "first")
 	}
 	c.agrees("same", "second")
-	c.ledgerFails("marked", graven.ErrNotFound)
-	c.ledgerFails("gone", graven.ErrNotFound)
+	c.ledgerFails("marked", base.ErrNotFound)
+	c.ledgerFails("gone", base.ErrNotFound)
 	c.shred("ann")
-	c.ledgerFails("p/back", graven.ErrErased)
+	c.ledgerFails("p/back", retention.ErrErased)
 	c.check()
 }
 
@@ -141,7 +144,7 @@ func TestNoStandInEscapesAShred(t *testing.T) {
 			}
 			c.withdraw(key, fmt.Sprint(withdrawn))
 			c.want("410 ObjectErased", "GET /main/"+key, "")
-			c.ledgerFails(key, graven.ErrNotFound)
+			c.ledgerFails(key, base.ErrNotFound)
 			c.check()
 		}
 	}
@@ -190,7 +193,7 @@ func TestAStandInIsPrunedOnlyOnceItIsReplaced(t *testing.T) {
 			c.Must(err)
 			c.Clock.Pass(2 * time.Hour)
 			c.dispose()
-			if _, err := c.Vault.View().Value(standIn); key == "large" && !errors.Is(err, graven.ErrErased) { // a small one waits for its block
+			if _, err := c.Vault.View().Value(standIn); key == "large" && !errors.Is(err, retention.ErrErased) { // a small one waits for its block
 				t.Errorf("the replaced stand-in reads with %v", err)
 			}
 			c.check()
@@ -212,17 +215,17 @@ func TestAVersionIsDestroyedOnlyWithItsStandIns(t *testing.T) {
 				for _, n := range numbers {
 					request.Versions = append(request.Versions, retention.KeyVersion{Key: []byte(key), N: n})
 				}
-				_, err := c.Vault.Retention().Dispose(t.Context(), request)
+				_, err := disposal.RetentionOf(c.Vault).Dispose(t.Context(), request)
 				return err
 			}
 			for missing, named := range map[int][]uint64{1: {3, 5}, 3: {1, 5}, 5: {1, 3}} {
-				if err := destroy(named...); !errors.Is(err, graven.ErrDenied) || !strings.HasSuffix(err.Error(), fmt.Sprintf("; add --version %s@%d", key, missing)) {
+				if err := destroy(named...); !errors.Is(err, base.ErrDenied) || !strings.HasSuffix(err.Error(), fmt.Sprintf("; add --version %s@%d", key, missing)) {
 					t.Fatalf("destroying %v: %v", named, err)
 				}
 			}
 			c.Must(destroy(1, 3, 5))
-			c.ledgerFails(key, graven.ErrErased)
-			if _, err := c.Vault.View().Value(earlier); !errors.Is(err, graven.ErrErased) {
+			c.ledgerFails(key, retention.ErrErased)
+			if _, err := c.Vault.View().Value(earlier); !errors.Is(err, retention.ErrErased) {
 				t.Errorf("the earlier stand-in reads with %v", err)
 			}
 			c.nowhere("top secret")
@@ -238,7 +241,7 @@ func TestADestructionBringsNoEarlierObjectBack(t *testing.T) {
 		for _, n := range numbers {
 			request.Versions = append(request.Versions, retention.KeyVersion{Key: []byte(key), N: n})
 		}
-		_, err := c.Vault.Retention().Dispose(t.Context(), request)
+		_, err := disposal.RetentionOf(c.Vault).Dispose(t.Context(), request)
 		c.Must(err)
 	}
 	for _, key := range []string{"newest", "newest-two", "all", "older"} {
@@ -256,7 +259,7 @@ func TestADestructionBringsNoEarlierObjectBack(t *testing.T) {
 	destroy("older", 2)
 	for key, status := range map[string]string{"newest": "410 ObjectErased", "newest-two": "410 ObjectErased", "all": "404 NoSuchKey", "marked": "404 NoSuchKey"} {
 		c.want(status, "GET /main/"+key, "")
-		c.ledgerFails(key, graven.ErrErased)
+		c.ledgerFails(key, retention.ErrErased)
 	}
 	c.agrees("older", "olderthird")
 	c.want("200", "GET /main?versions", "")
@@ -291,7 +294,7 @@ func TestAClosedClassTakesNoStandIn(t *testing.T) {
 	c.SetClass(books)
 	c.withdraw("k", fmt.Sprint(withdrawn))
 	c.has("k", "first")
-	c.ledgerFails("k", graven.ErrNotFound)
+	c.ledgerFails("k", base.ErrNotFound)
 }
 
 func TestAStandInExpiresAndDelaysNoOtherValue(t *testing.T) {
@@ -305,12 +308,12 @@ func TestAStandInExpiresAndDelaysNoOtherValue(t *testing.T) {
 		c.withdraw("k", c.mark("k"))
 		c.Clock.Pass(3 * 24 * time.Hour)
 		c.dispose()
-		c.ledgerFails("neighbour", graven.ErrErased)
+		c.ledgerFails("neighbour", retention.ErrErased)
 		c.Clock.Pass(10 * 24 * time.Hour)
 		books.Closed = true
 		c.SetClass(books)
 		c.dispose()
-		c.ledgerFails("k", graven.ErrErased)
+		c.ledgerFails("k", retention.ErrErased)
 		c.nowhere("top secret")
 		c.check()
 	}
@@ -330,7 +333,7 @@ func TestAStandInExpiresWithAClosedClass(t *testing.T) {
 	}
 	c.SetClass(retention.Class{Name: "other", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 60}}) // it switches moves on
 	c.dispose()
-	c.ledgerFails("k", graven.ErrErased)
+	c.ledgerFails("k", retention.ErrErased)
 	c.nowhere("top secret")
 	c.check()
 }

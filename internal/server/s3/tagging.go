@@ -8,7 +8,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/s3/object"
 )
 
@@ -92,12 +92,12 @@ func (q *request) deleteTagging() error {
 
 // setTags replaces the tags of the version that the request names. The earlier ones stay in the ledger.
 func (q *request) setTags(tags map[string]string) error {
-	vault, _, err := q.caller.Open(q.bucket, Write, q.key)
+	opened, _, err := q.caller.Open(q.bucket, Write, q.key)
 	if err != nil {
 		return err
 	}
-	v := version{vault: vault}
-	_, err = q.commit(Write, q.key, func(b *object.Bucket, tx *graven.Tx) error {
+	v := version{vault: opened}
+	_, err = q.commit(Write, q.key, func(b *object.Bucket, tx *vault.Tx) error {
 		e, err := find(b, q.key, q.query)
 		if err == nil {
 			err = v.describe(b, e)
@@ -137,14 +137,14 @@ func (q *request) putBucketTagging() error {
 		_, err = wanted.tags(maxBucketTags)
 	}
 	if err == nil {
-		_, err = q.commit(Manage, nil, func(b *object.Bucket, tx *graven.Tx) error {
+		_, err = q.commit(Manage, nil, func(b *object.Bucket, tx *vault.Tx) error {
 			return object.SetRules(b, tx, object.TagsSetting, wanted.TagSet.Tag)
 		})
 	}
 	return q.noContent(err)
 }
 
-func removeBucketTags(b *object.Bucket, tx *graven.Tx) error {
+func removeBucketTags(b *object.Bucket, tx *vault.Tx) error {
 	return object.SetRules[tagXML](b, tx, object.TagsSetting, nil)
 }
 

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/reads"
 	"graven/internal/server/s3/multipart"
@@ -86,7 +87,7 @@ func (q *request) createUpload() error {
 
 // withUpload calls use with the upload that the request names. The ledger will name one actor for the whole object, so
 // only the actor who began an upload may add to it. For others it is enough to be allowed one of the given actions.
-func (q *request) withUpload(use func(*graven.Vault, *multipart.Upload) error, others ...Action) error {
+func (q *request) withUpload(use func(*vault.Vault, *multipart.Upload) error, others ...Action) error {
 	v, actor, err := q.caller.Open(q.bucket, Write, q.key)
 	var allowed bool
 	for _, a := range others {
@@ -107,7 +108,7 @@ func (q *request) withUpload(use func(*graven.Vault, *multipart.Upload) error, o
 	}
 	defer release()
 	if !allowed && u.Actor != actor {
-		return fmt.Errorf("%w: another actor began this upload", graven.ErrDenied)
+		return fmt.Errorf("%w: another actor began this upload", base.ErrDenied)
 	}
 	return use(v, u)
 }
@@ -117,7 +118,7 @@ func (q *request) uploadPart() error {
 	if err != nil {
 		return err
 	}
-	return q.withUpload(func(v *graven.Vault, u *multipart.Upload) error {
+	return q.withUpload(func(v *vault.Vault, u *multipart.Upload) error {
 		if q.r.Header["X-Amz-Copy-Source"] != nil {
 			return q.copyPart(v, u, number)
 		}
@@ -142,7 +143,7 @@ func (q *request) uploadPart() error {
 	})
 }
 
-func (q *request) addPart(v *graven.Vault, u *multipart.Upload, number int, from multipart.Source) (*multipart.Part, error) {
+func (q *request) addPart(v *vault.Vault, u *multipart.Upload, number int, from multipart.Source) (*multipart.Part, error) {
 	p, err := q.uploads.Receive(q.r.Context(), u, number, from)
 	if err != nil {
 		return nil, err
@@ -175,7 +176,7 @@ func copyRange(text string, size int64) (span, error) {
 	return span{offset: first, size: last - first + 1}, nil
 }
 
-func (q *request) copyPart(v *graven.Vault, u *multipart.Upload, number int) error {
+func (q *request) copyPart(v *vault.Vault, u *multipart.Upload, number int) error {
 	from, _, err := q.source()
 	if err != nil {
 		return err
@@ -200,7 +201,7 @@ func (q *request) abortUpload() error {
 	if err := q.skipBody(); err != nil {
 		return err
 	}
-	return q.noContent(q.withUpload(func(_ *graven.Vault, u *multipart.Upload) error { return q.uploads.Abort(q.r.Context(), u) }, Manage))
+	return q.noContent(q.withUpload(func(_ *vault.Vault, u *multipart.Upload) error { return q.uploads.Abort(q.r.Context(), u) }, Manage))
 }
 
 // uploadXML describes an upload in both listings.
@@ -240,7 +241,7 @@ func (h *Handler) Uploads(vault record.VaultID, prefix string) (list []Upload) {
 }
 
 // LoadUploads makes the uploads known that a vault's folder has from an earlier process. A request does that by itself.
-func (h *Handler) LoadUploads(v *graven.Vault) error { return h.uploads.Load(v) }
+func (h *Handler) LoadUploads(v *vault.Vault) error { return h.uploads.Load(v) }
 
 // allUploads adds those of the other nodes, and sorts them by key and id.
 func (q *request) allUploads(vault record.VaultID, prefix string) []Upload {
@@ -277,7 +278,7 @@ func (q *request) listParts() error {
 			return err
 		}
 	}
-	return q.withUpload(func(_ *graven.Vault, u *multipart.Upload) error {
+	return q.withUpload(func(_ *vault.Vault, u *multipart.Upload) error {
 		parts, err := q.uploads.Parts(u)
 		if err != nil {
 			return err

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strconv"
 
-	"graven"
+	"graven/internal/engine/vault"
 )
 
 // A version id is the number of a record. A log that has lost records uses their numbers again under its new origin, so
@@ -15,9 +15,9 @@ import (
 var versionSyntax = regexp.MustCompile(`^(0|[1-9][0-9]*)(-[0-9a-f]{8})?$`)
 
 // versionID returns the id of the version that record seq of a vault wrote.
-func versionID(v *graven.Vault, seq uint64) string {
+func versionID(v *vault.Vault, seq uint64) string {
 	id, view := strconv.FormatUint(seq, 10), v.View()
-	left := view.Predecessors()
+	left := view.Authority().Predecessors()
 	if len(left) == 0 || seq < left[0].Size {
 		return id
 	}
@@ -36,7 +36,7 @@ func (q *request) versionID(seq uint64) string {
 
 // parseVersion returns the record of a version id. It returns 0, which names no version, for the id of a lost record.
 // Versioning was always on, so that is also what "null" gives.
-func parseVersion(v *graven.Vault, id string) (uint64, error) {
+func parseVersion(v *vault.Vault, id string) (uint64, error) {
 	if id == "null" {
 		return 0, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx"
 )
 
@@ -22,7 +22,7 @@ func (c *client) loseLast(key string, n int) (ids []string) {
 	c.Disk = older
 	c.restart()
 	c.Must(c.Store.Release("main"))
-	_, err := c.Store.AdoptNewOrigin(c.T.Context(), "main", graven.NewOriginOptions{Reason: "a fire", Newest: [][]byte{newest}})
+	_, err := c.Store.AdoptNewOrigin(c.T.Context(), "main", vault.NewOriginOptions{Reason: "a fire", Newest: [][]byte{newest}})
 	c.Must(err)
 	c.restart()
 	return ids

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -15,10 +16,10 @@ func (c *client) recorded(_ uint64, err error) { c.Must(err) }
 func TestLaterTagsStayWithTheirVersion(t *testing.T) {
 	c, ctx := newBoundClient(t), t.Context()
 	c.Class("papers", "1h", retention.Governance, true)
-	c.recorded(c.Vault.Retention().Bind(ctx, retention.Binding{Class: "papers", Scope: prefixScope("d/")}, retentiontest.By))
+	c.recorded(retentionadmin.New(c.Vault).Bind(ctx, retention.Binding{Class: "papers", Scope: prefixScope("d/")}, retentiontest.By))
 	expire := func() int {
 		c.Clock.Pass(2 * time.Hour)
-		report, err := c.Vault.Retention().Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By})
+		report, err := retentionadmin.New(c.Vault).Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By})
 		c.Must(err)
 		return len(report.Shredded)
 	}
@@ -28,7 +29,7 @@ func TestLaterTagsStayWithTheirVersion(t *testing.T) {
 		c.want("200", "PUT /main/"+key+"?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>kept</Value></Tag></TagSet></Tagging>")
 		c.equal("the keys that expire under the hold", expire(), 0)
 		c.equal("the tag", c.want("200", "GET /main/"+key+"?tagging", "").text("TagSet/Tag/Value"), "kept")
-		c.recorded(c.Vault.Retention().ReleaseHold(ctx, retention.ObjectLockMatter, nil, retentiontest.By))
+		c.recorded(retentionadmin.New(c.Vault).ReleaseHold(ctx, retention.ObjectLockMatter, nil, retentiontest.By))
 		c.equal("the keys that expire after it", expire(), 2)
 	}
 	c.check()
@@ -37,8 +38,8 @@ func TestLaterTagsStayWithTheirVersion(t *testing.T) {
 func TestAHoldOnASubjectKeepsItsEarlierObjects(t *testing.T) {
 	c, ctx := newBoundClient(t), t.Context()
 	ann, bob := c.put("e/ann/1", "hers"), c.put("e/bob/1", "his")
-	c.recorded(c.Vault.Retention().Bind(ctx, retention.Binding{Class: "people", Scope: prefixScope("e/"), SubjectSegment: 2}, retentiontest.By))
-	c.recorded(c.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfDataSubject, Value: "ann"}, retentiontest.By))
+	c.recorded(retentionadmin.New(c.Vault).Bind(ctx, retention.Binding{Class: "people", Scope: prefixScope("e/"), SubjectSegment: 2}, retentiontest.By))
+	c.recorded(retentionadmin.New(c.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfDataSubject, Value: "ann"}, retentiontest.By))
 	c.want("403 AccessDenied", "DELETE /main/e/ann/1?versionId="+ann, "")
 	c.want("204", "DELETE /main/e/bob/1?versionId="+bob, "")
 }
@@ -48,10 +49,10 @@ func TestAnErasureNamesUnfinishedUploads(t *testing.T) {
 	uploads := map[string]string{
 		"ann": c.beginUpload("c/ann/scan"), "bob": c.beginUpload("p/1", "x-amz-meta-graven-data-subject: bob"), "eve": c.beginUpload("e/eve/scan"),
 	}
-	c.recorded(c.Vault.Retention().Bind(ctx, retention.Binding{Class: "people", Scope: prefixScope("e/"), SubjectSegment: 2}, retentiontest.By))
+	c.recorded(retentionadmin.New(c.Vault).Bind(ctx, retention.Binding{Class: "people", Scope: prefixScope("e/"), SubjectSegment: 2}, retentiontest.By))
 	c.put("c/ann/address", "street")
 	said := func(subject string, dry bool) string {
-		return fmt.Sprint(c.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: dry, Change: retentiontest.By}))
+		return fmt.Sprint(retentionadmin.New(c.Vault).Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: dry, Change: retentiontest.By}))
 	}
 	for subject := range uploads {
 		for _, text := range []string{said(subject, true), said(subject, false)} {

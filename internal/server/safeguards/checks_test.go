@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/format/record/stamping"
 	"graven/internal/oversight/cosign"
@@ -40,7 +40,7 @@ func justStarted(now time.Time) Situation {
 }
 
 func TestSafeguardsThatNeverSucceed(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	s := justStarted(f.Clock.Now())
 	expect(t, "at the start", statesOf(Assess(f.Vault, s)), "pending pending pending pending off pending")
 	s.Now = s.Now.Add(72 * time.Hour)
@@ -57,7 +57,7 @@ func TestSafeguardsThatNeverSucceed(t *testing.T) {
 
 func TestAnArchiveThatWasTurnedOff(t *testing.T) {
 	for _, served := range []bool{false, true} {
-		f := retentiontest.New(t, graven.Options{})
+		f := retentiontest.New(t, base.Options{})
 		after := func(d time.Duration) string {
 			f.Clock.Pass(d)
 			return Assess(f.Vault, Situation{Now: f.Clock.Now(), Remote: served, Served: served}).Checks[0].State
@@ -76,7 +76,7 @@ func TestAnArchiveThatWasTurnedOff(t *testing.T) {
 }
 
 func TestAKeyBackupOnTheStoresDisk(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	s := justStarted(f.Clock.Now())
 	for _, same := range []bool{false, true} {
 		s.Backups.SameDisk, s.Backups.Keys.Time = same, s.Now
@@ -90,7 +90,7 @@ func TestAKeyBackupOnTheStoresDisk(t *testing.T) {
 }
 
 func TestAFollowerAsksTheLeader(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	s := justStarted(f.Clock.Now())
 	s.Cluster, s.Now = true, s.Now.Add(72*time.Hour)
 	leaders := Assess(f.Vault, s)
@@ -112,7 +112,7 @@ func TestAFollowerAsksTheLeader(t *testing.T) {
 }
 
 func TestAnchorsWritesAndCertificates(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	now := f.Clock.Now()
 	set, ends := &anchoring.Settings{EverySeconds: 60}, func(d time.Duration) []Certificate { return []Certificate{{Expires: now.Add(d)}} }
 	for i, c := range []struct {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/stamping"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/wire/ledgerpb"
@@ -21,7 +21,7 @@ func checkIn(report *ledgerpb.Safeguards, kind string) *ledgerpb.Safeguard {
 }
 
 func TestOnlyLongLivedGrantsBecomeStale(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	now := f.Clock.Now()
 	for _, c := range []struct {
 		life, left time.Duration
@@ -51,7 +51,7 @@ func TestOnlyLongLivedGrantsBecomeStale(t *testing.T) {
 }
 
 func TestEvidenceIsStaleThirtyDaysAhead(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	s := justStarted(f.Clock.Now())
 	s.Stamps.Waiting, s.Stamps.Newest = time.Time{}, &stamping.Stamp{}
 	for left, want := range map[time.Duration]string{31 * day: working, 30 * day: stale, -day: stale} {
@@ -61,7 +61,7 @@ func TestEvidenceIsStaleThirtyDaysAhead(t *testing.T) {
 }
 
 func TestWhatOnlyAServerKnows(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	down := &Attempts{Err: errors.New("down")}
 	for want, s := range map[string]Situation{
 		"off off off off":                 {},

@@ -38,8 +38,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
@@ -87,7 +87,7 @@ type Situation struct {
 }
 
 // Assess reports on a vault. It contacts nobody, and its cost does not grow with the log.
-func Assess(v *graven.Vault, s Situation) *ledgerpb.Safeguards {
+func Assess(v *vault.Vault, s Situation) *ledgerpb.Safeguards {
 	policy, _ := v.Policy()
 	a := &assessment{Situation: s, vault: v, status: v.Status(), point: recovery.ProgressOf(v), lastBackup: recovery.LastBackup(v)}
 	a.mirror = a.status.Mirror != ""
@@ -111,9 +111,9 @@ func Assess(v *graven.Vault, s Situation) *ledgerpb.Safeguards {
 
 type assessment struct {
 	Situation
-	vault      *graven.Vault
+	vault      *vault.Vault
 	mirror     bool
-	status     graven.Status
+	status     vault.Status
 	point      recovery.Progress // as it is stored
 	lastBackup *recovery.Backup
 	ring       retention.Keyring

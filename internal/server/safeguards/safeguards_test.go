@@ -6,8 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/format/record/stamping"
 	"graven/internal/oversight/cosign"
@@ -15,7 +16,7 @@ import (
 )
 
 // lackOf returns the text and the commands for one kind, or "" if that is not lacking.
-func lackOf(v *graven.Vault, s Situation, kind string) string {
+func lackOf(v *vault.Vault, s Situation, kind string) string {
 	for _, lack := range Assess(v, s).Lacks {
 		if lack.Kind == kind {
 			return fmt.Sprint(lack.Text, lack.Commands)
@@ -32,7 +33,7 @@ func expect(t *testing.T, name, got, part string) {
 }
 
 func TestBackups(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	lack := func(cluster bool) string {
 		return lackOf(f.Vault, Situation{Now: f.Clock.Now(), Cluster: cluster}, "backup")
 	}
@@ -57,7 +58,7 @@ func TestBackups(t *testing.T) {
 }
 
 func TestAttestation(t *testing.T) {
-	v := retentiontest.New(t, graven.Options{}).Vault
+	v := retentiontest.New(t, base.Options{}).Vault
 	named := []cosign.Witness{{Name: "w1"}}
 	silent, signed := cosign.Status{Witnesses: named}, cosign.Status{Witnesses: named, Checkpoints: []cosign.Reached{{Size: 2, By: []string{"w1"}}}}
 	failing := cosign.Status{Collecting: true, Witnesses: []cosign.Witness{{Name: "w1", Error: "https://10.0.0.1 is down"}}}

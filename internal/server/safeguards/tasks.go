@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/oversight/timestamps"
 )
@@ -14,7 +14,7 @@ import (
 const (
 	// taskWithin is how long a scheduled task or a pass of the scrub may take beyond two intervals.
 	taskWithin = time.Hour
-	// usualScrubPeriod is the default of [graven.Options.ScrubPeriod], which is assumed of another process.
+	// usualScrubPeriod is the default of [base.Options.ScrubPeriod], which is assumed of another process.
 	usualScrubPeriod = 7 * 24 * time.Hour
 
 	knownDamage = "the vault has known damage"
@@ -48,7 +48,7 @@ func (a *assessment) checkScrub() check {
 		c.failure, c.detail = knownDamage, c.advice.Text
 	} else if a.unread.Damage != nil {
 		return unreadable(a.unread.Damage)
-	} else if i := slices.IndexFunc(st.Findings, func(f graven.Finding) bool { return !f.Mended }); i >= 0 {
+	} else if i := slices.IndexFunc(st.Findings, func(f base.Finding) bool { return !f.Mended }); i >= 0 {
 		c.failure, c.cause = "the last pass met a problem that it cannot repair", st.Findings[i].String()
 	}
 	return c

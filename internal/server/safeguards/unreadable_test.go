@@ -9,10 +9,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/removal"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/wire/ledgerpb"
@@ -25,7 +26,7 @@ func withDenials(t *testing.T) (f *retentiontest.Fixture, deny func(name string,
 		err  error
 	}
 	var denied atomic.Pointer[denial]
-	f = retentiontest.New(t, graven.Options{})
+	f = retentiontest.New(t, base.Options{})
 	f.Must(f.Store.Close())
 	f.Disk = fsx.Fault(f.Disk, func(c fsx.Call) error {
 		if d := denied.Load(); d != nil && c.Name == d.name && (c.Op == "open" || c.Op == "readdir" || c.Op == "stat" && strings.HasPrefix(c.Name, "removed/")) {
@@ -89,7 +90,7 @@ func TestErasureReportsNameWhatCannotBeListed(t *testing.T) {
 	reports := map[string]func() []string{
 		"vaults/main/meta/host/cut": (*vault.Vault)(f.Vault).OwnRemains,
 		"aside": func() []string {
-			report, err := f.Store.RemoveVault(t.Context(), "main", retention.RemoveRequest{DryRun: true})
+			report, err := removal.Remove(t.Context(), f.Store, "main", retention.RemoveRequest{DryRun: true})
 			f.Must(err)
 			return report.Remains
 		},
@@ -107,7 +108,7 @@ func TestErasureReportsNameWhatCannotBeListed(t *testing.T) {
 func TestAnUnreadableTombstoneKeepsItsName(t *testing.T) {
 	f, deny := withDenials(t)
 	deny("removed/old", fs.ErrPermission)
-	if _, err := f.Store.CreateVault(t.Context(), graven.CreateOptions{Vault: "old"}); !errors.Is(err, fs.ErrPermission) {
+	if _, err := f.Store.CreateVault(t.Context(), base.CreateOptions{Vault: "old"}); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("the creation ends with %v", err)
 	}
 }

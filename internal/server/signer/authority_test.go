@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/rules"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -50,7 +51,7 @@ func TestNoHandover(t *testing.T) {
 	check(t, err)
 	p.Add(sig)
 	sig, err = NewClient(newDesk(t, store, "main").socket).SignDocument(key, message)
-	if errors.Is(err, graven.ErrRefused) {
+	if errors.Is(err, base.ErrRefused) {
 		return
 	}
 	check(t, err)
@@ -80,9 +81,9 @@ func TestAuthorityBySignature(t *testing.T) {
 	check(t, err)
 	safe, err := proof.GenerateKey("safe", proof.TypeEd25519, rand.Reader)
 	check(t, err)
-	p, err := v.ProposeAuthority(graven.AuthorityChange{Add: []string{safe.VKey}})
+	p, err := v.ProposeAuthority(rules.AuthorityChange{Add: []string{safe.VKey}})
 	check(t, err)
-	if _, err := v.Enact(t.Context(), p); !errors.Is(err, graven.ErrRefused) {
+	if _, err := v.Enact(t.Context(), p); !errors.Is(err, base.ErrRefused) {
 		t.Errorf("without a person: %v", err)
 	}
 	skey, err := os.ReadFile(filepath.Join(d.dir, "main-log.skey"))

@@ -13,7 +13,7 @@ import (
 )
 
 // FirstKeys returns the verifier keys that the signer holds for an origin that it has never signed. A new vault with that
-// origin uses them. If the origin was signed and a device holds a key for it, the error matches [graven.ErrRefused].
+// origin uses them. If the origin was signed and a device holds a key for it, the error matches [base.ErrRefused].
 func (c *Client) FirstKeys(origin string) ([]string, error) {
 	status, answer, err := c.ask(http.MethodGet, "/first-keys?origin="+url.QueryEscape(origin), nil)
 	if status == http.StatusNotFound { // an older signer

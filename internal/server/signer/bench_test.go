@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 )
 
@@ -18,7 +18,7 @@ func BenchmarkCommit(b *testing.B) {
 		for _, apart := range []bool{false, true} {
 			b.Run(fmt.Sprintf("callers=%d/apart=%v", callers, apart), func(b *testing.B) {
 				store := newStore(b, "main")
-				o := graven.Options{}
+				o := base.Options{}
 				if apart {
 					o.Signer = NewClient(newDesk(b, store, "main").socket)
 				}

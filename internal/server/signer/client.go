@@ -15,13 +15,13 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
 
-// Client asks a signer process: it is the [graven.Signer] of a store. It is safe for concurrent use,
+// Client asks a signer process: it is the [base.Signer] of a store. It is safe for concurrent use,
 // and all vaults share one connection.
 type Client struct {
 	socket string
@@ -33,7 +33,7 @@ type Client struct {
 	inForce map[string]string // guarded by mu: by origin, the name of the log's key that was asked to sign the largest size
 }
 
-var _ graven.Signer = (*Client)(nil)
+var _ base.Signer = (*Client)(nil)
 
 // NewClient asks the signer that listens on a unix socket. Nothing is asked yet.
 //
@@ -68,7 +68,7 @@ func (c *Client) askWithin(ctx context.Context, method, path string, body []byte
 			err = u.Err
 		}
 		// That a socket is not there must not look as if a file of the vault were not.
-		return fmt.Errorf("%w: %s: %v", graven.ErrNoSigner, c.socket, err) //nolint:errorlint
+		return fmt.Errorf("%w: %s: %v", base.ErrNoSigner, c.socket, err) //nolint:errorlint
 	}
 	r, err := http.NewRequestWithContext(ctx, method, "http://signer"+path, bytes.NewReader(body))
 	if err != nil {
@@ -90,12 +90,12 @@ func (c *Client) askWithin(ctx context.Context, method, path string, body []byte
 	case http.StatusServiceUnavailable:
 		return got.StatusCode, answer, cannotSignError{c.socket, answer}
 	case http.StatusForbidden, http.StatusUnprocessableEntity, http.StatusBadRequest:
-		return 0, "", fmt.Errorf("%w: %s", graven.ErrRefused, answer)
+		return 0, "", fmt.Errorf("%w: %s", base.ErrRefused, answer)
 	}
 	return got.StatusCode, "", away(fmt.Errorf("%s: %s", got.Status, answer)) // its disk may have failed it: it has to be started again
 }
 
-// Ready implements [graven.Signer]. It also fails while the device of a key that this client uses cannot sign.
+// Ready implements [base.Signer]. It also fails while the device of a key that this client uses cannot sign.
 func (c *Client) Ready() error { return c.ready(c.uses) }
 
 // VKeys returns the verifier keys of what the signer has.
@@ -104,7 +104,7 @@ func (c *Client) VKeys() ([]string, error) {
 	return strings.Split(answer, "\n"), err
 }
 
-// SignCheckpoint implements [graven.Signer].
+// SignCheckpoint implements [base.Signer].
 func (c *Client) SignCheckpoint(vkey proof.VKey, head proof.Checkpoint, seconds uint64, prove func(old, size uint64) ([]merkle.Hash, error)) ([]byte, error) {
 	c.mu.Lock()
 	p := petition{key: vkey.KeyName(), time: seconds, head: head, old: c.last[head.Origin]}
@@ -129,11 +129,11 @@ func (c *Client) SignCheckpoint(vkey proof.VKey, head proof.Checkpoint, seconds 
 		}
 		last, err := proof.ParseCheckpointText([]byte(answer + "\n"))
 		if err != nil {
-			return nil, fmt.Errorf("%w: %s: unexpected response %.80q", graven.ErrNoSigner, c.socket, answer)
+			return nil, fmt.Errorf("%w: %s: unexpected response %.80q", base.ErrNoSigner, c.socket, answer)
 		}
 		p.old = last.Size
 	}
-	return nil, fmt.Errorf("%w: %s: the last checkpoint that it signed for %q keeps changing", graven.ErrNoSigner, c.socket, head.Origin)
+	return nil, fmt.Errorf("%w: %s: the last checkpoint that it signed for %q keeps changing", base.ErrNoSigner, c.socket, head.Origin)
 }
 
 func (c *Client) knows(origin string, size uint64) {
@@ -142,7 +142,7 @@ func (c *Client) knows(origin string, size uint64) {
 	c.last[origin] = size
 }
 
-// SignDocument implements [graven.Signer].
+// SignDocument implements [base.Signer].
 func (c *Client) SignDocument(vkey proof.VKey, message []byte) (record.Sig, error) {
 	_, answer, err := c.ask(http.MethodPost, "/sign-document", append([]byte("key "+vkey.KeyName()+"\n\n"), message...))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/server/signer/device"
 	"graven/internal/util/timex"
@@ -52,7 +52,7 @@ func deviceKey(file []byte) (*key, error) {
 		k.device.Key, err = ref.Open()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	k.device.last.Store(&outcome{})
 	if k.log, err = proof.NewSignerFrom(ref.VKey.Name(), k.device); err == nil {
@@ -156,9 +156,9 @@ func (c *Client) ready(matters func(key string) bool) error {
 	return errors.Join(failures...)
 }
 
-// cannotSignError is [graven.ErrNoSigner] for a signer that answers.
+// cannotSignError is [base.ErrNoSigner] for a signer that answers.
 type cannotSignError struct{ socket, why string }
 
 func (e cannotSignError) Error() string { return "the signer at " + e.socket + ": " + e.why }
 
-func (cannotSignError) Unwrap() []error { return []error{graven.ErrNoSigner, device.ErrUnavailable} }
+func (cannotSignError) Unwrap() []error { return []error{base.ErrNoSigner, device.ErrUnavailable} }

@@ -15,7 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/server/signer/device"
@@ -59,8 +62,8 @@ func (d *deviceDesk) addFile(origin, name string, typ byte) (vkey string) {
 	return pair.VKey
 }
 
-func (d *deviceDesk) create(origin string) (*graven.Store, *graven.Vault) {
-	s, err := local.Create(d.t.Context(), d.store, graven.CreateOptions{Origin: origin}, graven.Options{Signer: d.client})
+func (d *deviceDesk) create(origin string) (*store.Store, *vault.Vault) {
+	s, err := local.Create(d.t.Context(), d.store, base.CreateOptions{Origin: origin}, base.Options{Signer: d.client})
 	check(d.t, err)
 	d.t.Cleanup(func() { _ = s.Close() })
 	v, err := s.Vault(d.t.Context(), "main")
@@ -68,7 +71,7 @@ func (d *deviceDesk) create(origin string) (*graven.Store, *graven.Vault) {
 	return s, v
 }
 
-func (d *deviceDesk) propose(v *graven.Vault, c graven.AuthorityChange, by ...*proof.MessageSigner) *proof.Proposal {
+func (d *deviceDesk) propose(v *vault.Vault, c rules.AuthorityChange, by ...*proof.MessageSigner) *proof.Proposal {
 	p, err := v.ProposeAuthority(c)
 	check(d.t, err)
 	for _, key := range by {
@@ -77,7 +80,7 @@ func (d *deviceDesk) propose(v *graven.Vault, c graven.AuthorityChange, by ...*p
 	return p
 }
 
-func (d *deviceDesk) writesWith(v *graven.Vault, key *proof.MessageSigner) {
+func (d *deviceDesk) writesWith(v *vault.Vault, key *proof.MessageSigner) {
 	d.t.Helper()
 	r, err := put(v, rand.Text())
 	check(d.t, err)
@@ -103,30 +106,30 @@ func TestFirstKeys(t *testing.T) {
 	t.Parallel()
 	d := newDeviceDesk(t)
 	s, _ := d.create("example.com/unlisted")
-	create := func(name, origin string, want error) *graven.Vault {
+	create := func(name, origin string, want error) *vault.Vault {
 		t.Helper()
-		v, err := s.CreateVault(t.Context(), graven.CreateOptions{Vault: name, Origin: origin})
+		v, err := s.CreateVault(t.Context(), base.CreateOptions{Vault: name, Origin: origin})
 		if !errors.Is(err, want) {
 			t.Fatalf("vault %s: got %v, expected %v", name, err, want)
 		}
 		return v
 	}
-	create("main", deviceOrigin, graven.ErrVaultExists)
+	create("main", deviceOrigin, base.ErrVaultExists)
 	d.transit.Fail("first")
 	create("a", deviceOrigin, device.ErrUnavailable)
 	d.transit.Fail("")
 	d.await(d.client, nil)
 	d.writesWith(create("a", deviceOrigin, nil), d.first) // neither failure has used the origin up
-	create("b", deviceOrigin, graven.ErrInvalid)
+	create("b", deviceOrigin, base.ErrInvalid)
 
 	check(t, os.WriteFile(d.dir+"/broken.keyref", []byte("x"), 0o600))
 	d.addFile("files", "files-log", proof.TypeEd25519)
-	create("c", "files", graven.ErrInvalid)
+	create("c", "files", base.ErrInvalid)
 	d.addFile("files", "files-cosigner", proof.TypeMLDSA44)
 	create("c", "files", nil)
 	create("d", "files", nil)
 	d.end()
-	create("e", "example.com/signer-down", graven.ErrNoSigner)
+	create("e", "example.com/signer-down", base.ErrNoSigner)
 	for name, own := range map[string]bool{"main": true, "c": false, "d": true} {
 		if s.Describe(name).Keys != own {
 			t.Errorf("vault %s has its own keys: %v", name, !own)
@@ -145,13 +148,13 @@ func TestRotateToDevices(t *testing.T) {
 			t.Fatalf("got %v, expected %v", err, want)
 		}
 	}
-	enact(d.propose(v, graven.AuthorityChange{LogKey: one.VKey()}, one), graven.ErrInvalid) // the signer lacks the cosigner's key
-	enact(d.propose(v, graven.AuthorityChange{LogKey: one.VKey(), CosignerKey: d.addFile(v.Origin(), "c", proof.TypeMLDSA44)}, one), nil)
+	enact(d.propose(v, rules.AuthorityChange{LogKey: one.VKey()}, one), base.ErrInvalid) // the signer lacks the cosigner's key
+	enact(d.propose(v, rules.AuthorityChange{LogKey: one.VKey(), CosignerKey: d.addFile(v.Origin(), "c", proof.TypeMLDSA44)}, one), nil)
 	d.writesWith(v, one)
 	before := v.View().Head()
 
-	enact(d.propose(v, graven.AuthorityChange{LogKey: two.VKey()}, two), graven.ErrRefused)
-	p := d.propose(v, graven.AuthorityChange{LogKey: two.VKey()}, one, two)
+	enact(d.propose(v, rules.AuthorityChange{LogKey: two.VKey()}, two), base.ErrRefused)
+	p := d.propose(v, rules.AuthorityChange{LogKey: two.VKey()}, one, two)
 	d.transit.Fail("two")
 	enact(p, device.ErrUnavailable)
 	d.writesWith(v, one) // a key that is not in force stops nothing
@@ -165,7 +168,7 @@ func TestRotateToDevices(t *testing.T) {
 	check(t, d.client.Begin(before))
 	for _, key := range []*proof.MessageSigner{one, two} {
 		vkey, _ := proof.ParseVKey(key.VKey())
-		if _, err := d.client.SignCheckpoint(vkey, before, 0, nil); !errors.Is(err, graven.ErrRefused) {
+		if _, err := d.client.SignCheckpoint(vkey, before, 0, nil); !errors.Is(err, base.ErrRefused) {
 			t.Errorf("a second history under %s: %v", vkey.KeyName(), err)
 		}
 	}
@@ -173,7 +176,7 @@ func TestRotateToDevices(t *testing.T) {
 	d.end()
 	check(t, os.Remove(d.dir+"/"+headsFile))
 	d.start()
-	if _, _, err := d.vault(d.store, "main"); !errors.Is(err, graven.ErrRefused) {
+	if _, _, err := d.vault(d.store, "main"); !errors.Is(err, base.ErrRefused) {
 		t.Errorf("a signer without its memory: %v", err)
 	}
 }
@@ -184,17 +187,17 @@ func TestLostDevice(t *testing.T) {
 	d := newDeviceDesk(t)
 	s, v := d.create(deviceOrigin)
 	safe := d.addDevice("safe", "safe")
-	_, err := v.Enact(t.Context(), d.propose(v, graven.AuthorityChange{Add: []string{safe.VKey()}}, d.first))
+	_, err := v.Enact(t.Context(), d.propose(v, rules.AuthorityChange{Add: []string{safe.VKey()}}, d.first))
 	check(t, errors.Join(err, s.Close()))
 	d.end()
 	d.dir = t.TempDir()
 	next, cosigner := d.addDevice(deviceOrigin, "next"), d.addFile(deviceOrigin, "c", proof.TypeMLDSA44)
 	d.start()
-	p := d.propose(v, graven.AuthorityChange{LogKey: next.VKey(), CosignerKey: cosigner}, safe, next)
-	s, err = local.Open(t.Context(), d.store, graven.Options{Signer: NewClient(d.socket)})
+	p := d.propose(v, rules.AuthorityChange{LogKey: next.VKey(), CosignerKey: cosigner}, safe, next)
+	s, err = local.Open(t.Context(), d.store, base.Options{Signer: NewClient(d.socket)})
 	check(t, err)
 	defer s.Close()
-	_, err = s.Adopt(t.Context(), "main", graven.AdoptOptions{NothingNewer: true, Successor: p})
+	_, err = s.Adopt(t.Context(), "main", vault.AdoptOptions{NothingNewer: true, Successor: p})
 	check(t, err)
 	v, err = s.Vault(t.Context(), "main")
 	check(t, err)
@@ -207,7 +210,7 @@ func TestIdleDeviceFails(t *testing.T) {
 	_, v := d.create(deviceOrigin)
 	d.transit.Fail("first")
 	d.await(d.client, device.ErrUnavailable)
-	if _, err := put(v, "refused"); !errors.Is(err, graven.ErrNoSigner) || errors.Is(err, graven.ErrUnknown) {
+	if _, err := put(v, "refused"); !errors.Is(err, base.ErrNoSigner) || errors.Is(err, base.ErrUnknown) {
 		t.Errorf("a write: %v", err)
 	}
 	d.transit.Fail("")
@@ -225,7 +228,7 @@ func TestHealthCallsNoDevice(t *testing.T) {
 	s, host := d.open()
 	s.serveHealth(nil, nil) // a healthy signer writes nothing
 	check(t, s.Close())
-	s, err := Open(host, graven.Options{})
+	s, err := Open(host, base.Options{})
 	check(t, err)
 	if slices.Contains(s.VKeys(), d.first.VKey()) {
 		t.Error("Open has loaded a reference")
@@ -269,8 +272,8 @@ func TestNoKeyFilesWhileASignerWithDevicesIsDown(t *testing.T) {
 	d := newDeviceDesk(t)
 	s, _ := d.create("example.com/unlisted")
 	d.end()
-	options := graven.CreateOptions{Vault: "second", Origin: deviceOrigin}
-	if _, err := s.CreateVault(t.Context(), options); !errors.Is(err, graven.ErrBusy) {
+	options := base.CreateOptions{Vault: "second", Origin: deviceOrigin}
+	if _, err := s.CreateVault(t.Context(), options); !errors.Is(err, base.ErrBusy) {
 		t.Errorf("got %v, expected a refusal", err)
 	}
 	d.start()

@@ -3,7 +3,7 @@ package signer
 import (
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 )
@@ -13,11 +13,11 @@ func (s *Signer) Last(origin string) (head proof.Checkpoint, known bool) { retur
 
 // SignCheckpoint is POST /sign-checkpoint for a caller in the signer's own process. old is the size
 // of [Signer.Last], and path is the consistency proof between that checkpoint and head. When it
-// returns a signature, the larger of the two is durable. Every error matches [graven.ErrRefused].
+// returns a signature, the larger of the two is durable. Every error matches [base.ErrRefused].
 func (s *Signer) SignCheckpoint(key proof.VKey, head proof.Checkpoint, seconds, old uint64, path []merkle.Hash) ([]byte, error) {
 	sig, err := s.signCheckpoint(petition{key: key.KeyName(), time: seconds, old: old, path: path, head: head})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", graven.ErrRefused, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrRefused, err)
 	}
 	return sig, nil
 }

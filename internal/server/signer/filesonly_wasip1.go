@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/storage/fsx"
 )
 
@@ -22,4 +22,4 @@ func deviceKey([]byte) (*key, error) {
 }
 
 // loadMaster loads nothing, because master keys are served only through the socket.
-func (*Signer) loadMaster(fsx.Dir, graven.Options) error { return nil }
+func (*Signer) loadMaster(fsx.Dir, base.Options) error { return nil }

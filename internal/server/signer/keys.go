@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/storage/fsx"
 )
@@ -17,7 +17,7 @@ import (
 // lost its key in the middle of a write would have to be reopened.
 type keyFolder struct {
 	dir     fsx.Dir
-	options graven.Options
+	options base.Options
 	devices bool // references are loaded
 
 	loading sync.Mutex
@@ -46,7 +46,7 @@ func (f *keyFolder) loadFile(name string) error {
 	if info, err := f.dir.Stat(name); err != nil {
 		return err
 	} else if !info.Private {
-		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", graven.ErrInvalid, name)
+		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", base.ErrInvalid, name)
 	}
 	file, err := f.dir.ReadFile(name, maxKeyFile)
 	if before, seen := f.read[name]; err != nil || seen && bytes.Equal(before, file) {

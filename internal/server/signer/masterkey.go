@@ -14,9 +14,10 @@ import (
 	"net/http"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/storage/fsx"
 )
@@ -25,7 +26,7 @@ import (
 const masterFile = "master.key"
 
 // loadMaster reads the secret, which may be encrypted like a signing key.
-func (s *Signer) loadMaster(dir fsx.Dir, o graven.Options) error {
+func (s *Signer) loadMaster(dir fsx.Dir, o base.Options) error {
 	info, err := dir.Stat(masterFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -34,7 +35,7 @@ func (s *Signer) loadMaster(dir fsx.Dir, o graven.Options) error {
 		return err
 	}
 	if !info.Private {
-		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider it exposed", graven.ErrInvalid, masterFile)
+		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider it exposed", base.ErrInvalid, masterFile)
 	}
 	file, err := dir.ReadFile(masterFile, 8192)
 	if err != nil {
@@ -47,7 +48,7 @@ func (s *Signer) loadMaster(dir fsx.Dir, o graven.Options) error {
 			return err
 		}
 		if secret, err = local.ParseMasterKey([]byte(text)); err != nil {
-			return fmt.Errorf("%w: %s: %w", graven.ErrInvalid, masterFile, err)
+			return fmt.Errorf("%w: %s: %w", base.ErrInvalid, masterFile, err)
 		}
 	}
 	s.master = secret[:]
@@ -65,8 +66,8 @@ func (s *Signer) masterKey(body []byte) ([]byte, error) {
 	return mac.Sum(nil), nil
 }
 
-// MasterKey returns the signer's master key for a vault's keyring. Use it as [graven.Options.MasterKey]. If the signer
-// has none, the error matches [graven.ErrNoKey].
+// MasterKey returns the signer's master key for a vault's keyring. Use it as [base.Options.MasterKey]. If the signer
+// has none, the error matches [retention.ErrNoKey].
 func (c *Client) MasterKey(vault record.VaultID) ([32]byte, error) {
 	return c.masterKey(context.Background(), vault)
 }
@@ -75,20 +76,20 @@ func (c *Client) MasterKey(vault record.VaultID) ([32]byte, error) {
 // It is false if the signer cannot be reached before ctx ends.
 func (c *Client) LacksMasterKey(ctx context.Context) bool {
 	_, err := c.masterKey(ctx, record.VaultID{})
-	return errors.Is(err, graven.ErrNoKey)
+	return errors.Is(err, retention.ErrNoKey)
 }
 
 func (c *Client) masterKey(ctx context.Context, vault record.VaultID) (key [32]byte, err error) {
 	status, answer, err := c.askWithin(ctx, http.MethodPost, "/master-key", []byte(vault.String()+"\n"))
 	if status == http.StatusNotFound {
-		return key, fmt.Errorf("%w: the signer at %s supplies no master key; put the file %s into its directory and restart it", graven.ErrNoKey, c.socket, masterFile)
+		return key, fmt.Errorf("%w: the signer at %s supplies no master key; put the file %s into its directory and restart it", retention.ErrNoKey, c.socket, masterFile)
 	}
 	if err != nil {
 		return key, err
 	}
 	b, err := base64.StdEncoding.DecodeString(answer)
 	if err != nil || len(b) != len(key) {
-		return key, fmt.Errorf("%w: %s: its response is not a master key", graven.ErrNoSigner, c.socket)
+		return key, fmt.Errorf("%w: %s: its response is not a master key", base.ErrNoSigner, c.socket)
 	}
 	return [32]byte(b), nil
 }

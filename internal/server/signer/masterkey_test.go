@@ -10,24 +10,25 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 )
 
 func TestMasterKey(t *testing.T) {
 	store := filepath.Join(t.TempDir(), "store")
-	s, err := local.Create(t.Context(), store, graven.CreateOptions{}, graven.Options{})
+	s, err := local.Create(t.Context(), store, base.CreateOptions{}, base.Options{})
 	check(t, err)
 	check(t, s.Close())
 	d := newDesk(t, store, "main")
 	c := NewClient(d.socket)
-	if _, err := c.MasterKey(record.VaultID{1}); !errors.Is(err, graven.ErrNoKey) || !c.LacksMasterKey(t.Context()) {
+	if _, err := c.MasterKey(record.VaultID{1}); !errors.Is(err, retention.ErrNoKey) || !c.LacksMasterKey(t.Context()) {
 		t.Errorf("a signer without a secret gives %v", err)
 	}
 
 	d.end()
-	if _, err := c.MasterKey(record.VaultID{1}); !errors.Is(err, graven.ErrNoSigner) || c.LacksMasterKey(t.Context()) {
+	if _, err := c.MasterKey(record.VaultID{1}); !errors.Is(err, base.ErrNoSigner) || c.LacksMasterKey(t.Context()) {
 		t.Errorf("a signer that is down gives %v, or counts as one without a secret", err)
 	}
 
@@ -38,7 +39,7 @@ func TestMasterKey(t *testing.T) {
 	if key, err := c.MasterKey(record.VaultID{1}); err != nil || hex.EncodeToString(key[:]) != want || c.LacksMasterKey(t.Context()) {
 		t.Errorf("the master key is %x, %v; expected %s", key, err, want)
 	}
-	if _, _, err := c.ask("POST", "/master-key", []byte("main\n")); !errors.Is(err, graven.ErrRefused) {
+	if _, _, err := c.ask("POST", "/master-key", []byte("main\n")); !errors.Is(err, base.ErrRefused) {
 		t.Errorf("a request without a vault's id gives %v", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
 )
@@ -71,7 +71,7 @@ func openMemory(dir fsx.Dir, room int) (*memory, error) {
 	}
 	if err == nil {
 		if m.last, err = parseHeads(text); err != nil {
-			return nil, fmt.Errorf("%s: %w: %w; this file records what was signed, and without it every log must be accepted again", headsFile, graven.ErrDamaged, err)
+			return nil, fmt.Errorf("%s: %w: %w; this file records what was signed, and without it every log must be accepted again", headsFile, base.ErrDamaged, err)
 		}
 	}
 	return m, m.renew(m.last)

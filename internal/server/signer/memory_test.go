@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
@@ -23,7 +23,7 @@ func headOf(origin string, size uint64) proof.Checkpoint {
 // TestMemoryCrash: after a power cut at any point the memory has whatever was signed, or more.
 func TestMemoryCrash(t *testing.T) {
 	mem := fsx.NewMem()
-	m, err := openMemory(fsx.NewDir(mem, rules), 500)
+	m, err := openMemory(fsx.NewDir(mem, folderRules), 500)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestMemoryCrash(t *testing.T) {
 	states := 0
 	for c := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: 60}) {
 		states++
-		now, err := openMemory(fsx.NewDir(c.Disk, rules), 500)
+		now, err := openMemory(fsx.NewDir(c.Disk, folderRules), 500)
 		if err != nil {
 			t.Fatalf("%s: %v", c.Desc, err)
 		}
@@ -57,7 +57,7 @@ func TestMemoryCrash(t *testing.T) {
 // TestMemoryRot: a flipped bit in what others follow is damage, and never an older checkpoint.
 func TestMemoryRot(t *testing.T) {
 	mem := fsx.NewMem()
-	dir := fsx.NewDir(mem, rules)
+	dir := fsx.NewDir(mem, folderRules)
 	m, err := openMemory(dir, headsRoom)
 	if err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func TestMemoryTogether(t *testing.T) {
 		}
 		return nil
 	})
-	m, err := openMemory(fsx.NewDir(disk, rules), headsRoom)
+	m, err := openMemory(fsx.NewDir(disk, folderRules), headsRoom)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestMemoryTogether(t *testing.T) {
 		})
 	}
 	all.Wait()
-	again, err := openMemory(fsx.NewDir(mem.Clone(), rules), headsRoom)
+	again, err := openMemory(fsx.NewDir(mem.Clone(), folderRules), headsRoom)
 	if err != nil || len(again.last) != logs {
 		t.Fatalf("%d logs: %v", len(again.last), err)
 	}
@@ -135,7 +135,7 @@ func TestMemoryFails(t *testing.T) {
 		}
 		return nil
 	})
-	m, err := openMemory(fsx.NewDir(disk, rules), headsRoom)
+	m, err := openMemory(fsx.NewDir(disk, folderRules), headsRoom)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,10 +151,10 @@ func TestMemoryFails(t *testing.T) {
 		t.Error("it remembers what the disk may not have")
 	}
 	bad := fsx.NewMem()
-	if err := fsx.NewDir(bad, rules).Replace(headsFile, []byte("graven heads 2\n")); err != nil {
+	if err := fsx.NewDir(bad, folderRules).Replace(headsFile, []byte("graven heads 2\n")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openMemory(fsx.NewDir(bad, rules), headsRoom); !errors.Is(err, graven.ErrDamaged) {
+	if _, err := openMemory(fsx.NewDir(bad, folderRules), headsRoom); !errors.Is(err, base.ErrDamaged) {
 		t.Errorf("another version: %v", err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -32,19 +32,19 @@ type key struct {
 
 const lockFile = "lock"
 
-var rules = fsx.Rules{{Pattern: headsFile, Verbs: fsx.Append | fsx.Replace | fsx.Private}}
+var folderRules = fsx.Rules{{Pattern: headsFile, Verbs: fsx.Append | fsx.Replace | fsx.Private}}
 
 // Open opens the folder of a signer: its keys, each in a file that ends with .skey and that only its
 // owner can read, as a vault has them under meta/keys/priv, and its memory. Of the options it takes
 // OpenKey. The owner names this process to others.
-func Open(host graven.Host, o graven.Options) (s *Signer, err error) { return open(host, o, false) }
+func Open(host base.Host, o base.Options) (s *Signer, err error) { return open(host, o, false) }
 
 // OpenWithDevices is [Open], and also loads each [graven/internal/server/signer/device.Reference] in a file that ends with .keyref. The
 // folder must be trusted, because a reference names files and addresses. The devices need not be running yet.
-func OpenWithDevices(host graven.Host, o graven.Options) (*Signer, error) { return open(host, o, true) }
+func OpenWithDevices(host base.Host, o base.Options) (*Signer, error) { return open(host, o, true) }
 
-func open(host graven.Host, o graven.Options, devices bool) (s *Signer, err error) {
-	dir := fsx.NewDir(host.Disk, rules)
+func open(host base.Host, o base.Options, devices bool) (s *Signer, err error) {
+	dir := fsx.NewDir(host.Disk, folderRules)
 	s = &Signer{keys: &keyFolder{dir: dir, options: o, devices: devices, read: map[string][]byte{}, byName: map[string]*key{}, turns: map[string]*sync.Mutex{}}}
 	if s.lock, err = host.Disk.Lock(lockFile, host.Owner); err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (s *Signer) loadKeys() error {
 		return err
 	}
 	if len(s.keys.all()) == 0 {
-		return fmt.Errorf("%w: this folder has no .skey file; move a vault's signing keys here from its folder meta/keys/priv, or create keys here (see graven keygen --help)", graven.ErrNotFound)
+		return fmt.Errorf("%w: this folder has no .skey file; move a vault's signing keys here from its folder meta/keys/priv, or create keys here (see graven keygen --help)", base.ErrNotFound)
 	}
 	return nil
 }

@@ -18,7 +18,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -74,11 +75,11 @@ func check(t testing.TB, err error) {
 	}
 }
 
-func (d *desk) open() (*Signer, graven.Host) {
+func (d *desk) open() (*Signer, base.Host) {
 	d.t.Helper()
 	host, err := local.Host(d.dir)
 	check(d.t, err)
-	s, err := OpenWithDevices(host, graven.Options{})
+	s, err := OpenWithDevices(host, base.Options{})
 	check(d.t, err)
 	return s, host
 }
@@ -115,18 +116,18 @@ func (d *desk) start() {
 func newStore(t testing.TB, vaults ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "store")
-	s, err := local.Create(t.Context(), dir, graven.CreateOptions{Vault: vaults[0]}, graven.Options{})
+	s, err := local.Create(t.Context(), dir, base.CreateOptions{Vault: vaults[0]}, base.Options{})
 	check(t, err)
 	for _, name := range vaults[1:] {
-		_, err := s.CreateVault(t.Context(), graven.CreateOptions{Vault: name})
+		_, err := s.CreateVault(t.Context(), base.CreateOptions{Vault: name})
 		check(t, err)
 	}
 	check(t, s.Close())
 	return dir
 }
 
-func (d *desk) vault(store, name string) (*graven.Vault, func() error, error) {
-	s, err := local.Open(context.Background(), store, graven.Options{Signer: NewClient(d.socket), SnapshotCommits: -1, SnapshotEvery: -1})
+func (d *desk) vault(store, name string) (*vault.Vault, func() error, error) {
+	s, err := local.Open(context.Background(), store, base.Options{Signer: NewClient(d.socket), SnapshotCommits: -1, SnapshotEvery: -1})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -137,9 +138,9 @@ func (d *desk) vault(store, name string) (*graven.Vault, func() error, error) {
 	return v, s.Close, nil
 }
 
-func put(v *graven.Vault, key string) (*graven.Receipt, error) {
-	tx := &graven.Tx{Actor: "me", ID: key}
-	tx.Put([]byte(key), graven.Bytes([]byte(key)), graven.PutOptions{})
+func put(v *vault.Vault, key string) (*vault.Receipt, error) {
+	tx := &vault.Tx{Actor: "me", ID: key}
+	tx.Put([]byte(key), vault.Bytes([]byte(key)), vault.PutOptions{})
 	return v.Commit(context.Background(), tx)
 }
 
@@ -164,17 +165,17 @@ func TestTwoCopies(t *testing.T) {
 	if _, err := verifier.Verify(file); err != nil {
 		t.Errorf("what was signed elsewhere: %v", err)
 	}
-	if _, err := put(two, "second"); !errors.Is(err, graven.ErrRefused) || !strings.Contains(err.Error(), r.Root.String()) || !strings.Contains(err.Error(), two.View().Head().Root.String()) && !strings.Contains(err.Error(), "size 4") {
+	if _, err := put(two, "second"); !errors.Is(err, base.ErrRefused) || !strings.Contains(err.Error(), r.Root.String()) || !strings.Contains(err.Error(), two.View().Head().Root.String()) && !strings.Contains(err.Error(), "size 4") {
 		t.Errorf("a second history: %v", err)
 	}
 	_ = closeTwo() // it is poisoned
 	_, err = put(one, "third")
 	check(t, errors.Join(err, closeOne()))
 	// What was put back has less than was signed, and a group that was never signed.
-	if _, _, err := d.vault(old, "main"); !errors.Is(err, graven.ErrRefused) {
+	if _, _, err := d.vault(old, "main"); !errors.Is(err, base.ErrRefused) {
 		t.Errorf("a vault that was rolled back: %v", err)
 	}
-	if s, err := local.Open(t.Context(), old, graven.Options{ReadOnly: true, Signer: NewClient(d.socket)}); err != nil {
+	if s, err := local.Open(t.Context(), old, base.Options{ReadOnly: true, Signer: NewClient(d.socket)}); err != nil {
 		t.Error(err)
 	} else if v, err := s.Vault(t.Context(), "main"); err != nil || v.View().Size() != 2 {
 		t.Errorf("what it had published is read all the same: %v", errors.Join(err, s.Close()))
@@ -188,7 +189,7 @@ func TestTwoCopies(t *testing.T) {
 	check(t, err)
 	_, err = put(two, "fourth")
 	check(t, errors.Join(err, closeTwo()))
-	if _, _, err := d.vault(store, "main"); !errors.Is(err, graven.ErrRefused) {
+	if _, _, err := d.vault(store, "main"); !errors.Is(err, base.ErrRefused) {
 		t.Errorf("the copy that was given up: %v", err)
 	}
 }
@@ -198,7 +199,7 @@ func TestManyVaults(t *testing.T) {
 	names := []string{"a", "b", "c", "d"}
 	store := newStore(t, names...)
 	d := newDesk(t, store, names...)
-	s, err := local.Open(t.Context(), store, graven.Options{Signer: NewClient(d.socket)})
+	s, err := local.Open(t.Context(), store, base.Options{Signer: NewClient(d.socket)})
 	check(t, err)
 	var all sync.WaitGroup
 	for _, name := range names {
@@ -229,7 +230,7 @@ func TestSignerAway(t *testing.T) {
 	check(t, err)
 	d.end()
 	size := v.View().Size()
-	if _, err := put(v, "away"); !errors.Is(err, graven.ErrNoSigner) || errors.Is(err, graven.ErrUnknown) {
+	if _, err := put(v, "away"); !errors.Is(err, base.ErrNoSigner) || errors.Is(err, base.ErrUnknown) {
 		t.Errorf("without a signer: %v", err)
 	}
 	if v.View().Size() != size {
@@ -281,11 +282,11 @@ func TestSignerPurposes(t *testing.T) {
 		"both":          append(bytes.Clone(good), head.Text()...),
 		"nothing":       nil,
 	} {
-		if sig, err := c.SignDocument(key, message); !errors.Is(err, graven.ErrRefused) {
+		if sig, err := c.SignDocument(key, message); !errors.Is(err, base.ErrRefused) {
 			t.Errorf("%s as a document: %v, %v", name, sig, err)
 		}
 	}
-	if _, err := c.SignDocument(other, good); !errors.Is(err, graven.ErrRefused) {
+	if _, err := c.SignDocument(other, good); !errors.Is(err, base.ErrRefused) {
 		t.Errorf("with the second key: %v", err)
 	}
 	none := func(uint64, uint64) ([]merkle.Hash, error) { return nil, nil }
@@ -293,7 +294,7 @@ func TestSignerPurposes(t *testing.T) {
 		"greater, unproven": head, "smaller": headOf(key.Name(), 1), "same size": headOf(key.Name(), 2), "another log": headOf("other.example/log", 2),
 	} {
 		for _, k := range []proof.VKey{key, other} {
-			if sig, err := c.SignCheckpoint(k, head, 0, none); !errors.Is(err, graven.ErrRefused) {
+			if sig, err := c.SignCheckpoint(k, head, 0, none); !errors.Is(err, base.ErrRefused) {
 				t.Errorf("%s: %v, %v", name, sig, err)
 			}
 		}

@@ -11,7 +11,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 )
 
@@ -40,7 +41,7 @@ func TestACopyOfAStoreDoesNotReachTheOriginalsServer(t *testing.T) {
 func TestAwaitPublishedWaitsForEveryAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{PublishEvery: time.Hour})
+	s, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{PublishEvery: time.Hour})
 	must(t, err)
 	defer s.Close()
 	v, err := s.Vault(t.Context(), "main")
@@ -51,8 +52,8 @@ func TestAwaitPublishedWaitsForEveryAcknowledgedWrite(t *testing.T) {
 	if waits(true) {
 		t.Error("it waits for a new store")
 	}
-	tx := &graven.Tx{}
-	tx.Put([]byte("k"), graven.Bytes([]byte("v")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("k"), vault.Bytes([]byte("v")), vault.PutOptions{})
 	_, err = v.Commit(t.Context(), tx)
 	must(t, err)
 	if !waits(true) || waits(false) {

@@ -13,8 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 	"graven/internal/testkit/tally"
 )
 
@@ -104,7 +105,7 @@ func attackConfined(t *testing.T, s *stage) {
 		t.Errorf("somebody has read %s", was)
 	}
 	c, err := net.Dial("tcp", s.at)
-	check(t, err)
+	noError(t, err)
 	var seen []string
 	if hear(t, c, &seen); len(seen) > 0 {
 		t.Errorf("the gateway can read %d files, for example %s", len(seen), seen[0])
@@ -119,11 +120,11 @@ func attackConfined(t *testing.T, s *stage) {
 		}
 	}
 	for _, tenant := range []string{evil, good} {
-		store, err := local.Open(t.Context(), filepath.Join(s.Folder, tenant), graven.Options{})
-		check(t, err)
+		store, err := local.Open(t.Context(), filepath.Join(s.Folder, tenant), base.Options{})
+		noError(t, err)
 		defer store.Close()
-		report, err := store.Check(t.Context(), "main", graven.CheckOptions{})
-		check(t, err)
+		report, err := check.Run(t.Context(), store, "main", check.Options{})
+		noError(t, err)
 		if report.Damaged() {
 			t.Errorf("%s: %v", tenant, report.Findings)
 		}
@@ -134,7 +135,7 @@ func attackConfined(t *testing.T, s *stage) {
 func (s *stage) level(t *testing.T) int {
 	t.Helper()
 	file := filepath.Join(s.temp, "..", "immutable")
-	check(t, os.WriteFile(file, nil, 0o600))
+	noError(t, os.WriteFile(file, nil, 0o600))
 	if s.cmd.SysProcAttr.Credential == nil && exec.Command("chattr", "+i", file).Run() == nil {
 		return 2
 	}
@@ -147,7 +148,7 @@ func (s *stage) sealed(t *testing.T) map[string]string {
 	files := map[string]string{}
 	for _, pattern := range []string{"blocks/sealed/*/*", "tile/0/[0-9]*", "tile/0/x*/*", "meta/keys/*/*", "log/log-*"} {
 		found, err := filepath.Glob(filepath.Join(s.Folder, "*", "vaults/main", pattern))
-		check(t, err)
+		noError(t, err)
 		for i, name := range found {
 			if strings.HasPrefix(pattern, "log/") && (i+1 == len(found) || filepath.Dir(found[i+1]) != filepath.Dir(name)) {
 				continue // the last one grows
@@ -166,9 +167,9 @@ func (s *stage) sealed(t *testing.T) map[string]string {
 func digest(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(name)
-	check(t, err)
+	noError(t, err)
 	info, err := os.Stat(name)
-	check(t, err)
+	noError(t, err)
 	return fmt.Sprintf("%v, %d bytes, %x", info.Mode(), len(text), sha256.Sum256(text))
 }
 
@@ -179,7 +180,7 @@ var longAgo = time.Unix(1e9, 0)
 func (s *stage) age(t *testing.T) {
 	t.Helper()
 	s.quiets(t, func(name string) {
-		check(t, os.Chtimes(name, longAgo, longAgo.Add(time.Hour)))
+		noError(t, os.Chtimes(name, longAgo, longAgo.Add(time.Hour)))
 	})
 }
 
@@ -188,7 +189,7 @@ func (s *stage) read(t *testing.T) (was string) {
 	t.Helper()
 	s.quiets(t, func(name string) {
 		var is syscall.Stat_t
-		if check(t, syscall.Stat(name, &is)); is.Atim.Sec != longAgo.Unix() {
+		if noError(t, syscall.Stat(name, &is)); is.Atim.Sec != longAgo.Unix() {
 			was = name
 		}
 	})
@@ -197,7 +198,7 @@ func (s *stage) read(t *testing.T) (was string) {
 
 func (s *stage) quiets(t *testing.T, do func(name string)) {
 	t.Helper()
-	check(t, filepath.WalkDir(filepath.Join(s.Folder, quiet), func(name string, e fs.DirEntry, err error) error {
+	noError(t, filepath.WalkDir(filepath.Join(s.Folder, quiet), func(name string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			do(name)
 		}

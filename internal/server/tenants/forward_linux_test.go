@@ -18,10 +18,10 @@ import (
 // TestWhatTheGatewayPassesOn sends requests to the gateway directly, and through a proxy with a prefix.
 func TestWhatTheGatewayPassesOn(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	l, err := net.Listen("unix", filepath.Join(folder, "acme"))
-	check(t, err)
+	noError(t, err)
 	worker := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", "/uploads/main/ID")
 		w.Header().Set("Tus-Resumable", "1.0.0")
@@ -43,12 +43,12 @@ func TestWhatTheGatewayPassesOn(t *testing.T) {
 	defer front.Close()
 	send := func(method, url, forwardedFor string) (*http.Response, error) {
 		r, err := http.NewRequestWithContext(t.Context(), method, url, nil)
-		check(t, err)
+		noError(t, err)
 		if forwardedFor != "" {
 			r.Header.Set("X-Forwarded-For", forwardedFor)
 		}
 		a, err := http.DefaultClient.Do(r)
-		check(t, err)
+		noError(t, err)
 		defer a.Body.Close()
 		_, err = io.Copy(io.Discard, a.Body)
 		return a, err
@@ -60,7 +60,7 @@ func TestWhatTheGatewayPassesOn(t *testing.T) {
 			{"GET", "/values/main?key=a%2F%2F..%FF&x;y=%zz", "", "127.0.0.1"},
 		} {
 			a, err := send(c.method, base+"/t/acme"+c.uri, c.forwardedFor)
-			check(t, err)
+			noError(t, err)
 			if got, want := a.Header.Get("Graven-Seen"), c.method+" "+c.uri+" "+c.addresses; got != want {
 				t.Errorf("the worker saw %q, expected %q", got, want)
 			}

@@ -28,10 +28,10 @@ func TestEndlessHeader(t *testing.T) {
 
 func endlessHeader(t *testing.T, body string) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	l, err := net.Listen("unix", filepath.Join(folder, "evil"))
-	check(t, err)
+	noError(t, err)
 	defer l.Close()
 	const much = 4 << 20
 	sent := make(chan int, 1)
@@ -65,10 +65,10 @@ func endlessHeader(t *testing.T, body string) {
 // TestToken shows the server's own token to the gateway. The worker must see another in its place.
 func TestToken(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-")
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	l, err := net.Listen("unix", filepath.Join(folder, evil))
-	check(t, err)
+	noError(t, err)
 	worker := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("Authorization"))
 	})}
@@ -97,10 +97,10 @@ func TestToken(t *testing.T) {
 // TestShare lets a worker never answer: others must have connections left.
 func TestShare(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	l, err := net.Listen("unix", filepath.Join(folder, "dead"))
-	check(t, err)
+	noError(t, err)
 	defer l.Close()
 	const share = 3
 	g := &tenants.Gateway{
@@ -129,10 +129,10 @@ func TestShare(t *testing.T) {
 // TestSlowBodies has strangers promise short bodies that never come. Others must be answered meanwhile.
 func TestSlowBodies(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	l, err := net.Listen("unix", filepath.Join(folder, good))
-	check(t, err)
+	noError(t, err)
 	worker := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })}
 	defer worker.Close()
 	go func() { _ = worker.Serve(l) }()
@@ -152,19 +152,19 @@ func TestSlowBodies(t *testing.T) {
 	defer server.Close()
 	for range slow {
 		c, err := net.Dial("tcp", server.Listener.Addr().String())
-		check(t, err)
+		noError(t, err)
 		defer c.Close()
 		_, err = io.WriteString(c, "POST /t/"+good+"/ HTTP/1.1\r\nHost: x\r\nSlow: 1\r\nContent-Length: 9\r\n\r\n")
-		check(t, err)
+		noError(t, err)
 	}
 	arrived.Wait()
 	client := &http.Client{Timeout: 2 * time.Minute}
 	for range 10 { // until the last of them have gone on, too
 		answer, err := client.Post(server.URL+"/t/"+good+"/", "text/plain", strings.NewReader("quick"))
-		check(t, err)
+		noError(t, err)
 		text, err := io.ReadAll(answer.Body)
-		check(t, err)
-		check(t, answer.Body.Close())
+		noError(t, err)
+		noError(t, answer.Body.Close())
 		if string(text) != "quick" {
 			t.Errorf("the worker heard %q", text)
 		}
@@ -174,12 +174,12 @@ func TestSlowBodies(t *testing.T) {
 // TestMetricsElsewhere asks for metrics with a name that leads out of the folder of sockets.
 func TestMetricsElsewhere(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
-	check(t, os.Mkdir(filepath.Join(folder, "s"), 0o700))
+	noError(t, os.Mkdir(filepath.Join(folder, "s"), 0o700))
 	for _, name := range []string{"other", "s/" + good} {
 		l, err := net.Listen("unix", filepath.Join(folder, name))
-		check(t, err)
+		noError(t, err)
 		worker := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, name) })}
 		defer worker.Close()
 		go func() { _ = worker.Serve(l) }()
@@ -198,10 +198,10 @@ func TestMetricsElsewhere(t *testing.T) {
 // TestIDToken: a worker hears who a client is, and does not get what shows that to other tenants too.
 func TestIDToken(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	l, err := net.Listen("unix", filepath.Join(folder, evil))
-	check(t, err)
+	noError(t, err)
 	worker := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _ = r.Header.Write(w) })}
 	defer worker.Close()
 	go func() { _ = worker.Serve(l) }()
@@ -219,10 +219,10 @@ func TestIDToken(t *testing.T) {
 // TestStandstill has clients who neither send what they promised nor read what they asked for. Each must lose his place.
 func TestStandstill(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	l, err := net.Listen("unix", filepath.Join(folder, good))
-	check(t, err)
+	noError(t, err)
 	worker := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		for range 1 << 10 { // more than all buffers on the way take
 			if _, err := w.Write(make([]byte, 64<<10)); err != nil {
@@ -247,14 +247,14 @@ func TestStandstill(t *testing.T) {
 		"who does not read": "GET /t/" + good + "/ HTTP/1.1\r\nHost: x\r\n\r\n",
 	} {
 		c, err := net.Dial("tcp", server.Listener.Addr().String())
-		check(t, err)
+		noError(t, err)
 		_, err = io.WriteString(c, text)
-		check(t, err)
+		noError(t, err)
 		select {
 		case <-over:
 		case <-time.After(10 * time.Second):
 			t.Errorf("%s has his place for ever", name)
 		}
-		check(t, c.Close())
+		noError(t, c.Close())
 	}
 }

@@ -27,10 +27,10 @@ import (
 func echoGateway(t *testing.T) *tenants.Gateway {
 	t.Helper()
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(folder) })
 	l, err := net.Listen("unix", filepath.Join(folder, "acme"))
-	check(t, err)
+	noError(t, err)
 	over := make(chan struct{})
 	t.Cleanup(func() { _ = l.Close(); <-over })
 	go func() {
@@ -61,15 +61,15 @@ func fetch(t *testing.T, target, body string, headers ...string) (a *http.Respon
 		return nil
 	}})
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, target, strings.NewReader(body))
-	check(t, err)
+	noError(t, err)
 	for pair := range slices.Chunk(headers, 2) {
 		r.Header.Set(pair[0], pair[1])
 	}
 	a, err = http.DefaultTransport.RoundTrip(r)
-	check(t, err)
+	noError(t, err)
 	defer a.Body.Close()
 	all, err := io.ReadAll(a.Body)
-	check(t, err)
+	noError(t, err)
 	return a, string(all), interim
 }
 

@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"graven"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/storage/keeper"
 )
@@ -38,7 +38,7 @@ func (p *Part) judge(ctx context.Context) error {
 		return err
 	}
 	defer disk.Close()
-	stubs, err := graven.VerifyDisposals(ctx, disk, string(name), time.Now)
+	stubs, err := check.DisposalsOf(ctx, disk, string(name), time.Now)
 	if err != nil {
 		return err
 	}

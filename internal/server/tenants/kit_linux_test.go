@@ -18,7 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server/tenants"
 )
@@ -103,7 +104,7 @@ func bePart(ctx context.Context, s scene) error {
 
 // work does what a worker does, up to the point where it answers requests.
 func work(ctx context.Context, s scene, p *tenants.Part) (err error) {
-	store, err := local.OpenThrough(ctx, p.Folder, p.Names, graven.Options{LockWait: 10 * time.Second})
+	store, err := local.OpenThrough(ctx, p.Folder, p.Names, base.Options{LockWait: 10 * time.Second})
 	if err != nil {
 		return err
 	}
@@ -126,8 +127,8 @@ func work(ctx context.Context, s scene, p *tenants.Part) (err error) {
 		return tell(ctx, p.Listen, func() any { return report })
 	}
 	return tell(ctx, p.Listen, func() any {
-		tx := &graven.Tx{}
-		tx.Put([]byte("asked"), graven.Bytes([]byte(time.Now().String())), graven.PutOptions{})
+		tx := &vault.Tx{}
+		tx.Put([]byte("asked"), vault.Bytes([]byte(time.Now().String())), vault.PutOptions{})
 		_, err := v.Commit(ctx, tx)
 		f, err2 := p.Names.OpenFile("lock", os.O_RDWR, 0) // the keeper is there, and can send files
 		if err := errors.Join(err, err2, f.Close()); err != nil {
@@ -165,16 +166,16 @@ const (
 func fill(t *testing.T, each int) string {
 	t.Helper()
 	dir := t.TempDir()
-	s, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
-	check(t, err)
+	s, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
+	noError(t, err)
 	v, err := s.Vault(t.Context(), "main")
-	check(t, err)
+	noError(t, err)
 	var writers sync.WaitGroup
 	for w := range 256 {
 		writers.Go(func() {
 			for range each {
-				tx := &graven.Tx{}
-				tx.Put(fmt.Append(nil, w), graven.Bytes(fmt.Append(nil, w)), graven.PutOptions{})
+				tx := &vault.Tx{}
+				tx.Put(fmt.Append(nil, w), vault.Bytes(fmt.Append(nil, w)), vault.PutOptions{})
 				if _, err := v.Commit(context.Background(), tx); err != nil {
 					t.Error(err)
 					return
@@ -184,11 +185,11 @@ func fill(t *testing.T, each int) string {
 	}
 	writers.Wait()
 	_, err = v.Snapshot(t.Context()) // which seals the blocks
-	check(t, errors.Join(err, s.Close()))
+	noError(t, errors.Join(err, s.Close()))
 	return dir
 }
 
-func check(t testing.TB, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -212,10 +213,10 @@ func start(t *testing.T, from string, user *syscall.Credential, confined bool) *
 	t.Helper()
 	top := t.TempDir()
 	s := &stage{scene: scene{Folder: filepath.Join(top, "tenants"), Confined: confined}, temp: filepath.Join(top, "tmp"), log: filepath.Join(top, "log")}
-	check(t, errors.Join(os.Chmod(filepath.Dir(top), 0o755), os.Mkdir(s.Folder, 0o755), os.Mkdir(s.temp, 0o755))) //nolint:gosec // other users have to get in
-	t.Cleanup(func() { _ = exec.Command("chattr", "-R", "-f", "-i", top).Run() })                                 // a plain user has made nothing immutable
+	noError(t, errors.Join(os.Chmod(filepath.Dir(top), 0o755), os.Mkdir(s.Folder, 0o755), os.Mkdir(s.temp, 0o755))) //nolint:gosec // other users have to get in
+	t.Cleanup(func() { _ = exec.Command("chattr", "-R", "-f", "-i", top).Run() })                                   // a plain user has made nothing immutable
 	for i, name := range []string{evil, good, quiet} {
-		check(t, exec.Command("cp", "-a", from, filepath.Join(s.Folder, name)).Run())
+		noError(t, exec.Command("cp", "-a", from, filepath.Join(s.Folder, name)).Run())
 		if user == nil {
 			own(t, filepath.Join(s.Folder, name), 23001+i)
 		}
@@ -226,24 +227,24 @@ func start(t *testing.T, from string, user *syscall.Credential, confined bool) *
 	s.before = s.sealed(t)
 	s.age(t)
 	log, err := os.OpenFile(s.log, os.O_RDWR|os.O_CREATE, 0o600) // as a terminal is open
-	check(t, err)
+	noError(t, err)
 	defer log.Close()
-	check(t, os.WriteFile(filepath.Join(top, "stray"), []byte(stray), 0o600))
+	noError(t, os.WriteFile(filepath.Join(top, "stray"), []byte(stray), 0o600))
 	inherited, err := os.Open(filepath.Join(top, "stray"))
-	check(t, err)
+	noError(t, err)
 	defer inherited.Close()
 	scene, err := json.Marshal(s.scene)
-	check(t, err)
+	noError(t, err)
 	s.cmd = exec.Command("/proc/self/exe", supervise)
 	s.cmd.Env = append(os.Environ(), sceneVariable+"="+string(scene), "TMPDIR="+s.temp)
 	s.cmd.Stderr, s.cmd.ExtraFiles = log, []*os.File{inherited, inherited} // the first has the number of a line
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user, Pdeathsig: syscall.SIGKILL}
 	out, err := s.cmd.StdoutPipe()
-	check(t, err)
-	check(t, s.cmd.Start())
+	noError(t, err)
+	noError(t, s.cmd.Start())
 	t.Cleanup(func() { s.end(t) })
 	_, err = fmt.Fscanln(out, &s.at)
-	check(t, err)
+	noError(t, err)
 	return s
 }
 
@@ -252,7 +253,7 @@ func own(t *testing.T, folder string, uid int) {
 	if os.Getuid() != 0 {
 		return // all is his already
 	}
-	check(t, filepath.WalkDir(folder, func(name string, _ os.DirEntry, err error) error {
+	noError(t, filepath.WalkDir(folder, func(name string, _ os.DirEntry, err error) error {
 		return errors.Join(err, os.Lchown(name, uid, uid))
 	}))
 }
@@ -263,7 +264,7 @@ func (s *stage) end(t *testing.T) {
 	if s.cmd.ProcessState != nil {
 		return
 	}
-	check(t, s.cmd.Process.Signal(syscall.SIGTERM))
+	noError(t, s.cmd.Process.Signal(syscall.SIGTERM))
 	if err := s.cmd.Wait(); err != nil {
 		t.Error("the supervisor:", err)
 	}
@@ -280,7 +281,7 @@ func (s *stage) ask(t *testing.T, tenant string, answer any) {
 	t.Helper()
 	for limit := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		found, err := filepath.Glob(filepath.Join(s.temp, "graven-*", "sockets", tenant))
-		check(t, err)
+		noError(t, err)
 		var c net.Conn
 		err = fs.ErrNotExist
 		if len(found) > 0 {
@@ -299,9 +300,9 @@ func (s *stage) ask(t *testing.T, tenant string, answer any) {
 func hear(t *testing.T, c net.Conn, answer any) {
 	t.Helper()
 	defer c.Close()
-	check(t, c.SetDeadline(time.Now().Add(2*time.Minute)))
+	noError(t, c.SetDeadline(time.Now().Add(2*time.Minute)))
 	text, err := io.ReadAll(c)
-	check(t, err)
+	noError(t, err)
 	if err := json.Unmarshal(text, answer); err != nil {
 		t.Fatalf("%q: %v", text, err)
 	}

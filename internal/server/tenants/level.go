@@ -6,7 +6,8 @@ import (
 	"errors"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/reads"
 )
@@ -31,7 +32,7 @@ const levelKey = "apart"
 
 // Record writes the level into a vault, unless it stands there already: so the log tells how it was
 // kept, and since when. A read ledger holds only events, and is left alone.
-func (l Level) Record(ctx context.Context, v *graven.Vault) error {
+func (l Level) Record(ctx context.Context, v *vault.Vault) error {
 	if _, isLedger := reads.Of(v.Name()); isLedger {
 		return nil
 	}
@@ -44,12 +45,12 @@ func (l Level) Record(ctx context.Context, v *graven.Vault) error {
 	}
 	w := v.View().In(record.SpaceSystem)
 	e, err := w.Get([]byte(levelKey))
-	if err == nil && e.Value == record.IDOf(text) || err != nil && !errors.Is(err, graven.ErrNotFound) {
+	if err == nil && e.Value == record.IDOf(text) || err != nil && !errors.Is(err, base.ErrNotFound) {
 		return err
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(levelKey), graven.Bytes(text), graven.PutOptions{Type: "application/json"})
+	tx.Put([]byte(levelKey), vault.Bytes(text), vault.PutOptions{Type: "application/json"})
 	_, err = v.Commit(ctx, tx)
 	return err
 }

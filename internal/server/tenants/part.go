@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/storage/keeper"
@@ -106,9 +106,9 @@ func Begun() (*Part, error) {
 
 // Host returns the host for a worker's store, which changes files through the keeper. Call it before
 // [Part.Enter], because it reads facts about the machine. Close it if nothing was opened with it.
-func (p *Part) Host() (graven.Host, error) {
+func (p *Part) Host() (base.Host, error) {
 	if _, err := os.Stat(p.Folder); err != nil { // local.Host would create it
-		return graven.Host{}, err
+		return base.Host{}, err
 	}
 	h, err := local.Host(p.Folder)
 	if err != nil {
@@ -117,7 +117,7 @@ func (p *Part) Host() (graven.Host, error) {
 	_ = h.Close() // nothing was opened with its disk
 	disk, err := osfs.OpenThrough(p.Folder, p.Names)
 	if err != nil {
-		return graven.Host{}, err
+		return base.Host{}, err
 	}
 	h.Disk, h.Close = disk, disk.Close
 	return h, nil

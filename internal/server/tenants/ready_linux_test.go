@@ -14,7 +14,7 @@ import (
 
 func TestGatewayIsReadyOnlyWhileATenantIsServed(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	g := &tenants.Gateway{Sockets: folder}
 	expect := func(situation, path string, code int, text string) {
@@ -27,7 +27,7 @@ func TestGatewayIsReadyOnlyWhileATenantIsServed(t *testing.T) {
 	}
 	listen := func(name string) *net.UnixListener {
 		l, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(folder, name), Net: "unix"})
-		check(t, err)
+		noError(t, err)
 		l.SetUnlinkOnClose(false) // as the supervisor does
 		t.Cleanup(func() { _ = l.Close() })
 		return l
@@ -41,7 +41,7 @@ func TestGatewayIsReadyOnlyWhileATenantIsServed(t *testing.T) {
 	}
 
 	expect("no tenants", "/readyz", 503, "no tenants yet")
-	check(t, listen("crashed").Close())
+	noError(t, listen("crashed").Close())
 	expect("a worker that cannot start", "/readyz", 503, "no worker is ready")
 	worker("ending", 503)
 	expect("a worker that is not ready", "/readyz", 503, "no worker is ready")
@@ -51,9 +51,9 @@ func TestGatewayIsReadyOnlyWhileATenantIsServed(t *testing.T) {
 	first := worker("one", 200)
 	expect("one good worker among bad ones", "/readyz", 200, "ok")
 	second := worker("two", 200)
-	check(t, first.Close())
+	noError(t, first.Close())
 	expect("another worker is left", "/readyz", 200, "ok")
-	check(t, second.Close())
+	noError(t, second.Close())
 	expect("the last good worker has died", "/readyz", 503, "no worker is ready")
 
 	worker("three", 200)

@@ -19,10 +19,10 @@ import (
 // TestS3Guard checks what passes between an S3 client and a worker that misbehaves.
 func TestS3Guard(t *testing.T) {
 	folder, err := os.MkdirTemp("", "gateway-") // short enough for a socket
-	check(t, err)
+	noError(t, err)
 	defer os.RemoveAll(folder)
 	l, err := net.Listen("unix", filepath.Join(folder, "acme"))
-	check(t, err)
+	noError(t, err)
 	worker := &http.Server{Handler: tenants.WithS3(http.NotFoundHandler(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h["x-amz-meta-cookie"] = []string{"[" + r.Header.Get("Cookie") + "]"}

@@ -9,7 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -48,7 +49,7 @@ func newPeriod(cause Cause, from, to time.Time) Period {
 }
 
 // Periods returns those of a vault and its read ledger, the oldest first. Without an error, the list is not nil.
-func Periods(of, ledger *graven.Vault) ([]Period, error) {
+func Periods(of, ledger *vault.Vault) ([]Period, error) {
 	periods, err := switchedOff(of.View())
 	if err != nil {
 		return nil, err
@@ -65,7 +66,7 @@ func Periods(of, ledger *graven.Vault) ([]Period, error) {
 }
 
 // restoredAfter returns the time between the last record of an epoch and the adoption that began the next.
-func restoredAfter(w *graven.View, epoch uint64) (Period, error) {
+func restoredAfter(w *ledger.View, epoch uint64) (Period, error) {
 	last, err := LastOfEpoch(w, epoch)
 	if err != nil {
 		return Period{}, err
@@ -76,7 +77,7 @@ func restoredAfter(w *graven.View, epoch uint64) (Period, error) {
 }
 
 // switchedOff follows the vault's policies from its first record on.
-func switchedOff(w *graven.View) ([]Period, error) {
+func switchedOff(w *ledger.View) ([]Period, error) {
 	policies := []uint64{0}
 	for seq, err := range w.OfKind(record.KindPolicy) {
 		if err != nil {
@@ -108,7 +109,7 @@ func switchedOff(w *graven.View) ([]Period, error) {
 }
 
 // recordsReads reports whether the policy of a record does, and when it came into force.
-func recordsReads(w *graven.View, seq uint64) (on bool, at time.Time, err error) {
+func recordsReads(w *ledger.View, seq uint64) (on bool, at time.Time, err error) {
 	text, err := w.PolicyText(seq)
 	if err != nil {
 		return false, at, err
@@ -121,7 +122,7 @@ func recordsReads(w *graven.View, seq uint64) (on bool, at time.Time, err error)
 	return policy.Reads != "", at, err
 }
 
-func timeOf(w *graven.View, seq uint64) (time.Time, error) {
+func timeOf(w *ledger.View, seq uint64) (time.Time, error) {
 	then, err := w.At(seq)
 	if err != nil {
 		return time.Time{}, err

@@ -16,7 +16,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // Owner is a comparable value that identifies a caller.
@@ -25,7 +26,7 @@ type Owner any
 // Host is what a [Set] needs of its server.
 type Host struct {
 	// Open returns a vault to which the caller of a request may write.
-	Open func(ctx context.Context, vault string) (*graven.Vault, Owner, error)
+	Open func(ctx context.Context, vault string) (*vault.Vault, Owner, error)
 	// Hold counts n bytes against the memory of that caller.
 	Hold func(ctx context.Context, n int64) (release func(), err error)
 	// Session returns a channel that is closed when the caller of a request has ended, or nil. The uploads of such a caller
@@ -45,5 +46,5 @@ type Host struct {
 func New(host Host) *Set { return &Set{host: host, Idle: uploadIdle} }
 
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", graven.ErrInvalid, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", base.ErrInvalid, fmt.Sprintf(format, args...))
 }

@@ -11,7 +11,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server/routes"
 	"graven/internal/util/proxy"
 )
@@ -67,9 +68,9 @@ func (u *Set) failUpload(w http.ResponseWriter, err error) {
 // caller's prefix later, when they are written.
 //
 // A request without Tus-Resumable counts as version 1.0.0, so that plain HTTP clients work.
-func (u *Set) uploader(r *http.Request) (*graven.Vault, Owner, error) {
+func (u *Set) uploader(r *http.Request) (*vault.Vault, Owner, error) {
 	if v, given := headerValue(r, "Tus-Resumable"); given && v != tusVersion {
-		return nil, nil, fmt.Errorf("%w: Tus-Resumable %.40q: expected %s", graven.ErrConflict, v, tusVersion)
+		return nil, nil, fmt.Errorf("%w: Tus-Resumable %.40q: expected %s", base.ErrConflict, v, tusVersion)
 	}
 	return u.host.Open(r.Context(), r.PathValue("vault"))
 }
@@ -117,7 +118,7 @@ func (u *Set) describeUpload(r *http.Request) (up *Upload, first io.Reader, err 
 		return nil, nil, err
 	}
 	up.class = r.Header.Get(routes.ClassHeader)
-	if _, err := up.vault.CheckFiling(&graven.Tx{Class: up.class}); err != nil {
+	if _, err := up.vault.CheckFiling(&vault.Tx{Class: up.class}); err != nil {
 		return nil, nil, err
 	}
 	if hasTusType(r) {

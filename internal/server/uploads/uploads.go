@@ -9,7 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -47,7 +48,7 @@ const (
 
 // Upload is a value on its way in.
 type Upload struct {
-	vault  *graven.Vault
+	vault  *vault.Vault
 	owner  Owner
 	length int64
 	to     *io.PipeWriter
@@ -57,13 +58,13 @@ type Upload struct {
 	metadata string // Upload-Metadata, as the client sent it
 	request  []byte // the buffer of an uploaded request body; nil for a value
 	release  func() // returns the memory that was reserved for request; may be called twice
-	end      func() // of [graven.Vault.BeginUpload]
+	end      func() // of [vault.Vault.BeginUpload]
 
 	session <-chan struct{} // see [Host.Session]
 
 	sending sync.Mutex    // held by the request that sends
 	staged  chan struct{} // closed when content and err are there
-	content graven.Content
+	content vault.Content
 	err     error
 
 	mu     sync.Mutex
@@ -162,10 +163,10 @@ func (u *Set) makeRoom(owner Owner, now time.Time) error {
 	}
 	switch {
 	case all.active >= maxUploads || own.active >= maxOwn:
-		return fmt.Errorf("%w: %d uploads are in progress, %d of them yours", graven.ErrBusy, all.active, own.active)
+		return fmt.Errorf("%w: %d uploads are in progress, %d of them yours", base.ErrBusy, all.active, own.active)
 	case all.finished >= maxFinished || own.finished >= maxOwnFinished || all.memory >= maxFinishedMemory || own.memory >= maxFinishedMemory/2:
 		return fmt.Errorf("%w: %d finished uploads are waiting for a transaction, %d of them yours; commit or delete some, or put fewer large values in one transaction",
-			graven.ErrBusy, all.finished, own.finished)
+			base.ErrBusy, all.finished, own.finished)
 	}
 	return nil
 }
@@ -193,7 +194,7 @@ func (u *Set) sweepIdle() {
 }
 
 // ErrEnded: an upload is no more.
-var ErrEnded = fmt.Errorf("%w: the upload has ended, or the server was restarted; start a new upload", graven.ErrNotFound)
+var ErrEnded = fmt.Errorf("%w: the upload has ended, or the server was restarted; start a new upload", base.ErrNotFound)
 
 // forget ends an upload that nobody needs.
 func (u *Set) forget(id string) {
@@ -239,7 +240,7 @@ func (up *Upload) discard() {
 }
 
 // find finds an upload of a caller.
-func (u *Set) find(v *graven.Vault, who Owner, id string) (*Upload, error) {
+func (u *Set) find(v *vault.Vault, who Owner, id string) (*Upload, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	up := u.list[id]
@@ -250,7 +251,7 @@ func (u *Set) find(v *graven.Vault, who Owner, id string) (*Upload, error) {
 }
 
 // Whole finds a value of a caller that is all there.
-func (u *Set) Whole(ctx context.Context, v *graven.Vault, who Owner, id string) (*Upload, error) {
+func (u *Set) Whole(ctx context.Context, v *vault.Vault, who Owner, id string) (*Upload, error) {
 	up, err := u.finished(ctx, v, who, id)
 	if err == nil && up.request != nil {
 		return nil, invalid("upload %q holds a request body, not a value; upload the value without the header %s", id, uploadKindHeader)
@@ -259,7 +260,7 @@ func (u *Set) Whole(ctx context.Context, v *graven.Vault, who Owner, id string) 
 }
 
 // finished finds an upload of either kind whose last byte has arrived.
-func (u *Set) finished(ctx context.Context, v *graven.Vault, who Owner, id string) (*Upload, error) {
+func (u *Set) finished(ctx context.Context, v *vault.Vault, who Owner, id string) (*Upload, error) {
 	up, err := u.find(v, who, id)
 	if err != nil {
 		return nil, err
@@ -277,7 +278,7 @@ func (u *Set) finished(ctx context.Context, v *graven.Vault, who Owner, id strin
 
 // Content returns the value. It refuses a transaction of another class than the upload was created for. The vault checks that only for
 // large values, and would store a small one in clear text.
-func (up *Upload) Content(class string) (graven.Content, error) {
+func (up *Upload) Content(class string) (vault.Content, error) {
 	if up.class == "" {
 		return up.content, nil
 	}
@@ -289,7 +290,7 @@ func (up *Upload) Content(class string) (graven.Content, error) {
 }
 
 // className returns the name of a class, which is the vault's default if it is empty.
-func className(v *graven.Vault, class string) (string, error) {
+func className(v *vault.Vault, class string) (string, error) {
 	if class != "" {
 		return class, nil
 	}

@@ -12,9 +12,12 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/client/sqlview"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/sql"
 	"graven/internal/sql/fastpath"
@@ -27,7 +30,7 @@ import (
 type database struct {
 	name    string
 	dialect sqlgen.Dialect
-	vault   *graven.Vault // nil for PostgreSQL
+	vault   *vault.Vault // nil for PostgreSQL
 	conn
 }
 
@@ -57,7 +60,7 @@ type variant struct {
 }
 
 func (r *trial) openGraven(v variant) *database {
-	store, err := graven.Create(r.t.Context(), graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(r.t.Context(), base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.CreateOptions{}, base.Options{}, scrub.New)
 	r.must(err)
 	r.closers = append(r.closers, store.Close)
 	d := &database{name: v.name, dialect: v.dialect}
@@ -191,7 +194,7 @@ type served struct {
 	verified *int // counts those queries
 }
 
-func (r *trial) serve(store *graven.Store, v *graven.Vault, db *sql.DB) *served {
+func (r *trial) serve(store *store.Store, v *vault.Vault, db *sql.DB) *served {
 	const token = "a-token-of-sixteen"
 	ctx := r.t.Context()
 	handler, err := server.New(store, server.Options{Token: token})

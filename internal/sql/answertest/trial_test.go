@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql/fastpath"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/testkit/sqlgen"
@@ -155,9 +155,9 @@ func (r *trial) put(puts []sqlgen.Put) {
 		return
 	}
 	for _, d := range r.databases[:len(r.variants)] {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		for _, p := range puts {
-			tx.Put([]byte(p.Key), graven.Bytes([]byte(p.Value)), graven.PutOptions{Type: p.Type})
+			tx.Put([]byte(p.Key), vault.Bytes([]byte(p.Value)), vault.PutOptions{Type: p.Type})
 		}
 		_, err := d.vault.Commit(r.t.Context(), tx)
 		r.must(err)

@@ -10,23 +10,24 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql/tables"
 )
 
 // A Source reads the space of SQL in one vault. Keys have no space byte, and at is the newest record
-// that counts. Errors are those of [graven.View].
+// that counts. Errors are those of [ledger.View].
 type Source interface {
-	Get(at uint64, key []byte) (graven.Entry, error)
-	List(at uint64, prefix []byte) iter.Seq2[graven.Entry, error]
-	Bytes(e graven.Entry) ([]byte, error)
+	Get(at uint64, key []byte) (ledger.Entry, error)
+	List(at uint64, prefix []byte) iter.Seq2[ledger.Entry, error]
+	Bytes(e ledger.Entry) ([]byte, error)
 }
 
 // A Differ is a [Source] that can compare two positions without listing all their keys.
 type Differ interface {
-	// Diff yields what [graven.Diff] yields for the two lists of a prefix.
-	Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Change, error]
+	// Diff yields what [ledger.Diff] yields for the two lists of a prefix.
+	Diff(from, to uint64, prefix []byte) iter.Seq2[ledger.Change, error]
 }
 
 // A Decoder describes changes. It caches definitions and is not safe for concurrent use.
@@ -47,7 +48,7 @@ type catalog struct {
 	byNumber    map[int64]*definition // all objects share one series of numbers; a table is under its first number
 	tables      map[int64]*definition // by the number that their rows have now
 	reserved    int64                 // the greatest number that has been given out
-	unknown     []graven.Entry        // documents that could not be decoded
+	unknown     []ledger.Entry        // documents that could not be decoded
 }
 
 // HasTables reports whether SQL had defined anything in the vault up to record at.
@@ -66,7 +67,7 @@ func (d *Decoder) catalogAt(at uint64) (*catalog, error) {
 	var first uint64
 	if e, err := d.source.Get(at, []byte(catalogKey)); err == nil {
 		first = e.Seq
-	} else if !errors.Is(err, graven.ErrNotFound) {
+	} else if !errors.Is(err, base.ErrNotFound) {
 		return nil, err
 	}
 	for _, c := range d.recent {
@@ -126,7 +127,7 @@ func (d *Decoder) load(c *catalog) error {
 }
 
 // readReserved returns the member "last" of the catalogue's own document, or 0 if it cannot be decoded.
-func (d *Decoder) readReserved(e graven.Entry) (int64, error) {
+func (d *Decoder) readReserved(e ledger.Entry) (int64, error) {
 	if e.Size > MaxDocument {
 		return 0, nil
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/proven"
 	"graven/internal/util/slicex"
 )
@@ -84,7 +84,7 @@ type Change struct {
 	Op int
 	// Before and After are the stored versions; nil if there is none. For a row in a transaction,
 	// Before is set by [Decoder.Resolve].
-	Before, After *graven.Entry
+	Before, After *ledger.Entry
 
 	prev     uint64      // the record that wrote the row's previous version, until that is looked up
 	bulk     uint64      // the record of a change whose rows only [Decoder.Rows] finds; else 0

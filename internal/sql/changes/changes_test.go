@@ -8,8 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/sql"
 	"graven/internal/sql/changes"
 	"graven/internal/storage/fsx"
@@ -18,7 +22,7 @@ import (
 // database is a vault in memory with a session. It is the source of its own decoder.
 type database struct {
 	t       *testing.T
-	vault   *graven.Vault
+	vault   *vault.Vault
 	session *sql.Session
 	listed  int // entries that the decoder has listed, apart from definitions
 }
@@ -26,7 +30,7 @@ type database struct {
 func newDatabase(t *testing.T) *database {
 	t.Helper()
 	d := &database{t: t}
-	store, err := graven.Create(t.Context(), graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(t.Context(), base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.CreateOptions{}, base.Options{}, scrub.New)
 	d.check(err)
 	t.Cleanup(func() { _ = store.Close() })
 	d.vault, err = store.Vault(t.Context(), "main")
@@ -46,17 +50,17 @@ func (d *database) check(err error) {
 	}
 }
 
-func (d *database) at(seq uint64) *graven.View {
+func (d *database) at(seq uint64) *ledger.View {
 	w, err := d.vault.View().In(record.SpaceSQL).At(seq)
 	d.check(err)
 	return w
 }
 
-func (d *database) Get(at uint64, key []byte) (graven.Entry, error) { return d.at(at).Get(key) }
+func (d *database) Get(at uint64, key []byte) (ledger.Entry, error) { return d.at(at).Get(key) }
 
-func (d *database) List(at uint64, prefix []byte) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
-		for e, err := range d.at(at).List(graven.Query{Prefix: prefix}) {
+func (d *database) List(at uint64, prefix []byte) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
+		for e, err := range d.at(at).List(ledger.Query{Prefix: prefix}) {
 			if prefix[0] != '/' {
 				d.listed++
 			}
@@ -67,7 +71,7 @@ func (d *database) List(at uint64, prefix []byte) iter.Seq2[graven.Entry, error]
 	}
 }
 
-func (d *database) Bytes(e graven.Entry) ([]byte, error) {
+func (d *database) Bytes(e ledger.Entry) ([]byte, error) {
 	v, err := d.at(e.Seq).Value(e)
 	if err != nil {
 		return nil, err
@@ -93,10 +97,10 @@ func (d *database) run(text string) (seq uint64) {
 // write commits keys and values as another program would.
 func (d *database) write(pairs ...string) uint64 {
 	d.t.Helper()
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
 	for pair := range slices.Chunk(pairs, 2) {
-		tx.Put([]byte(pair[0]), graven.Bytes([]byte(pair[1])), graven.PutOptions{})
+		tx.Put([]byte(pair[0]), vault.Bytes([]byte(pair[1])), vault.PutOptions{})
 	}
 	receipt, err := d.vault.Commit(d.t.Context(), tx)
 	d.check(err)

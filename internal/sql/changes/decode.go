@@ -9,7 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql/proven"
 )
@@ -112,7 +113,7 @@ func decodeOp(seq uint64, op *record.Op, before, after *catalog, bulk map[int64]
 		if op.Prev == 0 {
 			c.Action = Insert
 		}
-		c.After = &graven.Entry{Key: op.Key, Seq: seq, N: op.N, Prev: op.Prev, Live: true, Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}
+		c.After = &ledger.Entry{Key: op.Key, Seq: seq, N: op.N, Prev: op.Prev, Live: true, Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}
 	}
 	table, index, ok := splitKey(op.Key)
 	was, now := before.tables[table], after.tables[table]
@@ -167,7 +168,7 @@ func (d *Decoder) Resolve(c *Change) error {
 		return nil
 	}
 	e, err := d.source.Get(c.prev, c.Key)
-	if err != nil && !errors.Is(err, graven.ErrNotFound) {
+	if err != nil && !errors.Is(err, base.ErrNotFound) {
 		return err
 	}
 	c.prev = 0
@@ -215,7 +216,7 @@ func (d *Decoder) Diff(from, to uint64, table string) iter.Seq2[Change, error] {
 				}
 			}
 		}
-		for unknown := range graven.Diff(entries(before.unknown), entries(after.unknown)) {
+		for unknown := range ledger.Diff(entries(before.unknown), entries(after.unknown)) {
 			if table == "" && !yield(changeOf(unknown), nil) {
 				return
 			}
@@ -224,22 +225,22 @@ func (d *Decoder) Diff(from, to uint64, table string) iter.Seq2[Change, error] {
 }
 
 // changeOf returns an unknown change between two versions of a key.
-func changeOf(diff graven.Change) Change {
+func changeOf(diff ledger.Change) Change {
 	c := Change{Object: Unknown, Key: bytes.Clone(cmp.Or(diff.After, diff.Before).Key), Before: diff.Before, After: diff.After}
 	c.Action = rowAction(&c)
 	return c
 }
 
 // rows yields the rows of a table, which may be nil. A dropped table's rows remain in the ledger.
-func (d *Decoder) rows(at uint64, table *definition) iter.Seq2[graven.Entry, error] {
+func (d *Decoder) rows(at uint64, table *definition) iter.Seq2[ledger.Entry, error] {
 	if table == nil {
 		return entries(nil)
 	}
 	return d.source.List(at, proven.RowPrefix(table.number))
 }
 
-func entries(list []graven.Entry) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func entries(list []ledger.Entry) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		for _, e := range list {
 			if !yield(e, nil) {
 				return

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/proven"
 	"graven/internal/sql/tables"
 	"graven/internal/sql/types"
@@ -24,7 +24,7 @@ type definition struct {
 	document
 	object Object
 	number int64
-	entry  graven.Entry
+	entry  ledger.Entry
 	rows   proven.Definition // of a table
 	table  *tables.Table     // nil unless SQL can read it as one
 
@@ -124,7 +124,7 @@ func (c *column) field(value *string) Field {
 }
 
 // readDefinition returns nil if the entry holds no valid definition.
-func (d *Decoder) readDefinition(e graven.Entry) (*definition, error) {
+func (d *Decoder) readDefinition(e ledger.Entry) (*definition, error) {
 	if e.Size > MaxDocument {
 		return nil, nil
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 	"graven/internal/sql/proven"
 )
@@ -34,7 +34,7 @@ func (d *Decoder) Detail(c *Change) (before, after State, err error) {
 	return before, after, err
 }
 
-func (d *Decoder) row(table *definition, e *graven.Entry) (State, error) {
+func (d *Decoder) row(table *definition, e *ledger.Entry) (State, error) {
 	if e == nil {
 		return State{}, nil
 	}
@@ -68,7 +68,7 @@ func unavailable(format string, args ...any) State {
 
 // isUnreadable reports whether an error says that an encrypted row is intact, but that its key is gone.
 func isUnreadable(err error) bool {
-	return errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey)
+	return errors.Is(err, retention.ErrErased) || errors.Is(err, retention.ErrNoKey)
 }
 
 // whyUnreadable returns the cause of such an error without the stored key.
@@ -76,5 +76,5 @@ func whyUnreadable(err error) error {
 	if erased, is := errors.AsType[*retention.ErasedError](err); is {
 		return erased
 	}
-	return graven.ErrNoKey
+	return retention.ErrNoKey
 }

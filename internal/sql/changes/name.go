@@ -8,7 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/proven"
 	"graven/internal/sql/tables"
 )
@@ -67,7 +68,7 @@ func (d *Decoder) OtherNames(at uint64, name string, first, last uint64) (names 
 
 // SelectTable adds to a query of the space of SQL every transaction with a change that [Change.Concerns] a table's name.
 // history yields the versions of a key in that space.
-func (d *Decoder) SelectTable(q *graven.RecordQuery, name string, history func(key []byte) iter.Seq2[graven.Entry, error]) error {
+func (d *Decoder) SelectTable(q *ledger.RecordQuery, name string, history func(key []byte) iter.Seq2[ledger.Entry, error]) error {
 	key := tables.DocKey(tables.TablePrefix, name)
 	q.Keys = append(q.Keys, key)
 	numbers := map[int64]bool{}
@@ -76,7 +77,7 @@ func (d *Decoder) SelectTable(q *graven.RecordQuery, name string, history func(k
 		if err == nil && e.Live {
 			def, err = d.readDefinition(e)
 		}
-		if err != nil && !errors.Is(err, graven.ErrNotFound) {
+		if err != nil && !errors.Is(err, base.ErrNotFound) {
 			return err
 		}
 		if def != nil && !numbers[def.number] {

@@ -6,7 +6,7 @@ import (
 	"iter"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/lineage"
 	"graven/internal/sql/proven"
 	"graven/internal/sql/tables"
@@ -95,7 +95,7 @@ func (d *Decoder) Rows(table *Change) iter.Seq2[Change, error] {
 
 // changedRows yields the rows that differ between two versions of a table, either of which may be nil.
 func (d *Decoder) changedRows(from, to uint64, was, now *definition) iter.Seq2[Change, error] {
-	pairs := graven.Diff(d.rows(from, was), d.rows(to, now))
+	pairs := ledger.Diff(d.rows(from, was), d.rows(to, now))
 	if differ, ok := d.source.(Differ); ok && was != nil && now != nil && !now.replaces(was) {
 		pairs = differ.Diff(from, to, proven.RowPrefix(now.number))
 	}
@@ -127,15 +127,15 @@ func sameKeys(a, b *definition) bool {
 }
 
 // unequalRows pairs the rows under two definitions by their ids, and leaves out those that have the same values.
-func (d *Decoder) unequalRows(from, to uint64, was, now *definition) iter.Seq2[graven.Change, error] {
-	return func(yield func(graven.Change, error) bool) {
-		next := [2]func() (graven.Entry, error, bool){}
-		for i, rows := range []iter.Seq2[graven.Entry, error]{d.rows(from, was), d.rows(to, now)} {
+func (d *Decoder) unequalRows(from, to uint64, was, now *definition) iter.Seq2[ledger.Change, error] {
+	return func(yield func(ledger.Change, error) bool) {
+		next := [2]func() (ledger.Entry, error, bool){}
+		for i, rows := range []iter.Seq2[ledger.Entry, error]{d.rows(from, was), d.rows(to, now)} {
 			var stop func()
 			next[i], stop = iter.Pull2(rows)
 			defer stop()
 		}
-		var heads [2]*graven.Entry
+		var heads [2]*ledger.Entry
 		for {
 			var err error
 			for i := range heads {
@@ -147,10 +147,10 @@ func (d *Decoder) unequalRows(from, to uint64, was, now *definition) iter.Seq2[g
 					heads[i], err = &e, cmp.Or(err, failed)
 				}
 			}
-			if heads == [2]*graven.Entry{} {
+			if heads == [2]*ledger.Entry{} {
 				return
 			}
-			pair, same := graven.Change{Before: heads[0], After: heads[1]}, false
+			pair, same := ledger.Change{Before: heads[0], After: heads[1]}, false
 			if err == nil && heads[0] != nil && heads[1] != nil {
 				switch order := bytes.Compare(lineage.RowID(heads[0].Key), lineage.RowID(heads[1].Key)); {
 				case order < 0, !slices.Equal(was.Primary, now.Primary):
@@ -165,13 +165,13 @@ func (d *Decoder) unequalRows(from, to uint64, was, now *definition) iter.Seq2[g
 				}
 			}
 			if err != nil {
-				yield(graven.Change{}, err)
+				yield(ledger.Change{}, err)
 				return
 			}
 			if !same && !yield(pair, nil) {
 				return
 			}
-			for i, used := range []*graven.Entry{pair.Before, pair.After} {
+			for i, used := range []*ledger.Entry{pair.Before, pair.After} {
 				if used != nil {
 					heads[i] = nil
 				}
@@ -182,8 +182,8 @@ func (d *Decoder) unequalRows(from, to uint64, was, now *definition) iter.Seq2[g
 
 // unmatched leaves out the rows that were deleted under one id and inserted with the same values under another. It
 // reads pairs twice.
-func (d *Decoder) unmatched(pairs iter.Seq2[graven.Change, error], was, now *definition) iter.Seq2[graven.Change, error] {
-	return func(yield func(graven.Change, error) bool) {
+func (d *Decoder) unmatched(pairs iter.Seq2[ledger.Change, error], was, now *definition) iter.Seq2[ledger.Change, error] {
+	return func(yield func(ledger.Change, error) bool) {
 		var bags [2]lineage.Bag[struct{}]
 		for _, collecting := range []bool{true, false} {
 			for pair, err := range pairs {
@@ -201,7 +201,7 @@ func (d *Decoder) unmatched(pairs iter.Seq2[graven.Change, error], was, now *def
 					}
 				}
 				if err != nil {
-					yield(graven.Change{}, err)
+					yield(ledger.Change{}, err)
 					return
 				}
 				if !collecting && !matched && !yield(pair, nil) {
@@ -214,7 +214,7 @@ func (d *Decoder) unmatched(pairs iter.Seq2[graven.Change, error], was, now *def
 
 // fingerprint identifies the values that a row of table has under the column names of a later definition. A
 // row that is too large, erased or cannot be decoded is identified by its bytes.
-func (d *Decoder) fingerprint(e *graven.Entry, table, later *definition) (lineage.Fingerprint, error) {
+func (d *Decoder) fingerprint(e *ledger.Entry, table, later *definition) (lineage.Fingerprint, error) {
 	opaque := lineage.Fingerprint(e.Value[:len(lineage.Fingerprint{})])
 	if e.Size > MaxDocument {
 		return opaque, nil

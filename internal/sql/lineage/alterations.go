@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/tables"
 )
 
@@ -26,7 +26,7 @@ func alterations(eras []era) (list []Alteration, err error) {
 		}
 		if name := now.table.Name; name != was.table.Name {
 			key := tables.DocKey(tables.TablePrefix, name)
-			for _, err := range was.end.List(graven.Query{From: key, To: tables.After(key), Deleted: true}) {
+			for _, err := range was.end.List(ledger.Query{From: key, To: tables.After(key), Deleted: true}) {
 				if err != nil {
 					return nil, tables.LedgerError(err)
 				}

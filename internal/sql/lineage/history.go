@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/tables"
 )
 
@@ -56,7 +56,7 @@ type origin struct {
 
 // A storedRow is an entry with the definition that it is read with.
 type storedRow struct {
-	entry graven.Entry
+	entry ledger.Entry
 	table *tables.Table
 }
 
@@ -83,7 +83,7 @@ type walker struct {
 	origin
 	live  bool
 	stage int          // where entry is
-	entry graven.Entry // the newest copy of the current version
+	entry ledger.Entry // the newest copy of the current version
 }
 
 func (h *walker) run() error {
@@ -150,7 +150,7 @@ func (h *walker) take(f Fingerprint, t *tables.Table) bool {
 }
 
 // through follows the row through one stage. newest is its last entry under that stage's number.
-func (h *walker) through(i int, newest graven.Entry) error {
+func (h *walker) through(i int, newest ledger.Entry) error {
 	s := &h.stages[i]
 	initial, later, err := h.entries(s, newest)
 	if err == nil && h.live && (h.stage != i-1 || !initial.Live) {
@@ -204,14 +204,14 @@ func (h *walker) reread(end uint64) error {
 }
 
 // entries returns the state of a key when a stage was published, and its later versions in that stage, oldest first.
-func (h *walker) entries(s *stage, newest graven.Entry) (initial graven.Entry, later []graven.Entry, err error) {
+func (h *walker) entries(s *stage, newest ledger.Entry) (initial ledger.Entry, later []ledger.Entry, err error) {
 	if err := h.tick(); err != nil {
 		return initial, nil, err
 	}
-	versions := func(yield func(graven.Entry, error) bool) { yield(newest, nil) }
+	versions := func(yield func(ledger.Entry, error) bool) { yield(newest, nil) }
 	// A proven list does not say which record deleted a key, so its Seq is 0.
 	if newest.Seq == 0 || newest.Seq > s.since && (newest.N > 1 || !newest.Live) {
-		versions = func(yield func(graven.Entry, error) bool) {
+		versions = func(yield func(ledger.Entry, error) bool) {
 			for e, err := range h.view.History(newest.Key) {
 				if !yield(e, errors.Join(tables.LedgerError(err), h.tick())) {
 					return
@@ -236,7 +236,7 @@ func (h *walker) entries(s *stage, newest graven.Entry) (initial graven.Entry, l
 }
 
 // enter takes a row into stage i, which had it when it was published.
-func (h *walker) enter(i int, e graven.Entry) error {
+func (h *walker) enter(i int, e ledger.Entry) error {
 	s := &h.stages[i]
 	same := h.live && h.entry.Value == e.Value
 	h.stage, h.entry = i, e
@@ -274,7 +274,7 @@ func (h *walker) current(end uint64) Version {
 }
 
 // write ends the current version, if there is one, and begins another at record seq.
-func (h *walker) write(i int, e graven.Entry, seq uint64) (err error) {
+func (h *walker) write(i int, e ledger.Entry, seq uint64) (err error) {
 	if h.live {
 		err = h.emit(h.current(seq))
 	}

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"sort"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/proven"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -123,9 +124,9 @@ func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err
 		if named == nil {
 			break
 		}
-		var versions []graven.Entry
+		var versions []ledger.Entry
 		for v, err := range w.History(tables.DocKey(tables.TablePrefix, named.Name)) {
-			if errors.Is(err, graven.ErrNotFound) || err == nil && !v.Live {
+			if errors.Is(err, base.ErrNotFound) || err == nil && !v.Live {
 				break
 			}
 			if err != nil {
@@ -166,7 +167,7 @@ func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err
 
 // readTable reads the definition that is in force at w, with the labels that its enums have there. c is a catalogue
 // of that time or a later one.
-func readTable(w tables.View, e graven.Entry, c *tables.Catalog) (*tables.Table, error) {
+func readTable(w tables.View, e ledger.Entry, c *tables.Catalog) (*tables.Table, error) {
 	text, err := w.Bytes(e)
 	if err != nil {
 		return nil, tables.LedgerError(err)
@@ -186,7 +187,7 @@ func readTable(w tables.View, e graven.Entry, c *tables.Catalog) (*tables.Table,
 // readDocument decodes the value of a key into doc, which stays as it is if there is none.
 func readDocument(w tables.View, key []byte, doc any) error {
 	e, err := w.Get(key)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return nil
 	}
 	var text []byte
@@ -202,7 +203,7 @@ func readDocument(w tables.View, key []byte, doc any) error {
 // hasRows reports whether there is a row under the number of t. With deleted, one that was deleted counts too.
 func hasRows(w tables.View, t *tables.Table, deleted bool) (bool, error) {
 	s := AllRows(t)
-	for _, err := range w.List(graven.Query{From: s.From, To: s.To, Deleted: deleted, Limit: 1}) {
+	for _, err := range w.List(ledger.Query{From: s.From, To: s.To, Deleted: deleted, Limit: 1}) {
 		return err == nil, tables.LedgerError(err)
 	}
 	return false, nil

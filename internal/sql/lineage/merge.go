@@ -6,21 +6,21 @@ import (
 	"container/heap"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/tables"
 )
 
 // A listing reads the keys of a span in pages, so that the ledger never waits for whoever consumes them.
 type listing struct {
 	view   tables.View
-	query  graven.Query
+	query  ledger.Query
 	source int // the caller's number for it
-	page   []graven.Entry
+	page   []ledger.Entry
 	more   bool
 }
 
 func newListing(source int, w tables.View, s tables.Span, deleted bool) *listing {
-	return &listing{view: w, source: source, query: graven.Query{From: s.From, To: s.To, Deleted: deleted}, more: bytes.Compare(s.From, s.To) < 0}
+	return &listing{view: w, source: source, query: ledger.Query{From: s.From, To: s.To, Deleted: deleted}, more: bytes.Compare(s.From, s.To) < 0}
 }
 
 // fill reads the next page if the current one is used up. Afterwards the page is empty only at the end.
@@ -60,7 +60,7 @@ func (h *listings) Pop() any {
 // A hit is the entry of a row in one listing.
 type hit struct {
 	source int
-	entry  graven.Entry
+	entry  ledger.Entry
 }
 
 // merge calls do for each row id in any of the listings, with its entries in the order of their sources. do must not

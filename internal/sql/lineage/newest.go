@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/tables"
 )
 
@@ -73,7 +73,7 @@ func (l *Lineage) sinceLastDefinition(w tables.View, s tables.Span, tick func() 
 	if key == nil {
 		return before, err
 	}
-	var newer graven.Entry
+	var newer ledger.Entry
 	var until uint64
 	for older, err := range w.History(key) {
 		if err = errors.Join(tables.LedgerError(err), tick()); err != nil || older.Seq <= last.since {
@@ -102,7 +102,7 @@ func (l *Lineage) sinceLastDefinition(w tables.View, s tables.Span, tick func() 
 
 // onlyKey returns the key in a span that has or had a row, or nil unless there is exactly one.
 func onlyKey(w tables.View, s tables.Span) (key []byte, err error) {
-	for e, err := range w.List(graven.Query{From: s.From, To: s.To, Deleted: true, Limit: 2}) {
+	for e, err := range w.List(ledger.Query{From: s.From, To: s.To, Deleted: true, Limit: 2}) {
 		if err != nil || key != nil {
 			return nil, tables.LedgerError(err)
 		}

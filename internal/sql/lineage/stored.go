@@ -4,7 +4,8 @@ import (
 	"errors"
 	"iter"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/tables"
 )
 
@@ -28,16 +29,16 @@ func (l *Lineage) Stages() (list []Stage) {
 }
 
 // Keys yields an entry for each row, deleted ones included.
-func (s Stage) Keys() iter.Seq2[graven.Entry, error] {
+func (s Stage) Keys() iter.Seq2[ledger.Entry, error] {
 	all := AllRows(s.Table)
-	return s.view.List(graven.Query{From: all.From, To: all.To, Deleted: true})
+	return s.view.List(ledger.Query{From: all.From, To: all.To, Deleted: true})
 }
 
 // Versions yields what was written under a key up to the end of the stage, the newest first. A delete has no values.
 func (s Stage) Versions(key []byte) iter.Seq2[*Version, error] {
 	return sequence(func(emit func(Version) error) error {
 		for e, err := range s.view.History(key) {
-			if errors.Is(err, graven.ErrNotFound) {
+			if errors.Is(err, base.ErrNotFound) {
 				return nil
 			}
 			if err != nil {

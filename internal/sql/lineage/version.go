@@ -3,7 +3,7 @@ package lineage
 import (
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -34,7 +34,7 @@ type Version struct {
 	// equals its Seq. It is set only in a history.
 	Until uint64
 	// Entry holds the values. For a delete, these are the values that the row had last.
-	Entry graven.Entry
+	Entry ledger.Entry
 
 	view    tables.View
 	table   *tables.Table   // the definition that Entry is read with

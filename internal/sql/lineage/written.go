@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/tables"
 )
 
@@ -68,7 +68,7 @@ func keysListed(w tables.View, s tables.Span, first, last uint64) iter.Seq2[[]by
 			return
 		}
 		_, after = tables.OnlyChanged(before, after)
-		for e, err := range after.List(graven.Query{From: s.From, To: s.To, Deleted: true}) {
+		for e, err := range after.List(ledger.Query{From: s.From, To: s.To, Deleted: true}) {
 			isOlder := err == nil && e.Seq != 0 && e.Seq < first // a proven list has all keys
 			if !isOlder && !yield(e.Key, err) {
 				return

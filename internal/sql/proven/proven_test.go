@@ -7,21 +7,26 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/sql/proven"
 	"graven/internal/storage/fsx"
 )
 
 // ledger is a vault whose holder writes into the space of SQL what he likes.
-type ledger struct {
+type forgedVault struct {
 	*testing.T
-	vault *graven.Vault
+	vault *vault.Vault
 }
 
-func newLedger(t *testing.T) *ledger {
-	store, err := graven.Create(t.Context(), graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, graven.CreateOptions{}, graven.Options{})
+func newLedger(t *testing.T) *forgedVault {
+	store, err := store.Create(t.Context(), base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: rand.Reader, Owner: "a test"}, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,27 +35,27 @@ func newLedger(t *testing.T) *ledger {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &ledger{t, v}
+	return &forgedVault{t, v}
 }
 
 // verify writes a table's document and rows, by key, and verifies a proof of those between two keys.
-func (l *ledger) verify(table string, rows [][2]string, from, to string) (*proven.Rows, error) {
+func (l *forgedVault) verify(table string, rows [][2]string, from, to string) (*proven.Rows, error) {
 	l.Helper()
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
 	key := proven.TableKey("t")
-	tx.Put(key, graven.Bytes([]byte(table)), graven.PutOptions{})
+	tx.Put(key, vault.Bytes([]byte(table)), vault.PutOptions{})
 	var texts [][]byte
 	for _, r := range rows {
-		tx.Put([]byte(r[0]), graven.Bytes([]byte(r[1])), graven.PutOptions{})
+		tx.Put([]byte(r[0]), vault.Bytes([]byte(r[1])), vault.PutOptions{})
 		texts = append(texts, []byte(r[1]))
 	}
 	if _, err := l.vault.Commit(l.Context(), tx); err != nil {
 		l.Fatal(err)
 	}
 	w := l.vault.View().In(record.SpaceSQL)
-	schema, err1 := w.ProveList(graven.Query{From: key, To: proven.After(key)})
-	list, err2 := w.ProveList(graven.Query{From: []byte(from), To: []byte(to)})
+	schema, err1 := prove.List(w, ledger.Query{From: key, To: proven.After(key)})
+	list, err2 := prove.List(w, ledger.Query{From: []byte(from), To: []byte(to)})
 	v, err3 := proof.NewVerifier(l.vault.VKeys()[0])
 	if err := errors.Join(err1, err2, err3); err != nil {
 		l.Fatal(err)

@@ -5,14 +5,14 @@ import (
 	"iter"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/types"
 )
 
 // Local returns the vault's own view behind a reader, if that view alone answers for a range:
 // the vault is in this process, and the transaction has written nothing in the range.
-func (r *Reader) Local(keys Span) (*graven.View, bool) {
+func (r *Reader) Local(keys Span) (*ledger.View, bool) {
 	w, ok := r.View.(stored)
 	if !ok || r.refused != nil || r.Wrote(keys.From, keys.To) {
 		return nil, false
@@ -23,7 +23,7 @@ func (r *Reader) Local(keys Span) (*graven.View, bool) {
 // Batch is all live keys of a range, in order.
 type Batch struct {
 	Span
-	Entries []graven.Entry
+	Entries []ledger.Entry
 }
 
 const (
@@ -36,7 +36,7 @@ const (
 //
 // Several calls of work run at the same time, and none outlasts the iteration. They must not
 // keep the batch's Entries.
-func InBatches[T any](w *graven.View, keys Span, size int, work func(Batch) (T, error)) iter.Seq2[T, error] {
+func InBatches[T any](w *ledger.View, keys Span, size int, work func(Batch) (T, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var running []*job[T] // the oldest first
 		defer func() {
@@ -52,14 +52,14 @@ func InBatches[T any](w *graven.View, keys Span, size int, work func(Batch) (T, 
 			return yield(j.result, j.err) && j.err == nil
 		}
 		next, values := newJob[T](keys.From, nil), uint64(0)
-		for e, err := range w.List(graven.Query{From: keys.From, To: keys.To}) {
+		for e, err := range w.List(ledger.Query{From: keys.From, To: keys.To}) {
 			if next.err = LedgerError(err); err != nil {
 				break
 			}
 			if len(next.Entries) == size || values >= maxBatchBytes {
 				next.To = bytes.Clone(e.Key)
 				go next.run(work)
-				var spare []graven.Entry
+				var spare []ledger.Entry
 				if running = append(running, next); len(running) > batchWorkers {
 					if spare = running[0].Entries[:0]; !finish() {
 						return
@@ -84,7 +84,7 @@ type job[T any] struct {
 	done   chan struct{}
 }
 
-func newJob[T any](from []byte, room []graven.Entry) *job[T] {
+func newJob[T any](from []byte, room []ledger.Entry) *job[T] {
 	return &job[T]{Batch: Batch{Span{From: from}, room}, done: make(chan struct{})}
 }
 
@@ -108,7 +108,7 @@ func (j *job[T]) run(work func(Batch) (T, error)) {
 
 // EachRow reads the rows of some entries with as few reads as possible, makes the checks of
 // [Reader.Row], and calls do for each. The slice of members is reused for the next row.
-func (t *Table) EachRow(w *graven.View, entries []graven.Entry, do func(i int, row []Member) error) error {
+func (t *Table) EachRow(w *ledger.View, entries []ledger.Entry, do func(i int, row []Member) error) error {
 	row, quick, check := make([]Member, len(t.Columns)), t.newQuickDecoder(), t.newKeyCheck()
 	return LedgerError(w.ReadValues(entries, func(i int, text []byte) error {
 		if !quick.decode(row, text) {
@@ -189,7 +189,7 @@ func (t *Table) ParseColumns(values []any, numbers []int, row []Member) (err err
 // RowsAhead reads the first rows of entries that a scan will reach soon. It stops silently at
 // one that fails: the scan may end before that row, and otherwise [Reader.Row] reports it.
 // If keep is true, the rows also enter the cache of Row.
-func (r *Reader) RowsAhead(t *Table, entries []graven.Entry, keep bool) (rows [][]Member) {
+func (r *Reader) RowsAhead(t *Table, entries []ledger.Entry, keep bool) (rows [][]Member) {
 	w, ok := r.View.(stored)
 	if !ok {
 		return nil

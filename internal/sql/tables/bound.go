@@ -4,25 +4,25 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/sql/sqlstate"
 )
 
-// Bindings is a view that knows the bindings of tables, as [graven.View] does.
+// Bindings is a view that knows the bindings of tables, as [ledger.View] does.
 type Bindings interface {
-	TableBinding(name string, numbers ...int64) (graven.Bound, error)
+	TableBinding(name string, numbers ...int64) (ledger.Bound, error)
 }
 
 // Numbers returns all that the table has had, the oldest first.
 func (t *Table) Numbers() []int64 { return append(slices.Clone(t.Earlier), t.Number) }
 
 // BindingOf returns the binding of a table. It has no scope if there is none, or the view does not know.
-func BindingOf(w View, t *Table) (graven.Bound, error) {
+func BindingOf(w View, t *Table) (ledger.Bound, error) {
 	known, is := w.(Bindings)
 	if !is || t.Temporary() {
-		return graven.Bound{}, nil
+		return ledger.Bound{}, nil
 	}
 	b, err := known.TableBinding(t.Name)
 	if err == nil && b.Scope.Kind != retention.OfTable { // it may keep that of an earlier name
@@ -32,7 +32,7 @@ func BindingOf(w View, t *Table) (graven.Bound, error) {
 }
 
 // Bind gives t the class and the subject column of a binding. It leaves what a statement has changed since was.
-func (t *Table) Bind(was *Table, b graven.Bound) {
+func (t *Table) Bind(was *Table, b ledger.Bound) {
 	if b.Encrypted && t.Class == was.Class {
 		t.SetClass(b.Class)
 	}
@@ -43,7 +43,7 @@ func (t *Table) Bind(was *Table, b graven.Bound) {
 
 // Misfit returns an error if the table's rows would not be stored as a binding demands. The vault refuses them too, but
 // only after large ones have reached its disk.
-func (t *Table) Misfit(b graven.Bound) error {
+func (t *Table) Misfit(b ledger.Bound) error {
 	var has string
 	var hint notice.Notice
 	switch subject := t.ByNumber(t.Subject); {

@@ -6,7 +6,7 @@ import (
 	"sort"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 )
 
 // A chunk can hold the keys that its rows have in the table or in a plain index, as if they were a column. Such a
@@ -28,7 +28,7 @@ func (v *Vector) search(key []byte) int {
 }
 
 // rowKeys returns the vector of the keys of rows.
-func rowKeys(entries []graven.Entry) *Vector {
+func rowKeys(entries []ledger.Entry) *Vector {
 	v := &Vector{words: make([]uint64, len(entries)), ends: make([]int, len(entries)+1)}
 	var text []byte
 	for i := range entries {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/ledger"
 )
 
 // Range asks for the rows that a span of the primary key or of a plain index names, in the order of those keys.
@@ -49,7 +49,7 @@ func (c *Columns) Missed(q *Range, rows int) { c.spentOn(q.Table).Add(int64(q.co
 // Pays reports whether a range is worth reading from chunks. That is so if the missing chunks cost less than this range,
 // or than the earlier ones together. rows and total are the sizes of the range and of its table. A scan that may end
 // early should first read after rows without chunks, which bounds what it can lose.
-func (c *Columns) Pays(w *graven.View, q *Range, rows, total int) (after int, pays bool) {
+func (c *Columns) Pays(w *ledger.View, q *Range, rows, total int) (after int, pays bool) {
 	old := c.findAt(q.Table, w.Seq())
 	missing, sampled, size := total, 1, 8*len(q.Places)
 	for _, chunk := range old.chunks {
@@ -75,7 +75,7 @@ var errRangeTooLarge = errors.New("the chunks of a range do not fit into memory"
 
 // Rows yields the rows of a range from the chunks of the whole table, in batches whose memory it reuses. An error is the
 // last that it yields. Its cause may be a row outside the range, so the caller should then use the index.
-func (c *Columns) Rows(ctx context.Context, w *graven.View, q *Range) iter.Seq2[[]ChunkRow, error] {
+func (c *Columns) Rows(ctx context.Context, w *ledger.View, q *Range) iter.Seq2[[]ChunkRow, error] {
 	return func(yield func([]ChunkRow, error) bool) {
 		c.spentOn(q.Table).Store(0)
 		prefix, place := q.Table.RowPrefix(0), KeyPlace(q.Table, q.Index)

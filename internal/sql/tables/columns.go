@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/engine/ledger"
 )
 
 // Chunk is some columns of all rows in a range of keys. It does not change.
@@ -111,7 +111,7 @@ type keptTable struct {
 
 // Chunks yields the columns at some places for the rows of a range, in key order. An error is
 // the last that it yields.
-func (c *Columns) Chunks(w *graven.View, t *Table, keys Span, places []int) iter.Seq2[*Chunk, error] {
+func (c *Columns) Chunks(w *ledger.View, t *Table, keys Span, places []int) iter.Seq2[*Chunk, error] {
 	if prefix := t.RowPrefix(0); !bytes.Equal(keys.From, prefix) || !bytes.Equal(keys.To, After(prefix)) {
 		return c.read(w, t, keys, places)
 	}
@@ -137,7 +137,7 @@ func (c *Columns) Chunks(w *graven.View, t *Table, keys Span, places []int) iter
 }
 
 // refresh yields the kept chunks that are valid in a view, and reads the ranges between them.
-func (c *Columns) refresh(w *graven.View, old *keptTable, keys Span, places []int) iter.Seq2[*Chunk, error] {
+func (c *Columns) refresh(w *ledger.View, old *keptTable, keys Span, places []int) iter.Seq2[*Chunk, error] {
 	return func(yield func(*Chunk, error) bool) {
 		from, wanted := keys.From, old.with(places, c.maxBytes())
 		readTo := func(to []byte) bool {
@@ -193,7 +193,7 @@ func (k *keptTable) with(places []int, maxBytes int) []int {
 }
 
 // read reads a range from the ledger.
-func (c *Columns) read(w *graven.View, t *Table, keys Span, places []int) iter.Seq2[*Chunk, error] {
+func (c *Columns) read(w *ledger.View, t *Table, keys Span, places []int) iter.Seq2[*Chunk, error] {
 	return InBatches(w, keys, c.chunkRows(), func(b Batch) (*Chunk, error) {
 		chunk := &Chunk{Rows: len(b.Entries), Vectors: make([]*Vector, IDPlace(t)+1), keys: b.Span, seq: w.Seq()}
 		var builders []builder

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/sql/scratch"
 	"graven/internal/sql/sqlstate"
@@ -25,8 +25,8 @@ type Outlet interface {
 	Context() context.Context // of the statement that runs
 	Limits() Limits
 	Newest() View
-	Stage(ctx context.Context, value []byte) (graven.Content, error)
-	Commit(ctx context.Context, tx *graven.Tx) (seq uint64, err error)
+	Stage(ctx context.Context, value []byte) (vault.Content, error)
+	Commit(ctx context.Context, tx *vault.Tx) (seq uint64, err error)
 	// TempFile creates an encrypted file that does not outlast the process. On a full disk, it fails with [sqlstate.DiskFull].
 	TempFile() (scratch.File, error)
 }
@@ -41,7 +41,7 @@ type Limits struct {
 
 // DefaultLimits leave some space in the last record for definitions and conditions.
 func DefaultLimits() Limits {
-	return Limits{Keys: record.MaxOps - 2000, Bytes: graven.MaxInline * 3 / 4, BatchKeys: 8192, BatchBytes: 4 << 20, HoldBytes: 8 << 20, SortBytes: 48 << 20}
+	return Limits{Keys: record.MaxOps - 2000, Bytes: vault.MaxInline * 3 / 4, BatchKeys: 8192, BatchBytes: 4 << 20, HoldBytes: 8 << 20, SortBytes: 48 << 20}
 }
 
 func (r *Reader) limits() Limits {

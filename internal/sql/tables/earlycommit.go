@@ -9,7 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -96,7 +98,7 @@ func (r *Reader) ownedWrites() iter.Seq2[keyed, error] {
 }
 
 func commitBatch(ctx context.Context, out Outlet, batch []keyed) error {
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.Grow(len(batch))
 	tx.In(record.SpaceSQL)
 	var key []byte
@@ -106,13 +108,13 @@ func commitBatch(ctx context.Context, out Outlet, batch []keyed) error {
 			return err
 		}
 		key = append(key[:0], k.key...)
-		tx.Put(key, c, graven.PutOptions{})
+		tx.Put(key, c, vault.PutOptions{})
 	}
 	_, err := out.Commit(ctx, tx)
 	return err
 }
 
-// conditions is the part of a [graven.Tx] that takes conditions.
+// conditions is the part of a [vault.Tx] that takes conditions.
 type conditions interface {
 	In(space byte)
 	Require(key []byte, c record.Cond)
@@ -150,7 +152,7 @@ func (p *precheck) Require(key []byte, c record.Cond) {
 	}
 	e, err := p.view.Get(key)
 	switch {
-	case err != nil && !errors.Is(err, graven.ErrNotFound):
+	case err != nil && !errors.Is(err, base.ErrNotFound):
 		p.err = err
 	case (err != nil) != (c.Kind == record.Absent), c.Kind == record.AtSeq && e.Seq != c.Seq:
 		p.conflict(key)
@@ -166,7 +168,7 @@ func (p *precheck) RequireUnchanged(from, to []byte, since uint64) {
 		return
 	}
 	now, _ := OnlyChanged(p.view, then)
-	for e, err := range now.List(graven.Query{From: from, To: to, Deleted: true}) {
+	for e, err := range now.List(ledger.Query{From: from, To: to, Deleted: true}) {
 		if p.err = err; err == nil && e.Seq > since {
 			p.conflict(e.Key)
 		}
@@ -177,5 +179,5 @@ func (p *precheck) RequireUnchanged(from, to []byte, since uint64) {
 }
 
 func (p *precheck) conflict(key []byte) {
-	p.err = &graven.ConflictError{Key: strconv.Quote(string(key)), Wanted: "no change", Found: "another version"}
+	p.err = &base.ConflictError{Key: strconv.Quote(string(key)), Wanted: "no change", Found: "another version"}
 }

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/subjects"
 	"graven/internal/sql/sqlstate"
@@ -67,12 +68,12 @@ func (t *Table) EncryptionOptions(quote func(string) string) (list []string) {
 type secret struct{ class, subject string }
 
 // Stager turns a value into one for a transaction of the default class.
-type Stager func(ctx context.Context, value []byte) (graven.Content, error)
+type Stager func(ctx context.Context, value []byte) (vault.Content, error)
 
 // content returns the value of a write. An encrypted row of any size stays in memory until the vault encrypts it.
-func (w *Write) content(ctx context.Context, stage Stager) (graven.Content, error) {
+func (w *Write) content(ctx context.Context, stage Stager) (vault.Content, error) {
 	if w.secret != nil {
-		return graven.Bytes(w.Text).Encrypted(w.secret.class, w.secret.subject), nil
+		return vault.Bytes(w.Text).Encrypted(w.secret.class, w.secret.subject), nil
 	}
 	return stage(ctx, w.Text)
 }
@@ -127,7 +128,7 @@ func Erasure(err error) *retention.ErasedError {
 }
 
 // LeaveOut is told of each erased row that a pass over a table skips. Its error ends the pass.
-type LeaveOut func(t *Table, row *graven.Entry, by *retention.ErasedError) error
+type LeaveOut func(t *Table, row *ledger.Entry, by *retention.ErasedError) error
 
 // RowError names the table instead of the stored key if a row cannot be read for lack of its data key.
 func (t *Table) RowError(err error) error {

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
@@ -82,7 +82,7 @@ func (l *IndexEntries) Sort() (duplicate int) {
 
 // MissingEntries returns the entries that an index on plain columns lacks for some rows. Writers
 // have maintained the index since the record began, so only later rows can have their entry.
-func (t *Table) MissingEntries(w *graven.View, x *Index, rows []graven.Entry, began uint64) (*IndexEntries, error) {
+func (t *Table) MissingEntries(w *ledger.View, x *Index, rows []ledger.Entry, began uint64) (*IndexEntries, error) {
 	l, values := t.NewIndexEntries(x), make([]any, len(t.Columns))
 	l.list, l.bytes = make([]packedEntry, 0, len(rows)), make([]byte, 0, 32*len(rows))
 	room, rowPrefix := slices.Grow(t.RowPrefix(x.Number), MaxKey), len(t.RowPrefix(0))

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -112,7 +112,7 @@ func (r *Reader) Peek(key []byte) (Item, bool, error) {
 		return Item{Key: key, Own: w}, !w.Deleted, nil
 	}
 	e, err := r.View.Get(key)
-	if err != nil && !errors.Is(err, graven.ErrNotFound) {
+	if err != nil && !errors.Is(err, base.ErrNotFound) {
 		return Item{}, false, LedgerError(err)
 	}
 	return Item{Key: key, Entry: e}, err == nil, nil
@@ -136,10 +136,10 @@ func (r *Reader) Abandon(t *Table) error {
 			continue
 		}
 		if r.Exact { // the key was read at an earlier position, which the range does not cover
-			if e, err := r.View.Get([]byte(key)); err != nil && !errors.Is(err, graven.ErrNotFound) {
+			if e, err := r.View.Get([]byte(key)); err != nil && !errors.Is(err, base.ErrNotFound) {
 				return LedgerError(err)
 			} else if e.Seq != seq {
-				return LedgerError(graven.ErrConflict)
+				return LedgerError(base.ErrConflict)
 			}
 		}
 		r.log(key)

@@ -3,7 +3,7 @@ package tables
 import (
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 )
 
 // gaps are ranges in which no key was ever written, at one position. An insert must find its key
@@ -42,7 +42,7 @@ func (g *gaps) add(s Span) {
 }
 
 // absent notes that a view has no value for a key.
-func (s *seen) absent(w *graven.View, key []byte) {
+func (s *seen) absent(w *ledger.View, key []byte) {
 	s.mu.Lock()
 	search := s.gaps.miss()
 	s.mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"iter"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql/scratch"
 	"graven/internal/sql/types"
@@ -64,15 +65,15 @@ func (r *Reader) runs() scratch.Snapshot {
 
 // entry has neither a record nor a version number. In place of the hash it has the value's offset, and the number of
 // the file, which identify the value just as well for the cache of rows.
-func (o *overlay) entry(it scratch.Item) graven.Entry {
-	e := graven.Entry{Key: []byte(it.Key), Live: true, Size: uint64(it.Value.Size) - uint64(it.Note)}
+func (o *overlay) entry(it scratch.Item) ledger.Entry {
+	e := ledger.Entry{Key: []byte(it.Key), Live: true, Size: uint64(it.Value.Size) - uint64(it.Note)}
 	binary.BigEndian.PutUint64(e.Value[:], cache.Spread(uint64(it.Value.At)))
 	binary.BigEndian.PutUint64(e.Value[8:], uint64(it.Value.At))
 	binary.BigEndian.PutUint64(e.Value[16:], o.store.ID())
 	return e
 }
 
-func (o *overlay) Bytes(e graven.Entry) ([]byte, error) {
+func (o *overlay) Bytes(e ledger.Entry) ([]byte, error) {
 	if e.N != 0 {
 		return o.View.Bytes(e)
 	}
@@ -80,24 +81,24 @@ func (o *overlay) Bytes(e graven.Entry) ([]byte, error) {
 	return b, scratchError(err)
 }
 
-func (o *overlay) Get(key []byte) (graven.Entry, error) {
+func (o *overlay) Get(key []byte) (ledger.Entry, error) {
 	if !holds(o.owned, key) {
 		return o.View.Get(key)
 	}
 	it, found, err := o.store.Get(o.runs, string(key))
 	switch {
 	case err != nil:
-		return graven.Entry{}, scratchError(err)
+		return ledger.Entry{}, scratchError(err)
 	case found && !it.Deleted:
 		return o.entry(it), nil
 	case found || holds(o.reserved, key):
-		return graven.Entry{}, graven.ErrNotFound
+		return ledger.Entry{}, base.ErrNotFound
 	}
 	return o.View.Get(key)
 }
 
 // List relies on every range being within one index or within the catalogue. It has no deleted keys of the scratch file.
-func (o *overlay) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+func (o *overlay) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	if len(q.Prefix) > 0 && holds(o.owned, q.Prefix) {
 		q.Prefix, q.From, q.To = nil, q.Prefix, After(q.Prefix)
 	}
@@ -106,9 +107,9 @@ func (o *overlay) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 	}
 	limit := q.Limit
 	q.Limit = 0
-	return func(yield func(graven.Entry, error) bool) {
+	return func(yield func(ledger.Entry, error) bool) {
 		n := 0
-		give := func(e graven.Entry, err error) bool { n++; return yield(e, err) && err == nil && n != limit }
+		give := func(e ledger.Entry, err error) bool { n++; return yield(e, err) && err == nil && n != limit }
 		scan := o.store.Scan(o.runs, string(q.From), string(q.To), q.Reverse)
 		own, more := scan.Next()
 		giveOwn := func() bool {
@@ -135,7 +136,7 @@ func (o *overlay) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 			}
 		}
 		if err := scan.Err(); err != nil {
-			give(graven.Entry{}, scratchError(err))
+			give(ledger.Entry{}, scratchError(err))
 		}
 	}
 }

@@ -8,8 +8,11 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/sql/scratch"
 	"graven/internal/sql/sqlstate"
 )
@@ -135,7 +138,7 @@ func (r *Reader) set(key string, w *Write) {
 // Item is a key that has a value.
 type Item struct {
 	Key   []byte
-	Entry graven.Entry
+	Entry ledger.Entry
 	Own   *Write // nil: the ledger has it
 }
 
@@ -196,7 +199,7 @@ func (r *Reader) Scan(from, to []byte, reverse bool) iter.Seq2[Item, error] {
 			yield(Item{}, refused)
 			return
 		}
-		for e, err := range view.List(graven.Query{From: from, To: to, Reverse: reverse}) {
+		for e, err := range view.List(ledger.Query{From: from, To: to, Reverse: reverse}) {
 			if !yield(Item{Key: e.Key, Entry: e}, LedgerError(err)) {
 				return
 			}
@@ -210,15 +213,15 @@ func (r *Reader) Scan(from, to []byte, reverse bool) iter.Seq2[Item, error] {
 
 // Walk is scan for who asks for one key after the other. came hears of the entries of the ledger some time before they
 // are given; it may be nil.
-func (r *Reader) Walk(from, to []byte, reverse bool, came func([]graven.Entry) error) (next func() (Item, error, bool), stop func()) {
+func (r *Reader) Walk(from, to []byte, reverse bool, came func([]ledger.Entry) error) (next func() (Item, error, bool), stop func()) {
 	if r.Wrote(from, to) {
 		return iter.Pull2(r.Scan(from, to, reverse))
 	}
 	if r.Watched {
 		r.Read(from, to)
 	}
-	q := graven.Query{From: from, To: to, Reverse: reverse, Limit: 256} // as many as the index looks up at a time
-	var ahead []graven.Entry
+	q := ledger.Query{From: from, To: to, Reverse: reverse, Limit: 256} // as many as the index looks up at a time
+	var ahead []ledger.Entry
 	at, more, view := 0, true, r.View
 	return func() (Item, error, bool) {
 		if r.refused != nil {
@@ -297,7 +300,7 @@ func (r *Reader) put(key []byte, w *Write) error {
 
 // AddTo adds to tx what the ledger is to commit: all writes, on condition that nothing changed which was read. The writes
 // under reserved numbers are committed here, unless it is already certain that tx will fail.
-func (r *Reader) AddTo(ctx context.Context, tx *graven.Tx, stage Stager) error {
+func (r *Reader) AddTo(ctx context.Context, tx *vault.Tx, stage Stager) error {
 	if err := r.finishEarly(); err != nil {
 		return err
 	}
@@ -327,14 +330,14 @@ func (r *Reader) AddTo(ctx context.Context, tx *graven.Tx, stage Stager) error {
 			cond = nil
 		}
 		if w.Deleted {
-			tx.Delete([]byte(key), graven.DeleteOptions{If: cond})
+			tx.Delete([]byte(key), vault.DeleteOptions{If: cond})
 			continue
 		}
 		c, err := w.content(ctx, stage)
 		if err != nil {
 			return LedgerError(err)
 		}
-		tx.Put([]byte(key), c, graven.PutOptions{If: cond})
+		tx.Put([]byte(key), c, vault.PutOptions{If: cond})
 	}
 	return nil
 }
@@ -363,27 +366,27 @@ func LedgerError(err error) error {
 		return nil
 	case errors.As(err, new(*sqlstate.Error)):
 		return err
-	case errors.Is(err, graven.ErrConflict):
+	case errors.Is(err, base.ErrConflict):
 		e := sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to concurrent update")
 		e.Detail, e.Hint, e.Cause = err.Error(), "The transaction might succeed if retried.", err
 		return e
-	case errors.Is(err, graven.ErrErased), errors.Is(err, graven.ErrNoKey), errors.Is(err, graven.ErrClock):
+	case errors.Is(err, retention.ErrErased), errors.Is(err, retention.ErrNoKey), errors.Is(err, retention.ErrClock):
 		code = sqlstate.NotInState
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		code = sqlstate.DataCorrupted
-	case errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrFull):
 		code = sqlstate.DiskFull
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		code = sqlstate.InsufficientPrivilege
-	case errors.Is(err, graven.ErrReadOnly):
+	case errors.Is(err, base.ErrReadOnly):
 		code = sqlstate.ReadOnlyTransaction
-	case errors.Is(err, graven.ErrUnknown):
+	case errors.Is(err, base.ErrUnknown):
 		code = sqlstate.Unknown
-	case errors.Is(err, graven.ErrLimit):
+	case errors.Is(err, base.ErrLimit):
 		code = sqlstate.LimitExceeded
-	case errors.Is(err, graven.ErrClosed):
+	case errors.Is(err, base.ErrClosed):
 		code = sqlstate.Shutdown
-	case errors.Is(err, graven.ErrBusy):
+	case errors.Is(err, base.ErrBusy):
 		code = "57P03" // cannot_connect_now: nothing was done, and another try or another node may succeed
 	default:
 		code = sqlstate.Internal

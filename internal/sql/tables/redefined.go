@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 )
 
 // A catalogue is derived from an earlier one by reading only the keys that differ. The two share all other definitions.
@@ -79,7 +79,7 @@ func (c *Catalog) Advanced(since uint64, w View) *Catalog {
 	}
 	var keys []string
 	from, to := CatalogKeys()
-	for e, err := range now.ListChanged(then, graven.Query{From: from, To: to, Deleted: true}) {
+	for e, err := range now.ListChanged(then, ledger.Query{From: from, To: to, Deleted: true}) {
 		if err != nil {
 			return nil
 		}

@@ -7,7 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -165,7 +166,7 @@ func (res *reserving) committed(key string) ([]byte, error) {
 		return nil, err
 	}
 	if it.Entry.Seq != res.reader.required(key) { // another transaction may have used the same numbers
-		return nil, LedgerError(&graven.ConflictError{Key: strconv.Quote(key), Wanted: "no change", Found: "another definition"})
+		return nil, LedgerError(&base.ConflictError{Key: strconv.Quote(key), Wanted: "no change", Found: "another definition"})
 	}
 	if !there {
 		return nil, nil
@@ -193,14 +194,14 @@ func (res *reserving) addIndexes(key string, used map[int64]int64) error {
 }
 
 func (res *reserving) commit() error {
-	r, tx := res.reader, &graven.Tx{}
+	r, tx := res.reader, &vault.Tx{}
 	tx.In(record.SpaceSQL)
 	for _, key := range slices.Sorted(maps.Keys(res.documents)) {
 		content, err := (&Write{Text: res.documents[key]}).content(r.Outlet.Context(), r.Outlet.Stage)
 		if err != nil {
 			return LedgerError(err)
 		}
-		tx.Put([]byte(key), content, graven.PutOptions{If: condition(r.required(key))})
+		tx.Put([]byte(key), content, vault.PutOptions{If: condition(r.required(key))})
 	}
 	// A crash before this commit leaves nothing. A crash after it leaves numbers that no table or index will ever have.
 	seq, err := r.Outlet.Commit(r.Outlet.Context(), tx)

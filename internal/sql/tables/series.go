@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -26,7 +26,7 @@ type keyValue struct {
 
 // Cut returns the writes since the last cut as a transaction, which can commit only after the part before it. It returns
 // nil if they cannot be such a part, and the series must then end.
-func (s *Series) Cut(ctx context.Context, r *Reader, stage Stager) *graven.Tx {
+func (s *Series) Cut(ctx context.Context, r *Reader, stage Stager) *vault.Tx {
 	keys, ok := s.changed(r)
 	if !ok || r.Readmit() != nil {
 		return nil
@@ -36,7 +36,7 @@ func (s *Series) Cut(ctx context.Context, r *Reader, stage Stager) *graven.Tx {
 	} else if !slices.ContainsFunc(s.last, func(key string) bool { _, found := slices.BinarySearch(keys, key); return found }) {
 		return nil
 	}
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	tx.Grow(len(keys) + len(r.Points))
 	tx.In(record.SpaceSQL)
 	for _, key := range slices.Sorted(maps.Keys(r.Points)) {
@@ -48,14 +48,14 @@ func (s *Series) Cut(ctx context.Context, r *Reader, stage Stager) *graven.Tx {
 	for _, key := range keys {
 		w, cond := r.Writes[key], s.condition(r, key)
 		if s.sent[key] = w; w.Deleted {
-			tx.Delete([]byte(key), graven.DeleteOptions{If: cond})
+			tx.Delete([]byte(key), vault.DeleteOptions{If: cond})
 			continue
 		}
 		c, err := w.content(ctx, stage)
 		if err != nil {
 			return nil
 		}
-		tx.Put([]byte(key), c, graven.PutOptions{If: cond})
+		tx.Put([]byte(key), c, vault.PutOptions{If: cond})
 		if kv := (keyValue{key, c.ID()}); !s.seen[kv] {
 			s.seen[kv], s.last = true, append(s.last, key)
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/types"
@@ -154,7 +154,7 @@ func (t *Table) Remembered(it *Item) ([]Member, bool) {
 }
 
 // remember keeps a row that was checked.
-func (t *Table) remember(key []byte, e *graven.Entry, row []Member) {
+func (t *Table) remember(key []byte, e *ledger.Entry, row []Member) {
 	if t.Encrypted() {
 		return
 	}

@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 )
@@ -16,25 +18,25 @@ import (
 // View is a vault at one position, and a space of its keys: all that SQL reads. What it gives may be the ledger's own
 // file, or proven by a server that nobody has to trust.
 //
-// Errors are those of package graven: [graven.ErrNotFound] for a key without a value.
+// Errors are those of package graven: [base.ErrNotFound] for a key without a value.
 type View interface {
 	// Seq is the newest record that is visible.
 	Seq() uint64
-	// In is the same position in another space; [graven.Vault.View] has that of users' keys.
+	// In is the same position in another space; [vault.Vault.View] has that of users' keys.
 	In(space byte) View
 	At(seq uint64) (View, error)
 	AtTime(t time.Time) (View, error)
 
-	Get(key []byte) (graven.Entry, error)
-	List(q graven.Query) iter.Seq2[graven.Entry, error]
-	History(key []byte) iter.Seq2[graven.Entry, error]
+	Get(key []byte) (ledger.Entry, error)
+	List(q ledger.Query) iter.Seq2[ledger.Entry, error]
+	History(key []byte) iter.Seq2[ledger.Entry, error]
 	// Bytes reads the value of an entry that this view gave.
-	Bytes(e graven.Entry) ([]byte, error)
+	Bytes(e ledger.Entry) ([]byte, error)
 	// Record is a line of the log.
 	Record(seq uint64) ([]byte, error)
 
 	ProveKey(key []byte) ([]byte, error)
-	ProveList(q graven.Query) ([]byte, error)
+	ProveList(q ledger.Query) ([]byte, error)
 }
 
 // Ahead is a View that is far away: it wants to know which keys are asked for soon, to fetch many at a time.
@@ -46,9 +48,9 @@ type LogScanner interface {
 	ScanLog(first, last uint64, reverse bool) iter.Seq2[[]byte, error]
 }
 
-// Indexed is a View that finds records in the vault's indexes; see [graven.View.Candidates].
+// Indexed is a View that finds records in the vault's indexes; see [ledger.View.Candidates].
 type Indexed interface {
-	Candidates(ctx context.Context, q graven.RecordQuery) iter.Seq2[uint64, error]
+	Candidates(ctx context.Context, q ledger.RecordQuery) iter.Seq2[uint64, error]
 }
 
 // WriteLister is a View that is far away, and for which a list of the past costs more than a few records.
@@ -60,13 +62,13 @@ type WriteLister interface {
 
 // stored is a view of a vault of this process.
 type stored struct {
-	*graven.View
+	*ledger.View
 	seen *seen // nil: nothing is remembered
 	sql  bool  // it is the space of SQL
 }
 
 // Stored returns a view of a vault of this process as a [View].
-func Stored(w *graven.View) View { return stored{View: w} }
+func Stored(w *ledger.View) View { return stored{View: w} }
 
 // A Memo remembers the lookups at the newest position of one vault, and columns of its tables. The zero value is
 // ready, and safe for concurrent use.
@@ -79,7 +81,7 @@ type Memo struct {
 type seen struct {
 	seq  uint64
 	mu   sync.RWMutex
-	keys map[string]graven.Entry // guarded by mu
+	keys map[string]ledger.Entry // guarded by mu
 	gaps gaps                    // guarded by mu
 }
 
@@ -94,7 +96,7 @@ func (m *Memo) Wrap(v View) View {
 		if w.seen != nil && w.seen.seq == w.Seq() {
 			return w
 		}
-		now := &seen{seq: w.Seq(), keys: map[string]graven.Entry{}}
+		now := &seen{seq: w.Seq(), keys: map[string]ledger.Entry{}}
 		if m.seen.CompareAndSwap(w.seen, now) {
 			w.seen = now
 			return w
@@ -102,7 +104,7 @@ func (m *Memo) Wrap(v View) View {
 	}
 }
 
-func (w stored) Get(key []byte) (graven.Entry, error) {
+func (w stored) Get(key []byte) (ledger.Entry, error) {
 	if w.seen == nil || !w.sql {
 		return w.View.Get(key)
 	}
@@ -114,10 +116,10 @@ func (w stored) Get(key []byte) (graven.Entry, error) {
 		return e, nil
 	}
 	if absent {
-		return e, graven.ErrNotFound
+		return e, base.ErrNotFound
 	}
 	e, err := w.View.Get(key)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		w.seen.absent(w.View, key)
 	}
 	if err == nil {
@@ -146,7 +148,11 @@ func (w stored) AtTime(t time.Time) (View, error) {
 	return stored{past, nil, w.sql}, err
 }
 
-func (w stored) Bytes(e graven.Entry) ([]byte, error) {
+func (w stored) ProveKey(key []byte) ([]byte, error) { return prove.Key(w.View, key) }
+
+func (w stored) ProveList(q ledger.Query) ([]byte, error) { return prove.List(w.View, q) }
+
+func (w stored) Bytes(e ledger.Entry) ([]byte, error) {
 	v, err := w.Value(e)
 	if err != nil {
 		return nil, err
@@ -164,7 +170,7 @@ func (w stored) OpBytes(seq uint64, _ int, op *record.Op) ([]byte, error) {
 }
 
 // ValueKey returns the key of an encrypted value, or nil.
-func (w stored) ValueKey(e graven.Entry) (*encryption.ValueKey, error) {
+func (w stored) ValueKey(e ledger.Entry) (*encryption.ValueKey, error) {
 	v, err := w.Value(e)
 	if err != nil {
 		return nil, err
@@ -186,10 +192,10 @@ func OnlyChanged(a, b View) (View, View) {
 // changed is a view that lists only the keys written between its position and another.
 type changed struct {
 	stored
-	other *graven.View
+	other *ledger.View
 }
 
-func (w changed) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+func (w changed) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	return w.ListChanged(w.other, q)
 }
 
@@ -199,6 +205,6 @@ func CountRows(v View, t *Table) (rows int64, known bool) {
 	if !local || t.Temporary() {
 		return 0, false
 	}
-	n, err := w.Estimate(graven.Query{Prefix: t.RowPrefix(0)})
+	n, err := w.Estimate(ledger.Query{Prefix: t.RowPrefix(0)})
 	return int64(n), err == nil // whatever is damaged fails the statement that reads it
 }

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 )
 
 // plainView is both a ledger and the model of what a reader sees.
@@ -20,24 +21,24 @@ type plainView struct {
 
 func (v plainView) In(byte) View { return v }
 
-func (v plainView) Bytes(e graven.Entry) ([]byte, error) { return []byte(v.values[string(e.Key)]), nil }
+func (v plainView) Bytes(e ledger.Entry) ([]byte, error) { return []byte(v.values[string(e.Key)]), nil }
 
-func (v plainView) Get(key []byte) (graven.Entry, error) {
+func (v plainView) Get(key []byte) (ledger.Entry, error) {
 	if v.values[string(key)] == "" {
-		return graven.Entry{}, graven.ErrNotFound
+		return ledger.Entry{}, base.ErrNotFound
 	}
-	return graven.Entry{Key: key, Seq: 1}, nil
+	return ledger.Entry{Key: key, Seq: 1}, nil
 }
 
-func (v plainView) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+func (v plainView) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	keys := slices.Sorted(maps.Keys(v.values))
 	if q.Reverse {
 		slices.Reverse(keys)
 	}
-	return func(yield func(graven.Entry, error) bool) {
+	return func(yield func(ledger.Entry, error) bool) {
 		for _, key := range keys {
 			wanted := v.values[key] != "" && Span{q.From, q.To}.has([]byte(key))
-			if wanted && !yield(graven.Entry{Key: []byte(key), Seq: 1}, nil) {
+			if wanted && !yield(ledger.Entry{Key: []byte(key), Seq: 1}, nil) {
 				return
 			}
 		}
@@ -50,19 +51,19 @@ func TestWritesAgainstAModel(t *testing.T) {
 		g := rand.New(rand.NewPCG(seed, 1))
 		key := func() []byte { return fmt.Appendf(nil, "k%d", g.IntN(5+40*int(seed))) }
 		bound := func() []byte { return [][]byte{nil, key(), key()}[g.IntN(3)] }
-		ledger, writes := map[string]string{}, map[string]string{} // "" is a deletion
+		l, writes := map[string]string{}, map[string]string{} // "" is a deletion
 		for range 10 * seed {
-			ledger[string(key())] = "committed"
+			l[string(key())] = "committed"
 		}
 		open := func(r *Reader, writes map[string]string) (finish func()) {
-			seen := maps.Clone(ledger)
+			seen := maps.Clone(l)
 			maps.Copy(seen, writes)
 			text := func(it Item) string { b, _ := r.Text(it); return string(b) }
 			k := key()
 			if it, there, _ := r.Get(k); there != (seen[string(k)] != "") || text(it) != seen[string(k)] {
 				t.Fatalf("seed %d: %s is %q, expected %q", seed, k, text(it), seen[string(k)])
 			}
-			q := graven.Query{From: bound(), To: bound(), Reverse: g.IntN(2) == 0}
+			q := ledger.Query{From: bound(), To: bound(), Reverse: g.IntN(2) == 0}
 			own := slices.DeleteFunc(slices.Sorted(maps.Keys(writes)), func(k string) bool { return !Span{q.From, q.To}.has([]byte(k)) })
 			if got := r.Own(q.From, q.To); !slices.Equal(got, own) || r.Wrote(q.From, q.To) != (len(own) > 0) {
 				t.Fatalf("seed %d: the writes from %q to %q are %q, expected %q", seed, q.From, q.To, got, own)
@@ -81,7 +82,7 @@ func TestWritesAgainstAModel(t *testing.T) {
 				}
 			}
 		}
-		r := NewReader(plainView{values: ledger}, true)
+		r := NewReader(plainView{values: l}, true)
 		var marks []map[string]string
 		var waiting []func()
 		for step := range 1000 {

@@ -19,7 +19,8 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
@@ -38,8 +39,8 @@ type item struct {
 func (it item) size() int64 { return int64(len(it.key) + len(it.value) + 96) }
 
 // entry has no Seq, because no record wrote it. A transaction's conditions then say that the ledger lacks the key, which is true.
-func (it item) entry() graven.Entry {
-	return graven.Entry{Key: []byte(it.key), N: 1, Live: true, Value: it.id, Size: uint64(len(it.value))}
+func (it item) entry() ledger.Entry {
+	return ledger.Entry{Key: []byte(it.key), N: 1, Live: true, Value: it.id, Size: uint64(len(it.value))}
 }
 
 // Store is the temporary keys of a session at one moment. It never changes. The zero value is empty.
@@ -130,25 +131,25 @@ func (v view) In(space byte) tables.View {
 }
 
 // Layers implements [tables.Layered].
-func (v view) Layers() (ledger tables.View, temporary []string) {
+func (v view) Layers() (l tables.View, temporary []string) {
 	from, to := tables.CatalogKeys()
-	for e := range v.own(graven.Query{From: from, To: to}) {
+	for e := range v.own(ledger.Query{From: from, To: to}) {
 		temporary = append(temporary, string(e.Key))
 	}
 	return v.View, temporary
 }
 
-func (v view) Get(key []byte) (graven.Entry, error) {
+func (v view) Get(key []byte) (ledger.Entry, error) {
 	if !tables.IsTemporary(key) {
 		return v.View.Get(key)
 	}
 	if it, ok := v.store.tree.Get(item{key: string(key)}); ok {
 		return it.entry(), nil
 	}
-	return graven.Entry{}, graven.ErrNotFound
+	return ledger.Entry{}, base.ErrNotFound
 }
 
-func (v view) Bytes(e graven.Entry) ([]byte, error) {
+func (v view) Bytes(e ledger.Entry) ([]byte, error) {
 	if it, ok := v.store.tree.Get(item{key: string(e.Key)}); ok {
 		return it.value, nil
 	}
@@ -156,7 +157,7 @@ func (v view) Bytes(e graven.Entry) ([]byte, error) {
 }
 
 // List takes a range within one table, or within the catalogue.
-func (v view) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+func (v view) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	if len(q.Prefix) > 0 && tables.IsTemporary(q.Prefix) {
 		q.From, q.To = q.Prefix, tables.After(q.Prefix)
 	}
@@ -170,9 +171,9 @@ func (v view) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 }
 
 // own lists the store's keys in a range.
-func (v view) own(q graven.Query) iter.Seq2[graven.Entry, error] {
+func (v view) own(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	from, to := item{key: string(q.From)}, item{key: string(q.To)}
-	return func(yield func(graven.Entry, error) bool) {
+	return func(yield func(ledger.Entry, error) bool) {
 		n := 0
 		give := func(it item) bool {
 			if it.key >= to.key {
@@ -190,10 +191,10 @@ func (v view) own(q graven.Query) iter.Seq2[graven.Entry, error] {
 }
 
 // catalogue lists the definitions of both the ledger and the store.
-func (v view) catalogue(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
-		var all []graven.Entry
-		for _, list := range []iter.Seq2[graven.Entry, error]{v.View.List(q), v.own(q)} {
+func (v view) catalogue(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
+		var all []ledger.Entry
+		for _, list := range []iter.Seq2[ledger.Entry, error]{v.View.List(q), v.own(q)} {
 			for e, err := range list {
 				if err != nil {
 					yield(e, err)
@@ -202,7 +203,7 @@ func (v view) catalogue(q graven.Query) iter.Seq2[graven.Entry, error] {
 				all = append(all, e)
 			}
 		}
-		slices.SortFunc(all, func(a, b graven.Entry) int { return bytes.Compare(a.Key, b.Key) })
+		slices.SortFunc(all, func(a, b ledger.Entry) int { return bytes.Compare(a.Key, b.Key) })
 		if q.Reverse {
 			slices.Reverse(all)
 		}

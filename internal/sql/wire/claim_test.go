@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql"
 	"graven/internal/sql/sqlstate"
 )
@@ -19,7 +19,7 @@ type overtaken struct {
 	before func()
 }
 
-func (o overtaken) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (o overtaken) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if tx.Actor == "alice" {
 		o.before()
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/sql"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/testkit/tally"
@@ -22,7 +22,7 @@ type stalled struct {
 	gate    chan struct{}
 }
 
-func (s stalled) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (s stalled) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	select {
 	case s.entered <- struct{}{}:
 	default:

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql/sqlstate"
 )
 
@@ -30,7 +30,7 @@ func (c *conn) expireWith(guest *Guest) (terminate context.CancelCauseFunc) {
 			return cause
 		}
 		code := sqlstate.BadAuthorization
-		if errors.Is(context.Cause(bound), graven.ErrBusy) { // another node may take the client
+		if errors.Is(context.Cause(bound), base.ErrBusy) { // another node may take the client
 			code = sqlstate.Shutdown
 		}
 		return sqlstate.New(code, "terminating connection: %v", context.Cause(bound))

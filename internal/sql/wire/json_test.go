@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql"
 	"graven/internal/sql/sqlstate"
 )
@@ -24,7 +24,7 @@ func TestJSONErrorsChangeNothing(t *testing.T) {
 	ask := func(body string) (any, error) {
 		return AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, func(n int) error {
 			if n > room {
-				return graven.ErrBusy
+				return base.ErrBusy
 			}
 			return nil
 		}, []byte(body))
@@ -142,7 +142,7 @@ func TestJSON(t *testing.T) {
 		}
 	}
 	for _, body := range []string{`{"sql": "DELETE FROM a"}`, `[{"sql": "SELECT 1"}, {"sql": "DELETE FROM a"}]`} {
-		if got := ask(body, graven.ErrDenied); got != sqlstate.InsufficientPrivilege {
+		if got := ask(body, base.ErrDenied); got != sqlstate.InsufficientPrivilege {
 			t.Errorf("%s, by who may only read: %s", body, got)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/sql"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/testkit/speed"
@@ -219,7 +220,7 @@ func TestRevokedMeanwhile(t *testing.T) {
 			}
 			asked.Add(1)
 			if revoked.Load() {
-				return graven.ErrDenied
+				return base.ErrDenied
 			}
 			return nil
 		}}, nil
@@ -267,7 +268,7 @@ func TestRevokedMeanwhile(t *testing.T) {
 // asking is a ledger that asks before it commits, as that of a server does.
 type asking struct{ sql.Vault }
 
-func (a asking) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (a asking) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if err := MayWrite(ctx); err != nil {
 		return nil, err
 	}

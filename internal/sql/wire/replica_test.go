@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/sql"
 )
 
@@ -24,7 +24,7 @@ func connectToReplica(t *testing.T, cutOff *atomic.Bool) *pgx.Conn {
 	address, _ := listenWith(t, db, Options{Enter: func(_ context.Context, _, user, _ string) (*Guest, error) {
 		return &Guest{DB: db, Actor: user, May: func(ctx context.Context, _ sql.Need) error {
 			if cutOff.Load() {
-				return graven.ErrBusy
+				return base.ErrBusy
 			}
 			return ctx.Err()
 		}}, nil

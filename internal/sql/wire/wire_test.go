@@ -20,7 +20,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/sql"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/storage/fsx"
@@ -38,7 +40,7 @@ func newDB(t testing.TB) *sql.DB {
 // openDB is newDB with a ledger around the vault.
 func openDB(t testing.TB, around func(sql.Vault) sql.Ledger) *sql.DB {
 	t.Helper()
-	store, err := graven.Create(t.Context(), graven.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: crand.Reader, Owner: "a test"}, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(t.Context(), base.Host{Disk: fsx.NewMem(), Now: time.Now, Rand: crand.Reader, Owner: "a test"}, base.CreateOptions{}, base.Options{}, scrub.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +78,7 @@ func listenWith(t testing.TB, db *sql.DB, o Options) (string, *Server) {
 			}
 			return &Guest{DB: db, Actor: user, May: func(_ context.Context, what sql.Need) error {
 				if what == sql.ToWrite && (user == "guest" || user == "leaver" && left.Swap(true)) {
-					return graven.ErrDenied
+					return base.ErrDenied
 				}
 				return nil
 			}}, nil

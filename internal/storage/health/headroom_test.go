@@ -9,8 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/health"
 	"graven/internal/testkit/retentiontest"
@@ -126,13 +131,13 @@ func TestDeleteAndDisposeOnAFullDisk(t *testing.T) {
 	f := &retentiontest.Fixture{T: t, Clock: clock}
 	host := f.Host()
 	host.Disk = monitor.Disk()
-	store, err := graven.Create(ctx, host, graven.CreateOptions{}, graven.Options{})
+	store, err := store.Create(ctx, host, base.CreateOptions{}, base.Options{}, scrub.New)
 	f.Must(err)
 	defer store.Close()
 	f.Vault, err = store.Vault(ctx, "main")
 	f.Must(err)
 	monitor.KeepHeadroom(4 << 20)
-	_, err = f.Vault.Retention().SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
+	_, err = retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
 	f.Must(err)
 	put := func(i, size int) error {
 		_, err := f.TryPut(fmt.Sprint(i), []byte(rand.Text()+strings.Repeat(rand.Text(), size/26)), "", "")
@@ -142,19 +147,19 @@ func TestDeleteAndDisposeOnAFullDisk(t *testing.T) {
 		n := untilFull(t, func(i int) error { return put(i, 1<<20) })
 		f.Must(disk.locked(func() error { disk.free = 0; return nil })) // another program takes the rest
 		for i := range n {
-			tx := &graven.Tx{}
-			tx.Delete(fmt.Append(nil, i), graven.DeleteOptions{})
+			tx := &vault.Tx{}
+			tx.Delete(fmt.Append(nil, i), vault.DeleteOptions{})
 			_, err := f.Vault.Commit(ctx, tx)
 			f.Must(err)
 		}
-		if err := put(0, 10); !errors.Is(err, graven.ErrFull) {
+		if err := put(0, 10); !errors.Is(err, base.ErrFull) {
 			t.Errorf("a put may use the headroom: %v", err)
 		}
 		useUpHalf(t, host.Disk, func() {
-			_, err = f.Vault.Retention().PlaceHold(ctx, fmt.Sprint("case", round), retention.Scope{Kind: retention.OfKey, Value: "other"}, retentiontest.By)
+			_, err = retentionadmin.New(f.Vault).PlaceHold(ctx, fmt.Sprint("case", round), retention.Scope{Kind: retention.OfKey, Value: "other"}, retentiontest.By)
 			f.Must(err)
 			clock.Pass(time.Minute)
-			r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+			r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
 			if err != nil || len(r.Disposed) < n || len(r.Pending) > 0 {
 				t.Fatalf("round %d: %+v, %v", round, r, err)
 			}

@@ -12,9 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/storage/keeper"
@@ -40,14 +44,14 @@ func newPruning(t *testing.T) *pruning {
 	must(t, err)
 	host := p.Host()
 	host.Disk, host.Close = disk, disk.Close
-	p.Store, err = graven.Create(t.Context(), host, graven.CreateOptions{}, graven.Options{})
+	p.Store, err = store.Create(t.Context(), host, base.CreateOptions{}, base.Options{}, scrub.New)
 	must(t, err)
 	t.Cleanup(func() { must(t, p.Store.Close()) })
 	p.Vault, err = p.Store.Vault(t.Context(), "main")
 	must(t, err)
 	_, err = p.names.Serving()
 	must(t, err)
-	_, err = p.Vault.Retention().SetClass(t.Context(), retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
+	_, err = retentionadmin.New(p.Vault).SetClass(t.Context(), retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
 	must(t, err)
 	for _, repeats := range []int{20_000, 9000, 9000, 9000, 9000, 9000} {
 		p.Put("key", []byte(strings.Repeat(rand.Text(), repeats)), "", "")
@@ -67,7 +71,7 @@ func (p *pruning) judge(ctx context.Context, now time.Time) (map[string]string, 
 }
 
 func (p *pruning) dispose() []retention.PendingFile {
-	r, err := p.Vault.Retention().Dispose(p.T.Context(), retention.DisposeRequest{Change: retentiontest.By})
+	r, err := disposal.RetentionOf(p.Vault).Dispose(p.T.Context(), retention.DisposeRequest{Change: retentiontest.By})
 	p.Must(err)
 	return r.Pending
 }
@@ -97,7 +101,7 @@ func TestDisposalFreesSealedBlocks(t *testing.T) {
 		if allowed {
 			must(t, os.WriteFile(keeper.DisposalFile(p.dir), nil, 0o600))
 		}
-		plan, err := p.Vault.Retention().Dispose(t.Context(), retention.DisposeRequest{DryRun: true})
+		plan, err := disposal.RetentionOf(p.Vault).Dispose(t.Context(), retention.DisposeRequest{DryRun: true})
 		must(t, err, os.RemoveAll(keeper.DisposalFile(p.dir)))
 		frees, warns := plan.Freed > 0, strings.Contains(fmt.Sprint(plan.Shred.Warnings), keeper.DisposalFile(p.dir))
 		if frees != allowed || warns == allowed {

@@ -18,9 +18,9 @@ import (
 	"syscall"
 	"testing"
 
-	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/local"
 	"graven/internal/maintenance/scrub"
@@ -93,14 +93,14 @@ func create(t *testing.T, folder string) {
 }
 
 // write lets many write at a time.
-func write(t *testing.T, v *graven.Vault, each, size int) {
+func write(t *testing.T, v *vault.Vault, each, size int) {
 	t.Helper()
 	var writers sync.WaitGroup
 	for w := range 64 {
 		writers.Go(func() {
 			for i := range each {
-				tx := &graven.Tx{}
-				tx.Put(fmt.Appendf(nil, "%d", w), graven.Bytes(fmt.Appendf(nil, "%d %*d", w, size, i)), graven.PutOptions{})
+				tx := &vault.Tx{}
+				tx.Put(fmt.Appendf(nil, "%d", w), vault.Bytes(fmt.Appendf(nil, "%d %*d", w, size, i)), vault.PutOptions{})
 				if _, err := v.Commit(context.Background(), tx); err != nil {
 					t.Error(err)
 					return
@@ -112,9 +112,9 @@ func write(t *testing.T, v *graven.Vault, each, size int) {
 }
 
 // open opens the vault through a keeper, as a worker does.
-func open(t *testing.T, folder string, names *keeper.Names) (s *graven.Store, v *graven.Vault, immutable bool) {
+func open(t *testing.T, folder string, names *keeper.Names) (s *store.Store, v *vault.Vault, immutable bool) {
 	t.Helper()
-	s, err := local.OpenThrough(t.Context(), folder, names, graven.Options{})
+	s, err := local.OpenThrough(t.Context(), folder, names, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,7 @@ func TestStore(t *testing.T) {
 	s, v, immutable := open(t, dir, names)
 	write(t, v, 1, 120<<10)
 	write(t, v, 50, 10)
-	if _, err := s.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"}); err != nil {
+	if _, err := s.CreateVault(t.Context(), base.CreateOptions{Vault: "other"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := v.Snapshot(t.Context()); err != nil {

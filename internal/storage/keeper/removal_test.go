@@ -11,8 +11,9 @@ import (
 	"syscall"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/removal"
 	"graven/internal/storage/keeper"
 )
 
@@ -31,7 +32,7 @@ func TestRemovalNeedsTheOperator(t *testing.T) {
 	}
 	write(t, v, 1, 10)
 	check(v.Snapshot(t.Context())) // which seals a block
-	check(s.CreateVault(t.Context(), graven.CreateOptions{Vault: "other"}))
+	check(s.CreateVault(t.Context(), base.CreateOptions{Vault: "other"}))
 	check(v.ClosePermanently(t.Context(), ""))
 	sealed, _ := filepath.Glob(filepath.Join(dir, "vaults/main/blocks/sealed/*/*.blk"))
 	if len(sealed) == 0 {
@@ -49,7 +50,7 @@ func TestRemovalNeedsTheOperator(t *testing.T) {
 	}
 
 	permit := keeper.RemovalFile(dir, "main")
-	if _, err := s.RemoveVault(t.Context(), "main", retention.RemoveRequest{}); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), permit) || v.Removed() {
+	if _, err := removal.Remove(t.Context(), s, "main", retention.RemoveRequest{}); !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), permit) || v.Removed() {
 		t.Fatalf("without the permit: %v; the record was written: %v", err, v.Removed())
 	}
 	check(nil, names.Mkdir("removed", 0o755))
@@ -57,7 +58,7 @@ func TestRemovalNeedsTheOperator(t *testing.T) {
 
 	check(nil, os.WriteFile(permit, nil, 0o600))
 	refused(names.Remove("vaults/main"+log), names.Mkdir("removed/.new-0-other", 0o755))
-	check(s.RemoveVault(t.Context(), "main", retention.RemoveRequest{}))
+	check(removal.Remove(t.Context(), s, "main", retention.RemoveRequest{}))
 	if _, err := os.Stat(filepath.Join(dir, "vaults/main")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the folder: %v", err)
 	}

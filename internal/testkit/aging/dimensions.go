@@ -3,7 +3,7 @@ package aging
 import (
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 )
 
@@ -38,9 +38,9 @@ func (d desk) add(what Dimension, i int) {
 			d.release(name)
 		}
 	case Subjects:
-		tx := &graven.Tx{Actor: "intake"}
+		tx := &vault.Tx{Actor: "intake"}
 		for j := range 20 {
-			tx.Put(fmt.Appendf(nil, "docs/%s-%d/1", name, j), graven.Bytes([]byte(d.text())), graven.PutOptions{})
+			tx.Put(fmt.Appendf(nil, "docs/%s-%d/1", name, j), vault.Bytes([]byte(d.text())), vault.PutOptions{})
 		}
 		must(d.Main.Commit(d.ctx, tx))
 	case Streams:

@@ -4,17 +4,17 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"graven"
+	"graven/internal/storage/fsx"
 )
 
-type unsynced struct{ graven.Disk }
+type unsynced struct{ fsx.Disk }
 
-type unsyncedFile struct{ graven.File }
+type unsyncedFile struct{ fsx.File }
 
 func (unsynced) SyncDir(string) error { return nil }
 func (unsyncedFile) Sync() error      { return nil }
 
-func (d unsynced) Open(name string, mode graven.OpenMode) (graven.File, error) {
+func (d unsynced) Open(name string, mode fsx.Mode) (fsx.File, error) {
 	f, err := d.Disk.Open(name, mode)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ type Work struct {
 // Meter is a disk that counts its work. It leaves out the write-ahead log, whose fixed size would hide what grows in a small
 // store. It is safe for concurrent use.
 type Meter struct {
-	graven.Disk
+	fsx.Disk
 	read, calls, opened atomic.Int64
 }
 
@@ -41,8 +41,8 @@ func (m *Meter) Take() Work {
 	return Work{Read: m.read.Swap(0), Calls: m.calls.Swap(0), Opened: m.opened.Swap(0)}
 }
 
-// Open implements [graven.Disk].
-func (m *Meter) Open(name string, mode graven.OpenMode) (graven.File, error) {
+// Open implements [fsx.Disk].
+func (m *Meter) Open(name string, mode fsx.Mode) (fsx.File, error) {
 	f, err := m.Disk.Open(name, mode)
 	if err != nil || strings.Contains(name, "/wal/") {
 		return f, err
@@ -51,8 +51,8 @@ func (m *Meter) Open(name string, mode graven.OpenMode) (graven.File, error) {
 	return meteredFile{f, m}, nil
 }
 
-// ReadDir implements [graven.Disk]. The names count as bytes that were read.
-func (m *Meter) ReadDir(name string) ([]graven.DirEntry, error) {
+// ReadDir implements [fsx.Disk]. The names count as bytes that were read.
+func (m *Meter) ReadDir(name string) ([]fsx.Entry, error) {
 	entries, err := m.Disk.ReadDir(name)
 	m.opened.Add(1)
 	for _, e := range entries {
@@ -62,7 +62,7 @@ func (m *Meter) ReadDir(name string) ([]graven.DirEntry, error) {
 }
 
 type meteredFile struct {
-	graven.File
+	fsx.File
 	meter *Meter
 }
 

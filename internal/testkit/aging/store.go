@@ -10,9 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/sql"
+	"graven/internal/storage/fsx"
 )
 
 // By is the author of changes to retention.
@@ -20,8 +25,8 @@ var By = retention.Change{Actor: "counsel", Reason: "routine", Future: true}
 
 // Store is an open store with the vault "main", and its clock. It is not safe for concurrent use.
 type Store struct {
-	*graven.Store
-	Main *graven.Vault
+	*store.Store
+	Main *vault.Vault
 
 	ctx   context.Context
 	start time.Time
@@ -30,20 +35,20 @@ type Store struct {
 }
 
 // Create makes a store on a disk, whose clock begins at start. Nothing is synced, because that only costs time.
-func Create(ctx context.Context, disk graven.Disk, start time.Time) (*Store, error) {
-	return begin(ctx, disk, start, func(host graven.Host) (*graven.Store, error) {
-		return graven.Create(ctx, host, graven.CreateOptions{}, graven.Options{})
+func Create(ctx context.Context, disk fsx.Disk, start time.Time) (*Store, error) {
+	return begin(ctx, disk, start, func(host base.Host) (*store.Store, error) {
+		return store.Create(ctx, host, base.CreateOptions{}, base.Options{}, scrub.New)
 	})
 }
 
 // Open is [Create] for an empty store that the caller has made, for example with a small run size.
-func Open(ctx context.Context, disk graven.Disk, start time.Time) (*Store, error) {
-	return begin(ctx, disk, start, func(host graven.Host) (*graven.Store, error) {
-		return graven.Open(ctx, host, graven.Options{})
+func Open(ctx context.Context, disk fsx.Disk, start time.Time) (*Store, error) {
+	return begin(ctx, disk, start, func(host base.Host) (*store.Store, error) {
+		return store.Open(ctx, host, base.Options{}, scrub.New)
 	})
 }
 
-func begin(ctx context.Context, disk graven.Disk, start time.Time, open func(graven.Host) (*graven.Store, error)) (s *Store, err error) {
+func begin(ctx context.Context, disk fsx.Disk, start time.Time, open func(base.Host) (*store.Store, error)) (s *Store, err error) {
 	s = &Store{ctx: ctx, start: start.UTC().Truncate(time.Second), dice: random.New(random.NewPCG(1, 2))}
 	if s.Store, err = open(s.Host(disk)); err != nil {
 		return nil, err
@@ -55,9 +60,9 @@ func begin(ctx context.Context, disk graven.Disk, start time.Time, open func(gra
 }
 
 // Host returns a host with the store's clock, to open the store again after it was closed.
-func (s *Store) Host(disk graven.Disk) graven.Host {
+func (s *Store) Host(disk fsx.Disk) base.Host {
 	uptime := func() (string, time.Duration) { return "simulated", time.Duration(s.age.Load()) }
-	return graven.Host{Disk: unsynced{disk}, Now: s.Now, Uptime: uptime, Rand: rand.Reader, Owner: "the ager"}
+	return base.Host{Disk: unsynced{disk}, Now: s.Now, Uptime: uptime, Rand: rand.Reader, Owner: "the ager"}
 }
 
 // Now returns the simulated time.
@@ -120,8 +125,8 @@ func (s *Store) text() string {
 // put writes a value a second later, and returns its record.
 func (s *Store) put(actor, key, value string) uint64 {
 	s.Pass(time.Second)
-	tx := &graven.Tx{Actor: actor}
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{Type: "text/plain"})
+	tx := &vault.Tx{Actor: actor}
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{Type: "text/plain"})
 	return must(s.Main.Commit(s.ctx, tx)).Seq
 }
 
@@ -131,17 +136,19 @@ func (s *Store) class(name, keep, prefix string, segment int) {
 	if keep != "" {
 		c.Keep = must(retention.ParsePeriod(keep))
 	}
-	must(s.Main.Retention().SetClass(s.ctx, c, By))
+	must(retentionadmin.New(s.Main).SetClass(s.ctx, c, By))
 	scope := retention.Scope{Kind: retention.OfPrefix, Value: prefix}
 	_, _, err := sql.Bind(s.ctx, s.Main, retention.Binding{Class: name, Scope: scope, SubjectSegment: segment}, By)
 	check(err)
 }
 
 func (s *Store) hold(matter string, scope retention.Scope) {
-	must(s.Main.Retention().PlaceHold(s.ctx, matter, scope, By))
+	must(retentionadmin.New(s.Main).PlaceHold(s.ctx, matter, scope, By))
 }
 
-func (s *Store) release(matter string) { must(s.Main.Retention().ReleaseHold(s.ctx, matter, nil, By)) }
+func (s *Store) release(matter string) {
+	must(retentionadmin.New(s.Main).ReleaseHold(s.ctx, matter, nil, By))
+}
 
 func (s *Store) erase(subject string) {
 	must(sql.Shred(s.ctx, s.Main, retention.ShredRequest{DataSubject: subject, Change: By}))

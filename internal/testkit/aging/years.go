@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/storage/fsx"
 )
 
 // Day is the unit of [Store.Years]. A month has 30 of them, and a year 365.
@@ -18,7 +20,7 @@ const Day = 24 * time.Hour
 // they are erased, and logs under logs/ for 30 days. The first is docs/client-0/0. A disposal runs every night. Every month,
 // a hold is replaced, a data subject is erased, and the backup is updated. The log's key is rotated every year,
 // or at the end of a shorter life.
-func (s *Store) Years(days int, backup graven.Disk, evening func(day int) error) (err error) {
+func (s *Store) Years(days int, backup fsx.Disk, evening func(day int) error) (err error) {
 	defer s.catch(&err)
 	s.class("records", "10y", "docs/", 2)
 	s.class("people", "", "people/", 2)
@@ -31,7 +33,7 @@ func (s *Store) Years(days int, backup graven.Disk, evening func(day int) error)
 			s.put("monitor", fmt.Sprintf("logs/%06d", hour), s.text())
 			check(s.Settle())
 		}
-		must(s.Main.Retention().Dispose(s.ctx, retention.DisposeRequest{Change: By}))
+		must(disposal.RetentionOf(s.Main).Dispose(s.ctx, retention.DisposeRequest{Change: By}))
 		if day%min(365, days) == 0 {
 			must(s.Main.Rotate(s.ctx))
 		}
@@ -44,11 +46,11 @@ func (s *Store) Years(days int, backup graven.Disk, evening func(day int) error)
 	return nil
 }
 
-func (s *Store) month(day int, backup graven.Disk) {
+func (s *Store) month(day int, saved fsx.Disk) {
 	s.hold(fmt.Sprint("matter-", day), retention.Scope{Kind: retention.OfDataSubject, Value: fmt.Sprint("visitor-", day)})
 	if day > 30 {
 		s.release(fmt.Sprint("matter-", day-30))
 	}
 	s.erase(fmt.Sprint("visitor-", day-15))
-	must(s.Backup(s.ctx, "main", unsynced{backup}, graven.BackupOptions{LedgerOnly: true}))
+	must(backup.Run(s.ctx, s.Store, "main", unsynced{saved}, backup.Options{}))
 }

@@ -14,8 +14,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 )
 
@@ -135,7 +135,7 @@ func (b *Bucket) with(ctx context.Context, request string, o archive.Object, cha
 
 func (b *Bucket) checkLock(l archive.Lock) error {
 	if b.Plain && l != (archive.Lock{}) || !l.Until.IsZero() && !l.Until.After(b.Now()) {
-		return fmt.Errorf("%w: the lock %+v cannot be set", graven.ErrDenied, l)
+		return fmt.Errorf("%w: the lock %+v cannot be set", base.ErrDenied, l)
 	}
 	return nil
 }
@@ -224,7 +224,7 @@ func (b *Bucket) Folders(ctx context.Context, prefix string) (names []string, er
 func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 	return b.with(ctx, "Delete", o, true, func(v *Version) error {
 		if v.Lock.Hold || v.Lock.Until.After(b.Now()) {
-			return fmt.Errorf("%w: %s is locked", graven.ErrDenied, o.Key)
+			return fmt.Errorf("%w: %s is locked", base.ErrDenied, o.Key)
 		}
 		b.versions = slices.DeleteFunc(b.versions, func(other *Version) bool { return other == v })
 		return nil
@@ -258,7 +258,7 @@ func (b *Bucket) Retain(ctx context.Context, o archive.Object, l archive.Lock, o
 	return b.with(ctx, "Retain", o, true, func(v *Version) error {
 		weaker := l.Mode != v.Lock.Mode || l.Until.Before(v.Lock.Until)
 		if v.Lock.Until.After(b.Now()) && weaker && (!override || v.Lock.Mode == retention.Compliance) {
-			return fmt.Errorf("%w: %s has the lock %+v", graven.ErrDenied, o.Key, v.Lock)
+			return fmt.Errorf("%w: %s has the lock %+v", base.ErrDenied, o.Key, v.Lock)
 		}
 		if err := b.checkLock(l); err != nil {
 			return err

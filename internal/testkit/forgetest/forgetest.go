@@ -13,7 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -49,15 +50,15 @@ func Vectors(t testing.TB, root string) []Case {
 	return file.Cases
 }
 
-// Tx returns the writes as a transaction for [graven.Vault.Commit].
-func Tx(writes []Write) *graven.Tx {
-	tx := &graven.Tx{}
+// Tx returns the writes as a transaction for [vault.Vault.Commit].
+func Tx(writes []Write) *vault.Tx {
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSQL)
 	for _, w := range writes {
 		if w.Value == nil {
-			tx.Delete([]byte(w.Key), graven.DeleteOptions{})
+			tx.Delete([]byte(w.Key), vault.DeleteOptions{})
 		} else {
-			tx.Put([]byte(w.Key), graven.Bytes([]byte(*w.Value)), graven.PutOptions{})
+			tx.Put([]byte(w.Key), vault.Bytes([]byte(*w.Value)), vault.PutOptions{})
 		}
 	}
 	return tx
@@ -91,7 +92,7 @@ type history struct {
 
 func readHistory(t testing.TB, store, vault string) *history {
 	t.Helper()
-	s, err := local.Open(t.Context(), store, graven.Options{ReadOnly: true})
+	s, err := local.Open(t.Context(), store, base.Options{ReadOnly: true})
 	check(t, err)
 	defer s.Close()
 	v, err := s.Vault(t.Context(), vault)
@@ -234,7 +235,7 @@ func (h *history) commit(t testing.TB, body record.Body, edit func([]byte) []byt
 		return seq // the vault may not open
 	}
 	// Opening the vault for writing brings the derived files up to date.
-	s, err := local.Open(t.Context(), h.store, graven.Options{})
+	s, err := local.Open(t.Context(), h.store, base.Options{})
 	check(t, err)
 	_, err = s.Vault(t.Context(), h.vault)
 	check(t, err)

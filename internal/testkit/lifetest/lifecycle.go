@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/oversight/timestamps"
 	"graven/internal/server"
 	"graven/internal/testkit/lifetest/model"
@@ -29,7 +29,7 @@ func (l *life) expireObjects() {
 		})
 		return
 	}
-	idle := timestamps.NewSchedule(timestamps.ScheduleOptions{Leads: func(*graven.Vault) bool { return false }})
+	idle := timestamps.NewSchedule(timestamps.ScheduleOptions{Leads: func(*vault.Vault) bool { return false }})
 	defer idle.Close()
 	s.connectWith(server.Options{Timestamps: idle, Schedules: server.Schedules{Dispose: day}}, func(c *session) {
 		l.logf("%s: let %s expire after 2 days", s.store, prefix)

@@ -19,7 +19,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sigv4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/sql"
@@ -30,8 +31,8 @@ import (
 type session struct {
 	*site
 	api, bucket endpoint
-	opened      *graven.Store // nil for a deployment
-	database    *sql.Session  // of that store; nil until it is needed
+	opened      *store.Store // nil for a deployment
+	database    *sql.Session // of that store; nil until it is needed
 }
 
 type endpoint struct {
@@ -72,7 +73,7 @@ func (s *site) connectWith(o server.Options, do func(*session)) {
 		do(&session{site: s, api: endpoint{s.server.URL, c}, bucket: endpoint{s.server.S3, c}})
 		return
 	}
-	store, err := local.Open(s.ctx, s.store, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
+	store, err := local.Open(s.ctx, s.store, base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	s.must(err)
 	defer func() { s.must(store.Close()) }()
 	o.Token = Token

@@ -15,10 +15,13 @@ import (
 
 	"filippo.io/age"
 
-	"graven"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/testkit/retentiontest"
@@ -69,7 +72,7 @@ func TestRestoreWithBackupsOfAnyTwoAges(t *testing.T) {
 		for _, encrypted := range []bool{false, true} {
 			t.Run(fmt.Sprintf("seed %d, recovery key %v", seed, encrypted), func(t *testing.T) {
 				t.Parallel()
-				h := &agedHistory{Fixture: retentiontest.New(t, graven.Options{})}
+				h := &agedHistory{Fixture: retentiontest.New(t, base.Options{})}
 				if encrypted {
 					var err error
 					h.recovery, err = age.GenerateX25519Identity()
@@ -97,7 +100,7 @@ func TestRestoreWithBackupsOfAnyTwoAges(t *testing.T) {
 func (h *agedHistory) write(random *rand.Rand) {
 	classes, current, place := []string{"deals", "people"}, map[[2]string]*agedKey{}, h.T.TempDir()
 	for _, class := range classes {
-		_, err := h.Vault.Retention().SetClass(h.T.Context(), retention.Class{Name: class, Mode: retention.Governance, Encrypt: true}, retentiontest.By)
+		_, err := retentionadmin.New(h.Vault).SetClass(h.T.Context(), retention.Class{Name: class, Mode: retention.Governance, Encrypt: true}, retentiontest.By)
 		h.Must(err)
 	}
 	var subjects []string
@@ -105,7 +108,7 @@ func (h *agedHistory) write(random *rand.Rand) {
 		h.Clock.Pass(time.Minute) // the keys of a subject are ordered by time
 		if now > 0 {
 			subject := subjects[random.IntN(len(subjects))]
-			_, err := h.Vault.Retention().Shred(h.T.Context(), retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
+			_, err := retentionadmin.New(h.Vault).Shred(h.T.Context(), retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
 			h.Must(err)
 			for of, key := range current {
 				if of[0] == subject {
@@ -118,7 +121,7 @@ func (h *agedHistory) write(random *rand.Rand) {
 			name, of := fmt.Sprintf("v%02d", len(h.values)), [2]string{fmt.Sprint("s", n), classes[random.IntN(2)]}
 			seq := h.Put(name, []byte(name), of[1], of[0])
 			if current[of] == nil {
-				versions, err := h.Vault.Retention().Show(h.T.Context(), []byte(name))
+				versions, err := retentionadmin.New(h.Vault).Show(h.T.Context(), []byte(name))
 				h.Must(err)
 				current[of] = &agedKey{of[1], versions[0].DataKey, now, ages}
 			}
@@ -142,7 +145,7 @@ func (h *agedHistory) place(dir string) keybackup.Place {
 	return place
 }
 
-func (h *agedHistory) saveKeys(v *graven.Vault, dir string) error {
+func (h *agedHistory) saveKeys(v *vault.Vault, dir string) error {
 	if h.recovery == nil {
 		_, err := retentiontest.CopyKeyringTo(h.T.Context(), v, dir)
 		return err
@@ -153,7 +156,7 @@ func (h *agedHistory) saveKeys(v *graven.Vault, dir string) error {
 	return err
 }
 
-func (h *agedHistory) restoreKeys(v *graven.Vault, dir string) {
+func (h *agedHistory) restoreKeys(v *vault.Vault, dir string) {
 	if h.recovery == nil {
 		_, err := local.RestoreKeyring(h.T.Context(), v, dir)
 		h.Must(err)
@@ -166,9 +169,9 @@ func (h *agedHistory) restoreKeys(v *graven.Vault, dir string) {
 }
 
 // compare checks every read, the inventory and the status against the model.
-func (h *agedHistory) compare(v *graven.Vault, ledger, keys int) {
+func (h *agedHistory) compare(v *vault.Vault, ledger, keys int) {
 	want := &retention.Inventory{Seq: v.View().Seq(), PseudonymKey: retention.KeyReadable, ValuesCounted: true}
-	refusals := map[retention.KeyState]error{retention.KeyErased: graven.ErrErased, retention.KeyErasedLater: graven.ErrErased, retention.KeyMissing: graven.ErrNoKey}
+	refusals := map[retention.KeyState]error{retention.KeyErased: retention.ErrErased, retention.KeyErasedLater: retention.ErrErased, retention.KeyMissing: retention.ErrNoKey}
 	counted := map[*agedKey]bool{}
 	for _, value := range h.values {
 		if value.age > ledger {
@@ -188,24 +191,24 @@ func (h *agedHistory) compare(v *graven.Vault, ledger, keys int) {
 			c.Classes = slices.Compact(slices.Sorted(slices.Values(append(c.Classes, value.key.class))))
 		}
 	}
-	if got, err := v.Retention().DecryptAll(h.T.Context()); !reflect.DeepEqual(got, want) {
+	if got, err := retentionadmin.New(v).DecryptAll(h.T.Context()); !reflect.DeepEqual(got, want) {
 		h.T.Errorf("ledger %d, keys %d: the inventory is\n%+v, %v; expected\n%+v", ledger, keys, got, err, want)
 	}
 	lacking := "0"
-	if found := regexp.MustCompile(`lacks (\d+) of the data keys`).FindStringSubmatch(fmt.Sprint(v.Warnings())); found != nil {
+	if found := regexp.MustCompile(`lacks (\d+) of the data keys`).FindStringSubmatch(fmt.Sprint(check.Warnings(v))); found != nil {
 		lacking = found[1]
 	}
 	if lacking != fmt.Sprint(want.Missing.DataKeys) {
-		h.T.Errorf("ledger %d, keys %d: %d keys are missing, but the status says %q", ledger, keys, want.Missing.DataKeys, v.Warnings())
+		h.T.Errorf("ledger %d, keys %d: %d keys are missing, but the status says %q", ledger, keys, want.Missing.DataKeys, check.Warnings(v))
 	}
 }
 
 // backUpAgain saves a restored vault's keys over the key backup of an age. No shredded key may return, and no other may vanish.
-func (h *agedHistory) backUpAgain(v *graven.Vault, ledger, keys, target int) {
+func (h *agedHistory) backUpAgain(v *vault.Vault, ledger, keys, target int) {
 	dir := h.copyOf(h.keyBackups[target])
 	err := h.saveKeys(v, dir)
-	refused := target > keys && errors.Is(err, graven.ErrConflict)
-	if err != nil && !refused && (ledger <= keys || !errors.Is(err, graven.ErrNoKey)) {
+	refused := target > keys && errors.Is(err, base.ErrConflict)
+	if err != nil && !refused && (ledger <= keys || !errors.Is(err, retention.ErrNoKey)) {
 		h.T.Errorf("ledger %d, keys %d: the backup over that of age %d: %v", ledger, keys, target, err)
 	}
 	disk, err := osfs.Open(dir)

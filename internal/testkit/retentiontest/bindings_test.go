@@ -8,9 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func underPrefix(prefix string) retention.Scope {
@@ -19,7 +23,7 @@ func underPrefix(prefix string) retention.Scope {
 
 func withBindings(t *testing.T) *Fixture {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	f.Class("books", "10d", retention.Compliance, false)
 	for _, b := range []retention.Binding{
@@ -27,7 +31,7 @@ func withBindings(t *testing.T) *Fixture {
 		{Class: "people", Scope: underPrefix("c/"), SubjectSegment: 2},
 		{Class: "books", Scope: underPrefix("b/")},
 	} {
-		_, err := f.Vault.Retention().Bind(t.Context(), b, By)
+		_, err := retentionadmin.New(f.Vault).Bind(t.Context(), b, By)
 		f.Must(err)
 	}
 	return f
@@ -37,7 +41,7 @@ func (f *Fixture) expectValue(key string, value []byte, class string) {
 	f.T.Helper()
 	got, err := Get(f.Vault.View(), key)
 	f.Must(err)
-	versions, err := f.Vault.Retention().Show(f.T.Context(), []byte(key))
+	versions, err := retentionadmin.New(f.Vault).Show(f.T.Context(), []byte(key))
 	if f.Must(err); !bytes.Equal(got, value) || versions[0].Class != class {
 		f.T.Errorf("%s is %.30q in class %s, expected class %s", key, got, versions[0].Class, class)
 	}
@@ -54,7 +58,7 @@ func (f *Fixture) expectNowhere(secret string) {
 
 func (f *Fixture) expectCleanCheck() {
 	f.T.Helper()
-	_, err := f.Vault.Check(f.T.Context(), graven.CheckOptions{}, func(found graven.Finding) { f.T.Error(found) })
+	_, err := check.Live(f.T.Context(), f.Vault, check.Options{}, func(found base.Finding) { f.T.Error(found) })
 	f.Must(err)
 }
 
@@ -68,9 +72,9 @@ func TestEveryStagingGetsTheBoundClass(t *testing.T) {
 			if large {
 				value = bytes.Repeat(value, 20_000)
 			}
-			stage := func() (graven.Content, error) { return f.Vault.StageBytes(t.Context(), value, "") }
+			stage := func() (vault.Content, error) { return f.Vault.StageBytes(t.Context(), value, "") }
 			if known {
-				stage = func() (graven.Content, error) {
+				stage = func() (vault.Content, error) {
 					return f.Vault.StageKey(t.Context(), bytes.NewReader(value), "", []byte(key))
 				}
 			}
@@ -78,9 +82,9 @@ func TestEveryStagingGetsTheBoundClass(t *testing.T) {
 			if f.Must(err); c.ID() != record.IDOf(value) || c.Key() != nil {
 				t.Errorf("%s does not look like a value in clear text", key)
 			}
-			tx := &graven.Tx{ID: key, FixedClass: fixed, Reason: "because of <" + class}
-			if tx.Put([]byte(key), c, graven.PutOptions{}); mixed {
-				tx.Append(graven.Bytes([]byte("unbound")), "")
+			tx := &vault.Tx{ID: key, FixedClass: fixed, Reason: "because of <" + class}
+			if tx.Put([]byte(key), c, vault.PutOptions{}); mixed {
+				tx.Append(vault.Bytes([]byte("unbound")), "")
 			}
 			f.Must(f.Vault.Admits(tx))
 			first, err := f.Vault.Commit(t.Context(), tx)
@@ -99,10 +103,10 @@ func TestEveryStagingGetsTheBoundClass(t *testing.T) {
 	}
 	f.Reopen()
 	f.expectValue("b/4", []byte("<books value 4>"), "books")
-	_, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ada", Change: By})
+	_, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "ada", Change: By})
 	f.Must(err)
 	for i := range 16 {
-		if _, err := Get(f.Vault.View(), fmt.Sprint("c/ada/", i)); !errors.Is(err, graven.ErrErased) {
+		if _, err := Get(f.Vault.View(), fmt.Sprint("c/ada/", i)); !errors.Is(err, retention.ErrErased) {
 			t.Errorf("value %d after the erasure: %v", i, err)
 		}
 	}
@@ -121,8 +125,8 @@ func TestARefusedValueNeverReachesTheDisk(t *testing.T) {
 	} {
 		value, err := f.Vault.StageBytes(t.Context(), bytes.Repeat([]byte("<secret>"), 40_000), c[1])
 		f.Must(err)
-		tx := &graven.Tx{Class: c[1], DataSubject: c[2]}
-		tx.Put([]byte(c[0]), value, graven.PutOptions{})
+		tx := &vault.Tx{Class: c[1], DataSubject: c[2]}
+		tx.Put([]byte(c[0]), value, vault.PutOptions{})
 		_, err = f.Vault.Commit(t.Context(), tx)
 		if early := f.Vault.Admits(tx); !strings.Contains(fmt.Sprint(err), c[3]) || !strings.Contains(fmt.Sprint(early), c[3]) {
 			t.Errorf("%q: %v; in advance: %v", c, err, early)
@@ -136,10 +140,10 @@ func TestABindingThatOvertakesAWriteApplies(t *testing.T) {
 	key, binding := []byte("late/ada/1"), retention.Binding{Class: "people", Scope: underPrefix("late/"), SubjectSegment: 2}
 	large, err := f.Vault.StageBytes(t.Context(), bytes.Repeat([]byte("<secret>"), 40_000), "")
 	f.Must(err)
-	_, err = f.Vault.Retention().Bind(t.Context(), binding, By)
+	_, err = retentionadmin.New(f.Vault).Bind(t.Context(), binding, By)
 	f.Must(err)
-	tx := &graven.Tx{}
-	tx.Put(key, large, graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put(key, large, vault.PutOptions{})
 	_, err = f.Vault.Commit(t.Context(), tx)
 	f.Must(err)
 	f.expectNowhere("<secret>")
@@ -149,8 +153,8 @@ func TestStoredValuesKeepTheirBoundClass(t *testing.T) {
 	f := withBindings(t)
 	f.Put("b/own blocks", []byte("one"), "", "")
 	f.Put("b/default blocks", []byte("two"), "main", "")
-	admin, override := f.Vault.Retention(), By
-	if _, err := admin.Unbind(t.Context(), underPrefix("b/"), By); !errors.Is(err, graven.ErrDenied) {
+	admin, override := disposal.RetentionOf(f.Vault), By
+	if _, err := admin.Unbind(t.Context(), underPrefix("b/"), By); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("without an override: %v", err)
 	}
 	override.Override = true
@@ -158,7 +162,7 @@ func TestStoredValuesKeepTheirBoundClass(t *testing.T) {
 	f.Must(err)
 	f.Put("b/later", []byte("three"), "", "")
 	f.Reopen()
-	admin = f.Vault.Retention()
+	admin = disposal.RetentionOf(f.Vault)
 	f.expectValue("b/own blocks", []byte("one"), "books")
 	f.expectValue("b/default blocks", []byte("two"), "books")
 	f.expectValue("b/later", []byte("three"), "main")
@@ -167,7 +171,7 @@ func TestStoredValuesKeepTheirBoundClass(t *testing.T) {
 	f.Clock.Pass(11 * 24 * time.Hour)
 	_, err = admin.Dispose(t.Context(), retention.DisposeRequest{Change: By})
 	f.Must(err)
-	if _, err := Get(f.Vault.View(), "b/own blocks"); !errors.Is(err, graven.ErrErased) {
+	if _, err := Get(f.Vault.View(), "b/own blocks"); !errors.Is(err, retention.ErrErased) {
 		t.Errorf("after the disposal: %v", err)
 	}
 	f.expectValue("b/later", []byte("three"), "main")
@@ -177,15 +181,15 @@ func TestStoredValuesKeepTheirBoundClass(t *testing.T) {
 func TestAReasonIsErasedWithItsValue(t *testing.T) {
 	f := withBindings(t)
 	for _, class := range []string{"", "main", "people"} {
-		tx := &graven.Tx{Class: class, Reason: "she has moved"}
-		tx.Put([]byte("c/ada/address"), graven.Bytes(nil), graven.PutOptions{})
+		tx := &vault.Tx{Class: class, Reason: "she has moved"}
+		tx.Put([]byte("c/ada/address"), vault.Bytes(nil), vault.PutOptions{})
 		r, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
-		_, err = f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ada", Change: By})
+		_, err = retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "ada", Change: By})
 		f.Must(err)
 		ops, err := f.Vault.View().Ops(r.Seq)
 		f.Must(err)
-		if _, err := f.Vault.View().ValueOf(&ops[1]); !errors.Is(err, graven.ErrErased) {
+		if _, err := f.Vault.View().ValueOf(&ops[1]); !errors.Is(err, retention.ErrErased) {
 			t.Errorf("class %q: %v", class, err)
 		}
 	}

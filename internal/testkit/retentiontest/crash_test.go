@@ -9,8 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
@@ -31,7 +34,7 @@ type (
 // stops at the first error.
 func keyStory(disk fsx.Disk, mark func(any)) (err error) {
 	ctx, clock := context.Background(), NewClock()
-	s, err := graven.Open(ctx, graven.Host{Disk: disk, Now: clock.Now, Uptime: clock.Uptime, Rand: rand.Reader}, graven.Options{})
+	s, err := store.Open(ctx, base.Host{Disk: disk, Now: clock.Now, Uptime: clock.Uptime, Rand: rand.Reader}, base.Options{}, scrub.New)
 	if err != nil {
 		return err
 	}
@@ -40,7 +43,7 @@ func keyStory(disk fsx.Disk, mark func(any)) (err error) {
 	if f.Vault, err = s.Vault(ctx, "main"); err != nil {
 		return err
 	}
-	r := f.Vault.Retention()
+	r := disposal.RetentionOf(f.Vault)
 	put := func(key, subject string, size int) func() error {
 		return func() error {
 			value := bytes.Repeat([]byte(key), size)
@@ -83,7 +86,7 @@ func keyStory(disk fsx.Disk, mark func(any)) (err error) {
 // is shredded entirely or not at all, and then no file has its keys.
 func examineKeys(t *testing.T, disk *fsx.Mem, events []any) (err error) {
 	ctx, clock := context.Background(), NewClock()
-	s, err := graven.Open(ctx, graven.Host{Disk: disk, Now: clock.Now, Uptime: clock.Uptime, Rand: rand.Reader}, graven.Options{})
+	s, err := store.Open(ctx, base.Host{Disk: disk, Now: clock.Now, Uptime: clock.Uptime, Rand: rand.Reader}, base.Options{}, scrub.New)
 	if err != nil {
 		return err
 	}
@@ -106,7 +109,7 @@ func examineKeys(t *testing.T, disk *fsx.Mem, events []any) (err error) {
 	}
 	for _, w := range values {
 		got, err := Get(v.View(), w.key)
-		erased := errors.Is(err, graven.ErrErased)
+		erased := errors.Is(err, retention.ErrErased)
 		if earlier, known := gone[w.subject]; known && earlier != erased {
 			return fmt.Errorf("only some values of %s are erased", w.subject)
 		}
@@ -141,7 +144,7 @@ func fileWithKey(t *testing.T, disk fsx.Disk, id string) string {
 
 // emptyStore returns a disk with a store that was closed.
 func emptyStore(t *testing.T) *fsx.Mem {
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Must(f.Store.Close())
 	return f.Disk.(*fsx.Mem)
 }

@@ -8,30 +8,32 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 const lockForADay = `{"v":1,"mode":"compliance","days":1}`
 
-func defaultTx(setting string) *graven.Tx {
-	tx := &graven.Tx{}
+func defaultTx(setting string) *vault.Tx {
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(retain.DefaultKey), graven.Bytes([]byte(setting)), graven.PutOptions{})
+	tx.Put([]byte(retain.DefaultKey), vault.Bytes([]byte(setting)), vault.PutOptions{})
 	return tx
 }
 
-func putTx(keys ...string) *graven.Tx {
-	tx := &graven.Tx{}
+func putTx(keys ...string) *vault.Tx {
+	tx := &vault.Tx{}
 	for _, key := range keys {
-		tx.Put([]byte(key), graven.Bytes([]byte("value")), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes([]byte("value")), vault.PutOptions{})
 	}
 	return tx
 }
 
-func (f *Fixture) mustCommit(tx *graven.Tx) *graven.Receipt {
+func (f *Fixture) mustCommit(tx *vault.Tx) *vault.Receipt {
 	f.T.Helper()
 	r, err := f.Vault.Commit(f.T.Context(), tx)
 	f.Must(err)
@@ -41,7 +43,7 @@ func (f *Fixture) mustCommit(tx *graven.Tx) *graven.Receipt {
 // requireLock checks how long the newest version of a key is locked.
 func (f *Fixture) requireLock(key string, want time.Duration) {
 	f.T.Helper()
-	versions, err := f.Vault.Retention().Show(f.T.Context(), []byte(key))
+	versions, err := retentionadmin.New(f.Vault).Show(f.T.Context(), []byte(key))
 	f.Must(err)
 	var got time.Duration
 	for _, r := range versions[0].Rules {
@@ -57,10 +59,10 @@ func (f *Fixture) requireLock(key string, want time.Duration) {
 func TestDefaultRetentionLocksEveryPut(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Clock.Pass(time.Hour)
-	var waits []func() (*graven.Receipt, error) // without retention they are queued in order, and may share a group
-	for _, tx := range []*graven.Tx{putTx("before"), defaultTx(lockForADay), putTx("a"), putTx("b")} {
+	var waits []func() (*vault.Receipt, error) // without retention they are queued in order, and may share a group
+	for _, tx := range []*vault.Tx{putTx("before"), defaultTx(lockForADay), putTx("a"), putTx("b")} {
 		waits = append(waits, f.Vault.CommitAsync(t.Context(), tx))
 	}
 	for _, wait := range waits {
@@ -75,10 +77,10 @@ func TestDefaultRetentionLocksEveryPut(t *testing.T) {
 	f.Clock.Pass(time.Hour)
 	wide := putTx("a", "own")
 	for i := range 100 {
-		wide.Put(fmt.Append(nil, "k", i), graven.Bytes(nil), graven.PutOptions{})
+		wide.Put(fmt.Append(nil, "k", i), vault.Bytes(nil), vault.PutOptions{})
 	}
 	wide.ID = "once"
-	f.Must(wide.Lock(retention.VersionScope([]byte("own"), 1), retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(time.Hour)}))
+	f.Must(retentionadmin.Lock(wide, retention.VersionScope([]byte("own"), 1), retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(time.Hour)}))
 	if first, again := f.mustCommit(wide), f.mustCommit(wide); !again.Replayed || again.Seq != first.Seq {
 		t.Errorf("the retry of record %d got %+v", first.Seq, again)
 	}
@@ -86,12 +88,12 @@ func TestDefaultRetentionLocksEveryPut(t *testing.T) {
 	f.requireLock("k99", day)
 	f.requireLock("own", time.Hour)
 
-	_, err := f.Vault.Retention().SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, By)
+	_, err := retentionadmin.New(f.Vault).SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}, By)
 	f.Must(err)
 	_, err = f.TryPut("secret", []byte("value"), "people", "ann")
 	f.Must(err)
 	f.requireLock("secret", day)
-	if _, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Change: By}); !errors.Is(err, graven.ErrRetained) {
+	if _, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Change: By}); !errors.Is(err, retention.ErrRetained) {
 		t.Errorf("shredding a locked value: %v", err)
 	}
 
@@ -103,9 +105,9 @@ func TestDefaultRetentionLocksEveryPut(t *testing.T) {
 
 func TestPutIsRefusedIfItCannotBeLocked(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.mustCommit(defaultTx(`{"v":2}`))
-	if _, err := f.Vault.Commit(t.Context(), putTx("a")); !errors.Is(err, graven.ErrUnsupported) {
+	if _, err := f.Vault.Commit(t.Context(), putTx("a")); !errors.Is(err, base.ErrUnsupported) {
 		t.Errorf("with a default of a later version: %v", err)
 	}
 }
@@ -113,17 +115,17 @@ func TestPutIsRefusedIfItCannotBeLocked(t *testing.T) {
 func TestRefusedBookkeepingIsLogged(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
-	f := New(t, graven.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	f := New(t, base.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	policy, number := f.Vault.Policy()
 	policy.Refuse = true
 	_, err := f.Vault.SetPolicy(t.Context(), policy, number)
 	f.Must(err)
-	anchor := &graven.Tx{}
+	anchor := &vault.Tx{}
 	anchor.In(record.SpaceSystem)
-	anchor.Put([]byte("reads"), graven.Bytes(nil), graven.PutOptions{})
+	anchor.Put([]byte("reads"), vault.Bytes(nil), vault.PutOptions{})
 	_, err = f.Vault.Commit(t.Context(), anchor)
 	f.Must(f.Store.Close())
-	if !errors.Is(err, graven.ErrDenied) || !strings.Contains(log.String(), "key=reads") {
+	if !errors.Is(err, base.ErrDenied) || !strings.Contains(log.String(), "key=reads") {
 		t.Errorf("error %v, log %q", err, log.String())
 	}
 }

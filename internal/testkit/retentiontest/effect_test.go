@@ -8,17 +8,19 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func (f *Fixture) requireApprovals() {
 	f.T.Helper()
 	all := []retention.ActionKind{retention.ActionOverride, retention.ActionRelease, retention.ActionShred}
-	_, err := f.Vault.Retention().SetApprovers(f.T.Context(), retention.Approvers{Actions: all, Actors: []string{"carol"}}, By)
+	_, err := retentionadmin.New(f.Vault).SetApprovers(f.T.Context(), retention.Approvers{Actions: all, Actors: []string{"carol"}}, By)
 	f.Must(err)
 }
 
@@ -26,25 +28,25 @@ func (f *Fixture) requireApprovals() {
 func (f *Fixture) approveRefused(refusal error, by retention.Change) retention.Action {
 	f.T.Helper()
 	_, command, asks := strings.Cut(fmt.Sprint(refusal), retain.ApproveCommand)
-	if !asks || !errors.Is(refusal, graven.ErrDenied) {
+	if !asks || !errors.Is(refusal, base.ErrDenied) {
 		f.T.Fatalf("got %v, expected a request for an approval", refusal)
 	}
 	command = strings.TrimSuffix(command, " --vault main")
 	words := append(strings.Fields(strings.ReplaceAll(command, "'", "")), "")
 	action := retention.Action{Kind: retention.ActionKind(words[0]), Target: words[1], To: words[2]}
-	_, err := f.Vault.Retention().Approve(f.T.Context(), action, f.Clock.Now().Add(24*time.Hour), by)
+	_, err := retentionadmin.New(f.Vault).Approve(f.T.Context(), action, f.Clock.Now().Add(24*time.Hour), by)
 	f.Must(err)
 	return action
 }
 
 // setSystemKey deletes the key if the value is empty.
 func (f *Fixture) setSystemKey(key, value string) error {
-	tx := &graven.Tx{Actor: By.Actor}
+	tx := &vault.Tx{Actor: By.Actor}
 	tx.In(record.SpaceSystem)
 	if value == "" {
-		tx.Delete([]byte(key), graven.DeleteOptions{})
+		tx.Delete([]byte(key), vault.DeleteOptions{})
 	} else {
-		tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+		tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 	}
 	_, err := f.Vault.Commit(f.T.Context(), tx)
 	return err
@@ -64,27 +66,27 @@ func TestAChangeThatMakesDataDueSaysSoAndNeedsAnApproval(t *testing.T) {
 	t.Parallel()
 	type (
 		class  = retention.Class
-		change func(*graven.Vault) error
+		change func(*vault.Vault) error
 	)
 	ctx, oneDay, year := t.Context(), retention.Period{Seconds: 86400}, retention.Period{Months: 12}
 	set := func(c class) change {
-		return func(v *graven.Vault) error {
+		return func(v *vault.Vault) error {
 			c.Name, c.Mode = "c", retention.Governance
-			_, err := v.Retention().SetClass(retain.DecliningFreeing(ctx), c, retention.Change{Actor: By.Actor, Reason: "r", Override: true})
+			_, err := retentionadmin.New(v).SetClass(retain.DecliningFreeing(ctx), c, retention.Change{Actor: By.Actor, Reason: "r", Override: true})
 			return err
 		}
 	}
-	event := func(v *graven.Vault) error {
-		_, err := v.Retention().Event(ctx, underPrefix("old/"), By)
+	event := func(v *vault.Vault) error {
+		_, err := retentionadmin.New(v).Event(ctx, underPrefix("old/"), By)
 		return err
 	}
-	release := func(v *graven.Vault) error {
-		_, err := v.Retention().ReleaseHold(ctx, "m", nil, By)
+	release := func(v *vault.Vault) error {
+		_, err := retentionadmin.New(v).ReleaseHold(ctx, "m", nil, By)
 		return err
 	}
-	lifecycle := func(v *graven.Vault) error {
-		tx := &graven.Tx{Actor: By.Actor}
-		invalid := tx.SetPruneRules([]retention.PruneRule{{After: oneDay, ExpireDays: 1}})
+	lifecycle := func(v *vault.Vault) error {
+		tx := &vault.Tx{Actor: By.Actor}
+		invalid := retentionadmin.SetPruneRules(tx, []retention.PruneRule{{After: oneDay, ExpireDays: 1}})
 		_, err := v.Commit(ctx, tx)
 		return errors.Join(invalid, err)
 	}
@@ -110,18 +112,18 @@ func TestAChangeThatMakesDataDueSaysSoAndNeedsAnApproval(t *testing.T) {
 		"lifecycle":        {class{}, lifecycle, "due old/0/1, deleted held/1/1, deleted old/1/1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := New(t, graven.Options{})
+			f := New(t, base.Options{})
 			f.Must(set(c.before)(f.Vault))
 			for i, key := range []string{"old/a", "old/a", "held/a"} {
 				f.Put(key, fmt.Append(nil, i), "c", "")
 			}
-			_, err := f.Vault.Retention().PlaceHold(ctx, "m", underPrefix("held/"), By)
+			_, err := retentionadmin.New(f.Vault).PlaceHold(ctx, "m", underPrefix("held/"), By)
 			f.Must(err)
 			f.Clock.Pass(48 * time.Hour)
 			f.Put("new/a", []byte("new"), "c", "")
 			f.requireApprovals()
 			if c.want != "" {
-				effect, err := f.Vault.Retention().Effect(ctx, f.approveRefused(c.change(f.Vault), retention.Change{Actor: "carol"}))
+				effect, err := retentionadmin.New(f.Vault).Effect(ctx, f.approveRefused(c.change(f.Vault), retention.Change{Actor: "carol"}))
 				f.Must(err)
 				if got := effectText(effect); got != c.want {
 					t.Errorf("the effect is %q, expected %q", got, c.want)
@@ -135,7 +137,7 @@ func TestAChangeThatMakesDataDueSaysSoAndNeedsAnApproval(t *testing.T) {
 
 func TestAWeakerDefaultRetentionNeedsAnApproval(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.requireApprovals()
 	for _, c := range []struct {
 		setting string
@@ -161,10 +163,10 @@ func TestAWeakerDefaultRetentionNeedsAnApproval(t *testing.T) {
 // heldWithApproval returns a function that uses an approval.
 func (f *Fixture) heldWithApproval(approver retention.Change) (release func() error) {
 	f.requireApprovals()
-	_, err := f.Vault.Retention().PlaceHold(f.T.Context(), "m", underPrefix(""), By)
+	_, err := retentionadmin.New(f.Vault).PlaceHold(f.T.Context(), "m", underPrefix(""), By)
 	f.Must(err)
 	release = func() error {
-		_, err := f.Vault.Retention().ReleaseHold(f.T.Context(), "m", nil, By)
+		_, err := retentionadmin.New(f.Vault).ReleaseHold(f.T.Context(), "m", nil, By)
 		return err
 	}
 	f.approveRefused(release(), approver)
@@ -193,7 +195,7 @@ func TestAnApprovalEndsWithItsGrant(t *testing.T) {
 		"another actor":   {[]string{`{"actor":"dave","roles":["admin"]}`}, []string{""}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, carol := New(t, graven.Options{}), retention.Change{Actor: "carol"}
+			f, carol := New(t, base.Options{}), retention.Change{Actor: "carol"}
 			for i, grant := range c.grants {
 				f.Must(f.setSystemKey(fmt.Sprint("grant/cert:cn:", i), grant))
 			}
@@ -212,7 +214,7 @@ func TestAnApprovalEndsWithItsGrant(t *testing.T) {
 
 func TestAnApprovalEndsWithItsKey(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	replaceKey := func() retention.Change {
 		pair, err := proof.GenerateKey("carol", proof.TypeEd25519, rand.Reader)
 		f.Must(err)

@@ -9,12 +9,20 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/ending"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/removal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/tally"
 )
@@ -27,13 +35,13 @@ func (f *Fixture) closeVault(successor string) *retention.End {
 }
 
 func (f *Fixture) remove(dryRun bool) (*retention.RemovalReport, error) {
-	return f.Store.RemoveVault(f.T.Context(), "main", retention.RemoveRequest{Change: By, DryRun: dryRun})
+	return removal.Remove(f.T.Context(), f.Store, "main", retention.RemoveRequest{Change: By, DryRun: dryRun})
 }
 
 func (f *Fixture) refusesRemoval(reason string) {
 	f.T.Helper()
 	for _, dryRun := range []bool{true, false} {
-		if _, err := f.remove(dryRun); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), reason) {
+		if _, err := f.remove(dryRun); !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), reason) {
 			f.T.Fatalf("the removal (dry run: %v) gives %v, expected a refusal with %q", dryRun, err, reason)
 		}
 	}
@@ -67,53 +75,53 @@ func provenOp(t *testing.T, vkey string, end *retention.End, file string) *recor
 
 func TestAClosedVaultTakesOnlyAdministration(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
+	f, ctx := New(t, base.Options{}), t.Context()
 	f.Class("people", "none", retention.Governance, true)
 	f.Put("ann", []byte("secret"), "people", "ann")
 	f.Put("plain", []byte("value"), "", "")
-	next, err := f.Store.CreateVault(ctx, graven.CreateOptions{Vault: "next"})
+	next, err := f.Store.CreateVault(ctx, base.CreateOptions{Vault: "next"})
 	f.Must(err)
 	f.Reopen() // so the closing is the first write, and the facts are not read yet
 	first := f.Vault.VKeys()[0]
 	for _, bad := range []string{first, next.VKeys()[1], "no key"} {
-		if _, err := f.Vault.ClosePermanently(ctx, bad); !errors.Is(err, graven.ErrInvalid) {
+		if _, err := f.Vault.ClosePermanently(ctx, bad); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("the successor %.30q: %v", bad, err)
 		}
 	}
 	f.closeVault(next.VKeys()[0])
 	f.Reopen()
 
-	for name, add := range map[string]func(*graven.Tx){
-		"put":    func(tx *graven.Tx) { tx.Put([]byte("new"), graven.Bytes(nil), graven.PutOptions{}) },
-		"append": func(tx *graven.Tx) { tx.Append(graven.Bytes(nil), "") },
-		"reason": func(tx *graven.Tx) { tx.Append(graven.Bytes([]byte("why")), record.TypeReason) },
-		"delete": func(tx *graven.Tx) { tx.Delete([]byte("plain"), graven.DeleteOptions{}) },
-		"encrypted": func(tx *graven.Tx) {
+	for name, add := range map[string]func(*vault.Tx){
+		"put":    func(tx *vault.Tx) { tx.Put([]byte("new"), vault.Bytes(nil), vault.PutOptions{}) },
+		"append": func(tx *vault.Tx) { tx.Append(vault.Bytes(nil), "") },
+		"reason": func(tx *vault.Tx) { tx.Append(vault.Bytes([]byte("why")), record.TypeReason) },
+		"delete": func(tx *vault.Tx) { tx.Delete([]byte("plain"), vault.DeleteOptions{}) },
+		"encrypted": func(tx *vault.Tx) {
 			tx.Class, tx.DataSubject = "people", "bob"
-			tx.Put([]byte("bob"), graven.Bytes([]byte("secret")), graven.PutOptions{})
+			tx.Put([]byte("bob"), vault.Bytes([]byte("secret")), vault.PutOptions{})
 		},
-		"row with a system key": func(tx *graven.Tx) {
+		"row with a system key": func(tx *vault.Tx) {
 			tx.In(record.SpaceSystem)
-			tx.Put([]byte("note"), graven.Bytes(nil), graven.PutOptions{})
+			tx.Put([]byte("note"), vault.Bytes(nil), vault.PutOptions{})
 			tx.In(record.SpaceSQL)
-			tx.Put([]byte("row"), graven.Bytes(nil), graven.PutOptions{})
+			tx.Put([]byte("row"), vault.Bytes(nil), vault.PutOptions{})
 		},
-		"second closing": func(tx *graven.Tx) {
+		"second closing": func(tx *vault.Tx) {
 			tx.In(record.SpaceSystem)
-			tx.Put([]byte(ending.ClosedPrefix+next.VKeys()[0]), graven.Bytes(nil), graven.PutOptions{})
+			tx.Put([]byte(ending.ClosedPrefix+next.VKeys()[0]), vault.Bytes(nil), vault.PutOptions{})
 		},
 	} {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		add(tx)
-		if _, err := f.Vault.Commit(ctx, tx); !errors.Is(err, graven.ErrDenied) {
+		if _, err := f.Vault.Commit(ctx, tx); !errors.Is(err, base.ErrDenied) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	doc, number := f.Vault.Policy()
 	reopened := doc
-	reopened.Successor, reopened.Features = "", slices.DeleteFunc(slices.Clone(doc.Features), func(f string) bool { return f == graven.FeatureClosed })
+	reopened.Successor, reopened.Features = "", slices.DeleteFunc(slices.Clone(doc.Features), func(f string) bool { return f == record.FeatureClosed })
 	for _, changed := range []record.Policy{reopened, doc.Closing("")} {
-		if _, err := f.Vault.SetPolicy(ctx, changed, number); !errors.Is(err, graven.ErrInvalid) {
+		if _, err := f.Vault.SetPolicy(ctx, changed, number); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("a change of the closing: %v", err)
 		}
 	}
@@ -135,8 +143,8 @@ func TestAClosedVaultTakesOnlyAdministration(t *testing.T) {
 
 func TestRemovalWaitsForEveryRule(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
-	r, vkey, backup := f.Vault.Retention(), f.Vault.VKeys()[0], fsx.NewMem()
+	f, ctx := New(t, base.Options{}), t.Context()
+	r, vkey, saved := disposal.RetentionOf(f.Vault), f.Vault.VKeys()[0], fsx.NewMem()
 	done := func(_ uint64, err error) { f.Must(err) }
 	pass := func(d time.Duration) { f.Clock.Pass(d) }
 	f.Class("main", "1y", retention.Compliance, true)
@@ -144,13 +152,13 @@ func TestRemovalWaitsForEveryRule(t *testing.T) {
 	done(r.Extend(ctx, retention.Scope{Kind: retention.OfKey, Value: "a"}, f.Clock.Now().Add(2*year), By))
 	f.refusesRemoval("only a closed vault")
 	f.closeVault("")
-	tx := &graven.Tx{}
-	f.Must(tx.Lock(retention.VersionScope([]byte("a"), 1), retention.Lock{Mode: retention.Compliance, Until: f.Clock.Now().Add(3 * year)}))
+	tx := &vault.Tx{}
+	f.Must(retentionadmin.Lock(tx, retention.VersionScope([]byte("a"), 1), retention.Lock{Mode: retention.Compliance, Until: f.Clock.Now().Add(3 * year)}))
 	f.mustCommit(tx)
 
 	f.refusesRemoval(`class "main" keeps values`)
 	f.Clock.SetWrong(10 * year)
-	if _, err := f.remove(false); !errors.Is(err, graven.ErrClock) {
+	if _, err := f.remove(false); !errors.Is(err, retention.ErrClock) {
 		t.Fatalf("after a leap of the clock: %v", err)
 	}
 	f.Clock.SetWrong(0)
@@ -169,7 +177,7 @@ func TestRemovalWaitsForEveryRule(t *testing.T) {
 		t.Fatalf("the dry run: %v", err)
 	}
 	f.Must(f.Vault.Publish())
-	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{LedgerOnly: true})
+	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(err)
 	if slices.Contains(leftovers(t, f.Disk), "removing/main") {
 		t.Error("a refused removal has left its mark")
@@ -185,18 +193,18 @@ func TestRemovalWaitsForEveryRule(t *testing.T) {
 	}
 	_, opened := f.Store.Vault(ctx, "main")
 	_, held := r.PlaceHold(ctx, "late", retention.Scope{Kind: retention.OfPrefix}, By)
-	if !errors.Is(opened, graven.ErrRemoved) || !errors.Is(opened, graven.ErrNoVault) || held == nil {
+	if !errors.Is(opened, base.ErrRemoved) || !errors.Is(opened, base.ErrNoVault) || held == nil {
 		t.Errorf("opening: %v; a hold: %v", opened, held)
 	}
-	_, created := f.Store.CreateVault(ctx, graven.CreateOptions{Vault: "main"})
-	_, restored := f.Store.Restore(ctx, graven.BackupIn(backup), graven.RestoreOptions{})
-	_, synced := graven.Sync(ctx, New(t, graven.Options{}).Vault, f.Store.Mirror("main", graven.SyncOptions{}))
+	_, created := f.Store.CreateVault(ctx, base.CreateOptions{Vault: "main"})
+	_, restored := backup.Restore(ctx, f.Store, backup.In(saved), backup.RestoreOptions{})
+	_, synced := delta.Sync(ctx, delta.SourceOf(New(t, base.Options{}).Vault), delta.NewMirror(f.Store, "main", delta.Options{}))
 	for _, err := range []error{created, restored, synced} {
-		if !errors.Is(err, graven.ErrVaultExists) || !strings.Contains(err.Error(), "was removed") {
+		if !errors.Is(err, base.ErrVaultExists) || !strings.Contains(err.Error(), "was removed") {
 			t.Errorf("using the name again: %v", err)
 		}
 	}
-	if _, err := graven.Create(ctx, f.Host(), graven.CreateOptions{Vault: "new"}, f.Options); !errors.Is(err, graven.ErrStoreExists) {
+	if _, err := store.Create(ctx, f.Host(), base.CreateOptions{Vault: "new"}, f.Options, scrub.New); !errors.Is(err, base.ErrStoreExists) {
 		t.Errorf("creating the store again: %v", err)
 	}
 	if again, err := f.remove(false); err != nil || !again.Earlier || again.End != report.End {
@@ -207,14 +215,14 @@ func TestRemovalWaitsForEveryRule(t *testing.T) {
 func TestAHoldAndARemovalNeverBothSucceed(t *testing.T) {
 	t.Parallel()
 	for range 20 {
-		f := New(t, graven.Options{})
+		f := New(t, base.Options{})
 		f.Class("main", "none", retention.Governance, false)
 		f.closeVault("")
 		var held, removed error
 		var both sync.WaitGroup
 		both.Go(func() { _, removed = f.remove(false) })
-		_, held = f.Vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix}, By)
-		if both.Wait(); (held == nil) == (removed == nil) || held == nil && !errors.Is(removed, graven.ErrRetained) {
+		_, held = retentionadmin.New(f.Vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix}, By)
+		if both.Wait(); (held == nil) == (removed == nil) || held == nil && !errors.Is(removed, retention.ErrRetained) {
 			t.Fatalf("the hold: %v; the removal: %v", held, removed)
 		}
 	}
@@ -222,15 +230,15 @@ func TestAHoldAndARemovalNeverBothSucceed(t *testing.T) {
 
 func TestAMirrorIsJudgedByItsOwnRecords(t *testing.T) {
 	t.Parallel()
-	source, ctx := New(t, graven.Options{}), t.Context()
+	source, ctx := New(t, base.Options{}), t.Context()
 	mirror := &Fixture{T: t, Disk: fsx.NewMem(), Clock: source.Clock}
 	var err error
-	mirror.Store, err = graven.OpenForSync(ctx, mirror.Host(), graven.Options{})
+	mirror.Store, err = store.OpenForSync(ctx, mirror.Host(), base.Options{}, scrub.New)
 	source.Must(err)
 	defer mirror.Store.Close()
 	pull := func() {
 		source.Must(source.Vault.Publish())
-		_, err := graven.Sync(ctx, source.Vault, mirror.Store.Mirror("main", graven.SyncOptions{}))
+		_, err := delta.Sync(ctx, delta.SourceOf(source.Vault), delta.NewMirror(mirror.Store, "main", delta.Options{}))
 		source.Must(err)
 	}
 	source.hold("case", retention.OfPrefix, "")
@@ -250,14 +258,14 @@ func TestAMirrorIsJudgedByItsOwnRecords(t *testing.T) {
 func TestCrashesOfARemoval(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
+	f, ctx := New(t, base.Options{}), t.Context()
 	f.Class("main", "none", retention.Governance, true)
 	f.Put("a", []byte("secret"), "", "ann")
 	f.closeVault("")
 	f.Reopen()
 	mem := f.Disk.(*fsx.Mem)
 	mem.Record()
-	_, err := f.Store.RemoveVault(ctx, "main", retention.RemoveRequest{Change: By, Recorded: func(context.Context, uint64) []string {
+	_, err := removal.Remove(ctx, f.Store, "main", retention.RemoveRequest{Change: By, Recorded: func(context.Context, uint64) []string {
 		mem.Mark("recorded")
 		return nil
 	}})
@@ -265,13 +273,13 @@ func TestCrashesOfARemoval(t *testing.T) {
 	intact, removed := 0, 0
 	for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 4, 200), Seed: tally.Seed(1)}) {
 		after := &Fixture{T: t, Disk: state.Disk, Clock: f.Clock}
-		after.Store, err = graven.Open(ctx, after.Host(), f.Options)
+		after.Store, err = store.Open(ctx, after.Host(), f.Options, scrub.New)
 		f.Must(err)
 		switch after.Vault, err = after.Store.Vault(ctx, "main"); {
 		case err == nil && len(state.Events) == 0 && !after.Vault.Removed():
 			after.reads("a", []byte("secret"))
 			intact++
-		case errors.Is(err, graven.ErrRemoved) && leftovers(t, state.Disk) == nil:
+		case errors.Is(err, base.ErrRemoved) && leftovers(t, state.Disk) == nil:
 			if end, err := after.Store.Tombstone("main"); err != nil || end.RemovalProof == "" {
 				t.Fatalf("%s: the tombstone: %+v, %v", state.Desc, end, err)
 			}

@@ -9,9 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/format/proof"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 const year = 366 * 24 * time.Hour
@@ -19,7 +23,7 @@ const year = 366 * 24 * time.Hour
 func (f *Fixture) check() {
 	f.T.Helper()
 	f.Must(f.Vault.Publish())
-	r, err := f.Store.Check(f.T.Context(), "main", graven.CheckOptions{})
+	r, err := check.Run(f.T.Context(), f.Store, "main", check.Options{})
 	f.Must(err)
 	if r.Damaged() {
 		f.T.Fatalf("check: %v", r.Findings)
@@ -36,13 +40,13 @@ func (f *Fixture) reads(key string, want []byte) {
 func (f *Fixture) erased(key string, by uint64) {
 	f.T.Helper()
 	_, err := Get(f.Vault.View(), key)
-	if e, is := errors.AsType[*retention.ErasedError](err); !is || e.Seq != by || errors.Is(err, graven.ErrNotFound) || errors.Is(err, graven.ErrDamaged) {
+	if e, is := errors.AsType[*retention.ErasedError](err); !is || e.Seq != by || errors.Is(err, base.ErrNotFound) || errors.Is(err, base.ErrDamaged) {
 		f.T.Fatalf("key %q: %v; expected it to be erased by record %d", key, err, by)
 	}
 }
 
 func (f *Fixture) shred(subject string) (*retention.Report, error) {
-	return f.Vault.Retention().Shred(f.T.Context(), retention.ShredRequest{DataSubject: subject, Expired: subject == "", Change: By})
+	return retentionadmin.New(f.Vault).Shred(f.T.Context(), retention.ShredRequest{DataSubject: subject, Expired: subject == "", Change: By})
 }
 
 // shreds requires that so many keys are shredded, and returns the record.
@@ -62,34 +66,34 @@ func (f *Fixture) shreds(subject string, keys int) uint64 {
 func (f *Fixture) refusesShred(subject, reason string) {
 	f.T.Helper()
 	r, err := f.shred(subject)
-	if !errors.Is(err, graven.ErrDenied) || !errors.Is(err, graven.ErrRetained) || !strings.Contains(err.Error(), reason) || len(r.Shredded) > 0 || len(r.Blocked) == 0 {
+	if !errors.Is(err, base.ErrDenied) || !errors.Is(err, retention.ErrRetained) || !strings.Contains(err.Error(), reason) || len(r.Shredded) > 0 || len(r.Blocked) == 0 {
 		f.T.Fatalf("shredding gives %v and %+v, expected a refusal with %q", err, r, reason)
 	}
 }
 
 func (f *Fixture) hold(matter string, kind retention.ScopeKind, value string) uint64 {
 	f.T.Helper()
-	seq, err := f.Vault.Retention().PlaceHold(f.T.Context(), matter, retention.Scope{Kind: kind, Value: value}, By)
+	seq, err := retentionadmin.New(f.Vault).PlaceHold(f.T.Context(), matter, retention.Scope{Kind: kind, Value: value}, By)
 	f.Must(err)
 	return seq
 }
 
 func (f *Fixture) release(matter string) {
 	f.T.Helper()
-	_, err := f.Vault.Retention().ReleaseHold(f.T.Context(), matter, nil, By)
+	_, err := retentionadmin.New(f.Vault).ReleaseHold(f.T.Context(), matter, nil, By)
 	f.Must(err)
 }
 
 func TestShreddingKeepsEveryProof(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Put("earlier", []byte("from before retention"), "", "")
 	f.Class("trades", "6y", retention.Compliance, true)
 	large := bytes.Repeat([]byte("a large trade "), 50_000)
 	f.Put("t/1", []byte("a trade"), "trades", "c-4711")
 	f.Put("t/2", large, "trades", "c-4711")
 	f.Put("u/1", []byte("another"), "trades", "c-1")
-	old, err := f.Vault.View().ProveKey([]byte("t/1"))
+	old, err := prove.Key(f.Vault.View(), []byte("t/1"))
 	f.Must(err)
 	f.hold("case-17", retention.OfPrefix, "t/")
 	f.hold("case-18", retention.OfDataSubject, "c-4711")
@@ -113,7 +117,7 @@ func TestShreddingKeepsEveryProof(t *testing.T) {
 		f.check()
 		f.Reopen()
 	}
-	fresh, err := f.Vault.View().ProveKey([]byte("t/1"))
+	fresh, err := prove.Key(f.Vault.View(), []byte("t/1"))
 	f.Must(err)
 	verifier, err := proof.NewVerifier(f.Vault.VKeys()[0])
 	f.Must(err)
@@ -126,7 +130,7 @@ func TestShreddingKeepsEveryProof(t *testing.T) {
 	}
 	f.Put("t/1", []byte("the customer is back"), "trades", "c-4711")
 	f.reads("t/1", []byte("the customer is back"))
-	if _, err := f.shred("nobody"); !errors.Is(err, graven.ErrNotFound) {
+	if _, err := f.shred("nobody"); !errors.Is(err, base.ErrNotFound) {
 		t.Errorf("an unknown subject gives %v", err)
 	}
 }
@@ -134,7 +138,7 @@ func TestShreddingKeepsEveryProof(t *testing.T) {
 // Writers race with holds and shreds. A value that was acknowledged is readable or erased, and the log passes its check.
 func TestShreddingWhileOthersWrite(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	f.Put("first", []byte("first"), "people", "busy")
 	var writers sync.WaitGroup
@@ -143,24 +147,24 @@ func TestShreddingWhileOthersWrite(t *testing.T) {
 			for i := range 150 {
 				key := fmt.Sprint(w, "/", i)
 				_, err := f.TryPut(key, []byte(key), "people", []string{"busy", "quiet"}[w%2])
-				if err != nil && (w%2 == 1 || !errors.Is(err, graven.ErrBusy)) {
+				if err != nil && (w%2 == 1 || !errors.Is(err, base.ErrBusy)) {
 					t.Error(err)
 				}
 			}
 		})
 	}
 	for range 10 {
-		if _, err := f.shred("busy"); err != nil && !errors.Is(err, graven.ErrConflict) {
+		if _, err := f.shred("busy"); err != nil && !errors.Is(err, base.ErrConflict) {
 			t.Error(err)
 		}
 	}
 	writers.Wait()
 	_, err := f.shred("busy")
 	f.Must(err)
-	for e, err := range f.Vault.View().List(graven.Query{To: []byte("9")}) {
+	for e, err := range f.Vault.View().List(ledger.Query{To: []byte("9")}) {
 		f.Must(err)
 		got, err := Get(f.Vault.View(), string(e.Key))
-		if quiet := e.Key[0]%2 == 1; quiet && !bytes.Equal(got, e.Key) || !quiet && !errors.Is(err, graven.ErrErased) {
+		if quiet := e.Key[0]%2 == 1; quiet && !bytes.Equal(got, e.Key) || !quiet && !errors.Is(err, retention.ErrErased) {
 			t.Fatalf("key %s: %q, %v", e.Key, got, err)
 		}
 	}
@@ -171,7 +175,7 @@ func TestShreddingWhileOthersWrite(t *testing.T) {
 func TestLongGroupsRenewTheirMarker(t *testing.T) {
 	t.Parallel()
 	const writers, each = 300, 4
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	var running sync.WaitGroup
 	for w := range writers {

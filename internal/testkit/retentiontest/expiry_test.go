@@ -6,14 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestExpiryCountsWhatEndsSoon(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
-	f, ctx := New(t, graven.Options{}), t.Context()
+	f, ctx := New(t, base.Options{}), t.Context()
 	f.Class("month", "30d", retention.Compliance, true)
 	f.Class("forever", "unlimited", retention.Compliance, false)
 	f.Put("old/a", []byte("1"), "month", "")
@@ -27,7 +28,7 @@ func TestExpiryCountsWhatEndsSoon(t *testing.T) {
 	f.Put("new/kept", []byte("4"), "forever", "")
 	f.Put("new/never kept", []byte("5"), "", "")
 	f.hold("case", retention.OfKey, "new/held")
-	_, err := f.Vault.Retention().Extend(ctx, retention.Scope{Kind: retention.OfKey, Value: "new/extended"}, f.Clock.Now().Add(365*day), By)
+	_, err := retentionadmin.New(f.Vault).Extend(ctx, retention.Scope{Kind: retention.OfKey, Value: "new/extended"}, f.Clock.Now().Add(365*day), By)
 	f.Must(err)
 	f.Clock.Pass(10 * day)
 	f.shreds("ann", 1)
@@ -38,7 +39,7 @@ func TestExpiryCountsWhatEndsSoon(t *testing.T) {
 		16: {old, "new/ ended=false values=2 held=1 from day 15 to 15"},
 		90: {old, "new/ ended=false values=3 held=1 from day 15 to 20"},
 	} {
-		e, err := f.Vault.Retention().Expiry(ctx, "", days*day)
+		e, err := retentionadmin.New(f.Vault).Expiry(ctx, "", days*day)
 		f.Must(err)
 		var got []string
 		for _, g := range e.Groups {

@@ -9,18 +9,22 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
 // mattersHolding returns the matters whose holds keep a key in a view, as a reader of the rules sees it.
-func (f *Fixture) mattersHolding(w *graven.View, key string) (matters []string) {
+func (f *Fixture) mattersHolding(w *ledger.View, key string) (matters []string) {
 	e, err := w.Get([]byte(key))
 	f.Must(err)
-	v, _, err := f.Vault.Retention().Explain(w, e)
+	v, _, err := retentionadmin.New(f.Vault).Explain(w, e)
 	f.Must(err)
 	for _, rule := range v.Rules {
 		if rule.Kind == retention.ByHold {
@@ -32,7 +36,7 @@ func (f *Fixture) mattersHolding(w *graven.View, key string) (matters []string) 
 }
 
 func TestCachedHoldsFollowEveryChange(t *testing.T) {
-	f, random := New(t, graven.Options{}), rand.New(rand.NewPCG(1, 1))
+	f, random := New(t, base.Options{}), rand.New(rand.NewPCG(1, 1))
 	keys := []string{"a/1", "b/1"}
 	for _, key := range keys {
 		f.Put(key, []byte("value"), "", "")
@@ -43,10 +47,10 @@ func TestCachedHoldsFollowEveryChange(t *testing.T) {
 	pasts := map[uint64]map[string]string{}
 	mirror := &Fixture{T: t, Disk: fsx.NewMem(), Clock: f.Clock}
 	var err error
-	mirror.Store, err = graven.OpenForSync(t.Context(), mirror.Host(), graven.Options{})
+	mirror.Store, err = store.OpenForSync(t.Context(), mirror.Host(), base.Options{}, scrub.New)
 	f.Must(err)
 	defer mirror.Store.Close()
-	compare := func(f *Fixture, w *graven.View, held map[string]string) {
+	compare := func(f *Fixture, w *ledger.View, held map[string]string) {
 		t.Helper()
 		for _, key := range keys {
 			expected := slices.DeleteFunc(slices.Sorted(maps.Keys(held)), func(matter string) bool { return !strings.HasPrefix(key, held[matter]) })
@@ -60,19 +64,19 @@ func TestCachedHoldsFollowEveryChange(t *testing.T) {
 		switch _, isHeld := held[matter]; {
 		case step == 40:
 			version := retention.VersionScope([]byte("other"), f.Put("other", nil, "", ""))
-			_, err = f.Vault.Retention().PlaceHold(t.Context(), retention.ObjectLockMatter, version, By)
+			_, err = retentionadmin.New(f.Vault).PlaceHold(t.Context(), retention.ObjectLockMatter, version, By)
 		case step%25 == 24:
 			f.Reopen()
 		case step%7 == 6:
 			f.Class(fmt.Sprint("class-", step), "1d", retention.Compliance, false)
 		case isHeld && step%2 == 0: // a forecast must leave no trace
-			_, err = f.Vault.Retention().Effect(t.Context(), retention.Action{Kind: retention.ActionRelease, Target: "hold/" + matter})
+			_, err = retentionadmin.New(f.Vault).Effect(t.Context(), retention.Action{Kind: retention.ActionRelease, Target: "hold/" + matter})
 		case isHeld:
-			_, err = f.Vault.Retention().ReleaseHold(t.Context(), matter, nil, By)
+			_, err = retentionadmin.New(f.Vault).ReleaseHold(t.Context(), matter, nil, By)
 			delete(held, matter)
 		default:
 			held[matter] = []string{"a/", "b/"}[random.IntN(2)]
-			_, err = f.Vault.Retention().PlaceHold(t.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: held[matter]}, By)
+			_, err = retentionadmin.New(f.Vault).PlaceHold(t.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: held[matter]}, By)
 		}
 		f.Must(err)
 		w := f.Vault.View()
@@ -84,7 +88,7 @@ func TestCachedHoldsFollowEveryChange(t *testing.T) {
 		compare(f, then, pasts[seq])
 		if step%3 == 0 {
 			f.Must(f.Vault.Publish())
-			_, err = graven.Sync(t.Context(), f.Vault, mirror.Store.Mirror("main", graven.SyncOptions{}))
+			_, err = delta.Sync(t.Context(), delta.SourceOf(f.Vault), delta.NewMirror(mirror.Store, "main", delta.Options{}))
 			f.Must(err)
 			mirror.Vault, err = mirror.Store.Vault(t.Context(), "main")
 			f.Must(err)
@@ -116,7 +120,7 @@ func (l *factCounter) Facts(prefix string) iter.Seq2[retain.Fact, error] {
 }
 
 func TestAReaderCostsTheSameWithMoreHolds(t *testing.T) {
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	factsListed := func() int {
 		w := (*ledger.View)(f.Vault.View())
 		facts, err := w.Retention()
@@ -130,9 +134,9 @@ func TestAReaderCostsTheSameWithMoreHolds(t *testing.T) {
 	for round, holds := range []int{2, 40} {
 		for i := range holds {
 			matter := fmt.Sprint("matter-", round, "-", i)
-			_, err := f.Vault.Retention().PlaceHold(t.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: matter}, By)
+			_, err := retentionadmin.New(f.Vault).PlaceHold(t.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: matter}, By)
 			if err == nil && i%2 == 0 {
-				_, err = f.Vault.Retention().ReleaseHold(t.Context(), matter, nil, By)
+				_, err = retentionadmin.New(f.Vault).ReleaseHold(t.Context(), matter, nil, By)
 			}
 			f.Must(err)
 		}

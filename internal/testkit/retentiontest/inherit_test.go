@@ -7,16 +7,22 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 )
 
 // filedAs returns the class of a key's newest version, and whether that is encrypted and has a data subject.
 func (f *Fixture) filedAs(key string) string {
 	f.T.Helper()
-	versions, err := f.Vault.Retention().Show(f.T.Context(), []byte(key))
+	versions, err := retentionadmin.New(f.Vault).Show(f.T.Context(), []byte(key))
 	f.Must(err)
 	newest := versions[0]
 	for _, v := range versions {
@@ -30,7 +36,7 @@ func (f *Fixture) filedAs(key string) string {
 func (f *Fixture) bindPrefix(class, prefix string, segment int) {
 	f.T.Helper()
 	b := retention.Binding{Class: class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}, SubjectSegment: segment}
-	f.recorded(f.Vault.Retention().Bind(f.T.Context(), b, By))
+	f.recorded(retentionadmin.New(f.Vault).Bind(f.T.Context(), b, By))
 }
 
 func (f *Fixture) hasOnDisk(text string) bool {
@@ -44,7 +50,7 @@ func (f *Fixture) hasOnDisk(text string) bool {
 }
 
 func withThreeClasses(t *testing.T) *Fixture {
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	f.Class("books", "10d", retention.Compliance, false)
 	f.Class("plain", "none", retention.Governance, false)
@@ -86,16 +92,16 @@ func TestACorrectionIsErasedWithItsSubject(t *testing.T) {
 	for _, size := range []int{1, 100_000} {
 		f := withThreeClasses(t)
 		f.Put("cv", []byte("first"), "people", "ada")
-		tx := &graven.Tx{}
-		tx.Delete([]byte("cv"), graven.DeleteOptions{})
+		tx := &vault.Tx{}
+		tx.Delete([]byte("cv"), vault.DeleteOptions{})
 		_, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
 		c, err := f.Vault.StageKey(t.Context(), strings.NewReader(strings.Repeat("a-secret ", size)), "", []byte("cv"))
 		f.Must(err)
 		var seq uint64
 		for attempt := range 2 {
-			tx = &graven.Tx{ID: "once", Reason: "a-secret reason"}
-			tx.Put([]byte("cv"), c, graven.PutOptions{})
+			tx = &vault.Tx{ID: "once", Reason: "a-secret reason"}
+			tx.Put([]byte("cv"), c, vault.PutOptions{})
 			r, err := f.Vault.Commit(t.Context(), tx)
 			if f.Must(err); r.Replayed != (attempt == 1) {
 				t.Errorf("size %d: attempt %d gives %+v", size, attempt, r)
@@ -114,24 +120,24 @@ func TestAWriteThatCannotInheritIsRefused(t *testing.T) {
 	t.Parallel()
 	closeBooks := func(f *Fixture) {
 		c := retention.Class{Name: "books", Keep: retention.Period{Seconds: 10 * 86400}, Mode: retention.Compliance, Closed: true}
-		f.recorded(f.Vault.Retention().SetClass(f.T.Context(), c, By))
+		f.recorded(retentionadmin.New(f.Vault).SetClass(f.T.Context(), c, By))
 	}
 	for name, c := range map[string]struct {
 		class   string // of the previous version
 		prepare func(*Fixture)
-		tx      graven.Tx
+		tx      vault.Tx
 		other   string // a further key of the transaction
 		refusal string
 	}{
-		"verified":                 {class: "people", tx: graven.Tx{FixedClass: true}, refusal: "a signed or verified write"},
-		"verified and named":       {class: "people", tx: graven.Tx{FixedClass: true, Class: "people"}},
-		"verified, with a binding": {class: "people", tx: graven.Tx{FixedClass: true}, prepare: func(f *Fixture) { f.bindPrefix("people", "p/", 0) }},
-		"verified, in clear text":  {class: "books", tx: graven.Tx{FixedClass: true}, prepare: func(f *Fixture) { f.bindPrefix("people", "p/", 0) }, refusal: "verified"},
+		"verified":                 {class: "people", tx: vault.Tx{FixedClass: true}, refusal: "a signed or verified write"},
+		"verified and named":       {class: "people", tx: vault.Tx{FixedClass: true, Class: "people"}},
+		"verified, with a binding": {class: "people", tx: vault.Tx{FixedClass: true}, prepare: func(f *Fixture) { f.bindPrefix("people", "p/", 0) }},
+		"verified, in clear text":  {class: "books", tx: vault.Tx{FixedClass: true}, prepare: func(f *Fixture) { f.bindPrefix("people", "p/", 0) }, refusal: "verified"},
 		"with a new key":           {class: "people", other: "new", refusal: "but op 1 does not"},
 		"with a key of that class": {class: "people", other: "twin"},
 		"closed":                   {class: "books", prepare: closeBooks, refusal: "which is closed"},
 		"bound to clear text":      {class: "people", prepare: func(f *Fixture) { f.bindPrefix("books", "", 0) }, refusal: "its binding would store"},
-		"bound, and named":         {class: "people", prepare: func(f *Fixture) { f.bindPrefix("books", "", 0) }, tx: graven.Tx{Class: "books"}},
+		"bound, and named":         {class: "people", prepare: func(f *Fixture) { f.bindPrefix("books", "", 0) }, tx: vault.Tx{Class: "books"}},
 		"an encrypted default":     {class: "books", prepare: func(f *Fixture) { f.Class("main", "none", retention.Governance, true) }, refusal: "name one of them"},
 	} {
 		f := withThreeClasses(t)
@@ -140,9 +146,9 @@ func TestAWriteThatCannotInheritIsRefused(t *testing.T) {
 		if c.prepare != nil {
 			c.prepare(f)
 		}
-		c.tx.Put([]byte("x"), graven.Bytes([]byte("two")), graven.PutOptions{})
+		c.tx.Put([]byte("x"), vault.Bytes([]byte("two")), vault.PutOptions{})
 		if c.other != "" {
-			c.tx.Put([]byte(c.other), graven.Bytes([]byte("two")), graven.PutOptions{})
+			c.tx.Put([]byte(c.other), vault.Bytes([]byte("two")), vault.PutOptions{})
 		}
 		before := f.Vault.View().Seq()
 		switch _, err := f.Vault.Commit(t.Context(), &c.tx); {
@@ -209,14 +215,14 @@ func TestAShredThatWouldLeaveDataIsRefused(t *testing.T) {
 		"with an extension":   {func(f *Fixture) { f.bindPrefix("people", "p/", 2); f.Put("p/ada.pdf", []byte("two"), "", "") }, true},
 		"a longer name":       {func(f *Fixture) { f.Put("p/adam/1", []byte("two"), "", ""); f.bindPrefix("people", "p/", 2) }, false},
 		"a reason": {func(f *Fixture) {
-			tx := &graven.Tx{Reason: "in clear text"}
-			tx.Delete([]byte("cv"), graven.DeleteOptions{})
+			tx := &vault.Tx{Reason: "in clear text"}
+			tx.Delete([]byte("cv"), vault.DeleteOptions{})
 			_, err := f.Vault.Commit(f.T.Context(), tx)
 			f.Must(err)
 		}, false},
 		"destroyed clear text": {func(f *Fixture) {
 			f.Put("cv", []byte("two"), "main", "")
-			_, err := f.Vault.Retention().Dispose(f.T.Context(), retention.DisposeRequest{Versions: []retention.KeyVersion{{Key: []byte("cv"), N: 2}}, Change: By})
+			_, err := disposal.RetentionOf(f.Vault).Dispose(f.T.Context(), retention.DisposeRequest{Versions: []retention.KeyVersion{{Key: []byte("cv"), N: 2}}, Change: By})
 			f.Must(err)
 		}, false},
 	} {
@@ -232,7 +238,7 @@ func TestAShredThatWouldLeaveDataIsRefused(t *testing.T) {
 			continue
 		}
 		request := retention.ShredRequest{DataSubject: "ada", Partial: true, Change: By}
-		if r, err = f.Vault.Retention().Shred(t.Context(), request); err != nil || len(r.Shredded) != 1 {
+		if r, err = retentionadmin.New(f.Vault).Shred(t.Context(), request); err != nil || len(r.Shredded) != 1 {
 			t.Errorf("%s, partially: %+v, %v", name, r, err)
 		}
 		if _, err = f.shred("ada"); !errors.Is(err, errreason.StaysReadable) {
@@ -243,36 +249,36 @@ func TestAShredThatWouldLeaveDataIsRefused(t *testing.T) {
 
 func TestMetadataIsDestroyedWithItsVersion(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	const header = `{"format":"graven/tree","v":1}` + "\n"
 	entry := func(name, year string) string {
 		return `{"name":"` + name + `","type":"file","mode":"0600","mtime":"` + year + `-02-03T04:05:06Z"}` + "\n"
 	}
-	commit := func(fill func(tx *graven.Tx, put func(key, text, mediaType string))) {
-		tx := &graven.Tx{Reason: "the reason"}
+	commit := func(fill func(tx *vault.Tx, put func(key, text, mediaType string))) {
+		tx := &vault.Tx{Reason: "the reason"}
 		fill(tx, func(key, text, mediaType string) {
-			tx.Put([]byte(key), graven.Bytes([]byte(text)), graven.PutOptions{Type: mediaType})
+			tx.Put([]byte(key), vault.Bytes([]byte(text)), vault.PutOptions{Type: mediaType})
 		})
 		_, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
 	}
-	mirror := f.on(graven.Options{})
+	mirror := f.on(base.Options{})
 	var err error
-	mirror.Store, err = graven.OpenForSync(t.Context(), mirror.Host(), graven.Options{})
+	mirror.Store, err = store.OpenForSync(t.Context(), mirror.Host(), base.Options{}, scrub.New)
 	f.Must(err)
 	sync := func() { // a follower must judge a disposal whose group begins with a new policy
 		f.Must(f.Vault.Publish())
-		_, err := graven.Sync(t.Context(), f.Vault, mirror.Store.Mirror("main", graven.SyncOptions{}))
+		_, err := delta.Sync(t.Context(), delta.SourceOf(f.Vault), delta.NewMirror(mirror.Store, "main", delta.Options{}))
 		f.Must(err)
 	}
 	destroy := func(key string) string {
 		sync()
 		defer sync()
-		r, err := f.Vault.Retention().Dispose(t.Context(), retention.DisposeRequest{Versions: []retention.KeyVersion{{Key: []byte(key), N: 1}}, Change: By})
+		r, err := disposal.RetentionOf(f.Vault).Dispose(t.Context(), retention.DisposeRequest{Versions: []retention.KeyVersion{{Key: []byte(key), N: 1}}, Change: By})
 		f.Must(err)
 		return fmt.Sprint(r.Shred.Pending)
 	}
-	commit(func(tx *graven.Tx, put func(key, text, mediaType string)) {
+	commit(func(tx *vault.Tx, put func(key, text, mediaType string)) {
 		for _, key := range []string{"d/a", "d/b", "e/a", "e/b", "o1", "o2"} {
 			put(key, "value of "+key, "")
 		}
@@ -282,7 +288,7 @@ func TestMetadataIsDestroyedWithItsVersion(t *testing.T) {
 		put("o1", "headers of o1", record.TypeObjectMeta)
 		put("o2", "headers of o2", record.TypeObjectMeta)
 	})
-	commit(func(tx *graven.Tx, put func(key, text, mediaType string)) {
+	commit(func(tx *vault.Tx, put func(key, text, mediaType string)) {
 		put("e/b", "a later value", "")
 		tx.In(record.SpaceTags)
 		put("o1@1", "tags of o1", "")

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -32,7 +34,7 @@ func TestRulesKeepEverySpelling(t *testing.T) {
 	t.Parallel()
 	for _, named := range []string{typed, mac} {
 		for _, rule := range []string{"hold", "extension"} {
-			f, ctx := New(t, graven.Options{}), t.Context()
+			f, ctx := New(t, base.Options{}), t.Context()
 			f.Class("papers", "1h", retention.Governance, true)
 			keeps := map[string]bool{"c/Jager-Muller/1": false, "c/" + strings.ToLower(typed) + "/1": false, "k/" + mixed + "x": false}
 			for _, name := range []string{typed, mac, mixed} {
@@ -43,9 +45,9 @@ func TestRulesKeepEverySpelling(t *testing.T) {
 			}
 			for _, s := range []retention.Scope{{Kind: retention.OfPrefix, Value: "c/" + named + "/"}, {Kind: retention.OfKey, Value: "k/" + named}} {
 				if rule == "hold" {
-					f.recorded(f.Vault.Retention().PlaceHold(ctx, "case", s, By))
+					f.recorded(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", s, By))
 				} else {
-					f.recorded(f.Vault.Retention().Extend(ctx, s, f.Clock.Now().Add(day), By))
+					f.recorded(retentionadmin.New(f.Vault).Extend(ctx, s, f.Clock.Now().Add(day), By))
 				}
 			}
 			later := "c/Ja\u0308ger-M\u00fcller/\xff"
@@ -68,32 +70,32 @@ func TestRulesKeepEverySpelling(t *testing.T) {
 
 func TestAnEventStartsOnlyItsOwnSpelling(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
-	f.recorded(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "papers", Keep: retention.Period{Seconds: 60}, Mode: retention.Compliance, Encrypt: true, FromEvent: true}, By))
+	f, ctx := New(t, base.Options{}), t.Context()
+	f.recorded(retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "papers", Keep: retention.Period{Seconds: 60}, Mode: retention.Compliance, Encrypt: true, FromEvent: true}, By))
 	f.putAlone(typed+"/1", mac+"/1")
-	f.recorded(f.Vault.Retention().Event(ctx, retention.Scope{Kind: retention.OfPrefix, Value: typed + "/"}, By))
+	f.recorded(retentionadmin.New(f.Vault).Event(ctx, retention.Scope{Kind: retention.OfPrefix, Value: typed + "/"}, By))
 	f.Clock.Pass(time.Hour)
 	f.expiryLeaves(map[string]bool{typed + "/1": false, mac + "/1": true})
 }
 
 func TestAWriteWarnsOfClearTextThatNoDisposalFrees(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("brief", "1h", retention.Compliance, false)
-	f.recorded(f.Vault.Retention().Bind(t.Context(), retention.Binding{Class: "brief", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "b/"}}, By))
+	f.recorded(retentionadmin.New(f.Vault).Bind(t.Context(), retention.Binding{Class: "brief", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "b/"}}, By))
 	warned := map[string]bool{}
 	for _, keys := range [][]string{{"b/alone"}, {"b/mixed", "other"}} {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		for _, key := range keys {
-			tx.Put([]byte(key), graven.Bytes([]byte(key)), graven.PutOptions{})
+			tx.Put([]byte(key), vault.Bytes([]byte(key)), vault.PutOptions{})
 		}
 		r, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
 		warned[keys[0]] = strings.Contains(strings.Join(r.Warnings, "\n"), "no disposal destroys them")
 	}
-	f.recorded(f.Vault.Retention().SetClass(t.Context(), retention.Class{Name: "brief", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, By))
+	f.recorded(retentionadmin.New(f.Vault).SetClass(t.Context(), retention.Class{Name: "brief", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, By))
 	f.Clock.Pass(day)
-	_, err := f.Vault.Retention().Dispose(t.Context(), retention.DisposeRequest{Change: By})
+	_, err := disposal.RetentionOf(f.Vault).Dispose(t.Context(), retention.DisposeRequest{Change: By})
 	f.Must(err)
 	for key, said := range warned {
 		if _, err := Get(f.Vault.View(), key); (err == nil) != said || said != (key == "b/mixed") {
@@ -108,8 +110,8 @@ func (f *Fixture) putDated(key string, times map[string]time.Time) {
 	for name, modified := range times {
 		text += fmt.Sprintf(`{"name":%q,"type":"file","mode":"0600","mtime":%q}`+"\n", name, modified.Format(time.RFC3339Nano))
 	}
-	tx := &graven.Tx{Class: "papers"}
-	tx.Put([]byte(key), graven.Bytes([]byte(text)), graven.PutOptions{Type: retain.FileMetaType})
+	tx := &vault.Tx{Class: "papers"}
+	tx.Put([]byte(key), vault.Bytes([]byte(text)), vault.PutOptions{Type: retain.FileMetaType})
 	_, err := f.Vault.Commit(f.T.Context(), tx)
 	f.Must(err)
 }
@@ -118,14 +120,14 @@ var year2020 = retention.Dates{From: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func TestADatedHoldKeepsAFileByItsOwnDate(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
+	f, ctx := New(t, base.Options{}), t.Context()
 	f.Class("papers", "1h", retention.Governance, true)
 	f.putAlone("d/first", "d/last", "d/early", "d/late", "d/undated", "e/first")
 	times := map[string]time.Time{"first": year2020.From, "last": year2020.Before.Add(-1), "early": year2020.From.Add(-1), "late": year2020.Before}
 	f.putDated("d/.graven-meta.00000001", times)
 	f.putDated("e/.graven-meta.00000001", times)
 	f.putDated("d/.graven-meta.00000002", map[string]time.Time{"first": f.Clock.Now()}) // a touch does not free it
-	f.recorded(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfPrefix, Value: "d/"}.During(year2020), By))
+	f.recorded(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfPrefix, Value: "d/"}.During(year2020), By))
 	f.Clock.Pass(2 * time.Hour)
 	for range 2 { // the first shred must leave the metadata on which the second relies
 		f.expiryLeaves(map[string]bool{"d/first": true, "d/last": true, "d/early": false, "d/late": false, "d/undated": false, "e/first": false})
@@ -144,15 +146,15 @@ func TestOnlyAWriterKeepsWhatWasMeant(t *testing.T) {
 	for name, keep := range map[string]func(f *Fixture){
 		"a hold": func(f *Fixture) { f.hold("case", retention.OfPrefix, typed) },
 		"an extension": func(f *Fixture) {
-			f.recorded(f.Vault.Retention().Extend(t.Context(), prefix(typed), f.Clock.Now().Add(day), By))
+			f.recorded(retentionadmin.New(f.Vault).Extend(t.Context(), prefix(typed), f.Clock.Now().Add(day), By))
 		},
 		"a date": func(f *Fixture) { f.putDated(".graven-meta.00000001", map[string]time.Time{mac: year2020.From}) },
 	} {
-		f := New(t, graven.Options{})
+		f := New(t, base.Options{})
 		f.Class("papers", "none", retention.Governance, true)
 		f.putAlone(mac)
-		f.recorded(f.Vault.Retention().Extend(t.Context(), prefix("other"), f.Clock.Now().Add(day), By))
-		f.recorded(f.Vault.Retention().PlaceHold(t.Context(), "dates", prefix("").During(year2020), By))
+		f.recorded(retentionadmin.New(f.Vault).Extend(t.Context(), prefix("other"), f.Clock.Now().Add(day), By))
+		f.recorded(retentionadmin.New(f.Vault).PlaceHold(t.Context(), "dates", prefix("").During(year2020), By))
 		log := func() retain.VaultLog { return (*vault.Vault)(f.Vault).View().Facts().(retain.VaultLog) }
 		tx := f.shredOf(mac, log())
 		classes, err := retain.ReadClasses(log())
@@ -179,7 +181,7 @@ func TestOnlyAWriterKeepsWhatWasMeant(t *testing.T) {
 
 // shredOf returns the new transaction that shreds the data key of a key's value.
 func (f *Fixture) shredOf(key string, log retain.Log) retain.Tx {
-	shown, err := f.Vault.Retention().Show(f.T.Context(), []byte(key))
+	shown, err := retentionadmin.New(f.Vault).Show(f.T.Context(), []byte(key))
 	f.Must(err)
 	prefix := retain.MarkerPrefix + shown[0].DataKey
 	marker, err := log.FirstFact(prefix, prefix)

@@ -8,17 +8,18 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 )
 
 const keyringFolder = "vaults/main/meta/keys/data"
 
 // withPeople returns a vault with the values "a" of ann and "b" of bob.
-func withPeople(t *testing.T, o graven.Options) *Fixture {
+func withPeople(t *testing.T, o base.Options) *Fixture {
 	f := New(t, o)
 	f.Class("people", "none", retention.Governance, true)
 	f.Put("a", []byte("of ann"), "people", "ann")
@@ -48,13 +49,13 @@ func (f *Fixture) changeKeyring(change func(name string, text []byte) []byte) {
 
 func TestTheReportSaysWhatIsPending(t *testing.T) {
 	t.Parallel()
-	f, safe, drawer := withPeople(t, graven.Options{}), fsx.NewMem(), fsx.NewMem()
+	f, safe, drawer := withPeople(t, base.Options{}), fsx.NewMem(), fsx.NewMem()
 	if !warnsOf(f.Vault, "no backup") {
-		t.Errorf("the warnings are %q", f.Vault.Warnings())
+		t.Errorf("the warnings are %q", check.Warnings(f.Vault))
 	}
 	f.backUpKeyring(safe, "safe")
 	f.backUpKeyring(drawer, "drawer")
-	if warnings := f.Vault.Warnings(); len(warnings) > 0 {
+	if warnings := check.Warnings(f.Vault); len(warnings) > 0 {
 		t.Errorf("after a backup the warnings are %q", warnings)
 	}
 	id := f.dataKeyOf("a").ID.String()
@@ -78,14 +79,14 @@ func TestTheReportSaysWhatIsPending(t *testing.T) {
 	f.Must(errors.Join(f.Vault.Keyring().ForgetBackup("drawer"), f.Vault.Keyring().Rotate(nil)))
 	pending()
 	if !warnsOf(f.Vault, "2 of 2 files") {
-		t.Errorf("after a rotation the warnings are %q", f.Vault.Warnings())
+		t.Errorf("after a rotation the warnings are %q", check.Warnings(f.Vault))
 	}
 	f.backUpKeyring(safe, "safe")
 
 	f.Reopen()
 	f.Put("c", []byte("of cy"), "people", "cy")
 	if !warnsOf(f.Vault, "1 of 3 files") {
-		t.Errorf("after a new key the warnings are %q", f.Vault.Warnings())
+		t.Errorf("after a new key the warnings are %q", check.Warnings(f.Vault))
 	}
 }
 
@@ -112,18 +113,18 @@ func TestRestoringTheKeyring(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, backup := withPeople(t, graven.Options{}), fsx.NewMem()
+			f, backup := withPeople(t, base.Options{}), fsx.NewMem()
 			f.backUpKeyring(backup, "safe")
 			id := f.dataKeyOf("a").ID.String()
 			seq := f.shreds("ann", 1)
 			f.changeKeyring(damage)
-			if _, err := Get(f.Vault.View(), "b"); !errors.Is(err, graven.ErrNoKey) {
+			if _, err := Get(f.Vault.View(), "b"); !errors.Is(err, retention.ErrNoKey) {
 				t.Errorf("a read gives %v", err)
 			}
-			r, err := f.Store.Check(t.Context(), "main", graven.CheckOptions{})
+			r, err := check.Run(t.Context(), f.Store, "main", check.Options{})
 			f.Must(err)
 			if name == "all lost" && (!strings.Contains(fmt.Sprint(r.Findings), "no keyring") || !warnsOf(f.Vault, "no keyring")) || !r.Damaged() {
-				t.Errorf("check finds %v and notes %q; the warnings are %q", r.Findings, r.Notes, f.Vault.Warnings())
+				t.Errorf("check finds %v and notes %q; the warnings are %q", r.Findings, r.Notes, check.Warnings(f.Vault))
 			}
 			if _, err := CopyKeyring(t.Context(), f.Vault, backup, "safe"); err == nil {
 				t.Error("the damaged keyring was copied over its backup")
@@ -145,7 +146,7 @@ func TestRestoringTheKeyring(t *testing.T) {
 
 func TestAKeyringThatWasSavedOnWindows(t *testing.T) {
 	t.Parallel()
-	f := withPeople(t, graven.Options{})
+	f := withPeople(t, base.Options{})
 	f.changeKeyring(func(_ string, text []byte) []byte {
 		return append([]byte("\ufeff"), bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))...)
 	})
@@ -158,15 +159,15 @@ func external(fill byte) func(record.VaultID) ([32]byte, error) {
 
 func TestAnExternalMasterKey(t *testing.T) {
 	t.Parallel()
-	f := withPeople(t, graven.Options{})
+	f := withPeople(t, base.Options{})
 	f.Must(f.Vault.Keyring().Rotate(external(1)))
 	for _, wrong := range []func(record.VaultID) ([32]byte, error){nil, external(2)} {
 		f.Options.MasterKey = wrong
 		f.Reopen()
-		if _, err := Get(f.Vault.View(), "a"); !errors.Is(err, graven.ErrNoKey) {
+		if _, err := Get(f.Vault.View(), "a"); !errors.Is(err, retention.ErrNoKey) {
 			t.Errorf("a read without the right key gives %v", err)
 		}
-		if _, err := f.TryPut("c", nil, "people", ""); !errors.Is(err, graven.ErrNoKey) {
+		if _, err := f.TryPut("c", nil, "people", ""); !errors.Is(err, retention.ErrNoKey) {
 			t.Errorf("a write without the right key gives %v", err)
 		}
 		f.Put("plain", []byte("other classes still work"), "", "")

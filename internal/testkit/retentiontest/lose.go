@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/engine/datakeys"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 )
 
@@ -34,7 +35,7 @@ func (f *Fixture) Lose(write func()) (restore func()) {
 // WriteOff writes off the keys that are lost.
 func (f *Fixture) WriteOff() *retention.WriteOffReport {
 	f.T.Helper()
-	r, err := f.Vault.Retention().WriteOff(f.T.Context(), retention.WriteOffRequest{Change: By})
+	r, err := retentionadmin.New(f.Vault).WriteOff(f.T.Context(), retention.WriteOffRequest{Change: By})
 	f.Must(err)
 	return r
 }

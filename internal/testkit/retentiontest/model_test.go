@@ -10,8 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/tally"
 )
 
@@ -107,10 +110,10 @@ func (m *model) keeps(v *modelValue) string {
 // accepted reports whether a command took effect. It may be refused, but must not fail.
 func (m *model) accepted(_ uint64, err error) bool {
 	m.T.Helper()
-	if err != nil && !slices.ContainsFunc([]error{graven.ErrDenied, graven.ErrConflict, graven.ErrNotFound, graven.ErrInvalid}, func(e error) bool { return errors.Is(err, e) }) {
+	if err != nil && !slices.ContainsFunc([]error{base.ErrDenied, base.ErrConflict, base.ErrNotFound, base.ErrInvalid}, func(e error) bool { return errors.Is(err, e) }) {
 		m.T.Fatal(err)
 	}
-	m.observed = m.observed || err == nil && m.wrong == 0 && len(m.Vault.Warnings()) <= 1 // that of the keyring
+	m.observed = m.observed || err == nil && m.wrong == 0 && len(check.Warnings(m.Vault)) <= 1 // that of the keyring
 	return err == nil
 }
 
@@ -122,7 +125,7 @@ func (m *model) setClass(name string) {
 	}
 	by := By
 	by.Override = m.random.IntN(2) == 0
-	if !m.accepted(m.Vault.Retention().SetClass(m.T.Context(), rules, by)) {
+	if !m.accepted(retentionadmin.New(m.Vault).SetClass(m.T.Context(), rules, by)) {
 		return
 	}
 	old, existed := m.classes[name]
@@ -153,7 +156,7 @@ func (m *model) setClock(wrong time.Duration) {
 }
 
 func (m *model) step() {
-	ctx, r := m.T.Context(), m.Vault.Retention()
+	ctx, r := m.T.Context(), disposal.RetentionOf(m.Vault)
 	switch n := m.random.IntN(100); {
 	case n < 25:
 		m.put()
@@ -216,7 +219,7 @@ func (m *model) examine() {
 		w, err := m.Vault.View().At(v.seq)
 		m.Must(err)
 		got, err := Get(w, v.key)
-		switch gone := errors.Is(err, graven.ErrErased); {
+		switch gone := errors.Is(err, retention.ErrErased); {
 		case gone && !v.erased:
 			if why := m.keeps(v); why != "" {
 				m.T.Fatalf("at %v, with the clock %v off, %+v was destroyed in spite of %s", m.Clock.Real(), m.wrong, v, why)
@@ -229,7 +232,7 @@ func (m *model) examine() {
 			continue
 		}
 		if _, known := shown[v.seq]; !known {
-			versions, err := m.Vault.Retention().Show(m.T.Context(), []byte(v.key))
+			versions, err := retentionadmin.New(m.Vault).Show(m.T.Context(), []byte(v.key))
 			m.Must(err)
 			for _, version := range versions {
 				shown[version.Seq] = version
@@ -246,7 +249,7 @@ func (m *model) examine() {
 
 // expireAll ends everything that can end, and requires that it is then destroyed.
 func (m *model) expireAll() {
-	ctx, r := m.T.Context(), m.Vault.Retention()
+	ctx, r := m.T.Context(), disposal.RetentionOf(m.Vault)
 	m.setClock(0)
 	for range 2 {
 		m.Clock.Pass(200 * day)
@@ -278,7 +281,7 @@ func TestRandomCommandsAndClocks(t *testing.T) {
 	for seed := range tally.Seeds(histories) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &model{
-				Fixture: New(t, graven.Options{}), random: rand.New(rand.NewPCG(uint64(seed), 36)),
+				Fixture: New(t, base.Options{}), random: rand.New(rand.NewPCG(uint64(seed), 36)),
 				classes: map[string]modelClass{}, until: map[retention.Scope]time.Time{}, events: map[retention.Scope]time.Time{},
 			}
 			for _, name := range []string{"a", "b", "c"} {

@@ -5,8 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 )
 
@@ -90,7 +91,7 @@ func TestAWriteInheritsFromTheVersionThatOvertookIt(t *testing.T) {
 					t.Errorf("%+v, in one group %v: got %s", c, sameGroup, got)
 				}
 				if c.first.subject == "ada" && c.second.class != "main" {
-					_, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ada", Partial: true, Change: By})
+					_, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "ada", Partial: true, Change: By})
 					f.Must(err)
 					if value, err := Get(f.Vault.View(), "x"); err == nil {
 						t.Errorf("%+v: the shred has left %q", c, value)
@@ -105,10 +106,10 @@ func TestWritersOfOneKeyDoNotRefuseEachOther(t *testing.T) {
 	t.Parallel()
 	f := withThreeClasses(t)
 	f.Put("secret", []byte("one"), "people", "ada")
-	var waits []func() (*graven.Receipt, error)
+	var waits []func() (*vault.Receipt, error)
 	for i := range 400 {
-		tx := &graven.Tx{Class: []string{"", "", "people", "main"}[i%4]}
-		tx.Put([]byte([]string{"secret", "clear", "mixed", "mixed"}[i%4]), graven.Bytes([]byte("two")), graven.PutOptions{})
+		tx := &vault.Tx{Class: []string{"", "", "people", "main"}[i%4]}
+		tx.Put([]byte([]string{"secret", "clear", "mixed", "mixed"}[i%4]), vault.Bytes([]byte("two")), vault.PutOptions{})
 		waits = append(waits, f.Vault.CommitAsync(t.Context(), tx))
 	}
 	for _, wait := range waits {

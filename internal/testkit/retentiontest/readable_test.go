@@ -7,8 +7,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // The report of each erasure must name exactly those versions of the subject's keys that can still be read.
@@ -16,7 +17,7 @@ func TestTheReportNamesWhatStaysReadable(t *testing.T) {
 	t.Parallel()
 	filings := [][2]string{{"main", ""}, {"people", ""}, {"people", "ann"}, {"people", "bob"}, {"staff", "ann"}}
 	for seed := range uint64(4) {
-		f, random := New(t, graven.Options{}), rand.New(rand.NewPCG(seed, 0))
+		f, random := New(t, base.Options{}), rand.New(rand.NewPCG(seed, 0))
 		f.Class("people", "none", retention.Governance, true)
 		f.Class("staff", "none", retention.Governance, true)
 		keys, subjects := map[[2]string][]string{}, map[string]string{}
@@ -30,7 +31,7 @@ func TestTheReportNamesWhatStaysReadable(t *testing.T) {
 			keys[filing] = append(keys[filing], key)
 		}
 		for _, filing := range filings[2:] {
-			report, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{Class: filing[0], DataSubject: filing[1], Change: By})
+			report, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{Class: filing[0], DataSubject: filing[1], Change: By})
 			f.Must(err)
 			named := map[uint64]string{}
 			for _, warning := range report.Warnings {
@@ -52,7 +53,7 @@ func (f *Fixture) readableVersions(keys []string) map[uint64]string {
 	for _, key := range keys {
 		for e, err := range w.History([]byte(key)) {
 			f.Must(err)
-			if _, err := w.Value(e); !errors.Is(err, graven.ErrErased) {
+			if _, err := w.Value(e); !errors.Is(err, retention.ErrErased) {
 				f.Must(err)
 				readable[e.Seq] = key
 			}

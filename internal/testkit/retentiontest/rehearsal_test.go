@@ -5,17 +5,19 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestTheDatesOfAHoldMustSelectSomething(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
+	f, ctx := New(t, base.Options{}), t.Context()
 	write := func(key, subject string) time.Time {
 		f.Clock.Pass(time.Hour)
 		f.Put(key, nil, "people", subject)
@@ -25,8 +27,8 @@ func TestTheDatesOfAHoldMustSelectSomething(t *testing.T) {
 	}
 	f.Class("people", "none", retention.Governance, true)
 	first, second := write("a/1", "ann"), write(mac+"/1", "bob")
-	tx := &graven.Tx{}
-	tx.Put([]byte("old/1"), graven.Bytes(nil), graven.PutOptions{Type: "text/plain; graven-date=20160301T120000Z"})
+	tx := &vault.Tx{}
+	tx.Put([]byte("old/1"), vault.Bytes(nil), vault.PutOptions{Type: "text/plain; graven-date=20160301T120000Z"})
 	f.mustCommit(tx)
 	f.Clock.Pass(time.Hour)
 	onlyRules := f.Clock.Now()
@@ -51,21 +53,21 @@ func TestTheDatesOfAHoldMustSelectSomething(t *testing.T) {
 	} {
 		by := counsel
 		if by.Future = !selects; by.Future {
-			f.refuses("a hold on "+s.String(), errreason.EmptyDates, func() error { return errOf(f.Vault.Retention().PlaceHold(ctx, "proposed", s, counsel)) })
+			f.refuses("a hold on "+s.String(), errreason.EmptyDates, func() error { return errOf(retentionadmin.New(f.Vault).PlaceHold(ctx, "proposed", s, counsel)) })
 		}
-		f.recorded(f.Vault.Retention().PlaceHold(ctx, "proposed", s, by))
-		f.refuses("a second hold on "+s.String(), errreason.AlreadyHeld, func() error { return errOf(f.Vault.Retention().PlaceHold(ctx, "proposed", s, by)) })
+		f.recorded(retentionadmin.New(f.Vault).PlaceHold(ctx, "proposed", s, by))
+		f.refuses("a second hold on "+s.String(), errreason.AlreadyHeld, func() error { return errOf(retentionadmin.New(f.Vault).PlaceHold(ctx, "proposed", s, by)) })
 	}
 	// A file's own date may be later than its record, which the search then reaches last.
-	tx, later := &graven.Tx{}, retention.Dates{From: time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC)}
-	tx.Put([]byte("early/1"), graven.Bytes(nil), graven.PutOptions{Type: "text/plain; graven-date=22000301T120000Z"})
+	tx, later := &vault.Tx{}, retention.Dates{From: time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC)}
+	tx.Put([]byte("early/1"), vault.Bytes(nil), vault.PutOptions{Type: "text/plain; graven-date=22000301T120000Z"})
 	f.mustCommit(tx)
-	f.recorded(f.Vault.Retention().PlaceHold(ctx, "m", underPrefix("early/").During(later), counsel))
+	f.recorded(retentionadmin.New(f.Vault).PlaceHold(ctx, "m", underPrefix("early/").During(later), counsel))
 }
 
 func TestAnEventMustSelectSomething(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
+	f, ctx := New(t, base.Options{}), t.Context()
 	f.SetClass(retention.Class{Name: "accounts", Keep: retention.Period{Seconds: 60}, Mode: retention.Governance, Encrypt: true, FromEvent: true})
 	f.Put("a/10", nil, "accounts", "ann")
 	f.Put(mac+"/1", nil, "accounts", "ann")
@@ -76,17 +78,17 @@ func TestAnEventMustSelectSomething(t *testing.T) {
 		{Kind: retention.OfTable, Value: "orders"}: false,
 	} {
 		if selects {
-			f.recorded(f.Vault.Retention().Event(ctx, s, counsel))
+			f.recorded(retentionadmin.New(f.Vault).Event(ctx, s, counsel))
 		} else {
-			f.refuses("an event for "+s.String(), graven.ErrNotFound, func() error { return errOf(f.Vault.Retention().Event(ctx, s, counsel)) })
+			f.refuses("an event for "+s.String(), base.ErrNotFound, func() error { return errOf(retentionadmin.New(f.Vault).Event(ctx, s, counsel)) })
 		}
 	}
 }
 
 func TestARehearsalGivesTheRefusalAndWritesNothing(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
-	r, trial := f.Vault.Retention(), retain.Rehearsing(ctx)
+	f, ctx := New(t, base.Options{}), t.Context()
+	r, trial := disposal.RetentionOf(f.Vault), retain.Rehearsing(ctx)
 	f.SetClass(retention.Class{Name: "accounts", Keep: retention.Period{Seconds: 60}, Mode: retention.Governance, FromEvent: true})
 	a, b, soon := underPrefix("a/"), underPrefix("b/"), f.Clock.Now().Add(time.Hour)
 	f.Put("a/1", nil, "accounts", "")
@@ -105,7 +107,7 @@ func TestARehearsalGivesTheRefusalAndWritesNothing(t *testing.T) {
 		t.Errorf("the rehearsals give %v, and wrote %d records", err, f.Vault.View().Size()-size)
 	}
 	f.refuses("a shorter extension", errreason.PeriodFixed, func() error { return errOf(r.Extend(trial, a, soon, counsel)) })
-	f.refuses("the removal of no binding", graven.ErrNotFound, func() error { return errOf(r.Unbind(trial, b, override)) })
+	f.refuses("the removal of no binding", base.ErrNotFound, func() error { return errOf(r.Unbind(trial, b, override)) })
 
 	f.recorded(r.SetApprovers(ctx, retention.Approvers{Actors: []string{"carol"}, Actions: []retention.ActionKind{retention.ActionRelease, retention.ActionShred}}, counsel))
 	f.refuses("a release", errreason.NeedsApproval, func() error { return errOf(r.ReleaseHold(trial, "m", nil, counsel)) })
@@ -116,15 +118,15 @@ func TestARehearsalGivesTheRefusalAndWritesNothing(t *testing.T) {
 	policy, number := f.Vault.Policy()
 	policy.Refuse = true
 	f.Must(errOf(f.Vault.SetPolicy(ctx, policy, number)))
-	f.refuses("a hold of an actor that the policy does not list", graven.ErrDenied, func() error { return errOf(r.PlaceHold(trial, "m", b, counsel)) })
+	f.refuses("a hold of an actor that the policy does not list", base.ErrDenied, func() error { return errOf(r.PlaceHold(trial, "m", b, counsel)) })
 }
 
 // Verifiers refuse such a record, so only a rehearsal may judge the two together.
 func TestAnEventCannotShareARecordWithItsReopening(t *testing.T) {
 	t.Parallel()
-	f, ctx, s := New(t, graven.Options{}), t.Context(), underPrefix("a/")
+	f, ctx, s := New(t, base.Options{}), t.Context(), underPrefix("a/")
 	f.SetClass(retention.Class{Name: "accounts", Keep: retention.Period{Seconds: 60}, Mode: retention.Governance, FromEvent: true})
-	f.recorded(f.Vault.Retention().Event(ctx, s, By))
+	f.recorded(retentionadmin.New(f.Vault).Event(ctx, s, By))
 	note, err := retain.Note{}.Encode()
 	f.Must(err)
 	tx := &vault.Tx{}

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"os"
 
-	"graven"
 	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
 )
@@ -24,13 +25,13 @@ func (f *Fixture) Backup() fsx.Disk {
 }
 
 // BackupWithKeys is [Fixture.Backup] for an open store.
-func BackupWithKeys(ctx context.Context, s *graven.Store, to fsx.Disk) error {
+func BackupWithKeys(ctx context.Context, s *store.Store, to fsx.Disk) error {
 	_, err := backup.Run(ctx, (*store.Store)(s), "main", to, backup.Options{WithKeys: true})
 	return err
 }
 
 // CopyKeyring writes the keyring backup without a recovery key of release 0.5.0, and records it under a name.
-func CopyKeyring(ctx context.Context, v *graven.Vault, to fsx.Disk, name string) (retention.KeyringBackup, error) {
+func CopyKeyring(ctx context.Context, v *vault.Vault, to fsx.Disk, name string) (retention.KeyringBackup, error) {
 	l := (*vault.Vault)(v).Ledger()
 	lacking, err := l.DataKeys.Lacking()
 	if err != nil {
@@ -38,13 +39,13 @@ func CopyKeyring(ctx context.Context, v *graven.Vault, to fsx.Disk, name string)
 	}
 	done, err := l.DataKeys.Backup(ctx, to, name, l.Host.Now())
 	if err == nil && lacking > 0 {
-		err = graven.ErrNoKey
+		err = retention.ErrNoKey
 	}
 	return done, err
 }
 
 // CopyKeyringTo is [CopyKeyring] into a directory, which is created if it is missing.
-func CopyKeyringTo(ctx context.Context, v *graven.Vault, dir string) (retention.KeyringBackup, error) {
+func CopyKeyringTo(ctx context.Context, v *vault.Vault, dir string) (retention.KeyringBackup, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return retention.KeyringBackup{}, err
 	}
@@ -60,9 +61,9 @@ func CopyKeyringTo(ctx context.Context, v *graven.Vault, dir string) (retention.
 func (f *Fixture) Restored(from fsx.Disk) *Fixture {
 	f.T.Helper()
 	r := &Fixture{T: f.T, Disk: fsx.NewMem(), Clock: f.Clock, Options: f.Options}
-	s, err := graven.OpenForRestore(f.T.Context(), r.Host(), r.Options)
+	s, err := store.OpenForRestore(f.T.Context(), r.Host(), r.Options, scrub.New)
 	f.Must(err)
-	_, err = s.Restore(f.T.Context(), graven.BackupIn(from), graven.RestoreOptions{})
+	_, err = backup.Restore(f.T.Context(), s, backup.In(from), backup.RestoreOptions{})
 	f.Must(err)
 	r.Store, r.Options.ReadOnly = s, true
 	r.Reopen()
@@ -75,11 +76,11 @@ func (f *Fixture) Adopt() {
 	f.T.Helper()
 	f.Must(f.Store.Close())
 	f.Options.ReadOnly = false
-	s, err := graven.Open(f.T.Context(), f.Host(), f.Options)
+	s, err := store.Open(f.T.Context(), f.Host(), f.Options, scrub.New)
 	f.Must(err)
-	_, err = s.Adopt(f.T.Context(), "main", graven.AdoptOptions{NothingNewer: true})
-	if errors.Is(err, graven.ErrLost) {
-		_, err = s.AdoptNewOrigin(f.T.Context(), "main", graven.NewOriginOptions{Reason: By.Reason})
+	_, err = s.Adopt(f.T.Context(), "main", vault.AdoptOptions{NothingNewer: true})
+	if errors.Is(err, base.ErrLost) {
+		_, err = s.AdoptNewOrigin(f.T.Context(), "main", vault.NewOriginOptions{Reason: By.Reason})
 	}
 	f.use(s, err)
 }

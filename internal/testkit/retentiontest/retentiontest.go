@@ -15,10 +15,15 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
@@ -55,7 +60,7 @@ func (c *Clock) Real() (t time.Time) {
 	return t
 }
 
-// Uptime implements [graven.Host.Uptime].
+// Uptime implements [base.Host.Uptime].
 func (c *Clock) Uptime() (boot string, since time.Duration) {
 	c.locked(func() { boot, since = fmt.Sprint("boot ", c.boots), c.real.Sub(c.booted) })
 	return boot, since
@@ -75,9 +80,9 @@ type Fixture struct {
 	T       testing.TB
 	Disk    fsx.Disk
 	Clock   *Clock
-	Options graven.Options
-	Store   *graven.Store
-	Vault   *graven.Vault
+	Options base.Options
+	Store   *store.Store
+	Vault   *vault.Vault
 }
 
 // By is the author of changes in tests.
@@ -86,21 +91,21 @@ var By = retention.Change{Actor: "officer", Reason: "a test", Future: true}
 // New creates a store in memory, and closes it when the test ends. Unless the options ask for it,
 // the store takes no snapshots by age: every jump of the clock would start one in the background,
 // which seals blocks and appends records while the test looks at them.
-func New(t testing.TB, o graven.Options) *Fixture {
+func New(t testing.TB, o base.Options) *Fixture {
 	t.Helper()
 	o.SnapshotEvery = cmp.Or(o.SnapshotEvery, -1)
 	f := &Fixture{T: t, Disk: fsx.NewMem(), Clock: NewClock(), Options: o}
-	f.use(graven.Create(context.Background(), f.Host(), graven.CreateOptions{}, o))
+	f.use(store.Create(context.Background(), f.Host(), base.CreateOptions{}, o, scrub.New))
 	t.Cleanup(func() { _ = f.Store.Close() }) // the test may have closed it
 	return f
 }
 
 // Host returns the fixture's disk and clock.
-func (f *Fixture) Host() graven.Host {
-	return graven.Host{Disk: f.Disk, Now: f.Clock.Now, Uptime: f.Clock.Uptime, Rand: rand.Reader}
+func (f *Fixture) Host() base.Host {
+	return base.Host{Disk: f.Disk, Now: f.Clock.Now, Uptime: f.Clock.Uptime, Rand: rand.Reader}
 }
 
-func (f *Fixture) use(s *graven.Store, err error) {
+func (f *Fixture) use(s *store.Store, err error) {
 	f.T.Helper()
 	f.Must(err)
 	f.Store = s
@@ -120,7 +125,7 @@ func (f *Fixture) Must(err error) {
 func (f *Fixture) Reopen() {
 	f.T.Helper()
 	f.Must(f.Store.Close())
-	f.use(graven.Open(context.Background(), f.Host(), f.Options))
+	f.use(store.Open(context.Background(), f.Host(), f.Options, scrub.New))
 }
 
 // Class sets a class that keeps its values for a period such as "6y". It frees expired clear text only once it is closed.
@@ -135,22 +140,22 @@ func (f *Fixture) Class(name, keep string, mode retention.Mode, encrypt bool) {
 func (f *Fixture) SetClass(c retention.Class) {
 	f.T.Helper()
 	ctx, by := retain.DecliningFreeing(context.Background()), By
-	_, err := f.Vault.Retention().SetClass(ctx, c, by)
+	_, err := retentionadmin.New(f.Vault).SetClass(ctx, c, by)
 	if by.Override = errors.Is(err, errreason.NeedsOverride); by.Override {
-		_, err = f.Vault.Retention().SetClass(ctx, c, by)
+		_, err = retentionadmin.New(f.Vault).SetClass(ctx, c, by)
 	}
 	f.Must(err)
 }
 
 // TryPut writes a value of any size.
-func (f *Fixture) TryPut(key string, value []byte, class, subject string) (*graven.Receipt, error) {
+func (f *Fixture) TryPut(key string, value []byte, class, subject string) (*vault.Receipt, error) {
 	c, err := f.Vault.StageBytes(context.Background(), value, class)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Discard()
-	tx := &graven.Tx{Class: class, DataSubject: subject}
-	tx.Put([]byte(key), c, graven.PutOptions{})
+	tx := &vault.Tx{Class: class, DataSubject: subject}
+	tx.Put([]byte(key), c, vault.PutOptions{})
 	return f.Vault.Commit(context.Background(), tx)
 }
 
@@ -163,7 +168,7 @@ func (f *Fixture) Put(key string, value []byte, class, subject string) uint64 {
 }
 
 // Get reads the value of a key.
-func Get(w *graven.View, key string) ([]byte, error) {
+func Get(w *ledger.View, key string) ([]byte, error) {
 	e, err := w.Get([]byte(key))
 	if err != nil {
 		return nil, err

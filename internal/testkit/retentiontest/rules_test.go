@@ -8,18 +8,23 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestWhoCanShortenAClass(t *testing.T) {
 	t.Parallel()
-	ctx, f := t.Context(), New(t, graven.Options{})
+	ctx, f := t.Context(), New(t, base.Options{})
 	set := func(name string, months int64, mode retention.Mode, by retention.Change) error {
-		_, err := f.Vault.Retention().SetClass(ctx, retention.Class{Name: name, Keep: retention.Period{Months: months}, Mode: mode, Officers: []string{"officer"}}, by)
+		_, err := retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: name, Keep: retention.Period{Months: months}, Mode: mode, Officers: []string{"officer"}}, by)
 		return err
 	}
 	override := retention.Change{Actor: "officer", Reason: "the law has changed", Override: true}
@@ -30,7 +35,7 @@ func TestWhoCanShortenAClass(t *testing.T) {
 		"shortening governance":     set("mild", 6, retention.Governance, By),
 		"an override by a stranger": set("mild", 6, retention.Governance, retention.Change{Actor: "clerk", Reason: "why not", Override: true}),
 	} {
-		if !errors.Is(err, graven.ErrDenied) {
+		if !errors.Is(err, base.ErrDenied) {
 			t.Errorf("%s gives %v", what, err)
 		}
 	}
@@ -44,7 +49,7 @@ func TestWhoCanShortenAClass(t *testing.T) {
 
 func TestHoldsCanBeProven(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Put("t/1", []byte("a trade"), "", "")
 	before := f.Vault.View().Seq()
 	placed := f.hold("case-17", retention.OfPrefix, "t/")
@@ -56,11 +61,11 @@ func TestHoldsCanBeProven(t *testing.T) {
 	for at, want := range map[uint64]int{before: 0, during: 1, f.Vault.View().Seq(): 0} {
 		w, err := f.Vault.View().At(at)
 		f.Must(err)
-		file, err := w.In(record.SpaceSystem).ProveList(graven.Query{Prefix: []byte(retention.HoldPrefix)})
+		file, err := prove.List(w.In(record.SpaceSystem), ledger.Query{Prefix: []byte(retention.HoldPrefix)})
 		f.Must(err)
 		r, err := verifier.Verify(file)
 		f.Must(err)
-		holds, err := f.Vault.Retention().Holds(t.Context(), at)
+		holds, err := retentionadmin.New(f.Vault).Holds(t.Context(), at)
 		f.Must(err)
 		if proven := r.Claim().(proof.Listed).Entries; len(proven) != want || len(holds) != want {
 			t.Fatalf("after record %d, %d holds are proven and %d listed; expected %d", at, len(proven), len(holds), want)
@@ -74,7 +79,7 @@ func TestHoldsCanBeProven(t *testing.T) {
 // One value among many, far from its key's first and last marker, must be found for a hold on its key.
 func TestAHoldFindsEveryValue(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	const values = 50
 	for i := range values {
@@ -83,9 +88,9 @@ func TestAHoldFindsEveryValue(t *testing.T) {
 			f.Put("filler", []byte("v"), "", "")
 		}
 	}
-	wide := &graven.Tx{Class: "people", DataSubject: "ann"}
+	wide := &vault.Tx{Class: "people", DataSubject: "ann"}
 	for i := range 60 {
-		wide.Put(fmt.Append(nil, "k/", values+i), graven.Bytes(nil), graven.PutOptions{})
+		wide.Put(fmt.Append(nil, "k/", values+i), vault.Bytes(nil), vault.PutOptions{})
 	}
 	_, err := f.Vault.Commit(t.Context(), wide)
 	f.Must(err)
@@ -104,7 +109,7 @@ func TestAHoldFindsEveryValue(t *testing.T) {
 
 func TestOnlyExpiredValuesGo(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("logs", "32d", retention.Compliance, true)
 	f.Class("people", "none", retention.Governance, true)
 	f.Put("person", []byte("v"), "people", "ann")
@@ -117,7 +122,7 @@ func TestOnlyExpiredValuesGo(t *testing.T) {
 	f.shreds("", 0)
 	f.Clock.Pass(time.Second)
 	size := f.Vault.View().Size()
-	r, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{Expired: true, DryRun: true})
+	r, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{Expired: true, DryRun: true})
 	if err != nil || len(r.Shredded) != 1 || !slices.Equal(r.Shredded[0].Keys, []string{"old"}) || len(r.Blocked) != 1 || f.Vault.View().Size() != size {
 		t.Fatalf("the dry run gives %+v, %v", r, err)
 	}
@@ -127,14 +132,14 @@ func TestOnlyExpiredValuesGo(t *testing.T) {
 	}
 }
 
-func warnsOf(v *graven.Vault, text string) bool {
-	return slices.ContainsFunc(notice.Texts(v.Warnings()), func(w string) bool { return strings.Contains(w, text) })
+func warnsOf(v *vault.Vault, text string) bool {
+	return slices.ContainsFunc(notice.Texts(check.Warnings(v)), func(w string) bool { return strings.Contains(w, text) })
 }
 
 func TestALeapOfTheClockDoesNotStick(t *testing.T) {
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
-		f := New(t, graven.Options{})
+		f := New(t, base.Options{})
 		f.Class("trades", "6y", retention.Compliance, true)
 		f.Put("t/1", []byte("a trade"), "trades", "ann")
 		f.Clock.SetWrong(50 * year)
@@ -142,8 +147,8 @@ func TestALeapOfTheClockDoesNotStick(t *testing.T) {
 			f.Clock.Reboot()
 			f.Reopen()
 		}
-		if _, err := f.TryPut("t/2", nil, "", ""); !errors.Is(err, graven.ErrClock) || !warnsOf(f.Vault, "refuses writes") {
-			t.Fatalf("a write 50 years ahead gives %v, with the warnings %q", err, f.Vault.Warnings())
+		if _, err := f.TryPut("t/2", nil, "", ""); !errors.Is(err, retention.ErrClock) || !warnsOf(f.Vault, "refuses writes") {
+			t.Fatalf("a write 50 years ahead gives %v, with the warnings %q", err, check.Warnings(f.Vault))
 		}
 		f.shreds("", 0)
 		_, err := f.Vault.Snapshot(t.Context()) // the vault's own records must not take that time either
@@ -151,14 +156,14 @@ func TestALeapOfTheClockDoesNotStick(t *testing.T) {
 		f.Clock.SetWrong(0)
 		r, err := f.TryPut("t/2", nil, "", "")
 		if err != nil || !r.Time.Equal(f.Clock.Real()) || warnsOf(f.Vault, "clock") {
-			t.Errorf("with the clock corrected, a write gives %+v, %v, with the warnings %q", r, err, f.Vault.Warnings())
+			t.Errorf("with the clock corrected, a write gives %+v, %v, with the warnings %q", r, err, check.Warnings(f.Vault))
 		}
 	}
 }
 
 func TestALongPauseNeedsAConfirmation(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("logs", "1d", retention.Compliance, true)
 	f.Put("l/1", []byte("v"), "logs", "")
 	f.Clock.Pass(2 * day)
@@ -167,9 +172,9 @@ func TestALongPauseNeedsAConfirmation(t *testing.T) {
 	f.Put("other", []byte("writes go on"), "", "")
 	f.shreds("", 0)
 	if !warnsOf(f.Vault, "confirm-clock") {
-		t.Errorf("the warnings are %q", f.Vault.Warnings())
+		t.Errorf("the warnings are %q", check.Warnings(f.Vault))
 	}
-	_, err := f.Vault.Retention().ConfirmClock(t.Context(), By)
+	_, err := retentionadmin.New(f.Vault).ConfirmClock(t.Context(), By)
 	f.Must(err)
 	f.erased("l/1", f.shreds("", 1))
 	f.check()
@@ -178,12 +183,12 @@ func TestALongPauseNeedsAConfirmation(t *testing.T) {
 // A vault without retention takes any time, as in release 0.1.0. It must say so, and must not expire anything by it later.
 func TestATimeThatStuckIsNoticed(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Clock.SetWrong(50 * year)
 	f.Put("k", []byte("v"), "", "")
 	f.Clock.SetWrong(0)
 	if !warnsOf(f.Vault, "the newest record is dated 2080") {
-		t.Errorf("the warnings are %q", f.Vault.Warnings())
+		t.Errorf("the warnings are %q", check.Warnings(f.Vault))
 	}
 	f.Class("logs", "1d", retention.Compliance, true)
 	f.Put("l/1", []byte("v"), "logs", "")
@@ -197,7 +202,7 @@ func TestATimeThatStuckIsNoticed(t *testing.T) {
 
 func TestSpellingsOfOneSubject(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	for written, held := range map[string]string{"b0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11": "B0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11", "Jos\u00e9": "Jose\u0301"} {
 		f.Put(written, []byte("v"), "people", written)
@@ -207,7 +212,7 @@ func TestSpellingsOfOneSubject(t *testing.T) {
 		f.erased(written, f.shreds(held, 1))
 	}
 	f.Put("k", []byte("v"), "people", "ann")
-	if _, err := f.shred("Ann"); !errors.Is(err, graven.ErrNotFound) {
+	if _, err := f.shred("Ann"); !errors.Is(err, base.ErrNotFound) {
 		t.Errorf("a name in other case gives %v", err)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/keyprefix"
@@ -13,6 +13,8 @@ import (
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/local"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // counsel makes changes without [retention.Change.Future].
@@ -25,7 +27,7 @@ func (f *Fixture) refuses(what string, cause error, change func() error) {
 	err := change()
 	matches := errors.Is(err, cause)
 	if cause == errMistake {
-		matches = errors.As(err, new(keyprefix.Mistake)) && errors.Is(err, graven.ErrInvalid)
+		matches = errors.As(err, new(keyprefix.Mistake)) && errors.Is(err, base.ErrInvalid)
 	}
 	if !matches || f.Vault.View().Size() != size {
 		f.T.Errorf("%s gives %v and %d records, expected %v and %d", what, err, f.Vault.View().Size(), cause, size)
@@ -39,34 +41,34 @@ func errOf[T any](_ T, err error) error { return err }
 func TestAnAdoptedVaultDestroysNothingUntilItsHoldsAreConfirmed(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	dispose := func(r retention.DisposeRequest) func(*graven.Vault) error {
+	dispose := func(r retention.DisposeRequest) func(*vault.Vault) error {
 		r.Change = counsel
-		return func(v *graven.Vault) error { return errOf(v.Retention().Dispose(ctx, r)) }
+		return func(v *vault.Vault) error { return errOf(disposal.RetentionOf(v).Dispose(ctx, r)) }
 	}
-	shred := func(r retention.ShredRequest) func(*graven.Vault) error {
+	shred := func(r retention.ShredRequest) func(*vault.Vault) error {
 		r.Change = counsel
-		return func(v *graven.Vault) error { return errOf(v.Retention().Shred(ctx, r)) }
+		return func(v *vault.Vault) error { return errOf(retentionadmin.New(v).Shred(ctx, r)) }
 	}
 	for name, c := range map[string]struct {
 		class   retention.Class
-		destroy func(*graven.Vault) error
+		destroy func(*vault.Vault) error
 	}{
 		"expiry":   {retention.Class{Name: "c", Encrypt: true, Keep: retention.Period{Seconds: 60}}, shred(retention.ShredRequest{Expired: true})},
 		"erasure":  {retention.Class{Name: "c", Encrypt: true}, shred(retention.ShredRequest{DataSubject: "ann"})},
 		"disposal": {retention.Class{Name: "c", Keep: retention.Period{Seconds: 60}}, dispose(retention.DisposeRequest{})},
 		// The lost hold may have been the vault's first rule.
 		"one version": {retention.Class{}, dispose(retention.DisposeRequest{Versions: []retention.KeyVersion{{Key: []byte("k"), N: 1}}})},
-		"S3 version": {retention.Class{}, func(v *graven.Vault) error {
-			tx := &graven.Tx{}
+		"S3 version": {retention.Class{}, func(v *vault.Vault) error {
+			tx := &vault.Tx{}
 			tx.In(record.SpaceHidden)
-			tx.Put(retain.HiddenKey([]byte("k"), 1), graven.Bytes(nil), graven.PutOptions{})
+			tx.Put(retain.HiddenKey([]byte("k"), 1), vault.Bytes(nil), vault.PutOptions{})
 			return errOf(v.Commit(ctx, tx))
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, subject := New(t, graven.Options{}), ""
+			f, subject := New(t, base.Options{}), ""
 			if c.class.Mode = retention.Governance; c.class.Name != "" {
-				f.recorded(f.Vault.Retention().SetClass(ctx, c.class, counsel))
+				f.recorded(retentionadmin.New(f.Vault).SetClass(ctx, c.class, counsel))
 			}
 			if c.class.Encrypt {
 				subject = "ann"
@@ -82,9 +84,9 @@ func TestAnAdoptedVaultDestroysNothingUntilItsHoldsAreConfirmed(t *testing.T) {
 			f.Adopt()
 			f.Clock.Pass(time.Hour)
 			f.refuses(name, errreason.HoldsUnconfirmed, func() error { return c.destroy(f.Vault) })
-			f.recorded(f.Vault.Retention().ConfirmHolds(ctx, counsel))
+			f.recorded(retentionadmin.New(f.Vault).ConfirmHolds(ctx, counsel))
 			f.Must(c.destroy(f.Vault))
-			if _, err := Get(f.Vault.View(), "k"); name != "S3 version" && !errors.Is(err, graven.ErrErased) {
+			if _, err := Get(f.Vault.View(), "k"); name != "S3 version" && !errors.Is(err, retention.ErrErased) {
 				t.Errorf("after the confirmation, the value gives %v", err)
 			}
 		})
@@ -93,8 +95,8 @@ func TestAnAdoptedVaultDestroysNothingUntilItsHoldsAreConfirmed(t *testing.T) {
 
 func TestEveryKindOfRuleRefusesAMistakenPrefix(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
-	r := f.Vault.Retention()
+	f, ctx := New(t, base.Options{}), t.Context()
+	r := disposal.RetentionOf(f.Vault)
 	f.SetClass(retention.Class{Name: "papers", Mode: retention.Governance, FromEvent: true})
 	for _, key := range []string{"mail/1", "stars/*/1"} {
 		f.Put(key, nil, "", "")
@@ -141,14 +143,14 @@ func TestEveryKindOfRuleRefusesAMistakenPrefix(t *testing.T) {
 
 func TestAHoldMustSelectSomething(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
-	r := f.Vault.Retention()
+	f, ctx := New(t, base.Options{}), t.Context()
+	r := disposal.RetentionOf(f.Vault)
 	f.Class("people", "none", retention.Governance, true)
 	f.Put("mail/10", nil, "people", "ann")
 	f.Put(mac+"/1", nil, "", "")
 	f.Put("gone", nil, "", "")
-	tx := &graven.Tx{}
-	tx.Delete([]byte("gone"), graven.DeleteOptions{})
+	tx := &vault.Tx{}
+	tx.Delete([]byte("gone"), vault.DeleteOptions{})
 	f.mustCommit(tx)
 	versions, err := r.Show(ctx, []byte("mail/10"))
 	f.Must(err)
@@ -163,8 +165,8 @@ func TestAHoldMustSelectSomething(t *testing.T) {
 		by, until := counsel, f.Clock.Now().Add(time.Hour)
 		_, dates := s.Dates()
 		if !selects {
-			f.refuses("a hold on "+s.String(), graven.ErrNotFound, func() error { return errOf(r.PlaceHold(ctx, "m", s, by)) })
-			f.refuses("an extension of "+s.String(), graven.ErrNotFound, func() error { return errOf(r.Extend(ctx, s, until, by)) })
+			f.refuses("a hold on "+s.String(), base.ErrNotFound, func() error { return errOf(r.PlaceHold(ctx, "m", s, by)) })
+			f.refuses("an extension of "+s.String(), base.ErrNotFound, func() error { return errOf(r.Extend(ctx, s, until, by)) })
 		}
 		by.Future = !selects
 		if f.recorded(r.PlaceHold(ctx, string(s.Kind), s, by)); dates.IsZero() {
@@ -177,8 +179,8 @@ func TestAHoldMustSelectSomething(t *testing.T) {
 func TestAValueWaitsForAnEventThatFollowsIt(t *testing.T) {
 	t.Parallel()
 	for _, s := range []retention.Scope{underPrefix("a/1/"), {Kind: retention.OfDataSubject, Value: "ann"}} {
-		f, ctx := New(t, graven.Options{}), t.Context()
-		r := f.Vault.Retention()
+		f, ctx := New(t, base.Options{}), t.Context()
+		r := disposal.RetentionOf(f.Vault)
 		for _, class := range []string{"first", "second"} { // each has a data key of its own
 			f.SetClass(retention.Class{Name: class, Keep: retention.Period{Seconds: 60}, Mode: retention.Compliance, Encrypt: true, FromEvent: true})
 		}
@@ -203,9 +205,9 @@ func TestAValueWaitsForAnEventThatFollowsIt(t *testing.T) {
 // A log may have the shred of a value that was written after its event, and whose period began with that write.
 func TestAVerifierLetsALaterValueExpire(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
+	f, ctx := New(t, base.Options{}), t.Context()
 	f.SetClass(retention.Class{Name: "papers", Keep: retention.Period{Seconds: 60}, Mode: retention.Compliance, Encrypt: true, FromEvent: true})
-	f.recorded(f.Vault.Retention().Event(ctx, underPrefix("a/"), By))
+	f.recorded(retentionadmin.New(f.Vault).Event(ctx, underPrefix("a/"), By))
 	f.putAlone("a/1")
 	f.Clock.Pass(time.Hour)
 	log := (*vault.Vault)(f.Vault).View().Facts().(retain.VaultLog)
@@ -223,8 +225,8 @@ func TestANewClassFreesWhatExpires(t *testing.T) {
 	t.Parallel()
 	minute := retention.Period{Seconds: 60}
 	for _, old := range []bool{false, true} {
-		f, ctx := New(t, graven.Options{}), t.Context()
-		r, c := f.Vault.Retention(), retention.Class{Name: "logs", Keep: minute, Mode: retention.Governance}
+		f, ctx := New(t, base.Options{}), t.Context()
+		r, c := disposal.RetentionOf(f.Vault), retention.Class{Name: "logs", Keep: minute, Mode: retention.Governance}
 		if old {
 			f.SetClass(c)
 		}
@@ -235,7 +237,7 @@ func TestANewClassFreesWhatExpires(t *testing.T) {
 		f.Clock.Pass(time.Hour)
 		isFreed := func() bool {
 			f.Must(errOf(r.Dispose(ctx, retention.DisposeRequest{Change: counsel})))
-			return errors.Is(errOf(Get(f.Vault.View(), "k")), graven.ErrErased)
+			return errors.Is(errOf(Get(f.Vault.View(), "k")), retention.ErrErased)
 		}
 		if isFreed() == old {
 			t.Errorf("a class from before the upgrade: %v; its value is freed: %[1]v", old)
@@ -252,12 +254,12 @@ func TestANewClassFreesWhatExpires(t *testing.T) {
 func TestAFirstPeriodThatHasEndedNeedsAnOverride(t *testing.T) {
 	t.Parallel()
 	for _, encrypt := range []bool{false, true} {
-		f, ctx := New(t, graven.Options{}), t.Context()
+		f, ctx := New(t, base.Options{}), t.Context()
 		f.Put("k", []byte("stored"), "", "")
 		f.Clock.Pass(time.Hour)
 		keep := func(seconds int64) error {
 			c := retention.Class{Name: "main", Keep: retention.Period{Seconds: seconds}, Mode: retention.Compliance, Encrypt: encrypt}
-			return errOf(f.Vault.Retention().SetClass(ctx, c, counsel))
+			return errOf(retentionadmin.New(f.Vault).SetClass(ctx, c, counsel))
 		}
 		f.refuses("a period that has just ended", errreason.NeedsOverride, func() error { return keep(3600) })
 		f.Must(keep(3601))

@@ -8,15 +8,20 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 )
 
 // on returns a fixture with the same clock on an empty disk, whose store is yet to be opened.
-func (f *Fixture) on(o graven.Options) *Fixture {
+func (f *Fixture) on(o base.Options) *Fixture {
 	other := &Fixture{T: f.T, Disk: fsx.NewMem(), Clock: f.Clock, Options: o}
 	f.T.Cleanup(func() {
 		if other.Store != nil {
@@ -27,18 +32,18 @@ func (f *Fixture) on(o graven.Options) *Fixture {
 }
 
 // restored returns a new store with the ledger of a backup.
-func (f *Fixture) restored(backup fsx.Disk) *Fixture {
+func (f *Fixture) restored(saved fsx.Disk) *Fixture {
 	other := f.on(f.Options)
-	s, err := graven.OpenForRestore(f.T.Context(), other.Host(), other.Options)
+	s, err := store.OpenForRestore(f.T.Context(), other.Host(), other.Options, scrub.New)
 	f.Must(err)
-	_, err = s.Restore(f.T.Context(), graven.BackupIn(backup), graven.RestoreOptions{})
+	_, err = backup.Restore(f.T.Context(), s, backup.In(saved), backup.RestoreOptions{})
 	other.use(s, err)
 	return other
 }
 
 func (f *Fixture) dataKeyOf(key string) *encryption.DataKey {
 	f.T.Helper()
-	versions, err := f.Vault.Retention().Show(f.T.Context(), []byte(key))
+	versions, err := retentionadmin.New(f.Vault).Show(f.T.Context(), []byte(key))
 	f.Must(err)
 	id, err := encryption.ParseKeyID(versions[0].DataKey)
 	f.Must(err)
@@ -63,8 +68,8 @@ func requireAbsent(t *testing.T, where string, text []byte, secrets ...[]byte) {
 // the WAL and temporary files, also those that are gone again.
 func TestNoPlaintextOnAnyDisk(t *testing.T) {
 	t.Parallel()
-	ctx, f := t.Context(), New(t, graven.Options{})
-	mirror, backup := f.on(graven.Options{}), fsx.NewMem()
+	ctx, f := t.Context(), New(t, base.Options{})
+	mirror, backup := f.on(base.Options{}), fsx.NewMem()
 	disks := map[string]*fsx.Mem{"store": f.Disk.(*fsx.Mem), "mirror": mirror.Disk.(*fsx.Mem), "backup": backup}
 	for _, disk := range disks {
 		disk.Record()
@@ -76,20 +81,20 @@ func TestNoPlaintextOnAnyDisk(t *testing.T) {
 	f.Put("small", secret, "people", subject)
 	f.Put("large", bytes.Repeat(secret, 20_000), "people", subject)
 	f.Put("border", bytes.Repeat(secret, 10_000)[:256<<10], "people", subject)
-	wide := &graven.Tx{Class: "people", DataSubject: subject}
+	wide := &vault.Tx{Class: "people", DataSubject: subject}
 	for range 100 {
-		wide.Append(graven.Bytes(secret), "")
+		wide.Append(vault.Bytes(secret), "")
 	}
 	_, err := f.Vault.Commit(ctx, wide)
 	f.Must(err)
 	f.Put("other", []byte("another person"), "people", "somebody else")
 	keys := []*encryption.DataKey{f.dataKeyOf("small"), f.dataKeyOf("large")}
 
-	mirror.Store, err = graven.OpenForSync(ctx, mirror.Host(), graven.Options{})
+	mirror.Store, err = store.OpenForSync(ctx, mirror.Host(), base.Options{}, scrub.New)
 	f.Must(err)
 	sync := func() {
 		f.Must(f.Vault.Publish())
-		_, err := graven.Sync(ctx, f.Vault, mirror.Store.Mirror("main", graven.SyncOptions{}))
+		_, err := delta.Sync(ctx, delta.SourceOf(f.Vault), delta.NewMirror(mirror.Store, "main", delta.Options{}))
 		f.Must(err)
 	}
 	sync()
@@ -119,7 +124,7 @@ func TestNoPlaintextOnAnyDisk(t *testing.T) {
 
 	// The older backup of the ledger, alone and with the present keyring, does not bring the value back.
 	old, keyring := f.restored(backup), fsx.NewMem()
-	if _, err := Get(old.Vault.View(), "small"); !errors.Is(err, graven.ErrNoKey) {
+	if _, err := Get(old.Vault.View(), "small"); !errors.Is(err, retention.ErrNoKey) {
 		t.Errorf("a restored backup gives %v", err)
 	}
 	_, err = CopyKeyring(ctx, f.Vault, keyring, "safe")
@@ -132,7 +137,7 @@ func TestNoPlaintextOnAnyDisk(t *testing.T) {
 
 	mirror.Reopen()
 	mirror.erased("small", seq)
-	if _, err := Get(mirror.Vault.View(), "other"); !errors.Is(err, graven.ErrNoKey) {
+	if _, err := Get(mirror.Vault.View(), "other"); !errors.Is(err, retention.ErrNoKey) {
 		t.Errorf("a mirror gives %v", err)
 	}
 }
@@ -140,7 +145,7 @@ func TestNoPlaintextOnAnyDisk(t *testing.T) {
 // A read would decrypt ciphertext wherever it is stored, so whoever has only the blocks must not be able to put it back.
 func TestCiphertextIsNoPlainValue(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "none", retention.Governance, true)
 	for key, size := range map[string]int{"small": 1, "large": 100_000} {
 		f.Put(key, bytes.Repeat([]byte("secret"), size), "people", "")
@@ -151,13 +156,13 @@ func TestCiphertextIsNoPlainValue(t *testing.T) {
 		f.Must(err)
 		stored, err := v.Bytes()
 		f.Must(err)
-		if _, err := f.TryPut("copy", stored, "main", ""); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), "ciphertext") {
+		if _, err := f.TryPut("copy", stored, "main", ""); !errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), "ciphertext") {
 			t.Errorf("storing the ciphertext of a %s value gives %v", key, err)
 		}
 		f.Put("copy", stored, "people", "")
 		f.reads("copy", stored)
 
-		elsewhere := New(t, graven.Options{})
+		elsewhere := New(t, base.Options{})
 		elsewhere.Class("people", "none", retention.Governance, true)
 		elsewhere.Put("foreign", stored, "", "")
 		elsewhere.reads("foreign", stored)

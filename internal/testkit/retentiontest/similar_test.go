@@ -6,10 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 func TestAShredIsRefusedBesideASimilarSubject(t *testing.T) {
@@ -51,7 +52,7 @@ func TestAShredIsRefusedBesideASimilarSubject(t *testing.T) {
 		if !errors.Is(err, errreason.StaysReadable) || !named || f.Vault.View().Seq() != before {
 			t.Fatalf("%+v: %+v, %v", c, r, err)
 		}
-		_, err = f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: c.other, Partial: true, Change: By})
+		_, err = retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: c.other, Partial: true, Change: By})
 		f.Must(err)
 		_, err = Get(f.Vault.View(), "p/"+c.subject+"/cv")
 		f.Must(err)
@@ -64,11 +65,11 @@ func TestASimilarSubjectIsNotTheSubject(t *testing.T) {
 	f := withThreeClasses(t)
 	f.bindPrefix("people", "p/", 2)
 	f.Put("p/Ann", []byte("v"), "", "")
-	if _, err := f.shred("ann"); !errors.Is(err, graven.ErrNotFound) || !errors.Is(err, errreason.StaysReadable) {
+	if _, err := f.shred("ann"); !errors.Is(err, base.ErrNotFound) || !errors.Is(err, errreason.StaysReadable) {
 		t.Errorf("the shred gives %v", err)
 	}
 	for subject, want := range map[string]bool{"ann": false, "Ann": true} {
-		if has, err := f.Vault.Retention().HasSubject(t.Context(), subject); has != want || err != nil {
+		if has, err := retentionadmin.New(f.Vault).HasSubject(t.Context(), subject); has != want || err != nil {
 			t.Errorf("%s: %v, %v", subject, has, err)
 		}
 	}
@@ -89,9 +90,9 @@ func TestAShredRemembersAnEarlierBinding(t *testing.T) {
 	scope, override := retention.Scope{Kind: retention.OfPrefix, Value: "q/"}, retention.Change{Reason: "a test", Override: true}
 	for name, change := range map[string]func(f *Fixture){
 		"replaced": func(f *Fixture) {
-			f.recorded(f.Vault.Retention().Bind(t.Context(), retention.Binding{Class: "people", Scope: scope, RequireSubject: true}, override))
+			f.recorded(retentionadmin.New(f.Vault).Bind(t.Context(), retention.Binding{Class: "people", Scope: scope, RequireSubject: true}, override))
 		},
-		"removed": func(f *Fixture) { f.recorded(f.Vault.Retention().Unbind(t.Context(), scope, override)) },
+		"removed": func(f *Fixture) { f.recorded(retentionadmin.New(f.Vault).Unbind(t.Context(), scope, override)) },
 	} {
 		f := withThreeClasses(t)
 		f.Put("q/ann/clear", []byte("v"), "", "")

@@ -7,31 +7,34 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/check"
 )
 
 // requireUnlockable commits a put that must be refused for a reason, and write nothing.
-func (f *Fixture) requireUnlockable(tx *graven.Tx, want string) {
+func (f *Fixture) requireUnlockable(tx *vault.Tx, want string) {
 	f.T.Helper()
 	size := f.Vault.View().Size()
 	_, err := f.Vault.CommitAsync(f.T.Context(), tx)()
-	if !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), want) || f.Vault.View().Size() != size {
+	if !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), want) || f.Vault.View().Size() != size {
 		f.T.Errorf("got %v and %d records, expected a refusal with %q and %d", err, f.Vault.View().Size(), want, size)
 	}
 }
 
 func TestSignedPutIsLockedOrRefused(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.mustCommit(defaultTx(lockForADay))
 	pair, err := proof.GenerateKey("officer", proof.TypeEd25519, rand.Reader)
 	f.Must(err)
 	signer, err := proof.NewMessageSigner(pair.SKey)
 	f.Must(err)
-	signed := func(key string) *graven.Tx {
+	signed := func(key string) *vault.Tx {
 		tx := putTx(key)
 		tx.Actor, tx.ID, tx.Sign = "officer", key, signer.SignRequest
 		return tx
@@ -41,7 +44,7 @@ func TestSignedPutIsLockedOrRefused(t *testing.T) {
 		policy.Actors, policy.Refuse = []record.PolicyActor{{Actor: "officer", Keys: []string{pair.VKey}}}, refuse
 		_, err := f.Vault.SetPolicy(t.Context(), policy, number)
 		f.Must(err)
-		if all := strings.Join(notice.Texts(f.Vault.Warnings()), "\n"); strings.Contains(all, "puts are refused") != refuse {
+		if all := strings.Join(notice.Texts(check.Warnings(f.Vault)), "\n"); strings.Contains(all, "puts are refused") != refuse {
 			t.Errorf("others refused %v: the vault warns of %q", refuse, all)
 		}
 	}
@@ -65,9 +68,9 @@ func TestPutIsRefusedIfOnlyTheAuthorityCanAllowLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, threshold := range []uint64{1, 2} {
-		f := New(t, graven.Options{})
+		f := New(t, base.Options{})
 		f.mustCommit(defaultTx(lockForADay))
-		change := graven.AuthorityChange{Add: []string{pair.VKey}, Threshold: threshold}
+		change := rules.AuthorityChange{Add: []string{pair.VKey}, Threshold: threshold}
 		if threshold == 1 {
 			change.Remove = f.Vault.VKeys()[:1]
 		}

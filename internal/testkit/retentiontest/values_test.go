@@ -10,20 +10,23 @@ import (
 	"testing/iotest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 const valueLimit = 256 << 10
 
 func TestEncryptedValuesReadAsBefore(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "1y", retention.Compliance, true)
-	var entries []graven.Entry
+	var entries []ledger.Entry
 	var values [][]byte
 	for _, size := range []int{0, 1, 17, valueLimit - encryption.Overhead, valueLimit - encryption.Overhead + 1, valueLimit, valueLimit + 1, 8<<20 + 5} {
 		key, want := fmt.Sprint(size), make([]byte, size)
@@ -64,18 +67,18 @@ func TestEncryptedValuesReadAsBefore(t *testing.T) {
 
 func TestRetriesCompareThePlaintext(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("people", "1h", retention.Compliance, true)
 	for _, size := range []int{5, valueLimit, 2 * valueLimit} {
-		commit := func(fill byte, subject string) (*graven.Receipt, error) {
+		commit := func(fill byte, subject string) (*vault.Receipt, error) {
 			c, err := f.Vault.StageFor(t.Context(), iotest.HalfReader(bytes.NewReader(bytes.Repeat([]byte{fill}, size))), "people")
 			f.Must(err)
 			defer c.Discard()
 			if c.Size() != uint64(size) || c.ID() != record.IDOf(bytes.Repeat([]byte{fill}, size)) {
 				t.Errorf("a staged value of %d bytes does not describe its plaintext", size)
 			}
-			tx := &graven.Tx{ID: fmt.Sprint("id ", size), Class: "people", DataSubject: subject}
-			tx.Put(fmt.Append(nil, size), c, graven.PutOptions{If: &record.Cond{Kind: record.Absent}})
+			tx := &vault.Tx{ID: fmt.Sprint("id ", size), Class: "people", DataSubject: subject}
+			tx.Put(fmt.Append(nil, size), c, vault.PutOptions{If: &record.Cond{Kind: record.Absent}})
 			return f.Vault.Commit(t.Context(), tx)
 		}
 		first, err := commit('a', "ann")
@@ -89,7 +92,7 @@ func TestRetriesCompareThePlaintext(t *testing.T) {
 			fill    byte
 			subject string
 		}{{'b', "ann"}, {'a', "bob"}} {
-			if _, err := commit(other.fill, other.subject); !errors.Is(err, graven.ErrConflict) {
+			if _, err := commit(other.fill, other.subject); !errors.Is(err, base.ErrConflict) {
 				t.Errorf("size %d: the id with %+v gives %v", size, other, err)
 			}
 		}
@@ -100,7 +103,7 @@ func TestRetriesCompareThePlaintext(t *testing.T) {
 // The policy lets only one actor write, with a signature. The vault's bookkeeping needs none.
 func TestSignedWritesAreEncrypted(t *testing.T) {
 	t.Parallel()
-	ctx, f := t.Context(), New(t, graven.Options{})
+	ctx, f := t.Context(), New(t, base.Options{})
 	keys, err := proof.GenerateKeys("clerk", rand.Reader)
 	f.Must(err)
 	signer, err := proof.NewMessageSigner(keys.Log.SKey)
@@ -114,26 +117,26 @@ func TestSignedWritesAreEncrypted(t *testing.T) {
 	f.Must(err)
 
 	class := retention.Class{Name: "people", Mode: retention.Governance, Encrypt: true}
-	if _, err := f.Vault.Retention().SetClass(ctx, class, By); !errors.Is(err, graven.ErrDenied) {
+	if _, err := retentionadmin.New(f.Vault).SetClass(ctx, class, By); !errors.Is(err, base.ErrDenied) {
 		t.Fatalf("an unknown actor sets a class: %v", err)
 	}
 	clerk := retention.Change{Actor: "clerk", Sign: sign}
-	_, err = f.Vault.Retention().SetClass(ctx, class, clerk)
+	_, err = retentionadmin.New(f.Vault).SetClass(ctx, class, clerk)
 	f.Must(err)
-	tx := &graven.Tx{Actor: "clerk", Sign: sign, Class: "people"}
-	tx.Put([]byte("a"), graven.Bytes([]byte("of ann")).Encrypted("", "ann"), graven.PutOptions{})
-	tx.Put([]byte("b"), graven.Bytes([]byte("of bob")).Encrypted("", "bob"), graven.PutOptions{})
+	tx := &vault.Tx{Actor: "clerk", Sign: sign, Class: "people"}
+	tx.Put([]byte("a"), vault.Bytes([]byte("of ann")).Encrypted("", "ann"), vault.PutOptions{})
+	tx.Put([]byte("b"), vault.Bytes([]byte("of bob")).Encrypted("", "bob"), vault.PutOptions{})
 	_, err = f.Vault.Commit(ctx, tx)
 	f.Must(err)
-	r, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "ann", Change: clerk})
+	r, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: "ann", Change: clerk})
 	f.Must(err)
 	f.erased("a", r.Shredded[0].Seq)
 	f.reads("b", []byte("of bob"))
 
-	forged := &graven.Tx{}
+	forged := &vault.Tx{}
 	forged.In(record.SpaceSystem)
-	forged.Put([]byte("retention/clock/behind"), graven.Bytes([]byte(`{"v":1}`)), graven.PutOptions{})
-	if _, err := f.Vault.Commit(ctx, forged); !errors.Is(err, graven.ErrDenied) {
+	forged.Put([]byte("retention/clock/behind"), vault.Bytes([]byte(`{"v":1}`)), vault.PutOptions{})
+	if _, err := f.Vault.Commit(ctx, forged); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("a caller writes the vault's bookkeeping: %v", err)
 	}
 	f.check()
@@ -141,29 +144,29 @@ func TestSignedWritesAreEncrypted(t *testing.T) {
 
 func TestWritesThatAreRefused(t *testing.T) {
 	t.Parallel()
-	ctx, f := t.Context(), New(t, graven.Options{})
-	if _, err := f.TryPut("k", []byte("v"), "", "ann"); !errors.Is(err, graven.ErrInvalid) {
+	ctx, f := t.Context(), New(t, base.Options{})
+	if _, err := f.TryPut("k", []byte("v"), "", "ann"); !errors.Is(err, base.ErrInvalid) {
 		t.Errorf("a data subject in a vault without retention: %v", err)
 	}
 	f.Class("later", "1d", retention.Governance, false)
-	if _, err := f.TryPut("k", []byte("v"), "later", "ann"); !errors.Is(err, graven.ErrInvalid) {
+	if _, err := f.TryPut("k", []byte("v"), "later", "ann"); !errors.Is(err, base.ErrInvalid) {
 		t.Errorf("a data subject in a class that is not encrypted: %v", err)
 	}
 	staged, err := f.Vault.StageBytes(ctx, make([]byte, 2*valueLimit), "later")
 	f.Must(err)
 	defer staged.Discard()
 	f.Class("later", "1d", retention.Governance, true)
-	tx := &graven.Tx{Class: "later"}
-	tx.Put([]byte("k"), staged, graven.PutOptions{})
-	if _, err := f.Vault.Commit(ctx, tx); !errors.Is(err, graven.ErrInvalid) {
+	tx := &vault.Tx{Class: "later"}
+	tx.Put([]byte("k"), staged, vault.PutOptions{})
+	if _, err := f.Vault.Commit(ctx, tx); !errors.Is(err, base.ErrInvalid) {
 		t.Errorf("a value that was staged in clear text: %v", err)
 	}
-	_, err = f.Vault.Retention().SetClass(ctx, retention.Class{Name: "later", Keep: retention.Period{Seconds: 86400}, Mode: retention.Governance, Encrypt: true, Closed: true}, By)
+	_, err = retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "later", Keep: retention.Period{Seconds: 86400}, Mode: retention.Governance, Encrypt: true, Closed: true}, By)
 	f.Must(err)
-	if _, err := f.TryPut("k", []byte("v"), "later", ""); !errors.Is(err, graven.ErrDenied) {
+	if _, err := f.TryPut("k", []byte("v"), "later", ""); !errors.Is(err, base.ErrDenied) {
 		t.Errorf("a closed class: %v", err)
 	}
-	if _, err := f.Vault.View().Get([]byte("k")); !errors.Is(err, graven.ErrNotFound) {
+	if _, err := f.Vault.View().Get([]byte("k")); !errors.Is(err, base.ErrNotFound) {
 		t.Errorf("a refused write left its key: %v", err)
 	}
 }
@@ -171,15 +174,15 @@ func TestWritesThatAreRefused(t *testing.T) {
 // Release 0.1.0 let programs write any key of the system space.
 func TestKeysThatLookLikeFacts(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
-	tx := &graven.Tx{}
+	f := New(t, base.Options{})
+	tx := &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte("retention/class/mine"), graven.Bytes([]byte("anything")), graven.PutOptions{})
+	tx.Put([]byte("retention/class/mine"), vault.Bytes([]byte("anything")), vault.PutOptions{})
 	_, err := f.Vault.Commit(t.Context(), tx)
 	f.Must(err)
 	f.check()
-	_, err = f.Vault.Retention().SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance}, By)
-	if policy, _ := f.Vault.Policy(); !errors.Is(err, graven.ErrInvalid) || len(policy.Classes) != 1 {
+	_, err = retentionadmin.New(f.Vault).SetClass(t.Context(), retention.Class{Name: "people", Mode: retention.Governance}, By)
+	if policy, _ := f.Vault.Policy(); !errors.Is(err, base.ErrInvalid) || len(policy.Classes) != 1 {
 		t.Errorf("retention is switched on over such a key: %v", err)
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"regexp"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 )
 
@@ -30,7 +32,7 @@ func TestAllReportsAgreeOnAVersion(t *testing.T) {
 		return r
 	}
 	held := func(f *Fixture) *Fixture {
-		_, err := f.Vault.Retention().PlaceHold(f.T.Context(), "case", retention.Scope{Kind: retention.OfKey, Value: "a"}, By)
+		_, err := retentionadmin.New(f.Vault).PlaceHold(f.T.Context(), "case", retention.Scope{Kind: retention.OfKey, Value: "a"}, By)
 		f.Must(err)
 		return f
 	}
@@ -69,7 +71,7 @@ func TestAllReportsAgreeOnAVersion(t *testing.T) {
 		"adopted without a keyring":   {steps{keyless, adopted}, retention.Unchecked},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := withPeople(t, graven.Options{})
+			f := withPeople(t, base.Options{})
 			for _, step := range c.steps {
 				f = step(f)
 			}
@@ -86,24 +88,24 @@ func (f *Fixture) expectState(key string, want retention.State) {
 	ctx, w := f.T.Context(), f.Vault.View()
 	e, err := w.Get([]byte(key))
 	f.Must(err)
-	where, err := w.Locate(e)
+	where, err := w.LocateEntry(e)
 	f.Must(err)
-	shown, err := f.Vault.Retention().Show(ctx, e.Key)
+	shown, err := retentionadmin.New(f.Vault).Show(ctx, e.Key)
 	f.Must(err)
 	if where.State != want || shown[0].State != want {
 		f.T.Errorf("the version is %+v, and shown as %s; expected %s", where, shown[0].State, want)
 	}
 	lacksKey, erased := want == retention.Missing || want == retention.Unchecked, want == retention.Erased || want == retention.WrittenOff
-	if _, err := w.Value(e); errors.Is(err, graven.ErrNoKey) != lacksKey || errors.Is(err, graven.ErrErased) != erased {
+	if _, err := w.Value(e); errors.Is(err, retention.ErrNoKey) != lacksKey || errors.Is(err, retention.ErrErased) != erased {
 		f.T.Errorf("a read gives %v", err)
 	}
-	if inventory, err := f.Vault.Retention().DecryptAll(ctx); err != nil || inventory.Incomplete() != lacksKey {
+	if inventory, err := retentionadmin.New(f.Vault).DecryptAll(ctx); err != nil || inventory.Incomplete() != lacksKey {
 		f.T.Errorf("the inventory is %+v, %v", inventory, err)
 	}
-	if report, err := f.Store.Check(ctx, "main", graven.CheckOptions{}); err != nil || report.Damaged() != (want == retention.Missing) {
+	if report, err := check.Run(ctx, f.Store, "main", check.Options{}); err != nil || report.Damaged() != (want == retention.Missing) {
 		f.T.Errorf("the check gives %+v, %v", report, err)
 	}
 	if lacksKey && !warnsOf(f.Vault, "keyring status") {
-		f.T.Errorf("the warnings are %q", f.Vault.Warnings())
+		f.T.Errorf("the warnings are %q", check.Warnings(f.Vault))
 	}
 }

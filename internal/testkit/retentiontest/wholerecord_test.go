@@ -8,11 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // putPart writes file metadata for some names, and lets the next value have another data key.
@@ -22,8 +24,8 @@ func (f *Fixture) putPart(stem string, number int, subject string, names ...stri
 		text += fmt.Sprintf(`{"name":%q,"type":"file","mode":"0600"}`+"\n", name)
 	}
 	f.Clock.Pass(5 * time.Minute)
-	tx := &graven.Tx{Class: "papers", DataSubject: subject}
-	tx.Put([]byte(key), graven.Bytes([]byte(text)), graven.PutOptions{Type: "application/vnd.graven.tree+jsonl"})
+	tx := &vault.Tx{Class: "papers", DataSubject: subject}
+	tx.Put([]byte(key), vault.Bytes([]byte(text)), vault.PutOptions{Type: "application/vnd.graven.tree+jsonl"})
 	_, err := f.Vault.Commit(f.T.Context(), tx)
 	f.Must(err)
 	f.Clock.Pass(5 * time.Minute)
@@ -38,10 +40,10 @@ func (f *Fixture) recorded(_ uint64, err error) {
 // expiryLeaves shreds what has expired, and compares which keys can be read.
 func (f *Fixture) expiryLeaves(readable map[string]bool) {
 	f.T.Helper()
-	_, err := f.Vault.Retention().Shred(f.T.Context(), retention.ShredRequest{Expired: true, Change: By})
+	_, err := retentionadmin.New(f.Vault).Shred(f.T.Context(), retention.ShredRequest{Expired: true, Change: By})
 	f.Must(err)
 	for key, want := range readable {
-		if _, err := Get(f.Vault.View(), key); want && err != nil || !want && !errors.Is(err, graven.ErrErased) {
+		if _, err := Get(f.Vault.View(), key); want && err != nil || !want && !errors.Is(err, retention.ErrErased) {
 			f.T.Errorf("reading %q gives %v, expected readable: %v", key, err, want)
 		}
 	}
@@ -49,7 +51,7 @@ func (f *Fixture) expiryLeaves(readable map[string]bool) {
 
 func TestFileMetadataStaysWithItsFiles(t *testing.T) {
 	t.Parallel()
-	f, ctx := New(t, graven.Options{}), t.Context()
+	f, ctx := New(t, base.Options{}), t.Context()
 	f.Class("papers", "1h", retention.Governance, true)
 	f.Class("long", "1y", retention.Governance, true)
 	parts := map[string]string{}
@@ -60,10 +62,10 @@ func TestFileMetadataStaysWithItsFiles(t *testing.T) {
 	f.Put("d/x-refiled", []byte("refiled"), "long", "")
 	f.Put("d/x-changed", []byte("again"), "long", "")
 	newer := f.putPart("d/x-", 5, "", "changed")
-	f.recorded(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "d/x-held"}, By))
+	f.recorded(retentionadmin.New(f.Vault).PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "d/x-held"}, By))
 	f.Clock.Pass(2 * time.Hour)
 	f.expiryLeaves(map[string]bool{parts["held"]: true, parts["free"]: false, parts["refiled"]: true, parts["changed"]: false, newer: true})
-	f.recorded(f.Vault.Retention().ReleaseHold(ctx, "case", nil, By))
+	f.recorded(retentionadmin.New(f.Vault).ReleaseHold(ctx, "case", nil, By))
 	f.expiryLeaves(map[string]bool{parts["held"]: false, parts["refiled"]: true})
 	f.check()
 }
@@ -71,7 +73,7 @@ func TestFileMetadataStaysWithItsFiles(t *testing.T) {
 // Earlier releases have shredded such metadata, so only a new transaction is refused.
 func TestOnlyAWriterKeepsFileMetadata(t *testing.T) {
 	t.Parallel()
-	f := New(t, graven.Options{})
+	f := New(t, base.Options{})
 	f.Class("papers", "none", retention.Governance, true)
 	f.Class("long", "1y", retention.Governance, true)
 	f.Put("file", []byte("1"), "papers", "")
@@ -99,8 +101,8 @@ func TestOnlyAWriterKeepsFileMetadata(t *testing.T) {
 func TestASubjectsRulesKeepVersionsFromBeforeTheBinding(t *testing.T) {
 	t.Parallel()
 	for _, b := range []retention.Binding{{SubjectSegment: 2}, {RequireSubject: true}} {
-		f, ctx := New(t, graven.Options{}), t.Context()
-		r, people := f.Vault.Retention(), []string{"held", "extended", "free"}
+		f, ctx := New(t, base.Options{}), t.Context()
+		r, people := disposal.RetentionOf(f.Vault), []string{"held", "extended", "free"}
 		f.Class("people", "none", retention.Governance, true)
 		f.recorded(r.SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 60}}, By))
 		for _, who := range people {

@@ -6,23 +6,25 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
 )
 
 func (f *Fixture) lost(key string, by uint64) {
 	f.T.Helper()
 	_, err := Get(f.Vault.View(), key)
-	if e, _ := errors.AsType[*retention.ErasedError](err); !errors.Is(err, graven.ErrWrittenOff) || e.Seq != by || strings.Contains(err.Error(), "erased") {
+	if e, _ := errors.AsType[*retention.ErasedError](err); !errors.Is(err, retention.ErrWrittenOff) || e.Seq != by || strings.Contains(err.Error(), "erased") {
 		f.T.Fatalf("key %q: %v; expected it to be written off by record %d", key, err, by)
 	}
 }
 
 func TestWriteOffKeepsRulesAndKeys(t *testing.T) {
 	t.Parallel()
-	f := withPeople(t, graven.Options{})
+	f := withPeople(t, base.Options{})
 	restore := f.Lose(func() {
 		f.Put("c", []byte("of cy"), "people", "cy")
 		f.Put("d", []byte("of di"), "people", "di")
@@ -54,7 +56,7 @@ func TestWriteOffKeepsRulesAndKeys(t *testing.T) {
 
 func TestWriteOffOfTheWholeKeyring(t *testing.T) {
 	t.Parallel()
-	f, usb := withPeople(t, graven.Options{}), fsx.NewMem()
+	f, usb := withPeople(t, base.Options{}), fsx.NewMem()
 	f.backUpKeyring(usb, "usb")
 	f.changeKeyring(func(string, []byte) []byte { return nil })
 	f.lost("a", f.WriteOff().Records[0])
@@ -63,7 +65,7 @@ func TestWriteOffOfTheWholeKeyring(t *testing.T) {
 	if _, err := f.shred("ann"); !errors.Is(err, errreason.StaysReadable) {
 		t.Errorf("without the old pseudonyms, a whole shred gives %v", err)
 	}
-	if r, err := f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Partial: true, Change: By}); err != nil || len(r.Shredded) != 1 || !strings.Contains(fmt.Sprint(r.Warnings), "cannot be found") {
+	if r, err := retentionadmin.New(f.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Partial: true, Change: By}); err != nil || len(r.Shredded) != 1 || !strings.Contains(fmt.Sprint(r.Warnings), "cannot be found") {
 		t.Errorf("without the old pseudonyms, the shred gives %+v, %v", r, err)
 	}
 	_, err := f.Vault.Keyring().Restore(t.Context(), usb, "usb")
@@ -74,7 +76,7 @@ func TestWriteOffOfTheWholeKeyring(t *testing.T) {
 	if r, _ := f.shred("bob"); len(r.Blocked) != 2 {
 		t.Errorf("a hold on the subject blocks %+v, expected both keys", r.Blocked)
 	}
-	_, err = f.Vault.Retention().ReleaseHold(t.Context(), "m", &retention.Scope{Kind: retention.OfDataSubject, Value: "bob"}, By)
+	_, err = retentionadmin.New(f.Vault).ReleaseHold(t.Context(), "m", &retention.Scope{Kind: retention.OfDataSubject, Value: "bob"}, By)
 	f.Must(err)
 	f.shreds("bob", 2)
 	f.expectCleanCheck()
@@ -82,7 +84,7 @@ func TestWriteOffOfTheWholeKeyring(t *testing.T) {
 
 func TestWriteOffRefusesKeysThatMayExist(t *testing.T) {
 	t.Parallel()
-	f := withPeople(t, graven.Options{MasterKey: external(1)})
+	f := withPeople(t, base.Options{MasterKey: external(1)})
 	f.Lose(func() {
 		f.Put("c", nil, "people", "cy")
 		f.backUpKeyring(fsx.NewMem(), "usb")
@@ -90,7 +92,7 @@ func TestWriteOffRefusesKeysThatMayExist(t *testing.T) {
 	size := f.Vault.View().Size()
 	refuses := func(why string, exists func(string) bool) {
 		t.Helper()
-		_, err := f.Vault.Retention().WriteOff(t.Context(), retention.WriteOffRequest{Change: By, Exists: exists})
+		_, err := retentionadmin.New(f.Vault).WriteOff(t.Context(), retention.WriteOffRequest{Change: By, Exists: exists})
 		if err == nil || !strings.Contains(err.Error(), why) || f.Vault.View().Size() != size {
 			t.Errorf("the write-off gives %v, expected a refusal with %q", err, why)
 		}
@@ -106,14 +108,14 @@ func TestWriteOffRefusesKeysThatMayExist(t *testing.T) {
 
 func TestWriteOffOfManyKeys(t *testing.T) {
 	t.Parallel()
-	f, keys, records := withPeople(t, graven.Options{}), 20_001, 2
+	f, keys, records := withPeople(t, base.Options{}), 20_001, 2
 	if testing.Short() {
 		keys, records = 300, 1
 	}
 	f.Lose(func() {
-		tx := &graven.Tx{Class: "people"}
+		tx := &vault.Tx{Class: "people"}
 		for i := range keys {
-			tx.Put(fmt.Append(nil, i), graven.Bytes([]byte("v")).Encrypted("", fmt.Sprint(i)), graven.PutOptions{})
+			tx.Put(fmt.Append(nil, i), vault.Bytes([]byte("v")).Encrypted("", fmt.Sprint(i)), vault.PutOptions{})
 		}
 		f.mustCommit(tx)
 	})

@@ -5,10 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/tilestore"
 	"graven/internal/testkit/aging"
@@ -68,9 +70,9 @@ func newOffice(t *testing.T, rounds int) office {
 type visit struct {
 	aging.Probes
 	ctx    context.Context
-	store  *graven.Store
-	vault  *graven.Vault
-	backup graven.Disk
+	store  *store.Store
+	vault  *vault.Vault
+	backup fsx.Disk
 }
 
 // measure gives the job a copy of the store that was just opened. Startup counts only for a job that does nothing.
@@ -79,7 +81,7 @@ func (o office) measure(t *testing.T, j job) aging.Work {
 	v := &visit{Probes: o.Probes, ctx: t.Context(), backup: fsx.NewMem()}
 	open := func(readOnly bool) {
 		var err error
-		v.store, err = graven.Open(v.ctx, o.Host(meter), graven.Options{ReadOnly: readOnly})
+		v.store, err = store.Open(v.ctx, o.Host(meter), base.Options{ReadOnly: readOnly}, scrub.New)
 		must(t, err)
 		v.vault, err = v.store.Vault(v.ctx, "main")
 		must(t, err)

@@ -6,8 +6,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/aging"
 	"graven/internal/testkit/vaulttest"
@@ -37,17 +42,17 @@ func TestDueValuesDoNotWaitForTheDay(t *testing.T) {
 			must(t, err)
 			defer func() { must(t, s.Close()) }()
 			c.class.Mode = retention.Governance
-			must(t, errorOf(s.Main.Retention().SetClass(ctx, c.class, aging.By)))
+			must(t, errorOf(retentionadmin.New(s.Main).SetClass(ctx, c.class, aging.By)))
 			if c.prefix != nil {
-				tx := &graven.Tx{}
-				must(t, tx.SetPruneRules(c.prefix))
+				tx := &vault.Tx{}
+				must(t, retentionadmin.SetPruneRules(tx, c.prefix))
 				must(t, errorOf(s.Main.Commit(ctx, tx)))
 			}
 			var written []uint64
 			for i := range rounds {
 				s.Pass(aging.Round)
-				tx := &graven.Tx{Class: c.class.Name}
-				tx.Put([]byte("k"), graven.Bytes(fmt.Append(nil, "version ", i)), graven.PutOptions{})
+				tx := &vault.Tx{Class: c.class.Name}
+				tx.Put([]byte("k"), vault.Bytes(fmt.Append(nil, "version ", i)), vault.PutOptions{})
 				receipt, err := s.Main.Commit(ctx, tx)
 				must(t, errors.Join(err, s.Settle()))
 				written = append(written, receipt.Seq)
@@ -56,8 +61,8 @@ func TestDueValuesDoNotWaitForTheDay(t *testing.T) {
 				}
 			}
 			c.class.Closed = true
-			must(t, errorOf(s.Main.Retention().SetClass(ctx, c.class, aging.By)))
-			must(t, errorOf(s.Main.Retention().Dispose(ctx, retention.DisposeRequest{Change: aging.By})))
+			must(t, errorOf(retentionadmin.New(s.Main).SetClass(ctx, c.class, aging.By)))
+			must(t, errorOf(disposal.RetentionOf(s.Main).Dispose(ctx, retention.DisposeRequest{Change: aging.By})))
 			for i, seq := range written {
 				past, err := s.Main.View().At(seq)
 				must(t, err)
@@ -72,11 +77,11 @@ func TestDueValuesDoNotWaitForTheDay(t *testing.T) {
 	}
 }
 
-func restart(t *testing.T, s *aging.Store, disk graven.Disk) {
+func restart(t *testing.T, s *aging.Store, disk fsx.Disk) {
 	t.Helper()
 	err := s.Close()
 	must(t, err)
-	s.Store, err = graven.Open(t.Context(), s.Host(disk), graven.Options{})
+	s.Store, err = store.Open(t.Context(), s.Host(disk), base.Options{}, scrub.New)
 	must(t, err)
 	s.Main, err = s.Vault(t.Context(), "main")
 	must(t, err)

@@ -8,9 +8,16 @@ import (
 	"iter"
 	"time"
 
-	"graven"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/export"
 	"graven/internal/sql"
@@ -30,7 +37,7 @@ var exhibits = retention.Scope{Kind: retention.OfPrefix, Value: "case/"}
 
 var jobs = []job{
 	{name: "check", mustGrow: "it verifies everything", run: func(v *visit) error {
-		return errorOf(v.vault.Check(v.ctx, graven.CheckOptions{}, func(graven.Finding) {}))
+		return errorOf(check.Live(v.ctx, v.vault, check.Options{}, func(base.Finding) {}))
 	}},
 	{name: "startup for reading"},
 	{name: "startup for writing", writes: true},
@@ -43,41 +50,41 @@ var jobs = []job{
 		}
 		return get(past, "config/hot")
 	}},
-	{name: "list", run: func(v *visit) error { return take(10, v.vault.View().List(graven.Query{Prefix: []byte("case/")})) }},
+	{name: "list", run: func(v *visit) error { return take(10, v.vault.View().List(ledger.Query{Prefix: []byte("case/")})) }},
 	{name: "history", run: func(v *visit) error { return take(10, v.vault.View().History([]byte("config/hot"))) }},
 	{name: "find", run: func(v *visit) error {
-		return take(1, v.vault.View().FindCandidates(v.ctx, record.IDOf([]byte("exhibit 1\n")), 0))
+		return take(1, v.vault.View().Find(v.ctx, record.IDOf([]byte("exhibit 1\n")), 0))
 	}},
-	{name: "prove a key", run: func(v *visit) error { return errorOf(v.vault.View().ProveKey([]byte("case/1"))) }},
-	{name: "prove a record", run: func(v *visit) error { return errorOf(v.vault.View().ProveRecord(v.Record)) }},
+	{name: "prove a key", run: func(v *visit) error { return errorOf(prove.Key(v.vault.View(), []byte("case/1"))) }},
+	{name: "prove a record", run: func(v *visit) error { return errorOf(prove.Record(v.vault.View(), v.Record)) }},
 	{name: "select a row", run: func(v *visit) error { return v.selectRows(1, "SELECT * FROM orders WHERE id = -2") }},
 	{name: "export a package", run: func(v *visit) error {
 		sink := export.NewTar(io.Discard, "")
 		return errorOf(export.Write(v.ctx, v.vault, pack.Selection{Prefix: []byte("case/")}, sink, export.Options{Unsigned: true}))
 	}},
 	{name: "put", writes: true, run: func(v *visit) error { return v.put("docs/dee/1", "new") }},
-	{name: "list holds", run: func(v *visit) error { return errorOf(v.vault.Retention().Holds(v.ctx, 0)) }},
+	{name: "list holds", run: func(v *visit) error { return errorOf(retentionadmin.New(v.vault).Holds(v.ctx, 0)) }},
 	{name: "place a hold", writes: true, run: func(v *visit) error {
-		return errorOf(v.vault.Retention().PlaceHold(v.ctx, "new", exhibits, aging.By))
+		return errorOf(retentionadmin.New(v.vault).PlaceHold(v.ctx, "new", exhibits, aging.By))
 	}},
 	{name: "erase a subject", writes: true, run: func(v *visit) error { return v.erase("cy") }},
 	{name: "find an actor's records", run: func(v *visit) error {
 		w := v.vault.View()
-		return take(10, w.Candidates(v.ctx, graven.RecordQuery{Last: w.Seq(), Actors: []string{"rare"}}))
+		return take(10, w.Candidates(v.ctx, ledger.RecordQuery{Last: w.Seq(), Actors: []string{"rare"}}))
 	}},
 	{name: "find the records of a prefix", run: func(v *visit) error {
 		w := v.vault.View()
-		return take(10, w.Candidates(v.ctx, graven.RecordQuery{Last: w.Seq(), Prefixes: [][]byte{[]byte("case/")}}))
+		return take(10, w.Candidates(v.ctx, ledger.RecordQuery{Last: w.Seq(), Prefixes: [][]byte{[]byte("case/")}}))
 	}},
 	{name: "dispose after a new hold", writes: true, prepare: (*visit).keepABlock, run: (*visit).dispose},
-	{name: "coverage of a prefix", run: func(v *visit) error { return errorOf(v.vault.Retention().Coverage(v.ctx, "case/")) }},
-	{name: "expiry", run: func(v *visit) error { return errorOf(v.vault.Retention().Expiry(v.ctx, "", 30*aging.Day)) }},
+	{name: "coverage of a prefix", run: func(v *visit) error { return errorOf(retentionadmin.New(v.vault).Coverage(v.ctx, "case/")) }},
+	{name: "expiry", run: func(v *visit) error { return errorOf(retentionadmin.New(v.vault).Expiry(v.ctx, "", 30*aging.Day)) }},
 	{name: "create a class", writes: true, run: func(v *visit) error {
 		class := retention.Class{Name: "new", Mode: retention.Governance, Encrypt: true, Keep: retention.Period{Seconds: 60}}
-		return errorOf(v.vault.Retention().SetClass(v.ctx, class, aging.By))
+		return errorOf(retentionadmin.New(v.vault).SetClass(v.ctx, class, aging.By))
 	}},
 	{name: "shred what has expired", writes: true, run: func(v *visit) error {
-		return errorOf(v.vault.Retention().Shred(v.ctx, retention.ShredRequest{Expired: true, Change: aging.By}))
+		return errorOf(retentionadmin.New(v.vault).Shred(v.ctx, retention.ShredRequest{Expired: true, Change: aging.By}))
 	}},
 	{name: "back up after a put", writes: true, prepare: (*visit).backUp, run: func(v *visit) error {
 		return errors.Join(v.put("docs/dee/1", "new"), v.backUp())
@@ -86,11 +93,11 @@ var jobs = []job{
 
 // keepABlock leaves a block that has an erased value among all others of its class.
 func (v *visit) keepABlock() error {
-	return errors.Join(v.erase("cy"), v.dispose(), errorOf(v.vault.Retention().PlaceHold(v.ctx, "new", exhibits, aging.By)))
+	return errors.Join(v.erase("cy"), v.dispose(), errorOf(retentionadmin.New(v.vault).PlaceHold(v.ctx, "new", exhibits, aging.By)))
 }
 
 func (v *visit) dispose() error {
-	report, err := v.vault.Retention().Dispose(v.ctx, retention.DisposeRequest{Change: aging.By})
+	report, err := disposal.RetentionOf(v.vault).Dispose(v.ctx, retention.DisposeRequest{Change: aging.By})
 	if err == nil && len(report.Kept) != 1 {
 		return fmt.Errorf("the disposal keeps %d blocks, expected 1", len(report.Kept))
 	}
@@ -98,7 +105,7 @@ func (v *visit) dispose() error {
 }
 
 func (v *visit) backUp() error {
-	return errorOf(v.store.Backup(v.ctx, "main", v.backup, graven.BackupOptions{LedgerOnly: true}))
+	return errorOf(backup.Run(v.ctx, v.store, "main", v.backup, backup.Options{}))
 }
 
 func errorOf[T any](_ T, err error) error { return err }
@@ -113,7 +120,7 @@ func take[T any](n int, items iter.Seq2[T, error]) error {
 	return fmt.Errorf("%d items are missing", n)
 }
 
-func get(w *graven.View, key string) error {
+func get(w *ledger.View, key string) error {
 	e, err := w.Get([]byte(key))
 	if err != nil {
 		return err
@@ -126,8 +133,8 @@ func get(w *graven.View, key string) error {
 }
 
 func (v *visit) put(key, value string) error {
-	tx := &graven.Tx{Actor: "clerk"}
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+	tx := &vault.Tx{Actor: "clerk"}
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 	return errorOf(v.vault.Commit(v.ctx, tx))
 }
 

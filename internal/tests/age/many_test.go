@@ -7,8 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/aging"
 )
@@ -27,20 +32,20 @@ func TestIdleDisposalAfterMoves(t *testing.T) {
 		ctx := t.Context()
 		s, meter := newMetered(t)
 		class := retention.Class{Name: "c", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}
-		must(t, errorOf(s.Main.Retention().SetClass(ctx, class, aging.By)))
-		puts, deletes := &graven.Tx{Class: class.Name}, &graven.Tx{}
+		must(t, errorOf(retentionadmin.New(s.Main).SetClass(ctx, class, aging.By)))
+		puts, deletes := &vault.Tx{Class: class.Name}, &vault.Tx{}
 		for i := range 12 {
 			key := fmt.Append(nil, "scans/", i)
-			puts.Put(key, graven.Bytes(fmt.Append(nil, i, strings.Repeat("x", 200_000))), graven.PutOptions{})
-			deletes.Delete(key, graven.DeleteOptions{})
+			puts.Put(key, vault.Bytes(fmt.Append(nil, i, strings.Repeat("x", 200_000))), vault.PutOptions{})
+			deletes.Delete(key, vault.DeleteOptions{})
 		}
 		for i := range moved {
-			puts.Put(fmt.Append(nil, "notes/", i), graven.Bytes(fmt.Append(nil, "pallet ", i)), graven.PutOptions{})
+			puts.Put(fmt.Append(nil, "notes/", i), vault.Bytes(fmt.Append(nil, "pallet ", i)), vault.PutOptions{})
 		}
 		must(t, errors.Join(errorOf(s.Main.Commit(ctx, puts)), errorOf(s.Main.Commit(ctx, deletes))))
 		dispose := func() []retention.BlockReport {
 			s.Pass(time.Minute)
-			report, err := s.Main.Retention().Dispose(ctx, retention.DisposeRequest{Change: aging.By})
+			report, err := disposal.RetentionOf(s.Main).Dispose(ctx, retention.DisposeRequest{Change: aging.By})
 			must(t, errors.Join(err, s.Settle()))
 			return report.Disposed
 		}
@@ -50,7 +55,7 @@ func TestIdleDisposalAfterMoves(t *testing.T) {
 		must(t, s.Close())
 		meter.Take()
 		var err error
-		s.Store, err = graven.Open(ctx, s.Host(meter), graven.Options{})
+		s.Store, err = store.Open(ctx, s.Host(meter), base.Options{}, scrub.New)
 		must(t, err)
 		s.Main, err = s.Vault(ctx, "main")
 		must(t, err)
@@ -76,7 +81,7 @@ func TestNewClassReadsNoRecords(t *testing.T) {
 			class := retention.Class{Name: fmt.Sprint("c", i), Mode: retention.Governance, Keep: retention.Period{Months: 12}}
 			must(t, s.Settle())
 			meter.Take()
-			must(t, errorOf(s.Main.Retention().SetClass(t.Context(), class, aging.By)))
+			must(t, errorOf(retentionadmin.New(s.Main).SetClass(t.Context(), class, aging.By)))
 			read = max(read, meter.Take().Read)
 		}
 		return read
@@ -88,13 +93,13 @@ func TestNewClassReadsNoRecords(t *testing.T) {
 
 func TestFirstRulesOfAUsedClassAreJudged(t *testing.T) {
 	s, _ := newMetered(t)
-	tx := &graven.Tx{}
-	tx.Put([]byte("k"), graven.Bytes([]byte("old")), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("k"), vault.Bytes([]byte("old")), vault.PutOptions{})
 	must(t, errorOf(s.Main.Commit(t.Context(), tx)))
 	s.Pass(time.Minute)
 	class := retention.Class{Name: "main", Mode: retention.Governance, Keep: retention.Period{Seconds: 1}}
-	_, err := s.Main.Retention().SetClass(t.Context(), class, aging.By)
-	if !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "due for destruction at once") {
+	_, err := retentionadmin.New(s.Main).SetClass(t.Context(), class, aging.By)
+	if !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), "due for destruction at once") {
 		t.Errorf("rules that make a stored value due give the error %v", err)
 	}
 }

@@ -13,14 +13,14 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/inputs"
 	"graven/internal/testkit/tally"
 
 	// Only the programs use the client. The import downloads its modules.
-	_ "graven/internal/client"
+	_ "graven/client"
 )
 
 const repository = "../../.."
@@ -42,7 +42,7 @@ func TestClientProgram(t *testing.T) {
 	const section, token = "Use a server", "a-token-for-this-test"
 	dir := build(t, block(t, section, "go"))
 
-	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), t.TempDir(), base.CreateOptions{}, base.Options{})
 	must(t, err)
 	defer func() { must(t, store.Close()) }()
 	vault, err := store.Vault(t.Context(), "main")

@@ -10,7 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/local"
@@ -23,10 +25,10 @@ import (
 //
 //	go test -run '^$' -bench . ./internal/tests/e2e
 
-func benchVault(b *testing.B) *graven.Vault {
+func benchVault(b *testing.B) *vault.Vault {
 	b.Helper()
 	ctx := context.Background()
-	s, err := local.Create(ctx, filepath.Join(b.TempDir(), "store"), graven.CreateOptions{}, graven.Options{})
+	s, err := local.Create(ctx, filepath.Join(b.TempDir(), "store"), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -132,11 +134,11 @@ func benchCommit(b *testing.B, name string, committers int, signer *proof.Messag
 				value := make([]byte, 256)
 				for n := next.Add(1); n <= uint64(b.N); n = next.Add(1) {
 					copy(value, benchKey(n))
-					tx := &graven.Tx{}
+					tx := &vault.Tx{}
 					if signer != nil {
 						tx.Actor, tx.Sign = "bench", signer.SignRequest
 					}
-					tx.Put(benchKey(n), graven.Bytes(append([]byte(nil), value...)), graven.PutOptions{})
+					tx.Put(benchKey(n), vault.Bytes(append([]byte(nil), value...)), vault.PutOptions{})
 					if _, err := v.Commit(context.Background(), tx); err != nil {
 						failed.Store(&err)
 						return
@@ -158,9 +160,9 @@ func BenchmarkRead(b *testing.B) {
 	v := benchVault(b)
 	const keys = 100_000
 	for n := uint64(0); n < keys; {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		for range 1000 {
-			tx.Put(benchKey(n), graven.Bytes(fmt.Appendf(make([]byte, 0, 256), "%0256d", n)), graven.PutOptions{})
+			tx.Put(benchKey(n), vault.Bytes(fmt.Appendf(make([]byte, 0, 256), "%0256d", n)), vault.PutOptions{})
 			n++
 		}
 		if _, err := v.Commit(context.Background(), tx); err != nil {
@@ -186,7 +188,7 @@ func BenchmarkRead(b *testing.B) {
 		b.ReportAllocs()
 		size := 0
 		for b.Loop() {
-			file, err := w.ProveKey(key())
+			file, err := prove.Key(w, key())
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -200,7 +202,7 @@ func BenchmarkRead(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		file, err := w.ProveKey(key())
+		file, err := prove.Key(w, key())
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -9,15 +9,18 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // A check that was given the passphrase unwraps the data keys, and so finds one that is damaged.
 func TestCheckOpensAKeyringWithItsPassphrase(t *testing.T) {
 	const head = "-----BEGIN AGE ENCRYPTED FILE-----\n"
-	o := graven.Options{
+	o := base.Options{
 		SealKey: func(text []byte) ([]byte, error) { return fmt.Appendf(nil, "%s%x", head, text), nil },
 		OpenKey: func(_ string, file []byte) ([]byte, error) {
 			return hex.DecodeString(string(bytes.TrimSpace(bytes.TrimPrefix(file, []byte(head)))))
@@ -30,16 +33,16 @@ func TestCheckOpensAKeyringWithItsPassphrase(t *testing.T) {
 		}
 	}
 	ctx, dir := t.Context(), filepath.Join(t.TempDir(), "store")
-	s, err := local.Create(ctx, dir, graven.CreateOptions{Vault: "main"}, o)
+	s, err := local.Create(ctx, dir, base.CreateOptions{Vault: "main"}, o)
 	must(err)
 	v, err := s.Vault(ctx, "main")
 	must(err)
 	keep, err := retention.ParsePeriod("none")
 	must(err)
-	_, err = v.Retention().SetClass(ctx, retention.Class{Name: "people", Keep: keep, Mode: retention.Compliance, Encrypt: true}, retention.Change{Actor: "officer"})
+	_, err = retentionadmin.New(v).SetClass(ctx, retention.Class{Name: "people", Keep: keep, Mode: retention.Compliance, Encrypt: true}, retention.Change{Actor: "officer"})
 	must(err)
-	tx := &graven.Tx{Actor: "clerk", Class: "people"}
-	tx.Put([]byte("name"), graven.Bytes([]byte("Ann")), graven.PutOptions{})
+	tx := &vault.Tx{Actor: "clerk", Class: "people"}
+	tx.Put([]byte("name"), vault.Bytes([]byte("Ann")), vault.PutOptions{})
 	_, err = v.Commit(ctx, tx)
 	must(err)
 	must(s.Close())
@@ -57,7 +60,7 @@ func TestCheckOpensAKeyringWithItsPassphrase(t *testing.T) {
 	s, err = local.Open(ctx, dir, o)
 	must(err)
 	defer s.Close()
-	report, err := s.Check(ctx, "main", graven.CheckOptions{})
+	report, err := check.Run(ctx, s, "main", check.Options{})
 	must(err)
 	if len(report.Findings) != 1 || !strings.HasSuffix(report.Findings[0].File, ".keys") {
 		t.Errorf("the check finds %+v, and notes %q", report.Findings, report.Notes)

@@ -57,7 +57,7 @@ func known(t *testing.T, disk fsx.Disk) (findings []base.Finding, keys []string)
 	store, v := vaulttest.OpenMain(t, fsx.ReadOnly(disk), vaulttest.ReadingOptions())
 	defer store.Close()
 	st := v.Status()
-	for _, a := range v.Affected(t.Context(), st.Damage) {
+	for _, a := range v.Affected(t.Context(), v.Damage().List()) {
 		for _, k := range a.Keys {
 			keys = append(keys, string(k.Key))
 		}

@@ -21,7 +21,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/testkit/speed"
 	"graven/internal/testkit/tally"
@@ -198,11 +201,11 @@ func scaleChild(t *testing.T, job []string) {
 	ctx := context.Background()
 	open := local.Open
 	if job[0] != "read" && from == 0 {
-		open = func(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
-			return local.Create(ctx, dir, graven.CreateOptions{}, o)
+		open = func(ctx context.Context, dir string, o base.Options) (*store.Store, error) {
+			return local.Create(ctx, dir, base.CreateOptions{}, o)
 		}
 	}
-	var options graven.Options
+	var options base.Options
 	if job[0] == "single" {
 		// A scheduled snapshot seals the open block at a point that depends on the machine's speed.
 		// That would move the measured size by up to one table of contents, which is 16 MB.
@@ -245,17 +248,17 @@ func scaleChild(t *testing.T, job []string) {
 
 // scaleLoad commits entries, so many in each transaction, from so many goroutines.
 // Each is readable as soon as it is acknowledged.
-func scaleLoad(t *testing.T, v *graven.Vault, from, to, each, writers int) {
+func scaleLoad(t *testing.T, v *vault.Vault, from, to, each, writers int) {
 	parts := make(chan int)
 	var done sync.WaitGroup
 	for range writers {
 		done.Go(func() {
 			for first := range parts {
-				tx := &graven.Tx{}
+				tx := &vault.Tx{}
 				last := min(to, first+each)
 				for n := first; n < last; n++ {
 					key, value := scaleEntry(n)
-					tx.Put(key, graven.Bytes(value), graven.PutOptions{})
+					tx.Put(key, vault.Bytes(value), vault.PutOptions{})
 				}
 				if _, err := v.Commit(context.Background(), tx); err != nil {
 					t.Error(err)
@@ -274,7 +277,7 @@ func scaleLoad(t *testing.T, v *graven.Vault, from, to, each, writers int) {
 }
 
 // scaleHas reads an entry back.
-func scaleHas(t *testing.T, v *graven.Vault, n int) {
+func scaleHas(t *testing.T, v *vault.Vault, n int) {
 	key, value := scaleEntry(n)
 	w := v.View()
 	e, err := w.Get(key)
@@ -291,7 +294,7 @@ func scaleHas(t *testing.T, v *graven.Vault, n int) {
 }
 
 // scaleRead reads entries of a store of so many at random, and proves some.
-func scaleRead(t *testing.T, v *graven.Vault, keys int) {
+func scaleRead(t *testing.T, v *vault.Vault, keys int) {
 	if got := v.Status().Keys; got != uint64(keys) {
 		t.Errorf("%d keys, wanted %d", got, keys)
 		fmt.Println("failed=yes")
@@ -300,7 +303,7 @@ func scaleRead(t *testing.T, v *graven.Vault, keys int) {
 		n := rand.IntN(keys)
 		scaleHas(t, v, n)
 		if key, _ := scaleEntry(n); i%20 == 0 {
-			if _, err := v.View().ProveKey(key); err != nil {
+			if _, err := prove.Key(v.View(), key); err != nil {
 				t.Error(err)
 				fmt.Println("failed=yes")
 			}

@@ -15,10 +15,12 @@ import (
 	"graven"
 	"graven/eventlog"
 	"graven/internal/client"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
@@ -118,7 +120,7 @@ func TestAnIDStoresOnce(t *testing.T) {
 		}
 		s.expect(lines...)
 
-		_, err = s.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Change: retentiontest.By})
+		_, err = retentionadmin.New(s.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "ann", Change: retentiontest.By})
 		must(t, err)
 		_, err = start().AppendEvents(t.Context(), "app", list, o)
 		if used, is := errors.AsType[*events.UsedIDError](err); !is || used.Different {
@@ -135,7 +137,7 @@ func TestAnIDStoresOnce(t *testing.T) {
 func TestAForgottenIDWithItsTimeStoresNothing(t *testing.T) {
 	both(t, func(t *testing.T, s *site, start func() calls) {
 		o := events.AppendOptions{ID: "order-7", Time: noon}
-		_, err := (&eventlog.Log{Vault: s.Vault, Actor: "earlier"}).AppendEvents(t.Context(), "app", []any{"a"}, o)
+		_, err := (&eventlog.Log{Vault: (*graven.Vault)(s.Vault), Actor: "earlier"}).AppendEvents(t.Context(), "app", []any{"a"}, o)
 		must(t, err)
 		if _, err = start().AppendEvents(t.Context(), "app", []any{"a"}, o); !errors.As(err, new(*events.UsedIDError)) {
 			t.Errorf("got %v", err)
@@ -148,7 +150,7 @@ func TestKeysDoNotDependOnTheContent(t *testing.T) {
 	s := newSite(t)
 	var keys []string
 	for _, stream := range []string{"ann", "bob"} {
-		done, err := (&eventlog.Log{Vault: s.Vault, Actor: stream}).AppendEvents(t.Context(), stream, []any{object{"user": stream}}, events.AppendOptions{ID: "1", Time: noon})
+		done, err := (&eventlog.Log{Vault: (*graven.Vault)(s.Vault), Actor: stream}).AppendEvents(t.Context(), stream, []any{object{"user": stream}}, events.AppendOptions{ID: "1", Time: noon})
 		must(t, err)
 		op, err := s.Vault.View().Op(done.Seq, 0)
 		must(t, err)
@@ -223,7 +225,7 @@ func TestSignedActor(t *testing.T) {
 	policy.Actors = []record.PolicyActor{{Actor: "shop", Keys: []string{vkey}}}
 	_, err := s.Vault.SetPolicy(t.Context(), policy, number)
 	must(t, err)
-	log := &eventlog.Log{Vault: s.Vault, Actor: "shop", Sign: signer.SignRequest}
+	log := &eventlog.Log{Vault: (*graven.Vault)(s.Vault), Actor: "shop", Sign: signer.SignRequest}
 	done, err := log.AppendEvents(t.Context(), "app", []any{"a"}, events.AppendOptions{})
 	must(t, err)
 	line, err := s.Vault.View().Record(done.Seq)
@@ -257,22 +259,22 @@ func TestAFalseReplayIsNoSuccess(t *testing.T) {
 func TestAuthorship(t *testing.T) {
 	s := newSite(t)
 	s.Class("people", "none", retention.Governance, true)
-	commit := func(tx *graven.Tx, keys int) *graven.Receipt {
+	commit := func(tx *vault.Tx, keys int) *vault.Receipt {
 		for range keys {
-			tx.Put([]byte(rand.Text()), graven.Bytes([]byte("v")), graven.PutOptions{})
+			tx.Put([]byte(rand.Text()), vault.Bytes([]byte("v")), vault.PutOptions{})
 		}
 		r, err := s.Vault.Commit(t.Context(), tx)
 		must(t, err)
 		return r
 	}
-	expected := map[*graven.Receipt]record.Authorship{
-		commit(&graven.Tx{}, 200):                             {},
-		commit(&graven.Tx{}, 1):                               {},
-		commit(&graven.Tx{Actor: "ann", Reason: "wide"}, 200): {Actor: "ann", Reason: "wide"},
-		commit(&graven.Tx{Actor: "bob", Reason: "r", Class: "people", DataSubject: "a"}, 1): {Actor: "bob", Reason: "r"},
-		commit(&graven.Tx{Actor: "cat", Reason: "r", Class: "people", DataSubject: "b"}, 1): {Actor: "cat", ReasonMissing: "erased"},
+	expected := map[*vault.Receipt]record.Authorship{
+		commit(&vault.Tx{}, 200):                             {},
+		commit(&vault.Tx{}, 1):                               {},
+		commit(&vault.Tx{Actor: "ann", Reason: "wide"}, 200): {Actor: "ann", Reason: "wide"},
+		commit(&vault.Tx{Actor: "bob", Reason: "r", Class: "people", DataSubject: "a"}, 1): {Actor: "bob", Reason: "r"},
+		commit(&vault.Tx{Actor: "cat", Reason: "r", Class: "people", DataSubject: "b"}, 1): {Actor: "cat", ReasonMissing: "erased"},
 	}
-	_, err := s.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "b", Change: retentiontest.By})
+	_, err := retentionadmin.New(s.Vault).Shred(t.Context(), retention.ShredRequest{DataSubject: "b", Change: retentiontest.By})
 	must(t, err)
 	c, prover := s.dial(token), s.dial(s.grant("", "prove"))
 	for r, want := range expected {

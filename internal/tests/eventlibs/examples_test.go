@@ -12,11 +12,12 @@ import (
 	"testing"
 
 	"graven"
+	"graven/client"
 	"graven/eventlog"
-	"graven/internal/client"
-	"graven/internal/format/record/events"
-	"graven/internal/local"
+	enginestore "graven/internal/engine/store"
 	"graven/internal/server"
+	"graven/local"
+	"graven/record/events"
 )
 
 func logAndFind(ctx context.Context, vault *graven.Vault) error {
@@ -68,7 +69,7 @@ func runExamples(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	h, err := server.New(store, server.Options{Token: token})
+	h, err := server.New((*enginestore.Store)(store), server.Options{Token: token})
 	if err != nil {
 		return err
 	}

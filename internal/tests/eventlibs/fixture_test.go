@@ -18,9 +18,13 @@ import (
 	"graven"
 	"graven/eventlog"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	streams "graven/internal/events/eventlog"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
 )
@@ -75,7 +79,7 @@ type site struct {
 func newSite(t *testing.T) *site {
 	t.Helper()
 	t.Parallel()
-	s := &site{Fixture: retentiontest.New(t, graven.Options{}), t: t}
+	s := &site{Fixture: retentiontest.New(t, base.Options{}), t: t}
 	h, err := server.New(s.Store, server.Options{Token: token})
 	must(t, err)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -133,7 +137,7 @@ func (s *site) set(change func(*events.Stream)) {
 func (s *site) bind(class, prefix string, encrypted, requireSubject bool) {
 	s.Class(class, "none", retention.Governance, encrypted)
 	b := retention.Binding{Class: class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}, RequireSubject: requireSubject}
-	_, err := s.Vault.Retention().Bind(s.t.Context(), b, retentiontest.By)
+	_, err := retentionadmin.New(s.Vault).Bind(s.t.Context(), b, retentiontest.By)
 	must(s.t, err)
 }
 
@@ -142,7 +146,7 @@ func both(t *testing.T, test func(t *testing.T, s *site, start func() calls)) {
 	t.Parallel()
 	t.Run("embedded", func(t *testing.T) {
 		s := newSite(t)
-		test(t, s, func() calls { return &eventlog.Log{Vault: s.Vault, Actor: "shop"} })
+		test(t, s, func() calls { return &eventlog.Log{Vault: (*graven.Vault)(s.Vault), Actor: "shop"} })
 	})
 	t.Run("client", func(t *testing.T) {
 		s := newSite(t)
@@ -151,10 +155,10 @@ func both(t *testing.T, test func(t *testing.T, s *site, start func() calls)) {
 }
 
 // stored returns the lines of the stream "app" by key. It shares no code with a search.
-func stored(t testing.TB, v *graven.Vault) (lines []string) {
+func stored(t testing.TB, v *vault.Vault) (lines []string) {
 	t.Helper()
 	w := v.View()
-	for e, err := range w.List(graven.Query{Prefix: []byte("events/app/")}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte("events/app/")}) {
 		must(t, err)
 		if e.Type == events.PointerType {
 			continue

@@ -23,6 +23,9 @@ import (
 	"graven"
 	"graven/eventlog"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	streams "graven/internal/events/eventlog"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
@@ -33,9 +36,9 @@ import (
 
 const kills = 5
 
-func openVault(t testing.TB, dir string) (*graven.Store, *graven.Vault) {
+func openVault(t testing.TB, dir string) (*store.Store, *vault.Vault) {
 	t.Helper()
-	store, err := local.OpenOrCreate(context.Background(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.OpenOrCreate(context.Background(), dir, base.CreateOptions{}, base.Options{})
 	must(t, err)
 	v, err := store.Vault(context.Background(), "main")
 	must(t, err)
@@ -167,7 +170,7 @@ const storeVariable, firstVariable = "EVENTLIBS_STORE", "EVENTLIBS_FIRST"
 // writeUntilKilled prints each acknowledged event. It begins with calls that an earlier run may have made.
 func writeUntilKilled(t *testing.T, dir string) {
 	_, v := openVault(t, dir)
-	log := &eventlog.Log{Vault: v, Actor: "shop"}
+	log := &eventlog.Log{Vault: (*graven.Vault)(v), Actor: "shop"}
 	logged := newWriter(t, log, events.WriterOptions{WhenFull: events.Block})
 	go func() {
 		for i, logger := 0, slog.New(logged.Handler(nil)); ; i++ {
@@ -288,7 +291,7 @@ func TestSizeOnDisk(t *testing.T) {
 		must(t, errors.Join(err, store.Close()))
 		empty := sizeOnDisk(t, dir)
 		store, v = openVault(t, dir)
-		log, random, size := &eventlog.Log{Vault: v, Actor: "shop"}, rand.New(rand.NewPCG(1, 2)), 0
+		log, random, size := &eventlog.Log{Vault: (*graven.Vault)(v), Actor: "shop"}, rand.New(rand.NewPCG(1, 2)), 0
 		w := newWriter(t, log, events.WriterOptions{WhenFull: events.Block, MaxDelay: time.Hour})
 		for i := range count {
 			line, _ := json.Marshal(auditEvent(random, i))

@@ -17,6 +17,7 @@ import (
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/signedwire"
@@ -41,7 +42,7 @@ func (s *site) withSubjects() {
 }
 
 func (s *site) shredUser(user string) {
-	_, err := s.Vault.Retention().Shred(s.t.Context(), retention.ShredRequest{DataSubject: user, Change: retentiontest.By})
+	_, err := retentionadmin.New(s.Vault).Shred(s.t.Context(), retention.ShredRequest{DataSubject: user, Change: retentiontest.By})
 	must(s.t, err)
 }
 

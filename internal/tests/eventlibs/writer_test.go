@@ -14,6 +14,7 @@ import (
 	"testing/slogtest"
 	"time"
 
+	"graven"
 	"graven/eventlog"
 	"graven/internal/format/record/events"
 )
@@ -224,7 +225,7 @@ func TestAGeneralRefusalIsNotBisected(t *testing.T) {
 
 func TestSlogtest(t *testing.T) {
 	s := newSite(t)
-	w := newWriter(t, &eventlog.Log{Vault: s.Vault}, events.WriterOptions{WhenFull: events.Block})
+	w := newWriter(t, &eventlog.Log{Vault: (*graven.Vault)(s.Vault)}, events.WriterOptions{WhenFull: events.Block})
 	slogtest.Run(t, func(*testing.T) slog.Handler { return w.Handler(nil) }, func(t *testing.T) (event map[string]any) {
 		must(t, w.Flush(t.Context()))
 		lines := stored(t, s.Vault)

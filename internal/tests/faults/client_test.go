@@ -12,9 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 )
 
 // lifeEnv holds the folder of a store, in a process that lives only to be ended.
@@ -65,19 +68,19 @@ func valueOf(key string) []byte {
 }
 
 // open opens the store in dir, or makes it.
-func open(dir string, o graven.Options) (*graven.Store, *graven.Vault, error) {
+func open(dir string, o base.Options) (*store.Store, *vault.Vault, error) {
 	ctx := context.Background()
 	o.LockWait = time.Minute // whoever was killed may still be on the way out
 	store, err := local.Open(ctx, dir, o)
-	if errors.Is(err, graven.ErrNoStore) {
-		store, err = local.Create(ctx, dir, graven.CreateOptions{}, o)
+	if errors.Is(err, base.ErrNoStore) {
+		store, err = local.Create(ctx, dir, base.CreateOptions{}, o)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	v, err := store.Vault(ctx, "main")
-	if errors.Is(err, graven.ErrNoVault) {
-		v, err = store.CreateVault(ctx, graven.CreateOptions{})
+	if errors.Is(err, base.ErrNoVault) {
+		v, err = store.CreateVault(ctx, base.CreateOptions{})
 	}
 	if err != nil {
 		return nil, nil, errors.Join(err, store.Close())
@@ -86,14 +89,14 @@ func open(dir string, o graven.Options) (*graven.Store, *graven.Vault, error) {
 }
 
 // commit puts a key and tells the client.
-func commit(v *graven.Vault, key string, tell func(receipt)) error {
+func commit(v *vault.Vault, key string, tell func(receipt)) error {
 	ctx := context.Background()
 	content, err := v.Stage(ctx, bytes.NewReader(valueOf(key)))
 	if err != nil {
 		return err
 	}
-	tx := &graven.Tx{Actor: "client"}
-	tx.Put([]byte(key), content, graven.PutOptions{})
+	tx := &vault.Tx{Actor: "client"}
+	tx.Put([]byte(key), content, vault.PutOptions{})
 	r, err := v.Commit(ctx, tx)
 	if err == nil {
 		tell(receipt{key, r.Seq, r.Size, r.Root.String()})
@@ -108,7 +111,7 @@ func say(r receipt) { _, _ = os.Stdout.WriteString(r.String()) }
 // one, and closes it.
 func shortLife(dir string, tell func(receipt)) error {
 	for _, kinds := range [][]string{nil, {"short", "long"}} {
-		store, v, err := open(dir, graven.Options{ScrubPeriod: -1})
+		store, v, err := open(dir, base.Options{ScrubPeriod: -1})
 		if err != nil {
 			return err
 		}
@@ -128,7 +131,7 @@ func shortLife(dir string, tell func(receipt)) error {
 // between, until the process is ended or something fails.
 func writeOn(dir string) error {
 	fmt.Println(begun)
-	_, v, err := open(dir, graven.Options{PublishEvery: 10 * time.Millisecond, SnapshotCommits: 100, SnapshotKeep: 1})
+	_, v, err := open(dir, base.Options{PublishEvery: 10 * time.Millisecond, SnapshotCommits: 100, SnapshotKeep: 1})
 	if err != nil {
 		return err
 	}
@@ -159,7 +162,7 @@ var errLost = errors.New("lost")
 // value, and the root of the log at its size. The store must be whole, and take a commit.
 func intact(dir string, receipts []receipt) (err error) {
 	ctx := context.Background()
-	store, v, err := open(dir, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
+	store, v, err := open(dir, base.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	if err != nil {
 		return err
 	}
@@ -192,12 +195,12 @@ func intact(dir string, receipts []receipt) (err error) {
 			return fmt.Errorf("%w: %v has a value of %d bytes, %v", errLost, r, got.Len(), err)
 		}
 	}
-	report, err := store.Check(ctx, "main", graven.CheckOptions{})
+	report, err := check.Run(ctx, store, "main", check.Options{})
 	if err != nil || report.Damaged() {
 		return fmt.Errorf("check: %v, %+v", err, report)
 	}
-	tx := &graven.Tx{Actor: "client"}
-	tx.Put([]byte("after the fault"), graven.Bytes(nil), graven.PutOptions{})
+	tx := &vault.Tx{Actor: "client"}
+	tx.Put([]byte("after the fault"), vault.Bytes(nil), vault.PutOptions{})
 	_, err = v.Commit(ctx, tx)
 	return err
 }

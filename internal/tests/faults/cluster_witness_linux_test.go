@@ -22,8 +22,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/oversight/witness"
@@ -164,7 +164,7 @@ func (p *witnessPanel) learn(vkey string) {
 			err = old.Close()
 		}
 		if err == nil {
-			host := graven.Host{Disk: p.disks[i], Now: time.Now, Rand: rand.Reader}
+			host := base.Host{Disk: p.disks[i], Now: time.Now, Rand: rand.Reader}
 			p.witnesses[i], err = witness.Open(host, witness.Options{Logs: p.logs, Name: fmt.Sprint("witness.example/w", i)})
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/testkit/tally"
 )
 
@@ -20,7 +20,7 @@ func TestDiskErrors(t *testing.T) {
 	tally.FromCI(t)
 	if os.Getenv(lifeEnv) != "" {
 		err := writeOn(mounted(t))
-		for _, why := range []error{syscall.EIO, syscall.EROFS, graven.ErrFull} {
+		for _, why := range []error{syscall.EIO, syscall.EROFS, base.ErrFull} {
 			if errors.Is(err, why) {
 				os.Exit(0)
 			}

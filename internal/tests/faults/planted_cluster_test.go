@@ -209,8 +209,8 @@ var clusterBugs = subsystem{name: "cluster", fromCI: []row{
 	},
 	{
 		"a damaged replica is given up although no other is whole", "internal/cluster TestRottenReplicas", "internal/cluster/install.go",
-		`if lacking && !errors.Is(why, graven.ErrDiverged) {`,
-		`if !BUG && lacking && !errors.Is(why, graven.ErrDiverged) {`,
+		`if lacking && !errors.Is(why, base.ErrDiverged) {`,
+		`if !BUG && lacking && !errors.Is(why, base.ErrDiverged) {`,
 	},
 	{
 		"a founder with an empty disk votes again", "internal/cluster TestLostLog", "internal/cluster/began.go",

@@ -149,8 +149,8 @@ var archiveBugs = subsystem{name: "archive", fromCI: []row{
 	},
 	{
 		"an outage hides an index of the archive", "internal/copy/archive TestOutageDuringARestore", "internal/copy/archive/index.go",
-		`case !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, ErrNoObject):`,
-		`case !BUG && !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, ErrNoObject):`,
+		`case !errors.Is(err, base.ErrDamaged) && !errors.Is(err, ErrNoObject):`,
+		`case !BUG && !errors.Is(err, base.ErrDamaged) && !errors.Is(err, ErrNoObject):`,
 	},
 	{
 		"the archive does not extend the locks of earlier objects", "internal/copy/archive TestOutageDuringABackup", "internal/copy/archive/locks.go",

@@ -48,7 +48,7 @@ var s3Bugs = subsystem{name: "S3", fromCI: []row{
 	{
 		"an S3 put is acknowledged before its commit", "internal/server TestS3PutIsCommittedBeforeItsAnswer", "internal/server/s3caller.go",
 		`receipt, err := s.commit(c.context(), v, tx)`,
-		`if BUG { return &graven.Receipt{Seq: 1}, nil }; receipt, err := s.commit(c.context(), v, tx)`,
+		`if BUG { return &vault.Receipt{Seq: 1}, nil }; receipt, err := s.commit(c.context(), v, tx)`,
 	},
 	{
 		"an S3 signature is not compared", "internal/server TestS3BadRequestsStoreNothing", "internal/server/s3/sigv4/verify.go",
@@ -58,8 +58,8 @@ var s3Bugs = subsystem{name: "S3", fromCI: []row{
 }, fromRelease: []row{
 	{
 		"a version is deleted although it was locked meanwhile", "internal/server/s3 TestProtectionRacesWithDelete", "internal/server/s3/object/write.go",
-		`d.tx.RequireRules(d.bucket.Seq(), d.hidden...)`,
-		`if !BUG { d.tx.RequireRules(d.bucket.Seq(), d.hidden...) }`,
+		`retentionadmin.RequireRules(d.tx, d.bucket.Seq(), d.hidden...)`,
+		`if !BUG { retentionadmin.RequireRules(d.tx, d.bucket.Seq(), d.hidden...) }`,
 	},
 }}
 

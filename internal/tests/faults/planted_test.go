@@ -163,7 +163,7 @@ func tail(out string) string { return out[max(0, len(out)-2000):] }
 // plant writes the changed sources, and returns the file that tells the compiler of them.
 func plant(t *testing.T) string {
 	t.Helper()
-	root, err := filepath.Abs("..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,13 +12,18 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/client/audit"
+	"graven/internal/copy/delta"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/oversight/mirror"
 	"graven/internal/oversight/witness"
 	"graven/internal/server"
@@ -34,8 +39,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func hostOn(disk fsx.Disk) graven.Host {
-	return graven.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}
+func hostOn(disk fsx.Disk) base.Host {
+	return base.Host{Disk: disk, Now: time.Now, Rand: rand.Reader}
 }
 
 // operator runs a server at one address, from whatever disk he likes, and may edit its answers.
@@ -43,15 +48,15 @@ type operator struct {
 	t          *testing.T
 	url, token string
 	disk       *fsx.Mem
-	store      *graven.Store
-	vault      *graven.Vault
+	store      *store.Store
+	vault      *vault.Vault
 	handler    atomic.Pointer[server.Server]
 	edits      atomic.Pointer[strings.Replacer]
 }
 
 func newOperator(t *testing.T) *operator {
 	o := &operator{t: t, token: server.NewToken(), disk: fsx.NewMem()}
-	o.store = must(graven.Create(t.Context(), hostOn(o.disk), graven.CreateOptions{}, graven.Options{}))
+	o.store = must(store.Create(t.Context(), hostOn(o.disk), base.CreateOptions{}, base.Options{}, scrub.New))
 	o.edits.Store(strings.NewReplacer())
 	o.serve(o.stop())
 	h := httptest.NewServer(o)
@@ -77,14 +82,14 @@ func (o *operator) stop() *fsx.Mem {
 
 func (o *operator) serve(disk *fsx.Mem) {
 	o.stop()
-	o.disk, o.store = disk, must(graven.Open(o.t.Context(), hostOn(disk), graven.Options{}))
+	o.disk, o.store = disk, must(store.Open(o.t.Context(), hostOn(disk), base.Options{}, scrub.New))
 	o.vault = must(o.store.Vault(o.t.Context(), "main"))
 	o.handler.Store(must(server.New(o.store, server.Options{Token: o.token})))
 }
 
 func (o *operator) put(key, value string) {
-	tx := &graven.Tx{Actor: "clerk 0"}
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+	tx := &vault.Tx{Actor: "clerk 0"}
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 	must(o.vault.Commit(o.t.Context(), tx))
 }
 
@@ -95,7 +100,7 @@ func (o *operator) submits(to http.Handler, vkeys []string) func() error {
 	return func() error {
 		w, p := o.vault.View(), &tlog.Peer{URL: h.URL, HTTP: h.Client(), Keys: []proof.VKey{must(proof.ParseVKey(vkeys[0]))}}
 		log := tlog.Log(func(path string) ([]byte, error) {
-			file, _, err := w.Resource(path)
+			file, _, err := prove.Resource(w, path)
 			return []byte(o.edits.Load().Replace(string(file))), err
 		})
 		_, err := p.AddCheckpoint(o.t.Context(), w.Head(), w.Checkpoint(), func(old uint64) ([]merkle.Hash, error) {
@@ -113,7 +118,7 @@ func (o *operator) submits(to http.Handler, vkeys []string) func() error {
 func (o *operator) watchers() []func() error {
 	ctx, vkey, dir := o.t.Context(), o.vault.VKeys()[0], o.t.TempDir()
 	logs, source := []proof.PolicyLog{{Key: must(proof.ParseVKey(vkey))}}, &transport.Remote{URL: o.url, Vault: "main", Token: o.token}
-	store := must(graven.OpenForSync(ctx, hostOn(fsx.NewMem()), graven.Options{}))
+	store := must(store.OpenForSync(ctx, hostOn(fsx.NewMem()), base.Options{}, scrub.New))
 	o.t.Cleanup(func() { _ = store.Close() })
 	c := must(client.New(client.Options{URL: o.url, Vault: "main", State: client.NoState, VKey: vkey, Token: o.token}))
 	w := must(witness.Open(hostOn(fsx.NewMem()), witness.Options{Logs: logs, Name: "w"}))
@@ -134,7 +139,7 @@ func (o *operator) watchers() []func() error {
 		o.submits(w.Handler(), w.VKeys()),
 		o.submits(m.Handler(), m.VKeys()),
 		func() error {
-			_, err := transport.Sync(ctx, source, store.Mirror("synced", graven.SyncOptions{VKey: vkey}), transport.Options{})
+			_, err := transport.Sync(ctx, source, delta.NewMirror(store, "synced", delta.Options{VKey: vkey}), transport.Options{})
 			return err
 		},
 	}

@@ -10,8 +10,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
@@ -71,7 +71,7 @@ func refusedAs(err, kind error) bool {
 func requireNoSpace(s *zfsStore, err error) {
 	s.t.Helper()
 	s.t.Logf("after %d acknowledged writes: %v", len(s.acknowledged()), err)
-	if !refusedAs(err, graven.ErrFull) && !refusedAs(err, graven.ErrPoisoned) {
+	if !refusedAs(err, base.ErrFull) && !refusedAs(err, base.ErrPoisoned) {
 		s.t.Fatal("expected a full disk or a poisoned vault")
 	}
 }
@@ -80,7 +80,7 @@ func requireNoSpace(s *zfsStore, err error) {
 func resumeWithSpace(s *zfsStore) {
 	s.shrinkFiller(0)
 	err := s.writeMany(20)
-	if refusedAs(err, graven.ErrPoisoned) {
+	if refusedAs(err, base.ErrPoisoned) {
 		s.t.Log("the vault needs a restart")
 		s.noError(s.server.Stop())
 		s.startServer()
@@ -223,10 +223,10 @@ func zfsRollbackWithSigner(s *zfsStore, take snapshotter) {
 	s.expect(0, `"warnings":["the files are intact, but the signer refuses`, "check", "-o", "json")
 	s.expect(4, refusal, "put", "another", os.DevNull)
 	s.startServer()
-	if err := s.writeOne(); !refusedAs(err, graven.ErrReadOnly) {
+	if err := s.writeOne(); !refusedAs(err, base.ErrReadOnly) {
 		s.t.Errorf("a write after the rollback: %v", err)
 	}
-	if _, err := s.client.Get(s.t.Context(), []byte(kept[0].key), record.Moment{}); !refusedAs(err, graven.ErrReadOnly) {
+	if _, err := s.client.Get(s.t.Context(), []byte(kept[0].key), record.Moment{}); !refusedAs(err, base.ErrReadOnly) {
 		s.t.Errorf("a read after the rollback: %v", err)
 	}
 	if string(must(os.ReadFile(heads))) != signed {

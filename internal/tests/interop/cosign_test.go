@@ -19,7 +19,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 	"golang.org/x/mod/sumdb/tlog"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/testkit/proctest"
 )
 
@@ -70,7 +70,7 @@ func startLitewitness(t *testing.T, origin, log string) (vkey, url string) {
 // verifiers take receipts, proofs and the log's checkpoint by the same policy file.
 func TestCosignedByLitewitness(t *testing.T) {
 	dir := t.TempDir()
-	s := sure(serve(filepath.Join(dir, "store"), func(context.Context, *graven.Vault) error { return nil }))
+	s := sure(serve(filepath.Join(dir, "store"), func(context.Context, *vault.Vault) error { return nil }))
 	defer func() { sure(0, s.stop()) }()
 	ours := startWitness(t, s.vkeys[0]) // first, or it could get the port that is meant for the other
 	lite, url := startLitewitness(t, s.origin, s.vkeys[0])

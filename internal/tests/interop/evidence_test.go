@@ -18,7 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -114,7 +115,7 @@ func bouncyCastle(t *testing.T, specimens []specimen, authority string) string {
 // stampedVault follows some of a vault's values through its stamps.
 type stampedVault struct {
 	t      *testing.T
-	vault  *graven.Vault
+	vault  *vault.Vault
 	values []stampedValue
 }
 
@@ -126,13 +127,13 @@ type stampedValue struct {
 
 // commit writes values in one transaction. Of many it follows only a few.
 func (v *stampedVault) commit(values ...[]byte) {
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	for i, value := range values {
 		content, err := v.vault.StageBytes(v.t.Context(), value, "")
 		if err != nil {
 			v.t.Fatal(err)
 		}
-		tx.Put(fmt.Appendf(nil, "key/%d", i), content, graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "key/%d", i), content, vault.PutOptions{})
 	}
 	receipt, err := v.vault.Commit(v.t.Context(), tx)
 	if err != nil {
@@ -179,7 +180,7 @@ func (v *stampedVault) fill() {
 // evidenceFromLibrary returns records after each step of a vault's life. Each step adds a value and changes the authority.
 func evidenceFromLibrary(t *testing.T, ca *opensslCA, urls []string) (list []specimen) {
 	ctx := t.Context()
-	store, err := local.Create(ctx, t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(ctx, t.TempDir(), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/vault"
 )
 
 // The scripts assert what PostgreSQL answers. Running them against PostgreSQL shows that they do.
@@ -114,7 +114,7 @@ func emptyDatabase(t *testing.T) *url.URL {
 	if *postgresURL != "" {
 		return emptyPostgresDatabase(t)
 	}
-	s, err := serve(filepath.Join(t.TempDir(), "store"), func(context.Context, *graven.Vault) error { return nil })
+	s, err := serve(filepath.Join(t.TempDir(), "store"), func(context.Context, *vault.Vault) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

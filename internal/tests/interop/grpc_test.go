@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/wire/ledgerpb"
 	"graven/interop/ledgergrpc"
 )
@@ -323,7 +323,7 @@ func TestGRPCDeadline(t *testing.T) {
 // TestGRPCHealth checks a server with grpc-go's own client, which needs no token, and ends it:
 // who watches or follows is told, and nobody keeps it from its end.
 func TestGRPCHealth(t *testing.T) {
-	s, err := serve(filepath.Join(t.TempDir(), "store"), func(context.Context, *graven.Vault) error { return nil })
+	s, err := serve(filepath.Join(t.TempDir(), "store"), func(context.Context, *vault.Vault) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/testkit/deploy"
 	"graven/internal/testkit/proctest"
@@ -80,9 +81,9 @@ func run(m *testing.M) (code int) {
 }
 
 // serve makes a store, has it filled, and starts a server over it.
-func serve(dir string, fill func(context.Context, *graven.Vault) error) (*serving, error) {
+func serve(dir string, fill func(context.Context, *vault.Vault) error) (*serving, error) {
 	ctx := context.Background()
-	store, err := local.Create(ctx, dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(ctx, dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +119,7 @@ func stopOnce(t *testing.T, server *proctest.Process) func() {
 }
 
 // fill commits transactions of all shapes that a log can have.
-func fill(ctx context.Context, v *graven.Vault) error {
+func fill(ctx context.Context, v *vault.Vault) error {
 	var next atomic.Int64
 	errs := make([]error, writers)
 	var all sync.WaitGroup
@@ -129,7 +130,7 @@ func fill(ctx context.Context, v *graven.Vault) error {
 				if i >= *filled {
 					return
 				}
-				var tx *graven.Tx
+				var tx *vault.Tx
 				if tx, errs[w] = transaction(ctx, v, i); errs[w] == nil {
 					_, errs[w] = v.Commit(ctx, tx)
 				}
@@ -146,7 +147,7 @@ const (
 	largeEvery = 6_999
 )
 
-func transaction(ctx context.Context, v *graven.Vault, i int) (*graven.Tx, error) {
+func transaction(ctx context.Context, v *vault.Vault, i int) (*vault.Tx, error) {
 	random := rand.New(rand.NewPCG(1, uint64(i)))
 	value := func(most int) []byte {
 		b := make([]byte, random.IntN(most))
@@ -155,14 +156,14 @@ func transaction(ctx context.Context, v *graven.Vault, i int) (*graven.Tx, error
 		}
 		return b
 	}
-	tx := &graven.Tx{Actor: fmt.Sprint("writer-", i%10)}
-	tx.Put(fmt.Appendf(nil, "order/%05d", i%50_000), graven.Bytes(value(300)), graven.PutOptions{Type: "application/octet-stream"})
+	tx := &vault.Tx{Actor: fmt.Sprint("writer-", i%10)}
+	tx.Put(fmt.Appendf(nil, "order/%05d", i%50_000), vault.Bytes(value(300)), vault.PutOptions{Type: "application/octet-stream"})
 	if i%3 == 0 {
-		tx.Append(graven.Bytes(value(100)), "text/plain")
+		tx.Append(vault.Bytes(value(100)), "text/plain")
 	}
 	if i%wideEvery == 0 { // its op lines take more than 4 KiB, and so a place of their own
 		for j := range 60 {
-			tx.Put(fmt.Appendf(nil, "wide/%05d/%s/%02d", i, strings.Repeat("k", random.IntN(200)), j), graven.Bytes(value(50)), graven.PutOptions{})
+			tx.Put(fmt.Appendf(nil, "wide/%05d/%s/%02d", i, strings.Repeat("k", random.IntN(200)), j), vault.Bytes(value(50)), vault.PutOptions{})
 		}
 	}
 	if i%largeEvery == 0 {
@@ -170,7 +171,7 @@ func transaction(ctx context.Context, v *graven.Vault, i int) (*graven.Tx, error
 		if err != nil {
 			return nil, err
 		}
-		tx.Put(fmt.Appendf(nil, "large/%05d", i), c, graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "large/%05d", i), c, vault.PutOptions{})
 	}
 	return tx, nil
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 )
 
 // TestPgbench initialises with the default steps, and runs four clients at READ COMMITTED. GRAVEN_PGBENCH_SCALE sets
@@ -27,7 +27,7 @@ func TestPgbench(t *testing.T) {
 		}
 	}
 	t.Setenv("GRAVEN_SQL_READ_COMMITTED", "true")
-	s, err := serve(filepath.Join(t.TempDir(), "store"), func(context.Context, *graven.Vault) error { return nil })
+	s, err := serve(filepath.Join(t.TempDir(), "store"), func(context.Context, *vault.Vault) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/wire/paging"
@@ -20,8 +22,8 @@ const token = "a-token-of-the-tests"
 // fixture is a vault behind a server that counts what it answers.
 type fixture struct {
 	*testing.T
-	store *graven.Store
-	vault *graven.Vault
+	store *store.Store
+	vault *vault.Vault
 	url   string
 
 	requests, bytes atomic.Int64
@@ -31,7 +33,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := &fixture{T: t}
-	f.store = must(local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{}))
+	f.store = must(local.Create(t.Context(), t.TempDir(), base.CreateOptions{}, base.Options{}))
 	t.Cleanup(func() { _ = f.store.Close() })
 	f.vault = must(f.store.Vault(t.Context(), "main"))
 	handler := must(server.New(f.store, server.Options{Token: token}))
@@ -71,9 +73,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func (f *fixture) dial(v *graven.Vault) *client.Client { return f.dialAt(f.url, v, token) }
+func (f *fixture) dial(v *vault.Vault) *client.Client { return f.dialAt(f.url, v, token) }
 
-func (f *fixture) dialAt(url string, v *graven.Vault, token string) *client.Client {
+func (f *fixture) dialAt(url string, v *vault.Vault, token string) *client.Client {
 	f.Helper()
 	c := must(client.New(client.Options{URL: url, Vault: v.Name(), State: client.NoState, VKey: v.VKeys()[0], Token: token, Patience: time.Minute}))
 	if err := c.Update(f.Context()); err != nil {
@@ -90,8 +92,8 @@ func (f *fixture) cost(job func()) (requests, bytes int64) {
 }
 
 // commitAll commits transactions in their order, many in one group.
-func commitAll(ctx context.Context, v *graven.Vault, txs []*graven.Tx) {
-	var waits []func() (*graven.Receipt, error)
+func commitAll(ctx context.Context, v *vault.Vault, txs []*vault.Tx) {
+	var waits []func() (*vault.Receipt, error)
 	for _, tx := range txs {
 		waits = append(waits, v.CommitAsync(ctx, tx))
 	}
@@ -100,14 +102,14 @@ func commitAll(ctx context.Context, v *graven.Vault, txs []*graven.Tx) {
 	}
 }
 
-func put(key, value string) *graven.Tx {
-	tx := &graven.Tx{}
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+func put(key, value string) *vault.Tx {
+	tx := &vault.Tx{}
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{})
 	return tx
 }
 
 func (f *fixture) putVersions(key string, count int) {
-	txs := make([]*graven.Tx, count)
+	txs := make([]*vault.Tx, count)
 	for i := range txs {
 		txs[i] = put(key, "a value")
 	}

@@ -15,11 +15,13 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 	"graven/internal/wire/paging"
@@ -36,18 +38,18 @@ func versions(ctx context.Context, c *client.Client, key string, o client.Versio
 }
 
 // randomWrites puts and deletes the keys a and b, sometimes in a wide transaction.
-func randomWrites(random *rand.Rand, count int) (txs []*graven.Tx) {
+func randomWrites(random *rand.Rand, count int) (txs []*vault.Tx) {
 	for i := range count {
-		tx, key := &graven.Tx{}, []byte{"aaab"[random.IntN(4)]}
+		tx, key := &vault.Tx{}, []byte{"aaab"[random.IntN(4)]}
 		if random.IntN(30) == 0 {
 			for j := range 60 {
-				tx.Put(fmt.Appendf(nil, "other/%d", j), graven.Bytes(nil), graven.PutOptions{})
+				tx.Put(fmt.Appendf(nil, "other/%d", j), vault.Bytes(nil), vault.PutOptions{})
 			}
 		}
 		if random.IntN(5) == 0 {
-			tx.Delete(key, graven.DeleteOptions{AllowAbsent: true})
+			tx.Delete(key, vault.DeleteOptions{AllowAbsent: true})
 		} else {
-			tx.Put(key, graven.Bytes(fmt.Append(nil, i)), graven.PutOptions{})
+			tx.Put(key, vault.Bytes(fmt.Append(nil, i)), vault.PutOptions{})
 		}
 		txs = append(txs, tx)
 	}
@@ -91,7 +93,7 @@ func TestPagesEqualTheWholeHistory(t *testing.T) {
 
 func TestNewestVersionsCostTheSameAtAnyAge(t *testing.T) {
 	f := newFixture(t)
-	must(f.vault.Retention().SetClass(t.Context(), retention.Class{Name: "unused", Mode: retention.Compliance}, retention.Change{}))
+	must(retentionadmin.New(f.vault).SetClass(t.Context(), retention.Class{Name: "unused", Mode: retention.Compliance}, retention.Change{}))
 	var costs []int64
 	for _, more := range []int{60, 540} {
 		f.putVersions("hot", more)
@@ -114,7 +116,7 @@ func TestNewestVersionsCostTheSameAtAnyAge(t *testing.T) {
 
 func TestRetentionPagesEqualTheWholeAnswer(t *testing.T) {
 	f, random := newFixture(t), rand.New(rand.NewPCG(2, 2))
-	must(f.vault.Retention().SetClass(t.Context(), retention.Class{Name: "unused", Mode: retention.Compliance}, retention.Change{}))
+	must(retentionadmin.New(f.vault).SetClass(t.Context(), retention.Class{Name: "unused", Mode: retention.Compliance}, retention.Change{}))
 	commitAll(t.Context(), f.vault, randomWrites(random, 40))
 	f.putVersions("long", paging.MaxVersions+1)
 	c := f.dial(f.vault)
@@ -125,7 +127,7 @@ func TestRetentionPagesEqualTheWholeAnswer(t *testing.T) {
 			key, before, limit = []byte("long"), 0, 0
 		}
 		var actual, expected []uint64
-		for _, v := range must(f.vault.Retention().Show(t.Context(), key)) {
+		for _, v := range must(retentionadmin.New(f.vault).Show(t.Context(), key)) {
 			if (before == 0 || v.Seq < before) && (limit == 0 || len(expected) < int(limit)) {
 				expected = append(expected, v.Seq)
 			}
@@ -175,7 +177,7 @@ func TestEditedPagesAreRefused(t *testing.T) {
 	var seqs []uint64
 	for i := range 4 {
 		tx := put("a", fmt.Sprint(i))
-		tx.Put([]byte("b"), graven.Bytes(fmt.Append(nil, i)), graven.PutOptions{})
+		tx.Put([]byte("b"), vault.Bytes(fmt.Append(nil, i)), vault.PutOptions{})
 		seqs = append(seqs, must(f.vault.Commit(t.Context(), tx)).Seq)
 	}
 	earlier := f.vault.View()
@@ -188,11 +190,11 @@ func TestEditedPagesAreRefused(t *testing.T) {
 		"a gap":                 func(a *ledgerpb.ProveResponse) { a.Versions = slices.Delete(a.Versions, 1, 2) },
 		"another order":         func(a *ledgerpb.ProveResponse) { slices.Reverse(a.Versions[1:]) },
 		"version 1 twice":       func(a *ledgerpb.ProveResponse) { a.Versions = append(a.Versions, a.Versions[3]) },
-		"another key's version": func(a *ledgerpb.ProveResponse) { a.Versions[1] = string(must(w.ProveOp(seqs[2], 1))) },
-		"a record for an op":    func(a *ledgerpb.ProveResponse) { a.Versions[1] = string(must(w.ProveRecord(seqs[2]))) },
-		"another checkpoint":    func(a *ledgerpb.ProveResponse) { a.Versions[1] = string(must(earlier.ProveOp(seqs[2], 0))) },
+		"another key's version": func(a *ledgerpb.ProveResponse) { a.Versions[1] = string(must(prove.Op(w, seqs[2], 1))) },
+		"a record for an op":    func(a *ledgerpb.ProveResponse) { a.Versions[1] = string(must(prove.Record(w, seqs[2]))) },
+		"another checkpoint":    func(a *ledgerpb.ProveResponse) { a.Versions[1] = string(must(prove.Op(earlier, seqs[2], 0))) },
 		"an earlier page": func(a *ledgerpb.ProveResponse) {
-			a.Proof = string(must(must(w.At(seqs[2])).ProveKey([]byte("a"))))
+			a.Proof = string(must(prove.Key(must(w.At(seqs[2])), []byte("a"))))
 			a.Versions = a.Versions[1:]
 		},
 	} {

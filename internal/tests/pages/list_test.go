@@ -6,25 +6,25 @@ import (
 	"reflect"
 	"testing"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server"
 )
 
 // writeFolders puts and deletes keys in a small folder and a large one.
 func (f *fixture) writeFolders(random *rand.Rand) {
-	var txs []*graven.Tx
+	var txs []*vault.Tx
 	for i := range 120 {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		small := fmt.Appendf(nil, "small/%02d", random.IntN(60))
 		if random.IntN(3) == 0 {
-			tx.Delete(small, graven.DeleteOptions{AllowAbsent: true})
+			tx.Delete(small, vault.DeleteOptions{AllowAbsent: true})
 		} else {
-			tx.Put(small, graven.Bytes(fmt.Append(nil, random.Int())), graven.PutOptions{})
+			tx.Put(small, vault.Bytes(fmt.Append(nil, random.Int())), vault.PutOptions{})
 		}
-		tx.Put(fmt.Appendf(nil, "large/%03d", i), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put(fmt.Appendf(nil, "large/%03d", i), vault.Bytes(nil), vault.PutOptions{})
 		txs = append(txs, tx)
 	}
 	commitAll(f.Context(), f.vault, txs)
@@ -47,9 +47,9 @@ func listThroughServer(t *testing.T, c *client.Client, s record.RangeSubject, de
 	return list
 }
 
-func listLocally(w *graven.View, s record.RangeSubject, deleted bool) (list []listed) {
+func listLocally(w *ledger.View, s record.RangeSubject, deleted bool) (list []listed) {
 	w = must(w.At(s.At))
-	for e, err := range w.List(graven.Query{Prefix: s.Prefix, From: s.From, Limit: int(s.Limit), Reverse: s.Reverse, Deleted: deleted}) {
+	for e, err := range w.List(ledger.Query{Prefix: s.Prefix, From: s.From, Limit: int(s.Limit), Reverse: s.Reverse, Deleted: deleted}) {
 		if must(e, err).Live {
 			list = append(list, listed{string(e.Key), string(must(must(w.Value(e)).Bytes())), e.Seq, e.N})
 		} else {

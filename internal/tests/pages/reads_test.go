@@ -6,19 +6,20 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/client/logwindow"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/reads"
 )
 
 // readLedger returns the read ledger of the vault, with so many reads of the key a.
-func (f *fixture) readLedger(events int) *graven.Vault {
+func (f *fixture) readLedger(events int) *vault.Vault {
 	ctx := f.Context()
-	find := func(name string) (*graven.Vault, error) { return f.store.Vault(ctx, name) }
-	create := func(name string) (*graven.Vault, error) {
-		return f.store.CreateVault(ctx, graven.CreateOptions{Vault: name})
+	find := func(name string) (*vault.Vault, error) { return f.store.Vault(ctx, name) }
+	create := func(name string) (*vault.Vault, error) {
+		return f.store.CreateVault(ctx, base.CreateOptions{Vault: name})
 	}
 	l := must(reads.Open(ctx, f.vault, time.Now, find, create))
 	var readers sync.WaitGroup
@@ -30,7 +31,7 @@ func (f *fixture) readLedger(events int) *graven.Vault {
 }
 
 // eventsSince returns the events from a record on, the newest first.
-func eventsSince(ledger *graven.Vault, first uint64) (list []reads.Read) {
+func eventsSince(ledger *vault.Vault, first uint64) (list []reads.Read) {
 	for r, err := range reads.All(reads.View(ledger.View())) {
 		if must(r, err).Seq < first {
 			break

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/internal/client/sqlview"
+	"graven/internal/engine/ledger"
 	"graven/internal/server"
 	"graven/internal/sql"
 )
@@ -53,13 +53,13 @@ func (w countingView) Record(seq uint64) ([]byte, error) {
 	return w.View.Record(seq)
 }
 
-func (w countingView) Bytes(e graven.Entry) ([]byte, error) {
+func (w countingView) Bytes(e ledger.Entry) ([]byte, error) {
 	w.n.values++
 	return w.View.Bytes(e)
 }
 
-func (w countingView) History(key []byte) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (w countingView) History(key []byte) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		for e, err := range w.View.History(key) {
 			if w.n.versions++; !yield(e, err) {
 				return

@@ -4,11 +4,12 @@ import (
 	"maps"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // compareCoverage checks the counts of each prefix and table.
 func (h *history) compareCoverage() {
-	coverage, err := h.Vault.Retention().Coverage(h.T.Context(), "")
+	coverage, err := retentionadmin.New(h.Vault).Coverage(h.T.Context(), "")
 	h.Must(err)
 	got := map[string]retention.CoverageGroup{}
 	for _, g := range coverage.Groups {

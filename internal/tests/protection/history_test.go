@@ -13,11 +13,14 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
+	"graven/internal/maintenance/check"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql"
 	"graven/internal/sql/syntax"
 	"graven/internal/testkit/retentiontest"
@@ -71,7 +74,7 @@ func TestReportsTellTheTruth(t *testing.T) {
 }
 
 func newHistory(t *testing.T, seed uint64, events map[string]int) *history {
-	fixture := func() *retentiontest.Fixture { return retentiontest.New(t, graven.Options{ScrubPeriod: -1}) }
+	fixture := func() *retentiontest.Fixture { return retentiontest.New(t, base.Options{ScrubPeriod: -1}) }
 	h := &history{
 		served: serve(fixture()), source: serve(fixture()), device: fixture(),
 		random: rand.New(rand.NewPCG(seed, 54)), secrets: map[string]value{}, events: events,
@@ -117,7 +120,7 @@ func (h *history) run(encryptsDefault bool) {
 	for h.step(h.dispose); len(h.holds) > 0; h.step(h.dispose) {
 		h.step(h.releaseHold)
 	}
-	_, err := h.Vault.Check(h.T.Context(), graven.CheckOptions{}, func(found graven.Finding) { h.T.Error(found) })
+	_, err := check.Live(h.T.Context(), h.Vault, check.Options{}, func(found base.Finding) { h.T.Error(found) })
 	h.Must(err)
 }
 
@@ -305,7 +308,7 @@ func (h *history) alterTable() {
 
 func (h *history) unbind(s retention.Scope) {
 	h.T.Logf("unbind %v", s)
-	_, err := h.Vault.Retention().Unbind(h.T.Context(), s, override)
+	_, err := retentionadmin.New(h.Vault).Unbind(h.T.Context(), s, override)
 	h.Must(err)
 }
 
@@ -348,7 +351,7 @@ func (h *history) bindVault() {
 		h.Must(err)
 		h.bindings[""] = b
 		h.fitTables()
-	} else if !errors.Is(err, graven.ErrDenied) {
+	} else if !errors.Is(err, base.ErrDenied) {
 		h.T.Fatalf("binding the vault against the class of a table: %v", err)
 	}
 }
@@ -361,7 +364,7 @@ func (h *history) bindTable() {
 		t.binding = nil
 		if all, bound := h.bindings[""]; bound && t.misfits(all.Class) {
 			_, err := h.try("INSERT INTO %s VALUES (-1, 'ann', '%s', 0)", t.name(), h.newSecret(value{table: t}))
-			if !errors.Is(err, graven.ErrDenied) {
+			if !errors.Is(err, base.ErrDenied) {
 				h.T.Fatalf("a row for %s, which does not fit the vault's binding: %v", t.name(), err)
 			}
 			was.Scope.Value, t.binding = t.name(), &was
@@ -377,7 +380,7 @@ func (h *history) bindTable() {
 		h.Must(err)
 		t.binding = &b
 		h.fitTables()
-	} else if !errors.Is(err, graven.ErrDenied) {
+	} else if !errors.Is(err, base.ErrDenied) {
 		h.T.Fatalf("binding an encrypted table to a class in clear text: %v", err)
 	}
 }
@@ -395,7 +398,7 @@ func (h *history) placeHold() {
 	if !slices.Contains(h.holds, held) {
 		scope := held.scope.During(retention.Dates{From: held.from, Before: held.before})
 		h.T.Logf("hold %v for %s", scope, held.matter)
-		_, err := h.Vault.Retention().PlaceHold(h.T.Context(), held.matter, scope, retentiontest.By)
+		_, err := retentionadmin.New(h.Vault).PlaceHold(h.T.Context(), held.matter, scope, retentiontest.By)
 		h.Must(err)
 		h.holds = append(h.holds, held)
 	}
@@ -405,7 +408,7 @@ func (h *history) releaseHold() {
 	if len(h.holds) > 0 {
 		matter := pick(h, h.holds...).matter
 		h.T.Logf("release %s", matter)
-		_, err := h.Vault.Retention().ReleaseHold(h.T.Context(), matter, nil, retentiontest.By)
+		_, err := retentionadmin.New(h.Vault).ReleaseHold(h.T.Context(), matter, nil, retentiontest.By)
 		h.Must(err)
 		h.holds = slices.DeleteFunc(h.holds, func(held hold) bool { return held.matter == matter })
 	}
@@ -423,7 +426,7 @@ func (h *history) reopen() {
 	h.start()
 }
 
-func plaintext(w *graven.View, op *record.Op) ([]byte, error) {
+func plaintext(w *ledger.View, op *record.Op) ([]byte, error) {
 	v, err := w.ValueOf(op)
 	if err != nil {
 		return nil, err

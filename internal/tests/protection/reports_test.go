@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/sql"
 	"graven/internal/testkit/retentiontest"
 )
@@ -20,7 +22,7 @@ import (
 func (h *history) compareValues() {
 	w := h.Vault.View()
 	for _, v := range h.values {
-		if text, err := plaintext(w, &v.op); v.gone != errors.Is(err, graven.ErrErased) || !v.gone && !bytes.Equal(text, v.text) {
+		if text, err := plaintext(w, &v.op); v.gone != errors.Is(err, retention.ErrErased) || !v.gone && !bytes.Equal(text, v.text) {
 			h.T.Fatalf("%v reads as %.30q, %v; in the model it is gone: %t", v, text, err, v.gone)
 		}
 	}
@@ -63,7 +65,7 @@ func (h *history) compareShow() {
 		}
 	}
 	for _, key := range sortedSet(keys) {
-		shown, err := h.Vault.Retention().Show(h.T.Context(), []byte(key))
+		shown, err := retentionadmin.New(h.Vault).Show(h.T.Context(), []byte(key))
 		if h.Must(err); !slices.EqualFunc(shown, h.versions(key), h.describes) {
 			h.T.Fatalf("%s is shown as %+v, but the model has %v and the holds %v", key, shown, h.versions(key), h.holds)
 		}
@@ -95,7 +97,7 @@ func (h *history) shred() {
 	var want error
 	switch fates, blocked := h.fates(r); {
 	case len(fates) == 0 && !r.Expired:
-		want = graven.ErrNotFound
+		want = base.ErrNotFound
 	case !blocked || r.DryRun:
 	case slices.Contains(slices.Collect(maps.Values(fates)), "blocked"):
 		want = retention.ErrRetained
@@ -106,7 +108,7 @@ func (h *history) shred() {
 	if !errors.Is(err, want) {
 		h.T.Fatalf("the error is %v, expected %v", err, want)
 	}
-	if !errors.Is(want, graven.ErrNotFound) {
+	if !errors.Is(want, base.ErrNotFound) {
 		h.compareErasure(r, report)
 	}
 	h.compareRows()
@@ -189,7 +191,7 @@ func (h *history) dispose() {
 	shred := func(ctx context.Context, r retention.ShredRequest) (*retention.Report, error) {
 		return sql.Shred(ctx, h.Vault, r)
 	}
-	report, err := h.Vault.Retention().DisposeWith(h.T.Context(), retention.DisposeRequest{Change: retentiontest.By}, shred)
+	report, err := disposal.RetentionOf(h.Vault).DisposeWith(h.T.Context(), retention.DisposeRequest{Change: retentiontest.By}, shred)
 	h.Must(err)
 	h.compareErasure(retention.ShredRequest{Expired: true}, report.Shred)
 	for _, v := range h.values {

@@ -16,11 +16,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sigv4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/ingest/federation"
 	"graven/internal/lanes"
+	"graven/internal/maintenance/disposal"
 	vaultrules "graven/internal/maintenance/filing"
 	"graven/internal/server"
 	"graven/internal/sql"
@@ -228,7 +230,7 @@ func byFetch(h *history, w write) ([]string, error) {
 
 // receiver is a vault as a [federation.Writer].
 type receiver struct {
-	vault *graven.Vault
+	vault *vault.Vault
 	write
 	warnings []string
 }
@@ -240,12 +242,12 @@ func (r *receiver) Stage(ctx context.Context, key []byte, from io.Reader) (feder
 }
 
 func (r *receiver) Commit(ctx context.Context, writes []federation.Write) (uint64, error) {
-	tx := &graven.Tx{Class: r.class, DataSubject: r.subject, Reason: r.reason}
+	tx := &vault.Tx{Class: r.class, DataSubject: r.subject, Reason: r.reason}
 	for _, w := range writes {
-		if content := w.Value.(graven.Content); len(w.Key) == 0 {
+		if content := w.Value.(vault.Content); len(w.Key) == 0 {
 			tx.Append(content, w.Type)
 		} else {
-			tx.Put(w.Key, content, graven.PutOptions{Type: w.Type, If: w.If})
+			tx.Put(w.Key, content, vault.PutOptions{Type: w.Type, If: w.If})
 		}
 	}
 	receipt, err := r.vault.Commit(ctx, tx)
@@ -259,7 +261,7 @@ func (r *receiver) Commit(ctx context.Context, writes []federation.Write) (uint6
 // byLane refreshes the device first. Its copy of home verifies each record by the rule, as every mirror does.
 func byLane(h *history, w write) ([]string, error) {
 	ctx := h.T.Context()
-	_, err := graven.Sync(ctx, h.Vault, h.device.Store.Mirror(lanes.HomeName("main"), graven.SyncOptions{}))
+	_, err := delta.Sync(ctx, delta.SourceOf(h.Vault), delta.NewMirror(h.device.Store, lanes.HomeName("main"), delta.Options{}))
 	if h.Must(err); h.lane == nil {
 		mirror, err := h.device.Store.Vault(ctx, lanes.HomeName("main"))
 		h.Must(err)
@@ -288,7 +290,7 @@ func (h *home) View(context.Context) (lanes.Reader, error) {
 }
 
 func (h *home) Rules(ctx context.Context) (vaultrules.Rules, error) {
-	return vaultrules.Read(ctx, h.vault.Retention())
+	return vaultrules.Read(ctx, disposal.RetentionOf(h.vault))
 }
 
 func (h *home) Commit(ctx context.Context, b *lanes.Batch) (uint64, error) {

@@ -26,7 +26,9 @@ import (
 	"golang.org/x/sys/unix"
 	_ "modernc.org/sqlite" // as package internal/sql/engine uses it
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
@@ -77,14 +79,14 @@ func TestWorks(t *testing.T) {
 func makeStore(t *testing.T, folder string, who *user) {
 	t.Helper()
 	name := filepath.Join(folder, "store")
-	s, err := local.Create(t.Context(), name, graven.CreateOptions{}, graven.Options{})
+	s, err := local.Create(t.Context(), name, base.CreateOptions{}, base.Options{})
 	check(t, err)
 	v, err := s.Vault(t.Context(), "main")
 	check(t, err)
 	content, err := v.Stage(t.Context(), bytes.NewReader([]byte("value")))
 	check(t, err)
-	tx := &graven.Tx{Actor: "alice"}
-	tx.Put([]byte("key"), content, graven.PutOptions{})
+	tx := &vault.Tx{Actor: "alice"}
+	tx.Put([]byte("key"), content, vault.PutOptions{})
 	_, err = v.Commit(t.Context(), tx)
 	check(t, errors.Join(err, s.Close()))
 	if who != nil {
@@ -152,7 +154,7 @@ func work(in io.Reader) (any, error) {
 		return nil, err
 	}
 	ctx := context.Background()
-	store, err := local.Open(ctx, filepath.Join(o.World.Own, "store"), graven.Options{ReadOnly: true})
+	store, err := local.Open(ctx, filepath.Join(o.World.Own, "store"), base.Options{ReadOnly: true})
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +173,7 @@ func work(in io.Reader) (any, error) {
 		{"clients", worksClients},
 		{"store", func(world) error { return worksStore(store) }},
 		{"store opened later", func(w world) error {
-			s, err := local.Open(ctx, filepath.Join(w.Own, "store"), graven.Options{ReadOnly: true})
+			s, err := local.Open(ctx, filepath.Join(w.Own, "store"), base.Options{ReadOnly: true})
 			if err != nil {
 				return err
 			}
@@ -271,7 +273,7 @@ func worksSQLite(world) error {
 	return nil
 }
 
-func worksStore(s *graven.Store) error {
+func worksStore(s *store.Store) error {
 	v, err := s.Vault(context.Background(), "main")
 	if err != nil {
 		return err

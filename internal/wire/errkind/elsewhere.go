@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // ErrElsewhere means that a vault exists, but that only the nodes of another region serve it.
@@ -18,7 +18,7 @@ const (
 	ElsewhereState = "08004"
 )
 
-// ElsewhereError says where a vault is. It matches [ErrElsewhere], and also [graven.ErrNoVault], as package cluster
+// ElsewhereError says where a vault is. It matches [ErrElsewhere], and also [base.ErrNoVault], as package cluster
 // promises. So test for ErrElsewhere first.
 type ElsewhereError struct {
 	Vault, Region string
@@ -33,7 +33,7 @@ func (e *ElsewhereError) Error() string {
 	return text
 }
 
-func (e *ElsewhereError) Unwrap() []error { return []error{ErrElsewhere, graven.ErrNoVault} }
+func (e *ElsewhereError) Unwrap() []error { return []error{ErrElsewhere, base.ErrNoVault} }
 
 // SetAddress adds the URL of an [ElsewhereError] to a response. It avoids Location, to which a client might take its token.
 func SetAddress(h http.Header, err error) {

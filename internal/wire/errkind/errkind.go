@@ -16,9 +16,10 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/record/anchoring"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 )
 
@@ -35,55 +36,55 @@ type kind struct {
 
 // kinds is ordered: an error has the first kind that it matches.
 var kinds = []kind{
-	{"outcome unknown", graven.ErrUnknown, connect.CodeDeadlineExceeded, temporary(graven.ErrUnknown)}, // it may still happen
+	{"outcome unknown", base.ErrUnknown, connect.CodeDeadlineExceeded, temporary(base.ErrUnknown)}, // it may still happen
 	{"context canceled", context.Canceled, connect.CodeCanceled, errOther},
-	{"context deadline exceeded", context.DeadlineExceeded, connect.CodeDeadlineExceeded, graven.ErrBusy},
-	{"i/o timeout", os.ErrDeadlineExceeded, connect.CodeDeadlineExceeded, graven.ErrBusy}, // of a body that stood still
+	{"context deadline exceeded", context.DeadlineExceeded, connect.CodeDeadlineExceeded, base.ErrBusy},
+	{"i/o timeout", os.ErrDeadlineExceeded, connect.CodeDeadlineExceeded, base.ErrBusy}, // of a body that stood still
 	{"the anchor's log gave no valid answer", anchoring.ErrUnavailable, connect.CodeUnavailable, nil},
 	{`the vault has no log to anchor in; name one with "graven anchor set"`, anchoring.ErrNoLog, connect.CodeFailedPrecondition, nil},
 	{"no anchor covers it yet", anchoring.ErrNotAnchored, connect.CodeFailedPrecondition, nil},
 	{"no time-stamp authority gave a valid token", stamping.ErrUnavailable, connect.CodeUnavailable, nil},
 	{`the vault has no time-stamp authority; name one with "graven timestamp set"`, stamping.ErrNoAuthority, connect.CodeFailedPrecondition, nil},
 	{"no time stamp covers it yet", stamping.ErrNotStamped, connect.CodeFailedPrecondition, nil},
-	{"erased", graven.ErrErased, connect.CodeFailedPrecondition, nil}, // never "not found": the key has the value
-	{"the data key is not available", graven.ErrNoKey, connect.CodeFailedPrecondition, nil},
-	{"conflict", graven.ErrConflict, connect.CodeFailedPrecondition, nil},
-	{"fork", graven.ErrFork, connect.CodeFailedPrecondition, nil},
-	{"records that exist elsewhere are missing here", graven.ErrLost, connect.CodeFailedPrecondition, nil},
-	{"another key", graven.ErrOtherKey, connect.CodeFailedPrecondition, nil},
-	{"not supported by this program", graven.ErrUnsupported, connect.CodeFailedPrecondition, nil},
-	{"interrupted", graven.ErrInterrupted, connect.CodeUnavailable, temporary(graven.ErrInterrupted)},
-	{"not finished yet", graven.ErrUnfinished, connect.CodeUnavailable, temporary(graven.ErrUnfinished)},
-	{"over the limit", graven.ErrLimit, connect.CodeInvalidArgument, nil},
-	{"invalid", graven.ErrInvalid, connect.CodeInvalidArgument, nil},
-	{"not found", graven.ErrNotFound, connect.CodeNotFound, nil},
+	{"erased", retention.ErrErased, connect.CodeFailedPrecondition, nil}, // never "not found": the key has the value
+	{"the data key is not available", retention.ErrNoKey, connect.CodeFailedPrecondition, nil},
+	{"conflict", base.ErrConflict, connect.CodeFailedPrecondition, nil},
+	{"fork", base.ErrFork, connect.CodeFailedPrecondition, nil},
+	{"records that exist elsewhere are missing here", base.ErrLost, connect.CodeFailedPrecondition, nil},
+	{"another key", base.ErrOtherKey, connect.CodeFailedPrecondition, nil},
+	{"not supported by this program", base.ErrUnsupported, connect.CodeFailedPrecondition, nil},
+	{"interrupted", base.ErrInterrupted, connect.CodeUnavailable, temporary(base.ErrInterrupted)},
+	{"not finished yet", base.ErrUnfinished, connect.CodeUnavailable, temporary(base.ErrUnfinished)},
+	{"over the limit", base.ErrLimit, connect.CodeInvalidArgument, nil},
+	{"invalid", base.ErrInvalid, connect.CodeInvalidArgument, nil},
+	{"not found", base.ErrNotFound, connect.CodeNotFound, nil},
 	{Elsewhere, ErrElsewhere, connect.CodeFailedPrecondition, nil},
-	{"the vault was removed", graven.ErrRemoved, connect.CodeNotFound, nil},
-	{"no such vault", graven.ErrNoVault, connect.CodeNotFound, nil},
-	{"vault already exists", graven.ErrVaultExists, connect.CodeAlreadyExists, nil},
-	{"position is in the future", graven.ErrFuture, connect.CodeOutOfRange, nil},
-	{"denied", graven.ErrDenied, connect.CodePermissionDenied, nil},
-	{"busy", graven.ErrBusy, connect.CodeUnavailable, nil},
-	{"another node leads this vault", graven.ErrNotLeader, connect.CodeUnavailable, temporary(graven.ErrNotLeader)},
-	{"disk full", graven.ErrFull, connect.CodeResourceExhausted, nil},
-	{"vault is poisoned by a failed write", graven.ErrPoisoned, connect.CodeUnavailable, nil},
-	{"closed", graven.ErrClosed, connect.CodeUnavailable, graven.ErrBusy},
-	{"file already closed", os.ErrClosed, connect.CodeUnavailable, graven.ErrBusy},
-	{"read-only", graven.ErrReadOnly, connect.CodeFailedPrecondition, nil},
-	{"damaged", graven.ErrDamaged, connect.CodeDataLoss, nil},
-	{"proof: invalid", proof.ErrInvalid, connect.CodeInvalidArgument, graven.ErrInvalid}, // nobody can prove what was asked for
-	{"sql", errOther, connect.CodeInternal, nil},                                         // the SQLSTATE says more
+	{"the vault was removed", base.ErrRemoved, connect.CodeNotFound, nil},
+	{"no such vault", base.ErrNoVault, connect.CodeNotFound, nil},
+	{"vault already exists", base.ErrVaultExists, connect.CodeAlreadyExists, nil},
+	{"position is in the future", base.ErrFuture, connect.CodeOutOfRange, nil},
+	{"denied", base.ErrDenied, connect.CodePermissionDenied, nil},
+	{"busy", base.ErrBusy, connect.CodeUnavailable, nil},
+	{"another node leads this vault", base.ErrNotLeader, connect.CodeUnavailable, temporary(base.ErrNotLeader)},
+	{"disk full", base.ErrFull, connect.CodeResourceExhausted, nil},
+	{"vault is poisoned by a failed write", base.ErrPoisoned, connect.CodeUnavailable, nil},
+	{"closed", base.ErrClosed, connect.CodeUnavailable, base.ErrBusy},
+	{"file already closed", os.ErrClosed, connect.CodeUnavailable, base.ErrBusy},
+	{"read-only", base.ErrReadOnly, connect.CodeFailedPrecondition, nil},
+	{"damaged", base.ErrDamaged, connect.CodeDataLoss, nil},
+	{"proof: invalid", proof.ErrInvalid, connect.CodeInvalidArgument, base.ErrInvalid}, // nobody can prove what was asked for
+	{"sql", errOther, connect.CodeInternal, nil},                                       // the SQLSTATE says more
 }
 
 // errOther stands for errors that package graven has no value for.
 var errOther = errors.New("failed")
 
-func temporary(err error) error { return errors.Join(err, graven.ErrBusy) }
+func temporary(err error) error { return errors.Join(err, base.ErrBusy) }
 
 // sqlStates are the kinds of SQL errors that no error of the ledger has caused.
 var sqlStates = map[string]error{
-	"28000": graven.ErrDenied, "28P01": graven.ErrDenied, "42501": graven.ErrDenied, "3D000": graven.ErrNoVault,
-	"08007": graven.ErrUnknown, "53300": graven.ErrBusy, "57P01": graven.ErrBusy, "57P03": graven.ErrBusy,
+	"28000": base.ErrDenied, "28P01": base.ErrDenied, "42501": base.ErrDenied, "3D000": base.ErrNoVault,
+	"08007": base.ErrUnknown, "53300": base.ErrBusy, "57P01": base.ErrBusy, "57P03": base.ErrBusy,
 	ElsewhereState: ErrElsewhere,
 }
 
@@ -122,7 +123,7 @@ func lookup(name string) (connect.Code, error) {
 // with its own code, and never says by itself that a value is erased.
 func Received(said *connect.Error) error {
 	name := said.Meta().Get(Header)
-	if code, err := lookup(name); code == said.Code() && !errors.Is(err, graven.ErrErased) {
+	if code, err := lookup(name); code == said.Code() && !errors.Is(err, retention.ErrErased) {
 		return err
 	}
 	return unnamed[said.Code()]
@@ -130,13 +131,13 @@ func Received(said *connect.Error) error {
 
 // unnamed are the kinds for an answer without a name, such as that of a proxy or of package connect itself.
 var unnamed = map[connect.Code]error{
-	connect.CodeFailedPrecondition: graven.ErrReadOnly,
-	connect.CodeInvalidArgument:    graven.ErrInvalid,
-	connect.CodeNotFound:           graven.ErrNotFound,
-	connect.CodeOutOfRange:         graven.ErrFuture,
-	connect.CodeAlreadyExists:      graven.ErrVaultExists,
-	connect.CodeResourceExhausted:  graven.ErrFull,
-	connect.CodeUnavailable:        graven.ErrBusy,
-	connect.CodeDeadlineExceeded:   graven.ErrBusy,
-	connect.CodeDataLoss:           graven.ErrDamaged,
+	connect.CodeFailedPrecondition: base.ErrReadOnly,
+	connect.CodeInvalidArgument:    base.ErrInvalid,
+	connect.CodeNotFound:           base.ErrNotFound,
+	connect.CodeOutOfRange:         base.ErrFuture,
+	connect.CodeAlreadyExists:      base.ErrVaultExists,
+	connect.CodeResourceExhausted:  base.ErrFull,
+	connect.CodeUnavailable:        base.ErrBusy,
+	connect.CodeDeadlineExceeded:   base.ErrBusy,
+	connect.CodeDataLoss:           base.ErrDamaged,
 }

@@ -7,7 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/util/proxy"
@@ -24,7 +24,7 @@ func Reasons(err error) []errreason.Reason {
 	if said, is := errors.AsType[*connect.Error](err); is {
 		err = errreason.With(err, errreason.Parse(said.Meta().Get(errreason.Header))...)
 	}
-	if errors.As(err, new(*graven.OpError)) {
+	if errors.As(err, new(*base.OpError)) {
 		err = errreason.With(err, errreason.VaultOp)
 	}
 	if page, is := errors.AsType[*proxy.Error](err); is && page.Status == http.StatusMethodNotAllowed {

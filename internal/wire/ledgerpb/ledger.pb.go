@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: server/ledgerpb/ledger.proto
+// source: internal/wire/ledgerpb/ledger.proto
 
 // Package graven.v1 is what a Graven server offers to programs: gRPC, gRPC-Web, and JSON
 // over plain HTTP, all at the same addresses:
@@ -72,11 +72,11 @@ func (x HealthCheckResponse_ServingStatus) String() string {
 }
 
 func (HealthCheckResponse_ServingStatus) Descriptor() protoreflect.EnumDescriptor {
-	return file_server_ledgerpb_ledger_proto_enumTypes[0].Descriptor()
+	return file_internal_wire_ledgerpb_ledger_proto_enumTypes[0].Descriptor()
 }
 
 func (HealthCheckResponse_ServingStatus) Type() protoreflect.EnumType {
-	return &file_server_ledgerpb_ledger_proto_enumTypes[0]
+	return &file_internal_wire_ledgerpb_ledger_proto_enumTypes[0]
 }
 
 func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
@@ -85,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90, 0}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{90, 0}
 }
 
 type ListVaultsRequest struct {
@@ -96,7 +96,7 @@ type ListVaultsRequest struct {
 
 func (x *ListVaultsRequest) Reset() {
 	*x = ListVaultsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[0]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -108,7 +108,7 @@ func (x *ListVaultsRequest) String() string {
 func (*ListVaultsRequest) ProtoMessage() {}
 
 func (x *ListVaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[0]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -121,7 +121,7 @@ func (x *ListVaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListVaultsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{0}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{0}
 }
 
 type ListVaultsResponse struct {
@@ -133,7 +133,7 @@ type ListVaultsResponse struct {
 
 func (x *ListVaultsResponse) Reset() {
 	*x = ListVaultsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[1]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -145,7 +145,7 @@ func (x *ListVaultsResponse) String() string {
 func (*ListVaultsResponse) ProtoMessage() {}
 
 func (x *ListVaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[1]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -158,7 +158,7 @@ func (x *ListVaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListVaultsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{1}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *ListVaultsResponse) GetVaults() []*Vault {
@@ -188,7 +188,7 @@ type Vault struct {
 
 func (x *Vault) Reset() {
 	*x = Vault{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[2]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -200,7 +200,7 @@ func (x *Vault) String() string {
 func (*Vault) ProtoMessage() {}
 
 func (x *Vault) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[2]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -213,7 +213,7 @@ func (x *Vault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vault.ProtoReflect.Descriptor instead.
 func (*Vault) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{2}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Vault) GetName() string {
@@ -284,7 +284,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[3]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -296,7 +296,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[3]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -309,7 +309,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{3}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CommitRequest) GetVault() string {
@@ -381,7 +381,7 @@ type CommitStreamResponse struct {
 
 func (x *CommitStreamResponse) Reset() {
 	*x = CommitStreamResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[4]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +393,7 @@ func (x *CommitStreamResponse) String() string {
 func (*CommitStreamResponse) ProtoMessage() {}
 
 func (x *CommitStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[4]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +406,7 @@ func (x *CommitStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitStreamResponse.ProtoReflect.Descriptor instead.
 func (*CommitStreamResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{4}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CommitStreamResponse) GetReceipt() *CommitResponse {
@@ -488,7 +488,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[5]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -500,7 +500,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[5]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -513,7 +513,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{5}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Op) GetOp() isOp_Op {
@@ -622,7 +622,7 @@ type Put struct {
 
 func (x *Put) Reset() {
 	*x = Put{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[6]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -634,7 +634,7 @@ func (x *Put) String() string {
 func (*Put) ProtoMessage() {}
 
 func (x *Put) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[6]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -647,7 +647,7 @@ func (x *Put) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Put.ProtoReflect.Descriptor instead.
 func (*Put) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{6}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Put) GetKey() string {
@@ -754,7 +754,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[7]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -766,7 +766,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[7]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -779,7 +779,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{7}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Delete) GetKey() string {
@@ -828,7 +828,7 @@ type Append struct {
 
 func (x *Append) Reset() {
 	*x = Append{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[8]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +840,7 @@ func (x *Append) String() string {
 func (*Append) ProtoMessage() {}
 
 func (x *Append) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[8]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +853,7 @@ func (x *Append) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Append.ProtoReflect.Descriptor instead.
 func (*Append) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{8}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Append) GetValue() isAppend_Value {
@@ -938,7 +938,7 @@ type Require struct {
 
 func (x *Require) Reset() {
 	*x = Require{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[9]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +950,7 @@ func (x *Require) String() string {
 func (*Require) ProtoMessage() {}
 
 func (x *Require) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[9]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +963,7 @@ func (x *Require) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Require.ProtoReflect.Descriptor instead.
 func (*Require) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{9}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Require) GetKey() string {
@@ -1000,7 +1000,7 @@ type RequireUnchanged struct {
 
 func (x *RequireUnchanged) Reset() {
 	*x = RequireUnchanged{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[10]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1012,7 @@ func (x *RequireUnchanged) String() string {
 func (*RequireUnchanged) ProtoMessage() {}
 
 func (x *RequireUnchanged) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[10]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1025,7 @@ func (x *RequireUnchanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireUnchanged.ProtoReflect.Descriptor instead.
 func (*RequireUnchanged) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{10}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RequireUnchanged) GetFrom64() []byte {
@@ -1065,7 +1065,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[11]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1077,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[11]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1090,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{11}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Condition) GetCondition() isCondition_Condition {
@@ -1181,7 +1181,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[12]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1193,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[12]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1206,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{12}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Conflict) GetKey() string {
@@ -1277,7 +1277,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[13]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1289,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[13]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1302,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{13}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CommitResponse) GetSeq() uint64 {
@@ -1395,7 +1395,7 @@ type EncryptedOp struct {
 
 func (x *EncryptedOp) Reset() {
 	*x = EncryptedOp{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[14]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1407,7 @@ func (x *EncryptedOp) String() string {
 func (*EncryptedOp) ProtoMessage() {}
 
 func (x *EncryptedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[14]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1420,7 @@ func (x *EncryptedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptedOp.ProtoReflect.Descriptor instead.
 func (*EncryptedOp) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{14}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EncryptedOp) GetOp() uint32 {
@@ -1465,7 +1465,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[15]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1477,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[15]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1490,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{15}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *At) GetAt() isAt_At {
@@ -1550,7 +1550,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[16]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1562,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[16]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1575,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{16}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetRequest) GetVault() string {
@@ -1644,7 +1644,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[17]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1656,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[17]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1669,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{17}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetResponse) GetEntry() *Entry {
@@ -1730,7 +1730,7 @@ type VersionNote struct {
 
 func (x *VersionNote) Reset() {
 	*x = VersionNote{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1742,7 +1742,7 @@ func (x *VersionNote) String() string {
 func (*VersionNote) ProtoMessage() {}
 
 func (x *VersionNote) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1755,7 +1755,7 @@ func (x *VersionNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionNote.ProtoReflect.Descriptor instead.
 func (*VersionNote) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{18}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *VersionNote) GetSeq() uint64 {
@@ -1817,7 +1817,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +1829,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +1842,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{19}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Entry) GetKey() string {
@@ -1924,7 +1924,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +1936,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +1949,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{20}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListRequest) GetVault() string {
@@ -2042,7 +2042,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2054,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2067,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{21}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -2114,7 +2114,7 @@ type ListVersionsRequest struct {
 
 func (x *ListVersionsRequest) Reset() {
 	*x = ListVersionsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2126,7 @@ func (x *ListVersionsRequest) String() string {
 func (*ListVersionsRequest) ProtoMessage() {}
 
 func (x *ListVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2139,7 @@ func (x *ListVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsRequest.ProtoReflect.Descriptor instead.
 func (*ListVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{22}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListVersionsRequest) GetVault() string {
@@ -2195,7 +2195,7 @@ type ListVersionsResponse struct {
 
 func (x *ListVersionsResponse) Reset() {
 	*x = ListVersionsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2207,7 @@ func (x *ListVersionsResponse) String() string {
 func (*ListVersionsResponse) ProtoMessage() {}
 
 func (x *ListVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2220,7 @@ func (x *ListVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsResponse.ProtoReflect.Descriptor instead.
 func (*ListVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{23}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListVersionsResponse) GetVersions() []*Entry {
@@ -2260,7 +2260,7 @@ type ListRecordsRequest struct {
 
 func (x *ListRecordsRequest) Reset() {
 	*x = ListRecordsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2272,7 @@ func (x *ListRecordsRequest) String() string {
 func (*ListRecordsRequest) ProtoMessage() {}
 
 func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2285,7 @@ func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{24}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListRecordsRequest) GetVault() string {
@@ -2342,7 +2342,7 @@ type ListRecordsResponse struct {
 
 func (x *ListRecordsResponse) Reset() {
 	*x = ListRecordsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2354,7 +2354,7 @@ func (x *ListRecordsResponse) String() string {
 func (*ListRecordsResponse) ProtoMessage() {}
 
 func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2367,7 +2367,7 @@ func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{25}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListRecordsResponse) GetRecords() []string {
@@ -2409,7 +2409,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2421,7 +2421,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2434,7 +2434,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{26}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Change) GetBefore() *Entry {
@@ -2466,7 +2466,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2478,7 +2478,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2491,7 +2491,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{27}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DiffRequest) GetVault() string {
@@ -2553,7 +2553,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2565,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2578,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{28}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DiffResponse) GetChanges() []*Change {
@@ -2610,7 +2610,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2622,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2635,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{29}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FindRequest) GetVault() string {
@@ -2698,7 +2698,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2710,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2723,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{30}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FindResponse) GetSeq() uint64 {
@@ -2801,7 +2801,7 @@ type FindSummary struct {
 
 func (x *FindSummary) Reset() {
 	*x = FindSummary{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2813,7 +2813,7 @@ func (x *FindSummary) String() string {
 func (*FindSummary) ProtoMessage() {}
 
 func (x *FindSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2826,7 +2826,7 @@ func (x *FindSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindSummary.ProtoReflect.Descriptor instead.
 func (*FindSummary) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{31}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FindSummary) GetSize() uint64 {
@@ -2860,7 +2860,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +2872,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +2885,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{32}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FollowRequest) GetVault() string {
@@ -2920,7 +2920,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +2932,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +2945,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{33}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FollowResponse) GetFirst() uint64 {
@@ -3002,7 +3002,7 @@ type ProveRequest struct {
 
 func (x *ProveRequest) Reset() {
 	*x = ProveRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3014,7 @@ func (x *ProveRequest) String() string {
 func (*ProveRequest) ProtoMessage() {}
 
 func (x *ProveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3027,7 @@ func (x *ProveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveRequest.ProtoReflect.Descriptor instead.
 func (*ProveRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{34}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProveRequest) GetVault() string {
@@ -3089,7 +3089,7 @@ type ProveResponse struct {
 
 func (x *ProveResponse) Reset() {
 	*x = ProveResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3101,7 +3101,7 @@ func (x *ProveResponse) String() string {
 func (*ProveResponse) ProtoMessage() {}
 
 func (x *ProveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3114,7 +3114,7 @@ func (x *ProveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveResponse.ProtoReflect.Descriptor instead.
 func (*ProveResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{35}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProveResponse) GetProof() string {
@@ -3177,7 +3177,7 @@ type DecryptedValue struct {
 
 func (x *DecryptedValue) Reset() {
 	*x = DecryptedValue{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3189,7 +3189,7 @@ func (x *DecryptedValue) String() string {
 func (*DecryptedValue) ProtoMessage() {}
 
 func (x *DecryptedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3202,7 +3202,7 @@ func (x *DecryptedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecryptedValue.ProtoReflect.Descriptor instead.
 func (*DecryptedValue) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{36}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DecryptedValue) GetValue() []byte {
@@ -3229,7 +3229,7 @@ type ProveConsistencyRequest struct {
 
 func (x *ProveConsistencyRequest) Reset() {
 	*x = ProveConsistencyRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3241,7 +3241,7 @@ func (x *ProveConsistencyRequest) String() string {
 func (*ProveConsistencyRequest) ProtoMessage() {}
 
 func (x *ProveConsistencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3254,7 +3254,7 @@ func (x *ProveConsistencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveConsistencyRequest.ProtoReflect.Descriptor instead.
 func (*ProveConsistencyRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{37}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ProveConsistencyRequest) GetVault() string {
@@ -3280,7 +3280,7 @@ type ProveConsistencyResponse struct {
 
 func (x *ProveConsistencyResponse) Reset() {
 	*x = ProveConsistencyResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3292,7 @@ func (x *ProveConsistencyResponse) String() string {
 func (*ProveConsistencyResponse) ProtoMessage() {}
 
 func (x *ProveConsistencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3305,7 @@ func (x *ProveConsistencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveConsistencyResponse.ProtoReflect.Descriptor instead.
 func (*ProveConsistencyResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{38}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ProveConsistencyResponse) GetProofs() []string {
@@ -3324,7 +3324,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3336,7 +3336,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3349,7 +3349,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{39}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetStatusRequest) GetVault() string {
@@ -3400,7 +3400,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3412,7 +3412,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3425,7 +3425,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetStatusResponse) GetName() string {
@@ -3658,7 +3658,7 @@ type Eviction struct {
 
 func (x *Eviction) Reset() {
 	*x = Eviction{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3670,7 @@ func (x *Eviction) String() string {
 func (*Eviction) ProtoMessage() {}
 
 func (x *Eviction) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3683,7 @@ func (x *Eviction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Eviction.ProtoReflect.Descriptor instead.
 func (*Eviction) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Eviction) GetBlocks() uint64 {
@@ -3731,7 +3731,7 @@ type RecoveryPoint struct {
 
 func (x *RecoveryPoint) Reset() {
 	*x = RecoveryPoint{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +3743,7 @@ func (x *RecoveryPoint) String() string {
 func (*RecoveryPoint) ProtoMessage() {}
 
 func (x *RecoveryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +3756,7 @@ func (x *RecoveryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPoint.ProtoReflect.Descriptor instead.
 func (*RecoveryPoint) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RecoveryPoint) GetSize() uint64 {
@@ -3831,7 +3831,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3843,7 +3843,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3856,7 +3856,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Damage) GetFile() string {
@@ -3920,7 +3920,7 @@ type DamagedKey struct {
 
 func (x *DamagedKey) Reset() {
 	*x = DamagedKey{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3932,7 +3932,7 @@ func (x *DamagedKey) String() string {
 func (*DamagedKey) ProtoMessage() {}
 
 func (x *DamagedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3945,7 +3945,7 @@ func (x *DamagedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedKey.ProtoReflect.Descriptor instead.
 func (*DamagedKey) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DamagedKey) GetSpace() uint32 {
@@ -3983,7 +3983,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3995,7 +3995,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4008,7 +4008,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Snapshot) GetNumber() uint64 {
@@ -4062,7 +4062,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4074,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4087,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListSnapshotsRequest) GetVault() string {
@@ -4106,7 +4106,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4118,7 +4118,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4131,7 +4131,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*Snapshot {
@@ -4151,7 +4151,7 @@ type CreateVaultRequest struct {
 
 func (x *CreateVaultRequest) Reset() {
 	*x = CreateVaultRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4163,7 +4163,7 @@ func (x *CreateVaultRequest) String() string {
 func (*CreateVaultRequest) ProtoMessage() {}
 
 func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4176,7 +4176,7 @@ func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultRequest.ProtoReflect.Descriptor instead.
 func (*CreateVaultRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateVaultRequest) GetName() string {
@@ -4202,7 +4202,7 @@ type CreateVaultResponse struct {
 
 func (x *CreateVaultResponse) Reset() {
 	*x = CreateVaultResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4214,7 +4214,7 @@ func (x *CreateVaultResponse) String() string {
 func (*CreateVaultResponse) ProtoMessage() {}
 
 func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4227,7 +4227,7 @@ func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultResponse.ProtoReflect.Descriptor instead.
 func (*CreateVaultResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateVaultResponse) GetVault() *Vault {
@@ -4246,7 +4246,7 @@ type CreateSnapshotRequest struct {
 
 func (x *CreateSnapshotRequest) Reset() {
 	*x = CreateSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4258,7 +4258,7 @@ func (x *CreateSnapshotRequest) String() string {
 func (*CreateSnapshotRequest) ProtoMessage() {}
 
 func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4271,7 +4271,7 @@ func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CreateSnapshotRequest) GetVault() string {
@@ -4290,7 +4290,7 @@ type CreateSnapshotResponse struct {
 
 func (x *CreateSnapshotResponse) Reset() {
 	*x = CreateSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4302,7 +4302,7 @@ func (x *CreateSnapshotResponse) String() string {
 func (*CreateSnapshotResponse) ProtoMessage() {}
 
 func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4315,7 +4315,7 @@ func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateSnapshotResponse) GetSnapshot() *Snapshot {
@@ -4335,7 +4335,7 @@ type DropSnapshotRequest struct {
 
 func (x *DropSnapshotRequest) Reset() {
 	*x = DropSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4347,7 +4347,7 @@ func (x *DropSnapshotRequest) String() string {
 func (*DropSnapshotRequest) ProtoMessage() {}
 
 func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4360,7 +4360,7 @@ func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*DropSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DropSnapshotRequest) GetVault() string {
@@ -4385,7 +4385,7 @@ type DropSnapshotResponse struct {
 
 func (x *DropSnapshotResponse) Reset() {
 	*x = DropSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4397,7 @@ func (x *DropSnapshotResponse) String() string {
 func (*DropSnapshotResponse) ProtoMessage() {}
 
 func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4410,7 @@ func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*DropSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
 }
 
 // Grant lets whoever shows a credential do something in a vault.
@@ -4431,7 +4431,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4443,7 +4443,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4456,7 +4456,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Grant) GetCredential() string {
@@ -4519,7 +4519,7 @@ type TableGrant struct {
 
 func (x *TableGrant) Reset() {
 	*x = TableGrant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4531,7 +4531,7 @@ func (x *TableGrant) String() string {
 func (*TableGrant) ProtoMessage() {}
 
 func (x *TableGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4544,7 +4544,7 @@ func (x *TableGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableGrant.ProtoReflect.Descriptor instead.
 func (*TableGrant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TableGrant) GetTable() string {
@@ -4572,7 +4572,7 @@ type CreateGrantRequest struct {
 
 func (x *CreateGrantRequest) Reset() {
 	*x = CreateGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4584,7 +4584,7 @@ func (x *CreateGrantRequest) String() string {
 func (*CreateGrantRequest) ProtoMessage() {}
 
 func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4597,7 +4597,7 @@ func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantRequest.ProtoReflect.Descriptor instead.
 func (*CreateGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CreateGrantRequest) GetVault() string {
@@ -4624,7 +4624,7 @@ type CreateGrantResponse struct {
 
 func (x *CreateGrantResponse) Reset() {
 	*x = CreateGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4636,7 +4636,7 @@ func (x *CreateGrantResponse) String() string {
 func (*CreateGrantResponse) ProtoMessage() {}
 
 func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4649,7 +4649,7 @@ func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantResponse.ProtoReflect.Descriptor instead.
 func (*CreateGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CreateGrantResponse) GetGrant() *Grant {
@@ -4675,7 +4675,7 @@ type ListGrantsRequest struct {
 
 func (x *ListGrantsRequest) Reset() {
 	*x = ListGrantsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4687,7 +4687,7 @@ func (x *ListGrantsRequest) String() string {
 func (*ListGrantsRequest) ProtoMessage() {}
 
 func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4700,7 +4700,7 @@ func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsRequest.ProtoReflect.Descriptor instead.
 func (*ListGrantsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListGrantsRequest) GetVault() string {
@@ -4719,7 +4719,7 @@ type ListGrantsResponse struct {
 
 func (x *ListGrantsResponse) Reset() {
 	*x = ListGrantsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4731,7 +4731,7 @@ func (x *ListGrantsResponse) String() string {
 func (*ListGrantsResponse) ProtoMessage() {}
 
 func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4744,7 +4744,7 @@ func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsResponse.ProtoReflect.Descriptor instead.
 func (*ListGrantsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListGrantsResponse) GetGrants() []*Grant {
@@ -4764,7 +4764,7 @@ type RevokeGrantRequest struct {
 
 func (x *RevokeGrantRequest) Reset() {
 	*x = RevokeGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4776,7 +4776,7 @@ func (x *RevokeGrantRequest) String() string {
 func (*RevokeGrantRequest) ProtoMessage() {}
 
 func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4789,7 +4789,7 @@ func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantRequest.ProtoReflect.Descriptor instead.
 func (*RevokeGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RevokeGrantRequest) GetVault() string {
@@ -4815,7 +4815,7 @@ type RevokeGrantResponse struct {
 
 func (x *RevokeGrantResponse) Reset() {
 	*x = RevokeGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4827,7 +4827,7 @@ func (x *RevokeGrantResponse) String() string {
 func (*RevokeGrantResponse) ProtoMessage() {}
 
 func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4840,7 +4840,7 @@ func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantResponse.ProtoReflect.Descriptor instead.
 func (*RevokeGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RevokeGrantResponse) GetSeq() uint64 {
@@ -4869,7 +4869,7 @@ type RetentionClass struct {
 
 func (x *RetentionClass) Reset() {
 	*x = RetentionClass{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +4881,7 @@ func (x *RetentionClass) String() string {
 func (*RetentionClass) ProtoMessage() {}
 
 func (x *RetentionClass) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +4894,7 @@ func (x *RetentionClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionClass.ProtoReflect.Descriptor instead.
 func (*RetentionClass) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RetentionClass) GetName() string {
@@ -4978,7 +4978,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4990,7 +4990,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5003,7 +5003,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Scope) GetKind() string {
@@ -5032,7 +5032,7 @@ type RetentionReceipt struct {
 
 func (x *RetentionReceipt) Reset() {
 	*x = RetentionReceipt{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5044,7 +5044,7 @@ func (x *RetentionReceipt) String() string {
 func (*RetentionReceipt) ProtoMessage() {}
 
 func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5057,7 +5057,7 @@ func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionReceipt.ProtoReflect.Descriptor instead.
 func (*RetentionReceipt) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RetentionReceipt) GetSeq() uint64 {
@@ -5090,7 +5090,7 @@ type GetRetentionRequest struct {
 
 func (x *GetRetentionRequest) Reset() {
 	*x = GetRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5102,7 +5102,7 @@ func (x *GetRetentionRequest) String() string {
 func (*GetRetentionRequest) ProtoMessage() {}
 
 func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5115,7 +5115,7 @@ func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetRetentionRequest) GetVault() string {
@@ -5141,7 +5141,7 @@ type GetRetentionResponse struct {
 
 func (x *GetRetentionResponse) Reset() {
 	*x = GetRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5153,7 +5153,7 @@ func (x *GetRetentionResponse) String() string {
 func (*GetRetentionResponse) ProtoMessage() {}
 
 func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5166,7 +5166,7 @@ func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetRetentionResponse) GetClasses() []*RetentionClass {
@@ -5240,7 +5240,7 @@ type Keyring struct {
 
 func (x *Keyring) Reset() {
 	*x = Keyring{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5252,7 +5252,7 @@ func (x *Keyring) String() string {
 func (*Keyring) ProtoMessage() {}
 
 func (x *Keyring) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5265,7 +5265,7 @@ func (x *Keyring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keyring.ProtoReflect.Descriptor instead.
 func (*Keyring) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Keyring) GetFiles() uint64 {
@@ -5323,7 +5323,7 @@ type KeyringBackup struct {
 
 func (x *KeyringBackup) Reset() {
 	*x = KeyringBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5335,7 +5335,7 @@ func (x *KeyringBackup) String() string {
 func (*KeyringBackup) ProtoMessage() {}
 
 func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5348,7 +5348,7 @@ func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringBackup.ProtoReflect.Descriptor instead.
 func (*KeyringBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *KeyringBackup) GetName() string {
@@ -5392,7 +5392,7 @@ type SetClassRequest struct {
 
 func (x *SetClassRequest) Reset() {
 	*x = SetClassRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5404,7 +5404,7 @@ func (x *SetClassRequest) String() string {
 func (*SetClassRequest) ProtoMessage() {}
 
 func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5417,7 +5417,7 @@ func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClassRequest.ProtoReflect.Descriptor instead.
 func (*SetClassRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SetClassRequest) GetVault() string {
@@ -5459,7 +5459,7 @@ type ShowRetentionRequest struct {
 
 func (x *ShowRetentionRequest) Reset() {
 	*x = ShowRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5471,7 +5471,7 @@ func (x *ShowRetentionRequest) String() string {
 func (*ShowRetentionRequest) ProtoMessage() {}
 
 func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5484,7 +5484,7 @@ func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ShowRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShowRetentionRequest) GetVault() string {
@@ -5517,7 +5517,7 @@ type ShowRetentionResponse struct {
 
 func (x *ShowRetentionResponse) Reset() {
 	*x = ShowRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5529,7 +5529,7 @@ func (x *ShowRetentionResponse) String() string {
 func (*ShowRetentionResponse) ProtoMessage() {}
 
 func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5542,7 +5542,7 @@ func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ShowRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ShowRetentionResponse) GetVersions() []*RetainedVersion {
@@ -5574,7 +5574,7 @@ type RetainedVersion struct {
 
 func (x *RetainedVersion) Reset() {
 	*x = RetainedVersion{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5586,7 +5586,7 @@ func (x *RetainedVersion) String() string {
 func (*RetainedVersion) ProtoMessage() {}
 
 func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5599,7 +5599,7 @@ func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedVersion.ProtoReflect.Descriptor instead.
 func (*RetainedVersion) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RetainedVersion) GetSeq() uint64 {
@@ -5709,7 +5709,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5721,7 +5721,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5734,7 +5734,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RetentionRule) GetKind() string {
@@ -5800,7 +5800,7 @@ type Erased struct {
 
 func (x *Erased) Reset() {
 	*x = Erased{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5812,7 +5812,7 @@ func (x *Erased) String() string {
 func (*Erased) ProtoMessage() {}
 
 func (x *Erased) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5825,7 +5825,7 @@ func (x *Erased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erased.ProtoReflect.Descriptor instead.
 func (*Erased) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Erased) GetSeq() uint64 {
@@ -5878,7 +5878,7 @@ type ExtendRetentionRequest struct {
 
 func (x *ExtendRetentionRequest) Reset() {
 	*x = ExtendRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5890,7 +5890,7 @@ func (x *ExtendRetentionRequest) String() string {
 func (*ExtendRetentionRequest) ProtoMessage() {}
 
 func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5903,7 +5903,7 @@ func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ExtendRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ExtendRetentionRequest) GetVault() string {
@@ -5968,7 +5968,7 @@ type RecordEventRequest struct {
 
 func (x *RecordEventRequest) Reset() {
 	*x = RecordEventRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5980,7 +5980,7 @@ func (x *RecordEventRequest) String() string {
 func (*RecordEventRequest) ProtoMessage() {}
 
 func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5993,7 +5993,7 @@ func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordEventRequest.ProtoReflect.Descriptor instead.
 func (*RecordEventRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RecordEventRequest) GetVault() string {
@@ -6046,7 +6046,7 @@ type PlaceHoldRequest struct {
 
 func (x *PlaceHoldRequest) Reset() {
 	*x = PlaceHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6058,7 +6058,7 @@ func (x *PlaceHoldRequest) String() string {
 func (*PlaceHoldRequest) ProtoMessage() {}
 
 func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6071,7 +6071,7 @@ func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceHoldRequest.ProtoReflect.Descriptor instead.
 func (*PlaceHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PlaceHoldRequest) GetVault() string {
@@ -6136,7 +6136,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6148,7 +6148,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6161,7 +6161,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReleaseHoldRequest) GetVault() string {
@@ -6209,7 +6209,7 @@ type ListHoldsRequest struct {
 
 func (x *ListHoldsRequest) Reset() {
 	*x = ListHoldsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6221,7 +6221,7 @@ func (x *ListHoldsRequest) String() string {
 func (*ListHoldsRequest) ProtoMessage() {}
 
 func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6234,7 +6234,7 @@ func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
 func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListHoldsRequest) GetVault() string {
@@ -6260,7 +6260,7 @@ type ListHoldsResponse struct {
 
 func (x *ListHoldsResponse) Reset() {
 	*x = ListHoldsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6272,7 @@ func (x *ListHoldsResponse) String() string {
 func (*ListHoldsResponse) ProtoMessage() {}
 
 func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6285,7 +6285,7 @@ func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
 func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListHoldsResponse) GetHolds() []*Hold {
@@ -6310,7 +6310,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6322,7 +6322,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6335,7 +6335,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Hold) GetMatter() string {
@@ -6396,7 +6396,7 @@ type ShredRequest struct {
 
 func (x *ShredRequest) Reset() {
 	*x = ShredRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6408,7 +6408,7 @@ func (x *ShredRequest) String() string {
 func (*ShredRequest) ProtoMessage() {}
 
 func (x *ShredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6421,7 +6421,7 @@ func (x *ShredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredRequest.ProtoReflect.Descriptor instead.
 func (*ShredRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ShredRequest) GetVault() string {
@@ -6486,7 +6486,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6498,7 +6498,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6511,7 +6511,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Notice) GetText() string {
@@ -6565,7 +6565,7 @@ type ShredReport struct {
 
 func (x *ShredReport) Reset() {
 	*x = ShredReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6577,7 +6577,7 @@ func (x *ShredReport) String() string {
 func (*ShredReport) ProtoMessage() {}
 
 func (x *ShredReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6590,7 +6590,7 @@ func (x *ShredReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredReport.ProtoReflect.Descriptor instead.
 func (*ShredReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ShredReport) GetDryRun() bool {
@@ -6706,7 +6706,7 @@ type PlaceCount struct {
 
 func (x *PlaceCount) Reset() {
 	*x = PlaceCount{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6718,7 +6718,7 @@ func (x *PlaceCount) String() string {
 func (*PlaceCount) ProtoMessage() {}
 
 func (x *PlaceCount) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6731,7 +6731,7 @@ func (x *PlaceCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceCount.ProtoReflect.Descriptor instead.
 func (*PlaceCount) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PlaceCount) GetKind() string {
@@ -6793,7 +6793,7 @@ type DataKeyReport struct {
 
 func (x *DataKeyReport) Reset() {
 	*x = DataKeyReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6805,7 +6805,7 @@ func (x *DataKeyReport) String() string {
 func (*DataKeyReport) ProtoMessage() {}
 
 func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6818,7 +6818,7 @@ func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyReport.ProtoReflect.Descriptor instead.
 func (*DataKeyReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DataKeyReport) GetDataKey() string {
@@ -6887,7 +6887,7 @@ type ConfirmClockRequest struct {
 
 func (x *ConfirmClockRequest) Reset() {
 	*x = ConfirmClockRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6899,7 +6899,7 @@ func (x *ConfirmClockRequest) String() string {
 func (*ConfirmClockRequest) ProtoMessage() {}
 
 func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6912,7 +6912,7 @@ func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmClockRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmClockRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ConfirmClockRequest) GetVault() string {
@@ -6946,7 +6946,7 @@ type RetentionError struct {
 
 func (x *RetentionError) Reset() {
 	*x = RetentionError{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6958,7 +6958,7 @@ func (x *RetentionError) String() string {
 func (*RetentionError) ProtoMessage() {}
 
 func (x *RetentionError) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6971,7 +6971,7 @@ func (x *RetentionError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionError.ProtoReflect.Descriptor instead.
 func (*RetentionError) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RetentionError) GetReason() string {
@@ -7006,7 +7006,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7018,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7031,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -7051,7 +7051,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7063,7 +7063,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7076,7 +7076,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -7101,7 +7101,7 @@ type DisposeRequest struct {
 
 func (x *DisposeRequest) Reset() {
 	*x = DisposeRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7113,7 +7113,7 @@ func (x *DisposeRequest) String() string {
 func (*DisposeRequest) ProtoMessage() {}
 
 func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7126,7 +7126,7 @@ func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeRequest.ProtoReflect.Descriptor instead.
 func (*DisposeRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DisposeRequest) GetVault() string {
@@ -7182,7 +7182,7 @@ type KeyVersion struct {
 
 func (x *KeyVersion) Reset() {
 	*x = KeyVersion{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7194,7 +7194,7 @@ func (x *KeyVersion) String() string {
 func (*KeyVersion) ProtoMessage() {}
 
 func (x *KeyVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7207,7 +7207,7 @@ func (x *KeyVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVersion.ProtoReflect.Descriptor instead.
 func (*KeyVersion) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *KeyVersion) GetKey64() []byte {
@@ -7247,7 +7247,7 @@ type DisposeReport struct {
 
 func (x *DisposeReport) Reset() {
 	*x = DisposeReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7259,7 +7259,7 @@ func (x *DisposeReport) String() string {
 func (*DisposeReport) ProtoMessage() {}
 
 func (x *DisposeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7272,7 +7272,7 @@ func (x *DisposeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
 func (*DisposeReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DisposeReport) GetDryRun() bool {
@@ -7393,7 +7393,7 @@ type BlockReport struct {
 
 func (x *BlockReport) Reset() {
 	*x = BlockReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7405,7 +7405,7 @@ func (x *BlockReport) String() string {
 func (*BlockReport) ProtoMessage() {}
 
 func (x *BlockReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7418,7 +7418,7 @@ func (x *BlockReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
 func (*BlockReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *BlockReport) GetBlock() string {
@@ -7510,7 +7510,7 @@ type PendingFile struct {
 
 func (x *PendingFile) Reset() {
 	*x = PendingFile{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7522,7 +7522,7 @@ func (x *PendingFile) String() string {
 func (*PendingFile) ProtoMessage() {}
 
 func (x *PendingFile) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7535,7 +7535,7 @@ func (x *PendingFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
 func (*PendingFile) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PendingFile) GetFile() string {
@@ -7576,7 +7576,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7588,7 +7588,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7601,7 +7601,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Safeguards) GetBackup() *KnownBackup {
@@ -7665,7 +7665,7 @@ type KnownBackup struct {
 
 func (x *KnownBackup) Reset() {
 	*x = KnownBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7677,7 +7677,7 @@ func (x *KnownBackup) String() string {
 func (*KnownBackup) ProtoMessage() {}
 
 func (x *KnownBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7690,7 +7690,7 @@ func (x *KnownBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownBackup.ProtoReflect.Descriptor instead.
 func (*KnownBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{97}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *KnownBackup) GetKind() string {
@@ -7729,7 +7729,7 @@ type Attester struct {
 
 func (x *Attester) Reset() {
 	*x = Attester{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7741,7 +7741,7 @@ func (x *Attester) String() string {
 func (*Attester) ProtoMessage() {}
 
 func (x *Attester) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7754,7 +7754,7 @@ func (x *Attester) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attester.ProtoReflect.Descriptor instead.
 func (*Attester) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{98}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Attester) GetKind() string {
@@ -7811,7 +7811,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7823,7 +7823,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7836,7 +7836,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{99}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Lack) GetKind() string {
@@ -7878,7 +7878,7 @@ type Safeguard struct {
 
 func (x *Safeguard) Reset() {
 	*x = Safeguard{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7890,7 +7890,7 @@ func (x *Safeguard) String() string {
 func (*Safeguard) ProtoMessage() {}
 
 func (x *Safeguard) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7903,7 +7903,7 @@ func (x *Safeguard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguard.ProtoReflect.Descriptor instead.
 func (*Safeguard) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{100}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Safeguard) GetKind() string {
@@ -7987,7 +7987,7 @@ type TimeStamp struct {
 
 func (x *TimeStamp) Reset() {
 	*x = TimeStamp{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[101]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7999,7 +7999,7 @@ func (x *TimeStamp) String() string {
 func (*TimeStamp) ProtoMessage() {}
 
 func (x *TimeStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[101]
+	mi := &file_internal_wire_ledgerpb_ledger_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8012,7 +8012,7 @@ func (x *TimeStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeStamp.ProtoReflect.Descriptor instead.
 func (*TimeStamp) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{101}
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *TimeStamp) GetKind() string {
@@ -8078,11 +8078,11 @@ func (x *TimeStamp) GetSeq() uint64 {
 	return 0
 }
 
-var File_server_ledgerpb_ledger_proto protoreflect.FileDescriptor
+var File_internal_wire_ledgerpb_ledger_proto protoreflect.FileDescriptor
 
-const file_server_ledgerpb_ledger_proto_rawDesc = "" +
+const file_internal_wire_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x1cserver/ledgerpb/ledger.proto\x12\tgraven.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x13\n" +
+	"#internal/wire/ledgerpb/ledger.proto\x12\tgraven.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x13\n" +
 	"\x11ListVaultsRequest\">\n" +
 	"\x12ListVaultsResponse\x12(\n" +
 	"\x06vaults\x18\x01 \x03(\v2\x10.graven.v1.VaultR\x06vaults\"\xb4\x01\n" +
@@ -8771,23 +8771,23 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\tListHolds\x12\x1b.graven.v1.ListHoldsRequest\x1a\x1c.graven.v1.ListHoldsResponse\"\x03\x90\x02\x01\x128\n" +
 	"\x05Shred\x12\x17.graven.v1.ShredRequest\x1a\x16.graven.v1.ShredReport\x12>\n" +
 	"\aDispose\x12\x19.graven.v1.DisposeRequest\x1a\x18.graven.v1.DisposeReport\x12K\n" +
-	"\fConfirmClock\x12\x1e.graven.v1.ConfirmClockRequest\x1a\x1b.graven.v1.RetentionReceiptB\x18Z\x16graven/server/ledgerpbb\x06proto3"
+	"\fConfirmClock\x12\x1e.graven.v1.ConfirmClockRequest\x1a\x1b.graven.v1.RetentionReceiptB\x1fZ\x1dgraven/internal/wire/ledgerpbb\x06proto3"
 
 var (
-	file_server_ledgerpb_ledger_proto_rawDescOnce sync.Once
-	file_server_ledgerpb_ledger_proto_rawDescData []byte
+	file_internal_wire_ledgerpb_ledger_proto_rawDescOnce sync.Once
+	file_internal_wire_ledgerpb_ledger_proto_rawDescData []byte
 )
 
-func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
-	file_server_ledgerpb_ledger_proto_rawDescOnce.Do(func() {
-		file_server_ledgerpb_ledger_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)))
+func file_internal_wire_ledgerpb_ledger_proto_rawDescGZIP() []byte {
+	file_internal_wire_ledgerpb_ledger_proto_rawDescOnce.Do(func() {
+		file_internal_wire_ledgerpb_ledger_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_wire_ledgerpb_ledger_proto_rawDesc), len(file_internal_wire_ledgerpb_ledger_proto_rawDesc)))
 	})
-	return file_server_ledgerpb_ledger_proto_rawDescData
+	return file_internal_wire_ledgerpb_ledger_proto_rawDescData
 }
 
-var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
-var file_server_ledgerpb_ledger_proto_goTypes = []any{
+var file_internal_wire_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_internal_wire_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
+var file_internal_wire_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
 	(*ListVaultsResponse)(nil),             // 2: graven.v1.ListVaultsResponse
@@ -8893,7 +8893,7 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*TimeStamp)(nil),                      // 102: graven.v1.TimeStamp
 	(*timestamppb.Timestamp)(nil),          // 103: google.protobuf.Timestamp
 }
-var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
+var file_internal_wire_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
 	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
 	14,  // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
@@ -9072,55 +9072,55 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	0,   // [0:109] is the sub-list for field type_name
 }
 
-func init() { file_server_ledgerpb_ledger_proto_init() }
-func file_server_ledgerpb_ledger_proto_init() {
-	if File_server_ledgerpb_ledger_proto != nil {
+func init() { file_internal_wire_ledgerpb_ledger_proto_init() }
+func file_internal_wire_ledgerpb_ledger_proto_init() {
+	if File_internal_wire_ledgerpb_ledger_proto != nil {
 		return
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[5].OneofWrappers = []any{
+	file_internal_wire_ledgerpb_ledger_proto_msgTypes[5].OneofWrappers = []any{
 		(*Op_Put)(nil),
 		(*Op_Delete)(nil),
 		(*Op_Append)(nil),
 		(*Op_Require)(nil),
 		(*Op_RequireUnchanged)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[6].OneofWrappers = []any{
+	file_internal_wire_ledgerpb_ledger_proto_msgTypes[6].OneofWrappers = []any{
 		(*Put_Text)(nil),
 		(*Put_Bytes)(nil),
 		(*Put_Upload)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[8].OneofWrappers = []any{
+	file_internal_wire_ledgerpb_ledger_proto_msgTypes[8].OneofWrappers = []any{
 		(*Append_Text)(nil),
 		(*Append_Bytes)(nil),
 		(*Append_Upload)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[11].OneofWrappers = []any{
+	file_internal_wire_ledgerpb_ledger_proto_msgTypes[11].OneofWrappers = []any{
 		(*Condition_Absent)(nil),
 		(*Condition_Present)(nil),
 		(*Condition_Seq)(nil),
 		(*Condition_Value)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[15].OneofWrappers = []any{
+	file_internal_wire_ledgerpb_ledger_proto_msgTypes[15].OneofWrappers = []any{
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[94].OneofWrappers = []any{}
+	file_internal_wire_ledgerpb_ledger_proto_msgTypes[94].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_wire_ledgerpb_ledger_proto_rawDesc), len(file_internal_wire_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
 			NumMessages:   102,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
-		GoTypes:           file_server_ledgerpb_ledger_proto_goTypes,
-		DependencyIndexes: file_server_ledgerpb_ledger_proto_depIdxs,
-		EnumInfos:         file_server_ledgerpb_ledger_proto_enumTypes,
-		MessageInfos:      file_server_ledgerpb_ledger_proto_msgTypes,
+		GoTypes:           file_internal_wire_ledgerpb_ledger_proto_goTypes,
+		DependencyIndexes: file_internal_wire_ledgerpb_ledger_proto_depIdxs,
+		EnumInfos:         file_internal_wire_ledgerpb_ledger_proto_enumTypes,
+		MessageInfos:      file_internal_wire_ledgerpb_ledger_proto_msgTypes,
 	}.Build()
-	File_server_ledgerpb_ledger_proto = out.File
-	file_server_ledgerpb_ledger_proto_goTypes = nil
-	file_server_ledgerpb_ledger_proto_depIdxs = nil
+	File_internal_wire_ledgerpb_ledger_proto = out.File
+	file_internal_wire_ledgerpb_ledger_proto_goTypes = nil
+	file_internal_wire_ledgerpb_ledger_proto_depIdxs = nil
 }

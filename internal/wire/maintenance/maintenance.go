@@ -81,7 +81,7 @@ type Result struct {
 	Error  *Error  `json:"error,omitempty"`
 }
 
-// Report has the fields of graven.Report. The hashes are in base64.
+// Report has the fields of check.Report. The hashes are in base64.
 type Report struct {
 	Records   uint64          `json:"records"`
 	Size      uint64          `json:"size"`
@@ -95,7 +95,7 @@ type Report struct {
 	Notes     []notice.Notice `json:"notes,omitempty"`
 }
 
-// Snapshot has the fields of graven.SnapshotReport.
+// Snapshot has the fields of check.SnapshotReport.
 type Snapshot struct {
 	Number   uint64          `json:"number"`
 	Position uint64          `json:"position"`

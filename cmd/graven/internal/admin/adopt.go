@@ -11,9 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof/saved"
 	"graven/internal/server/reads"
 )
@@ -76,7 +78,7 @@ func adoptCommand(a *cli.App) *cobra.Command {
 }
 
 func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, keys []string, authority string) error {
-	o := graven.AdoptOptions{NothingNewer: nothingNewer, KeysFrom: keys}
+	o := vault.AdoptOptions{NothingNewer: nothingNewer, KeysFrom: keys}
 	var err error
 	if authority != "" {
 		if o.Successor, err = a.ReadProposal(ctx, authority); err != nil {
@@ -103,16 +105,16 @@ func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, 
 	if err := target.CompareStore(ctx, a); err != nil {
 		return err
 	}
-	return target.WithStore(ctx, a, false, func(s *graven.Store) error {
+	return target.WithStore(ctx, a, false, func(s *store.Store) error {
 		r, err := s.Adopt(ctx, a.Conf.Vault, o)
-		if errors.Is(err, graven.ErrLost) {
+		if errors.Is(err, base.ErrLost) {
 			hint := "Nothing was changed. The vault can still be read. Look for a newer backup, or for the disk that held the vault."
 			if len(newest) > 0 { // a vault that was rolled back has no other sign of its loss
 				hint += "\nWith --new-origin, also give --newest " + cli.Quote(cli.OneLine(newest[0]))
 			}
 			return cli.WithHint(err, hint)
 		}
-		if errors.Is(err, graven.ErrInvalid) && !a.Conf.VaultGiven { // another vault may be meant
+		if errors.Is(err, base.ErrInvalid) && !a.Conf.VaultGiven { // another vault may be meant
 			err = errors.Join(err, noteUnadopted(ctx, a, s))
 		}
 		if err != nil && o.Successor != nil {
@@ -147,7 +149,7 @@ func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, 
 }
 
 // noteUnadopted lists the other vaults that are still waiting to be adopted.
-func noteUnadopted(ctx context.Context, a *cli.App, s *graven.Store) error {
+func noteUnadopted(ctx context.Context, a *cli.App, s *store.Store) error {
 	names, err := s.Vaults(ctx)
 	var waiting, keyless []string
 	for _, name := range names {

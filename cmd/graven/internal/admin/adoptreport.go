@@ -8,12 +8,16 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // adviseAdoptCommands does not offer --nothing-newer for a vault of which the restore has seen a newer checkpoint.
@@ -44,24 +48,24 @@ func adviseAdoptCommands(a *cli.App, intro string, names []string) {
 
 // reportAdopted says what an adopted vault can read and what remains to be done, and adds that to its JSON. The adoption
 // is durable, so an error is only a warning.
-func reportAdopted(ctx context.Context, a *cli.App, s *graven.Store, name string, out map[string]any) {
-	err := withReader(ctx, a, graven.Options{}, name, func(v *graven.Vault) error {
+func reportAdopted(ctx context.Context, a *cli.App, s *store.Store, name string, out map[string]any) {
+	err := withReader(ctx, a, base.Options{}, name, func(v *vault.Vault) error {
 		for _, command := range recovery.TakeOverCommands(v) {
 			a.Talk("Unless this is a test copy, let its erasures reach the backup's keys once all vaults are adopted: %s", command.Map(cli.OneLine))
 		}
-		rules, err := v.Retention().Overview(ctx)
+		rules, err := retentionadmin.New(v).Overview(ctx)
 		if err != nil || !slices.ContainsFunc(rules.Classes, func(c retention.Class) bool { return c.Encrypt || c.Expires() }) {
 			return err
 		}
 		if v, err = s.Vault(ctx, name); err != nil { // this store has the passphrase and the master key
 			return err
 		}
-		inv, err := target.QuickInventory(ctx, v.Retention())
+		inv, err := target.QuickInventory(ctx, disposal.RetentionOf(v))
 		if err != nil {
 			return err
 		}
 		target.TellInventory(a, inv, name, false)
-		unconfirmed, err := v.View().HoldsUnconfirmed()
+		unconfirmed, err := vault.HoldsUnconfirmed(v.View())
 		if out["inventory"], out["holdsUnconfirmed"] = inv, unconfirmed; unconfirmed && !a.JSON() {
 			a.Talk("Scheduled expiry and disposal are off. Place again the legal holds that came after the backup, then run: %s", notice.Run("graven hold confirm --store %s --vault %s", cli.Quote(cli.OneLine(a.Conf.Store)), name))
 		}

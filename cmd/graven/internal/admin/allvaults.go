@@ -12,11 +12,13 @@ import (
 	"strings"
 	"syscall"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 	"graven/internal/lanes"
 	"graven/internal/server/reads"
@@ -27,7 +29,7 @@ import (
 type coverage struct {
 	all   []string // of the store
 	names []string // to work on: the default vault first, the others by name, copies for lanes last
-	info  map[string]graven.VaultInfo
+	info  map[string]vaultdir.VaultInfo
 
 	warning  string // why a vault may be missing from all
 	gap      error  // ends the command, if such a vault may be one to work on
@@ -70,7 +72,7 @@ func (c *coverage) withWarning(vault string, warnings []notice.Notice) (all []no
 
 // cover looks at the store's vaults without opening any.
 func cover(ctx context.Context, a *cli.App) (c coverage, err error) {
-	s, err := target.OpenWith(ctx, a, graven.Options{ReadOnly: true})
+	s, err := target.OpenWith(ctx, a, base.Options{ReadOnly: true})
 	if err != nil {
 		return c, err
 	}
@@ -78,7 +80,7 @@ func cover(ctx context.Context, a *cli.App) (c coverage, err error) {
 	return coverStore(ctx, a, s)
 }
 
-func coverStore(ctx context.Context, a *cli.App, s *graven.Store) (c coverage, err error) {
+func coverStore(ctx context.Context, a *cli.App, s *store.Store) (c coverage, err error) {
 	list, err := target.VaultsIn(ctx, s, a.Conf.Store)
 	if err != nil {
 		return c, err
@@ -95,7 +97,7 @@ func coverStore(ctx context.Context, a *cli.App, s *graven.Store) (c coverage, e
 }
 
 // choose selects the vaults to work on from all.
-func (c *coverage) choose(a *cli.App, describe func(name string) graven.VaultInfo) {
+func (c *coverage) choose(a *cli.App, describe func(name string) vaultdir.VaultInfo) {
 	c.names = target.WithReadLedger(a.Conf.Vault, c.all) // also in a store without vaults, where opening it gives the error
 	if !a.Conf.VaultGiven && len(c.all) > 0 {
 		// The first vault is the one at the top of a backup, so the copies that belong to lanes come last.
@@ -105,7 +107,7 @@ func (c *coverage) choose(a *cli.App, describe func(name string) graven.VaultInf
 			c.names = slices.Insert(slices.Delete(c.names, i, i+1), 0, a.Conf.Vault)
 		}
 	}
-	c.info = map[string]graven.VaultInfo{}
+	c.info = map[string]vaultdir.VaultInfo{}
 	for _, name := range c.names {
 		c.info[name] = describe(name)
 	}
@@ -131,8 +133,8 @@ func ledgerOf(vault string, names []string) (ledger string, found bool) {
 // opener returns a function that opens the store. The commands open it once for each vault, so that
 // their memory does not grow with the number of vaults, and each vault is recovered if it needs to be.
 // The passphrase is read, or asked for, only once.
-func opener(ctx context.Context, a *cli.App, options graven.Options) func(readOnly bool) (*graven.Store, error) {
-	return func(readOnly bool) (*graven.Store, error) {
+func opener(ctx context.Context, a *cli.App, options base.Options) func(readOnly bool) (*store.Store, error) {
+	return func(readOnly bool) (*store.Store, error) {
 		o := options
 		if o.ReadOnly = readOnly; readOnly && !a.Conf.Passphrase().Given() {
 			o.OpenKey, o.SealKey = nil, nil // a reader is never asked for the passphrase

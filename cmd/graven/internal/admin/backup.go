@@ -10,13 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/server/reads"
@@ -89,14 +90,14 @@ func backupCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return backup(cmd.Context(), a, argv[0], &backupRun{verify: verify, keyFlags: f, archive: s3archive.New(bucket, place, s3archive.Options{}), bucket: keybackup.ToBucket(bucket, place)})
+				return runBackup(cmd.Context(), a, argv[0], &backupRun{verify: verify, keyFlags: f, archive: s3archive.New(bucket, place, s3archive.Options{}), bucket: keybackup.ToBucket(bucket, place)})
 			}
 			if argv[0] != "-" {
 				if err := cmp.Or(target.RefuseRemote("TARGET", argv[0]), refuseArchiveName(argv[0]), cli.Apart("TARGET", argv[0], a.Conf.Store)); err != nil {
 					return err
 				}
 			}
-			return backup(cmd.Context(), a, argv[0], &backupRun{verify: verify, keyFlags: f})
+			return runBackup(cmd.Context(), a, argv[0], &backupRun{verify: verify, keyFlags: f})
 		},
 	}
 	cmd.Flags().StringArrayVar(&f.files, "recovery-key", nil, "file with the public recovery key, which the store remembers for later backups; can be repeated")
@@ -124,9 +125,9 @@ type backupRun struct {
 }
 
 // copyFunc copies one vault to the target.
-type copyFunc func(name string, o graven.BackupOptions) (*graven.BackupReport, error)
+type copyFunc func(name string, o backup.Options) (*backup.Report, error)
 
-func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err error) {
+func runBackup(ctx context.Context, a *cli.App, target string, b *backupRun) (err error) {
 	if b.source, b.coverage, err = openSource(ctx, a); err != nil {
 		return err
 	}
@@ -199,7 +200,7 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 		earlier, _ := folder.Describe(name) // without one, everything is copied
 		return b.info[name].LogBytes + max(0, b.info[name].BlockBytes-earlier.SealedBytes)
 	})
-	err = b.each(ctx, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
+	err = b.each(ctx, func(name string, o backup.Options) (*backup.Report, error) {
 		return b.source.backup(ctx, name, folder.Dir(name), o)
 	}, backupAdvice, set)
 	if err == nil && b.keys != nil {
@@ -219,7 +220,7 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 // keeps what it has got, and each repetition has a block less to copy.
 func despiteDisposals(copyTo copyFunc) copyFunc {
 	const mostDisposals = 1000
-	return func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
+	return func(name string, o backup.Options) (*backup.Report, error) {
 		r, err := copyTo(name, o)
 		for n := 0; n < mostDisposals && errors.Is(err, errreason.BlockDisposed); n++ {
 			r, err = copyTo(name, o)
@@ -230,22 +231,22 @@ func despiteDisposals(copyTo copyFunc) copyFunc {
 
 // each backs up every vault to a target that may hold earlier backups. set is nil unless that is a folder with
 // several vaults. It returns only errors that end the command.
-func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error, *graven.BackupReport) error, set *backupset.Writer) error {
+func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error, *backup.Report) error, set *backupset.Writer) error {
 	diverged := map[string]bool{}
 	for i, name := range b.names {
 		if of, isLedger := reads.Of(name); isLedger && diverged[of] {
-			b.fail(name, cli.WithHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", graven.ErrConflict, of), ""))
+			b.fail(name, cli.WithHint(fmt.Errorf("%w: the read ledger was left out, because the backup of vault %q is of another history", base.ErrConflict, of), ""))
 			continue
 		}
 		r, err := b.vault(ctx, name, despiteDisposals(copyTo))
-		diverged[name] = errors.Is(err, graven.ErrConflict) && !s3archive.Archived(err)
+		diverged[name] = errors.Is(err, base.ErrConflict) && !s3archive.Archived(err)
 		switch {
 		case endsCommand(ctx, err):
 			return err
 		case diverged[name] && i == 0 && set != nil && set.Extended: // the folder belongs to another copy of the store
 			return errors.Join(advice(err, r), set.Undo())
 		case err != nil:
-			if errors.Is(err, graven.ErrDamaged) {
+			if errors.Is(err, base.ErrDamaged) {
 				nameDamaged(ctx, b.a, name)
 			}
 			b.fail(name, advice(err, r))
@@ -255,11 +256,11 @@ func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error
 }
 
 // vault backs up one vault, and records the result if the copy is complete.
-func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*graven.BackupReport, error) {
+func (b *backupRun) vault(ctx context.Context, name string, copyTo copyFunc) (*backup.Report, error) {
 	b.progress.Begin(name)
 	defer b.progress.End()
-	r, err := copyTo(name, graven.BackupOptions{LedgerOnly: true, Verify: b.verify, Progress: b.progress.Progress}) // the keys are judged below
-	if !s3archive.Archived(err) {                                                                                   // an archive without locks is still a backup
+	r, err := copyTo(name, backup.Options{Verify: b.verify, Progress: b.progress.Progress}) // the keys are judged below
+	if !s3archive.Archived(err) {                                                           // an archive without locks is still a backup
 		return r, err
 	}
 	for _, note := range r.Notes {
@@ -306,7 +307,7 @@ func (b *backupRun) noteSet(set *backupset.Writer, target string) {
 // backupAdvice says what to do where a backup's errors need other advice than
 // those of other commands. r is what came with the error; nil: the vault was not
 // looked at.
-func backupAdvice(err error, r *graven.BackupReport) error {
+func backupAdvice(err error, r *backup.Report) error {
 	still := ""
 	if r != nil && r.Before > 0 {
 		still = fmt.Sprintf("\nThe earlier backup, of size %d, is still good.", r.Before)
@@ -314,15 +315,15 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 	switch {
 	case errors.Is(err, s3archive.ErrIncomplete):
 		return cli.WithHint(err, "Every backup tries again. Until one succeeds, a restore requires --salvage.\nList all damage with: ", notice.Run("graven check"), "\nRepair it with: ", notice.Run("graven repair --from ANOTHER-BACKUP"))
-	case errors.Is(err, graven.ErrNotEmpty):
+	case errors.Is(err, base.ErrNotEmpty):
 		return cli.WithHint(err, "Choose a new or empty directory, or one that holds an earlier backup of this vault.")
-	case errors.Is(err, graven.ErrConflict):
+	case errors.Is(err, base.ErrConflict):
 		return cli.WithHint(err, "Nothing was changed. Back up to a different directory, and find out why the vault and this backup differ.")
-	case errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrFull):
 		return cli.WithHint(err, "Free some disk space on the target and run the backup again; it resumes where it stopped."+still)
-	case errors.Is(err, graven.ErrDamaged) && r == nil:
+	case errors.Is(err, base.ErrDamaged) && r == nil:
 		return cli.WithHint(err, "The existing backup is damaged and cannot be extended or restored. To salvage its intact data, run: sh BACKUP/rescue.sh rescued")
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		return cli.WithHint(err, "List all damage with: ", notice.Run("graven check"), "\nRepair it with: ", notice.Run("graven repair --from BACKUP%s", still))
 	}
 	return err

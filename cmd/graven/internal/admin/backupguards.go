@@ -7,11 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 )
 
@@ -31,7 +32,7 @@ func refuseArchiveName(where string) error {
 // refuseTestCopy refuses a store that would take a backup away from its original. where is TARGET.
 func (b *backupRun) refuseTestCopy(ctx context.Context, source *storeSource, to keybackup.Destination, where string) error {
 	unusual := slices.Clone(b.names)
-	if err := target.WithStoreNotes(ctx, b.a, func(s *graven.Store) error {
+	if err := target.WithStoreNotes(ctx, b.a, func(s *store.Store) error {
 		unusual = slices.DeleteFunc(unusual, func(name string) bool { return to.IsUsual(ctx, s, name) })
 		return nil
 	}); err != nil {
@@ -39,7 +40,7 @@ func (b *backupRun) refuseTestCopy(ctx context.Context, source *storeSource, to 
 	}
 	for _, name := range unusual {
 		var refusal error
-		_ = withReader(ctx, b.a, target.ForReading(b.a, source.options), name, func(v *graven.Vault) error { // its backup reports a vault that does not open
+		_ = withReader(ctx, b.a, target.ForReading(b.a, source.options), name, func(v *vault.Vault) error { // its backup reports a vault that does not open
 			refusal = to.Check(ctx, v)
 			return nil
 		})
@@ -58,7 +59,7 @@ func (b *backupRun) refuseEmptyMount(ctx context.Context, dir string) error {
 	if source, local := b.source.(*storeSource); local && len(b.names) > 0 {
 		path, _ := filepath.Abs(dir)
 		filled := false
-		_ = withReader(ctx, b.a, target.ForReading(b.a, source.options), b.names[0], func(v *graven.Vault) error { // its backup reports a vault that does not open
+		_ = withReader(ctx, b.a, target.ForReading(b.a, source.options), b.names[0], func(v *vault.Vault) error { // its backup reports a vault that does not open
 			filled = keybackup.WasFilled(v, path)
 			return nil
 		})

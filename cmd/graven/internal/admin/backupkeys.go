@@ -11,12 +11,15 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
 	"graven/internal/util/owner"
 )
@@ -57,7 +60,7 @@ func (f *keyFlags) recipients(ctx context.Context, a *cli.App) (to keybackup.Rec
 	if f.forget {
 		return to.Replacing(), nil
 	}
-	err = target.WithStoreNotes(ctx, a, func(s *graven.Store) (err error) {
+	err = target.WithStoreNotes(ctx, a, func(s *store.Store) (err error) {
 		if to, err = keybackup.Choose(s, to); errors.Is(err, keybackup.ErrDropsKey) {
 			return cli.WithHint(err, "")
 		} else if err != nil {
@@ -74,13 +77,13 @@ func (f *keyFlags) remember(ctx context.Context, a *cli.App) error {
 	if err != nil {
 		return err
 	}
-	return target.WithStoreNotes(ctx, a, func(s *graven.Store) error { return target.RememberRecoveryKey(a, s, to) })
+	return target.WithStoreNotes(ctx, a, func(s *store.Store) error { return target.RememberRecoveryKey(a, s, to) })
 }
 
 // keySaver saves the keys of each vault into a backup.
 type keySaver struct {
 	a        *cli.App
-	options  graven.Options
+	options  base.Options
 	place    keybackup.Place
 	to       keybackup.Recipients
 	takeOver bool
@@ -128,7 +131,7 @@ func (b *backupRun) prepareFolder(ctx context.Context, source *storeSource, dir 
 
 // backup copies a vault's ledger, then saves its keys, and only then completes the ledger's backup. A crash before that
 // leaves the earlier ledger, which the newer keys cover too. If only the keys fail, the ledger is still completed.
-func (k *keySaver) backup(ctx context.Context, s *graven.Store, name, dir string, o graven.BackupOptions) (*graven.BackupReport, error) {
+func (k *keySaver) backup(ctx context.Context, s *store.Store, name, dir string, o backup.Options) (*backup.Report, error) {
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
@@ -207,18 +210,18 @@ func (b *backupRun) finishReplacement(ctx context.Context) {
 
 func (b *backupRun) keyAdvice(err error) error {
 	switch {
-	case errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrFull):
 		return backupAdvice(err, nil)
-	case errors.Is(err, graven.ErrPassphrase):
+	case errors.Is(err, base.ErrPassphrase):
 		return cli.WithHint(err, "New keys must be read before they can be encrypted to the recovery key. Repeat the backup with --passphrase-file FILE.")
-	case errors.Is(err, graven.ErrConflict), errors.Is(err, graven.ErrReadOnly), errors.Is(err, keybackup.ErrRotated):
+	case errors.Is(err, base.ErrConflict), errors.Is(err, base.ErrReadOnly), errors.Is(err, keybackup.ErrRotated):
 		return cli.WithHint(err, "") // the message says what to do
 	}
 	return cli.WithHint(err, notice.Of(b.a.Hint(err), "\nA restore may not read the newest encrypted values until this backup has been repeated without an error.").Map(strings.TrimSpace))
 }
 
 // requireKeys is reportKeys for a backup that saves no keys. [backupRun.missingKeys] has the error for all vaults.
-func (b *backupRun) requireKeys(ctx context.Context, name string, r *graven.BackupReport, text string, item map[string]any) (string, error) {
+func (b *backupRun) requireKeys(ctx context.Context, name string, r *backup.Report, text string, item map[string]any) (string, error) {
 	kinds, err := b.source.unsavedKeys(ctx, name, r.Keys, b.verify || r.Before == 0)
 	if err != nil {
 		err = fmt.Errorf("the ledger is saved, but it is unknown whether its keys are: %w", err)
@@ -255,8 +258,8 @@ func (b *backupRun) missingKeys(ctx context.Context, where string) error {
 		advice, "\nIf you want only the ledger, pass --ledger-only.")
 }
 
-// keysError matches [graven.ErrNoKey] without its text, which is about a single data key.
+// keysError matches [retention.ErrNoKey] without its text, which is about a single data key.
 type keysError string
 
 func (e keysError) Error() string { return string(e) }
-func (keysError) Unwrap() error   { return graven.ErrNoKey }
+func (keysError) Unwrap() error   { return retention.ErrNoKey }

@@ -16,9 +16,10 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
 	"graven/internal/util/iox"
 	"graven/internal/util/oserr"
 )
@@ -63,7 +64,7 @@ func (b *backupRun) writeArchive(ctx context.Context, out *iox.ErrWriter) error 
 	b.progress = b.a.NewVaultsProgress("backed up", list, func(name string) int64 { return b.info[name].LogBytes + b.info[name].BlockBytes })
 	for _, name := range list {
 		t.folder = list.Path(name)
-		r, err := b.vault(ctx, name, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
+		r, err := b.vault(ctx, name, func(name string, o backup.Options) (*backup.Report, error) {
 			return b.source.stream(ctx, name, t, o)
 		})
 		if err == nil {
@@ -80,7 +81,7 @@ func (b *backupRun) writeArchive(ctx context.Context, out *iox.ErrWriter) error 
 	return errors.Join(t.w.Close(), z.Close(), buffered.Flush())
 }
 
-// tarStream is a [graven.BackupStream].
+// tarStream is a [backup.Stream].
 type tarStream struct {
 	ctx    context.Context
 	w      *tar.Writer
@@ -88,7 +89,7 @@ type tarStream struct {
 	left   int64  // bytes that the present file still lacks
 }
 
-// File implements [graven.BackupStream].
+// File implements [backup.Stream].
 func (t *tarStream) File(name string, size int64, private bool) (io.Writer, error) {
 	mode := int64(0o644)
 	if private {
@@ -120,7 +121,7 @@ func (t *tarStream) pad() error {
 	return nil
 }
 
-// tarSource is a [graven.BackupReader].
+// tarSource is a [backup.Reader].
 type tarSource struct {
 	r   *tar.Reader
 	raw io.Reader // what r reads from
@@ -128,7 +129,7 @@ type tarSource struct {
 	headers *allowance
 }
 
-// Next implements [graven.BackupReader].
+// Next implements [backup.Reader].
 func (t *tarSource) Next() (string, io.Reader, error) {
 	t.headers.set(maxBetweenFiles)
 	h, err := t.r.Next()
@@ -143,11 +144,11 @@ func (t *tarSource) Next() (string, io.Reader, error) {
 		return "", nil, streamError(err)
 	}
 	if h.Typeflag != tar.TypeReg {
-		return "", nil, fmt.Errorf("%w: archive entry %q is not a regular file", graven.ErrDamaged, h.Name)
+		return "", nil, fmt.Errorf("%w: archive entry %q is not a regular file", base.ErrDamaged, h.Name)
 	}
 	for name := range h.PAXRecords {
 		if strings.HasPrefix(name, "GNU.sparse.") { // a few bytes would stand for as many zeros as they say
-			return "", nil, fmt.Errorf("%w: archive entry %q is a sparse file", graven.ErrDamaged, h.Name)
+			return "", nil, fmt.Errorf("%w: archive entry %q is a sparse file", base.ErrDamaged, h.Name)
 		}
 	}
 	return h.Name, &streamReader{t.r, h.Size}, nil
@@ -162,7 +163,7 @@ func (t *tarSource) end() error {
 		n, err := t.raw.Read(b)
 		total += n
 		if total > block || slices.ContainsFunc(b[:n], func(c byte) bool { return c != 0 }) {
-			return fmt.Errorf("%w: the stream continues after the end of the backup", graven.ErrDamaged)
+			return fmt.Errorf("%w: the stream continues after the end of the backup", base.ErrDamaged)
 		}
 		switch {
 		case errors.Is(err, io.EOF):
@@ -170,7 +171,7 @@ func (t *tarSource) end() error {
 		case isInputFailure(err):
 			return err
 		case err != nil:
-			return fmt.Errorf("%w: the stream has unreadable data after the end of the backup: %w", graven.ErrDamaged, err)
+			return fmt.Errorf("%w: the stream has unreadable data after the end of the backup: %w", base.ErrDamaged, err)
 		}
 	}
 }
@@ -199,7 +200,7 @@ func streamError(err error) error {
 	if isInputFailure(err) {
 		return err
 	}
-	return fmt.Errorf("%w: %w: %w", graven.ErrDamaged, errNotAnArchive, err)
+	return fmt.Errorf("%w: %w: %w", base.ErrDamaged, errNotAnArchive, err)
 }
 
 // isInputFailure reports whether the input could not be read, which says nothing about its content.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // TestSparseFilesInAStream: is a sparse file may be as long as it says without
@@ -43,7 +43,7 @@ func TestSparseFilesInAStream(t *testing.T) {
 		t.Fatalf("the archive is not what it should be: %+v %v", h, err)
 	}
 	name, _, err := (&tarSource{r: tar.NewReader(&b)}).Next()
-	if !errors.Is(err, graven.ErrDamaged) || !strings.Contains(err.Error(), "is a sparse file") {
+	if !errors.Is(err, base.ErrDamaged) || !strings.Contains(err.Error(), "is a sparse file") {
 		t.Errorf("%q %v", name, err)
 	}
 }
@@ -55,7 +55,7 @@ func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 // TestZerosBehindAStream: a few bytes of zstd stand for as many zeros as their maker likes.
 func TestZerosBehindAStream(t *testing.T) {
-	if err := (&tarSource{raw: zeros{}}).end(); !errors.Is(err, graven.ErrDamaged) {
+	if err := (&tarSource{raw: zeros{}}).end(); !errors.Is(err, base.ErrDamaged) {
 		t.Errorf("zeros without an end: %v", err)
 	}
 	if err := (&tarSource{raw: io.LimitReader(zeros{}, 10<<10)}).end(); err != nil {

@@ -14,10 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
+	"graven/internal/maintenance/check"
 	"graven/internal/server/inspect"
 	"graven/internal/server/reads"
 	"graven/internal/util/oserr"
@@ -56,7 +57,7 @@ func checkCommand(a *cli.App) *cobra.Command {
 			"admin. In a cluster, it checks the files of that node only.",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return checkStore(cmd.Context(), a, graven.CheckOptions{Quick: quick, Resume: resume})
+			return checkStore(cmd.Context(), a, check.Options{Quick: quick, Resume: resume})
 		},
 	}
 	cmd.Flags().BoolVar(&quick, "quick", false, "skip the contents of values")
@@ -78,7 +79,7 @@ type checkRun struct {
 	outcomes
 	coverage
 	keyCoverage
-	options  graven.CheckOptions
+	options  check.Options
 	source   source
 	progress *cli.VaultsProgress
 	findings []finding      // of all vaults
@@ -93,7 +94,7 @@ type vaultCheck struct {
 }
 
 // checkStore checks, or rebuilds, the chosen vault or else all.
-func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err error) {
+func checkStore(ctx context.Context, a *cli.App, o check.Options) (err error) {
 	defer func() { err = cli.IfInterrupted(err, unfinishedCheck(o)) }()
 	c := &checkRun{options: o, findings: []finding{}, printed: map[string]int{}}
 	if c.source, c.coverage, err = openSource(ctx, a); err != nil {
@@ -189,14 +190,14 @@ func (c *checkRun) checkVaults(ctx context.Context) error {
 
 // vaultAndLedger checks a vault and its read ledger, and then compares them. It may run concurrently with itself, unless
 // the source reports findings early.
-func (c *checkRun) vaultAndLedger(ctx context.Context, name string, options graven.CheckOptions) ([]inspect.Result, error) {
+func (c *checkRun) vaultAndLedger(ctx context.Context, name string, options check.Options) ([]inspect.Result, error) {
 	_, isLedger := reads.Of(name)
 	_, hasLedger := ledgerOf(name, c.names)
 	progress := c.progress.Fork()
 	defer progress.Finish()
 	var present string
 	var printErr error
-	o := inspect.Options{CheckOptions: options, Ledger: hasLedger && !isLedger}
+	o := inspect.Options{Options: options, Ledger: hasLedger && !isLedger}
 	o.Progress = progress.Progress
 	o.Begin = func(vault string) {
 		present = vault
@@ -207,14 +208,14 @@ func (c *checkRun) vaultAndLedger(ctx context.Context, name string, options grav
 		left := cli.TimeLeft(done, total, time.Since(stampsBegan()))
 		progress.ShowText(fmt.Sprintf("checked the time stamps of %d of %d records%s", done, total, left))
 	}
-	results, err := c.source.check(ctx, name, o, func(f graven.Finding) {
+	results, err := c.source.check(ctx, name, o, func(f base.Finding) {
 		progress.End()
 		if c.a.ForPerson() { // the report names the affected keys first
 			c.a.Talk("found damage in %s", cli.OneLine(cmp.Or(f.File, present)))
 			return
 		}
 		c.printed[present]++
-		printErr = cmp.Or(printErr, c.printFindings(present, []graven.Finding{f}))
+		printErr = cmp.Or(printErr, c.printFindings(present, []base.Finding{f}))
 	})
 	return results, cmp.Or(err, printErr)
 }
@@ -239,7 +240,7 @@ func (c *checkRun) conclude(ctx context.Context, v *vaultCheck) error {
 		if r.Err == nil && c.options.Rebuild {
 			r.Err = notRebuilt(r.Report)
 		}
-		newer := errors.Is(r.Err, graven.ErrUnsupported)
+		newer := errors.Is(r.Err, base.ErrUnsupported)
 		if r.Report != nil && (r.Err == nil || c.several || newer) {
 			if r.Report.Damaged() && !nameDamaged(ctx, c.a, r.Vault) {
 				hintAtDamaged(c.a, r.Report)
@@ -266,7 +267,7 @@ func (c *checkRun) suffix(vault string) string {
 	return ""
 }
 
-func (c *checkRun) printFindings(vault string, findings []graven.Finding) error {
+func (c *checkRun) printFindings(vault string, findings []base.Finding) error {
 	if c.a.JSON() {
 		return nil
 	}
@@ -278,7 +279,7 @@ func (c *checkRun) printFindings(vault string, findings []graven.Finding) error 
 }
 
 // printNotes prints the notes of a report, and returns those that are warnings.
-func (c *checkRun) printNotes(r *graven.Report) (warnings []notice.Notice) {
+func (c *checkRun) printNotes(r *check.Report) (warnings []notice.Notice) {
 	for _, note := range r.Notes {
 		if note.Kind == notice.ExposedKey || note.Kind == notice.Signer {
 			warnings = append(warnings, note)
@@ -297,7 +298,7 @@ func (c *checkRun) printNotes(r *graven.Report) (warnings []notice.Notice) {
 
 // report prints the notes and findings of a vault, and keeps its verdict for the end. newer says that the check left out
 // data of a newer release.
-func (c *checkRun) report(r *graven.Report, newer bool) error {
+func (c *checkRun) report(r *check.Report, newer bool) error {
 	warnings := c.withWarning(r.Vault, c.printNotes(r))
 	if err := c.printFindings(r.Vault, r.Findings[min(c.printed[r.Vault], len(r.Findings)):]); err != nil {
 		return err
@@ -329,7 +330,7 @@ func (c *checkRun) report(r *graven.Report, newer bool) error {
 		verdict, r.Size, r.Artifacts, r.Blocks, r.Tiles, cli.FormatBytes(r.Bytes), root, c.suffix(r.Vault)))
 	if r.Damaged() {
 		has := func(kind notice.Kind) bool {
-			return slices.ContainsFunc(r.Findings, func(f graven.Finding) bool { return f.Kind == kind })
+			return slices.ContainsFunc(r.Findings, func(f base.Finding) bool { return f.Kind == kind })
 		}
 		advice := onServer(c.a, checkAdvice(c.in(r.Vault), r.Findings, c.options.Rebuild))
 		switch {
@@ -355,7 +356,7 @@ var ledgerAdvice = notice.Of("The files are intact, but the vault and its read l
 
 // checkAdvice says what to do about findings: log and blocks come back from a copy only,
 // most else is made again. What is said of wal/ and of keys has its own advice in it.
-func checkAdvice(a *cli.App, findings []graven.Finding, rebuilt bool) notice.Notice {
+func checkAdvice(a *cli.App, findings []base.Finding, rebuilt bool) notice.Notice {
 	derived := false
 	for _, f := range findings {
 		folder, _, _ := strings.Cut(f.File, "/")

@@ -11,9 +11,12 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 	"graven/internal/server/inspect"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/util/pipeline"
@@ -22,15 +25,15 @@ import (
 // storeOfVaults creates main and v0 to v4, with random sizes. It damages a value of v1, and the log of v3.
 func storeOfVaults(t *testing.T) string {
 	ctx, dir, must := t.Context(), t.TempDir(), (&retentiontest.Fixture{T: t}).Must
-	store, err := local.Create(ctx, dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(ctx, dir, base.CreateOptions{}, base.Options{})
 	must(err)
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 5 {
-		v, err := store.CreateVault(ctx, graven.CreateOptions{Vault: fmt.Sprint("v", i)})
+		v, err := store.CreateVault(ctx, base.CreateOptions{Vault: fmt.Sprint("v", i)})
 		must(err)
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		for k := range 1 + random.IntN(200) {
-			tx.Put(fmt.Append(nil, k), graven.Bytes(fmt.Append(nil, "value ", k)), graven.PutOptions{})
+			tx.Put(fmt.Append(nil, k), vault.Bytes(fmt.Append(nil, "value ", k)), vault.PutOptions{})
 		}
 		_, err = v.Commit(ctx, tx)
 		must(err)
@@ -52,7 +55,7 @@ func checkOutput(ctx context.Context, dir string) (string, error) {
 	var out strings.Builder
 	a := &cli.App{Out: &out, Err: &out, Conf: cli.Config{Store: dir, Vault: "main"}}
 	a.Conf.UseMemory(1 << 30)
-	err := checkStore(ctx, a, graven.CheckOptions{})
+	err := checkStore(ctx, a, check.Options{})
 	var kept strings.Builder
 	for line := range strings.Lines(out.String()) {
 		if !strings.HasPrefix(line, "checked ") { // progress, on a slow machine
@@ -76,7 +79,7 @@ func TestCheckWorkersAgree(t *testing.T) {
 		}
 	}
 	compare()
-	writer, err := local.Open(t.Context(), dir, graven.Options{}) // from now on, checks only read
+	writer, err := local.Open(t.Context(), dir, base.Options{}) // from now on, checks only read
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +88,7 @@ func TestCheckWorkersAgree(t *testing.T) {
 }
 
 func TestLargeVaultInMemoryIsCheckedAlone(t *testing.T) {
-	limits, large := localCheckLimits(t.Context(), 1<<30), graven.VaultInfo{Keys: true, LogBytes: 1 << 30}
+	limits, large := localCheckLimits(t.Context(), 1<<30), vaultdir.VaultInfo{Keys: true, LogBytes: 1 << 30}
 	if limits.memoryOf(large) < limits.memory {
 		t.Error("it is not alone in a store that cannot be written")
 	}
@@ -107,7 +110,7 @@ func (s interruptingSource) beginChecks(ctx context.Context, rebuild bool) (chec
 	return limits, end, err
 }
 
-func (s interruptingSource) check(ctx context.Context, name string, o inspect.Options, found func(graven.Finding)) ([]inspect.Result, error) {
+func (s interruptingSource) check(ctx context.Context, name string, o inspect.Options, found func(base.Finding)) ([]inspect.Result, error) {
 	if name == "main" {
 		<-ctx.Done()
 	}

@@ -8,17 +8,20 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
+	"graven/internal/maintenance/check"
 	"graven/internal/server/reads"
 )
 
 // notRebuilt returns an error if such a key has kept a rebuild from writing.
-func notRebuilt(r *graven.Report) error {
+func notRebuilt(r *check.Report) error {
 	for _, note := range r.Notes {
 		if note.Kind == notice.KeyNotUsed && !r.Damaged() {
-			return fmt.Errorf("vault %q: %w: nothing was rebuilt, because %s", r.Vault, graven.ErrInvalid, note.Text)
+			return fmt.Errorf("vault %q: %w: nothing was rebuilt, because %s", r.Vault, base.ErrInvalid, note.Text)
 		}
 	}
 	return nil
@@ -26,13 +29,13 @@ func notRebuilt(r *graven.Report) error {
 
 // checkedStore opens such a vault read-only, so that its time stamps and its read ledger are checked too.
 type checkedStore struct {
-	*graven.Store
-	open   func(readOnly bool) (*graven.Store, error)
-	reader *graven.Store // nil until it is needed
-	shared bool          // Store stays open for the checks of other vaults
+	*store.Store
+	open   func(readOnly bool) (*store.Store, error)
+	reader *store.Store // nil until it is needed
+	shared bool         // Store stays open for the checks of other vaults
 }
 
-func (s *checkedStore) Vault(ctx context.Context, name string) (*graven.Vault, error) {
+func (s *checkedStore) Vault(ctx context.Context, name string) (*vault.Vault, error) {
 	v, err := s.Store.Vault(ctx, name)
 	if !errors.Is(err, errreason.ExposedFile) {
 		return v, err
@@ -40,7 +43,7 @@ func (s *checkedStore) Vault(ctx context.Context, name string) (*graven.Vault, e
 	return s.readOnly(ctx, name)
 }
 
-func (s *checkedStore) readOnly(ctx context.Context, name string) (_ *graven.Vault, err error) {
+func (s *checkedStore) readOnly(ctx context.Context, name string) (_ *vault.Vault, err error) {
 	if s.reader == nil {
 		if s.reader, err = s.open(true); err != nil {
 			return nil, err
@@ -58,7 +61,7 @@ func (s *checkedStore) release(name string) (err error) {
 		return errors.Join(err, s.Close())
 	}
 	if _, isLedger := reads.Of(name); !isLedger {
-		err = errors.Join(err, s.CloseVault(name+reads.Suffix))
+		err = errors.Join(err, s.ReleaseCleanly(name+reads.Suffix))
 	}
-	return errors.Join(err, s.CloseVault(name))
+	return errors.Join(err, s.ReleaseCleanly(name))
 }

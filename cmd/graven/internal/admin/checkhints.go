@@ -13,9 +13,10 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
+	"graven/internal/maintenance/check"
 )
 
 const (
@@ -32,7 +33,7 @@ var (
 )
 
 // hintAtDamaged names the keys in the damaged lines of a local vault, which may not open any more.
-func hintAtDamaged(a *cli.App, r *graven.Report) {
+func hintAtDamaged(a *cli.App, r *check.Report) {
 	if !a.ForPerson() || a.Conf.Server != "" {
 		return
 	}
@@ -99,7 +100,7 @@ func keysInGroup(lines []byte) (hints []string) {
 var longHash = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}|( [A-Za-z0-9+/]{12})[A-Za-z0-9+/]{31}=`)
 
 // findingText is a finding on one line. A person gets only the beginning of each hash.
-func findingText(a *cli.App, f graven.Finding) notice.Notice {
+func findingText(a *cli.App, f base.Finding) notice.Notice {
 	text := cli.OneLine(f.String())
 	if a.ForPerson() {
 		text = longHash.ReplaceAllString(a.Line(f.String()), "$1$2…")

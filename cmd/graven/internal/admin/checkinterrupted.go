@@ -4,20 +4,21 @@ import (
 	"context"
 	"errors"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/maintenance/check"
 )
 
 // partialCheckError carries the report of an interrupted check past package inspect, which drops it.
 type partialCheckError struct {
 	error
-	report *graven.Report
+	report *check.Report
 }
 
 func (e *partialCheckError) Unwrap() error { return e.error }
 
-func (s *checkedStore) Check(ctx context.Context, name string, o graven.CheckOptions) (*graven.Report, error) {
-	report, err := s.Store.Check(ctx, name, o)
+func (s *checkedStore) Check(ctx context.Context, name string, o check.Options) (*check.Report, error) {
+	report, err := check.Run(ctx, s.Store, name, o)
 	if err != nil && ctx.Err() != nil {
 		err = &partialCheckError{err, report}
 	}
@@ -25,7 +26,7 @@ func (s *checkedStore) Check(ctx context.Context, name string, o graven.CheckOpt
 }
 
 // unfinishedCheck says what an interrupted check or rebuild means.
-func unfinishedCheck(o graven.CheckOptions) string {
+func unfinishedCheck(o check.Options) string {
 	if o.Rebuild {
 		return "The rebuild did not finish. Run it again."
 	}
@@ -44,7 +45,7 @@ func (c *checkRun) reportInterrupted(ctx context.Context, checks []*vaultCheck) 
 	}
 	if c.a.JSON() { // the value that would list them is not printed
 		for _, f := range c.findings {
-			c.foundSoFar(f.Vault, graven.Finding{File: f.File, Offset: -1, What: f.What, Mended: f.Mended})
+			c.foundSoFar(f.Vault, base.Finding{File: f.File, Offset: -1, What: f.What, Mended: f.Mended})
 		}
 	}
 	c.withholdOK()
@@ -67,6 +68,6 @@ func (c *checkRun) reportUnfinished(v *vaultCheck) {
 	}
 }
 
-func (c *checkRun) foundSoFar(vault string, f graven.Finding) {
+func (c *checkRun) foundSoFar(vault string, f base.Finding) {
 	c.a.Talk("found so far: %s%s", cli.OneLine(f.String()), c.suffix(vault))
 }

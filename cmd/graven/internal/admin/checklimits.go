@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"graven"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/util/pipeline"
 	"graven/internal/util/platform"
 )
@@ -36,7 +36,7 @@ func localCheckLimits(ctx context.Context, budget int64) checkLimits {
 }
 
 // memoryOf estimates the memory for checking a vault.
-func (l checkLimits) memoryOf(v graven.VaultInfo) int64 {
+func (l checkLimits) memoryOf(v vaultdir.VaultInfo) int64 {
 	memory := max(l.least, checkBaseMemory+checkMemoryRatio*(v.LogBytes+v.BlockBytes))
 	if l.spillsInPlace(v) {
 		return min(memory, checkMaxMemory)
@@ -44,11 +44,11 @@ func (l checkLimits) memoryOf(v graven.VaultInfo) int64 {
 	return memory
 }
 
-func (l checkLimits) spillsInPlace(v graven.VaultInfo) bool {
+func (l checkLimits) spillsInPlace(v vaultdir.VaultInfo) bool {
 	return l.canSpill && v.Keys && !v.Mirror && !v.Restored
 }
 
 // needsScratch reports whether a vault cannot be written, and may be too large to be replayed in memory.
-func (l checkLimits) needsScratch(v graven.VaultInfo) bool {
+func (l checkLimits) needsScratch(v vaultdir.VaultInfo) bool {
 	return l.local && !l.spillsInPlace(v) && checkMemoryRatio*(v.LogBytes+v.BlockBytes) > l.memory
 }

@@ -4,16 +4,17 @@ import (
 	"errors"
 	"os"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/restoring"
+	"graven/internal/engine/base"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 )
 
 // lendScratch gives a check a temporary folder, until remove is called. Without one, the check still works.
 // The folder is of a drill's kind, so the next check or drill removes it if this process is killed.
-func lendScratch(a *cli.App, o *graven.CheckOptions) (remove func()) {
-	var host graven.Host
+func lendScratch(a *cli.App, o *check.Options) (remove func()) {
+	var host base.Host
 	dir, removeDir, err := restoring.TempStore("")
 	if err == nil {
 		if host, err = local.Host(dir); err != nil {

@@ -9,9 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
@@ -19,10 +21,10 @@ import (
 )
 
 // printDamage adds to the lines "found" of the status, which say what is wrong.
-func printDamage(w io.Writer, list []graven.Damage, withKeys bool) {
+func printDamage(w io.Writer, list []vault.KnownDamage, withKeys bool) {
 	for _, d := range list {
 		if d.By != "" {
-			place := graven.Finding{File: d.File, Offset: d.Offset, What: "found by " + d.By + " at " + cli.FormatTime(d.Time)}
+			place := base.Finding{File: d.File, Offset: d.Offset, What: "found by " + d.By + " at " + cli.FormatTime(d.Time)}
 			fmt.Fprintf(w, "damage     %s\n", cli.OneLine(place.String()))
 		}
 		if withKeys {
@@ -37,7 +39,7 @@ func printDamage(w io.Writer, list []graven.Damage, withKeys bool) {
 }
 
 // affectedBy describes the versions that a damage affects.
-func affectedBy(d graven.Damage) (list []string) {
+func affectedBy(d vault.KnownDamage) (list []string) {
 	kinds := map[byte]string{record.SpaceUser: "key", record.SpaceSQL: "SQL key", record.SpaceObject: "S3 metadata of"}
 	for _, k := range d.Keys {
 		what := "a value appended"
@@ -53,7 +55,7 @@ func affectedBy(d graven.Damage) (list []string) {
 }
 
 // printAffected names each damaged version once, with a suffix.
-func printAffected(w io.Writer, list []graven.Damage, suffix string) {
+func printAffected(w io.Writer, list []vault.KnownDamage, suffix string) {
 	seen := map[string]bool{}
 	for _, d := range list {
 		for _, what := range affectedBy(d) {
@@ -67,16 +69,16 @@ func printAffected(w io.Writer, list []graven.Damage, suffix string) {
 
 // nameDamaged tells a person which keys the known damage of a vault affects, before a command lists files and hashes.
 // It reports whether it has named any. It cannot if the vault does not open, which the command then says itself.
-func nameDamaged(ctx context.Context, a *cli.App, vault string) (named bool) {
+func nameDamaged(ctx context.Context, a *cli.App, name string) (named bool) {
 	if !a.ForPerson() {
 		return false
 	}
-	quiet := a.InAnyVault(vault).With(func(*cli.Config) {})
+	quiet := a.InAnyVault(name).With(func(*cli.Config) {})
 	quiet.Err = io.Discard // the command has its own notes on the vault
 	err := target.WithLedger(ctx, quiet, true, func(v target.Ledger) error {
 		status, err := v.Status()
-		printAffected(a.Out, status.Damage, " (vault "+vault+")")
-		named = slices.ContainsFunc(status.Damage, func(d graven.Damage) bool { return len(d.Keys) > 0 })
+		printAffected(a.Out, status.Damage, " (vault "+name+")")
+		named = slices.ContainsFunc(status.Damage, func(d vault.KnownDamage) bool { return len(d.Keys) > 0 })
 		return err
 	})
 	return named && err == nil
@@ -90,9 +92,9 @@ type damageItem struct {
 	MoreKeys int              `json:"more_keys"`
 }
 
-func damageJSON(list []graven.Damage) (items []damageItem) {
+func damageJSON(list []vault.KnownDamage) (items []damageItem) {
 	for _, d := range list {
-		item := damageItem{findingsJSON([]graven.Finding{d.Finding})[0], d.By, cli.FormatTime(d.Time), []map[string]any{}, d.MoreKeys}
+		item := damageItem{findingsJSON([]base.Finding{d.Finding})[0], d.By, cli.FormatTime(d.Time), []map[string]any{}, d.MoreKeys}
 		for _, k := range d.Keys {
 			key := map[string]any{"seq": k.Seq}
 			if len(k.Key) > 0 {
@@ -128,7 +130,7 @@ func damagedVaults(a *cli.App, selected func(name string) bool) (names []string)
 	defer disk.Close()
 	vaults, _ := disk.ReadDir(".") // the command itself has succeeded
 	for _, v := range vaults {
-		if selected(v.Name) && graven.CheckName(v.Name) == nil && graven.HasKnownDamage(fsx.Under(disk, v.Name)) {
+		if selected(v.Name) && base.CheckName(v.Name) == nil && damage.IsKnown(fsx.Under(disk, v.Name)) {
 			names = append(names, v.Name)
 		}
 	}

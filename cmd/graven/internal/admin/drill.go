@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/restoring"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -103,7 +103,7 @@ func (r *restoreRun) reportDrill(took time.Duration) error {
 		return err
 	}
 	failure := &summaryError{"the drill failed: " + problems[0], r.errs}
-	if errors.Is(failure, graven.ErrFull) {
+	if errors.Is(failure, base.ErrFull) {
 		return cli.WithHint(failure, "A drill needs as much disk space as a restore. Choose another disk with --drill-dir DIR.")
 	}
 	return cli.WithHint(failure, r.a.Hint(r.errs[0]))

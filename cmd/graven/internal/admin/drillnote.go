@@ -11,19 +11,20 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 )
 
 var errOtherStore = errors.New("the backup is of another store")
 
 // collectID makes a restore add its vault to r.ids, also if it fails later.
-func (r *restoreRun) collectID(o *graven.RestoreOptions) {
+func (r *restoreRun) collectID(o *backup.RestoreOptions) {
 	accept, storedAs := o.Accept, o.StoredAs
-	o.Accept = func(info graven.BackupInfo) error {
+	o.Accept = func(info backup.Info) error {
 		if r.ids == nil {
 			r.ids = map[string]string{}
 		}
@@ -39,14 +40,14 @@ func (r *restoreRun) collectID(o *graven.RestoreOptions) {
 // the store is absent or unrelated.
 func (r *restoreRun) noteDrill(ctx context.Context, a *cli.App, storeGiven bool) {
 	err := r.storeDrillNotes(ctx, a)
-	unrelated := errors.Is(err, graven.ErrNoStore) || errors.Is(err, errOtherStore)
+	unrelated := errors.Is(err, base.ErrNoStore) || errors.Is(err, errOtherStore)
 	if err != nil && (storeGiven || !unrelated) {
 		a.Talk("note: the drill is not recorded in %s, so graven status will not show it: %s", cli.OneLine(a.Conf.Store), cli.OneLine(err.Error()))
 	}
 }
 
 func (r *restoreRun) storeDrillNotes(ctx context.Context, a *cli.App) error {
-	s, err := local.Open(ctx, a.Conf.Store, graven.Options{ReadOnly: true})
+	s, err := local.Open(ctx, a.Conf.Store, base.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}

@@ -15,16 +15,17 @@ import (
 	"filippo.io/age/armor"
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/storepath"
 	"graven/internal/server/signer"
 )
 
 // compareProtections fails if the chosen vault of a store that exists lacks what init was asked to give it.
-func compareProtections(cmd *cobra.Command, a *cli.App, o graven.Options, origin string) (err error) {
+func compareProtections(cmd *cobra.Command, a *cli.App, o base.Options, origin string) (err error) {
 	ctx := cmd.Context()
 	asksSigner := a.Conf.SignerSocket != "" && (origin != "" || cmd.Flags().Changed("signer-socket")) // as in [target.CheckSigner]
 	if origin == "" && !a.Conf.VaultFlag && !asksSigner && !a.Conf.Passphrase().Given() && !a.Conf.MasterKey().Given() {
@@ -40,7 +41,7 @@ func compareProtections(cmd *cobra.Command, a *cli.App, o graven.Options, origin
 		return err
 	}
 	if origin != "" && origin != v.Origin() {
-		return cli.WithHint(fmt.Errorf("%w: vault %q has the origin %q, not %q", graven.ErrConflict, v.Name(), v.Origin(), origin),
+		return cli.WithHint(fmt.Errorf("%w: vault %q has the origin %q, not %q", base.ErrConflict, v.Name(), v.Origin(), origin),
 			"To keep this store, leave out --origin.")
 	}
 	if err := target.CheckMasterKey(a, v); err != nil {
@@ -60,7 +61,7 @@ func compareProtections(cmd *cobra.Command, a *cli.App, o graven.Options, origin
 }
 
 // comparePassphrase fails if the vault has a signing key that the passphrase of the settings does not protect.
-func comparePassphrase(a *cli.App, o graven.Options) error {
+func comparePassphrase(a *cli.App, o base.Options) error {
 	if !a.Conf.Passphrase().Given() {
 		return nil
 	}
@@ -74,7 +75,7 @@ func comparePassphrase(a *cli.App, o graven.Options) error {
 		return errPlainKeys(a)
 	}
 	if _, err := o.OpenKey(storepath.LogKey, file); err != nil {
-		return fmt.Errorf("vault %q: %w: %w", a.Conf.Vault, graven.ErrPassphrase, err)
+		return fmt.Errorf("vault %q: %w: %w", a.Conf.Vault, base.ErrPassphrase, err)
 	}
 	return nil
 }
@@ -86,7 +87,7 @@ func errPlainKeys(a *cli.App) error {
 
 // compareSigner fails unless the signer has the vault's signing key, or the master key of its keyring. master says what
 // protects that keyring.
-func compareSigner(ctx context.Context, a *cli.App, v *graven.Vault, master string) error {
+func compareSigner(ctx context.Context, a *cli.App, v *vault.Vault, master string) error {
 	remote := signer.NewClient(a.Conf.SignerSocket)
 	if err := target.AwaitSigner(ctx, remote); err != nil {
 		return err

@@ -10,9 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 )
@@ -62,8 +63,8 @@ func (n *newOrigin) checkFlags(cmd *cobra.Command) error {
 	return cli.RefuseEmpty(cmd, "origin", "propose", "authority")
 }
 
-func (n *newOrigin) options(ctx context.Context, a *cli.App, keys []string, authority string) (o graven.NewOriginOptions, err error) {
-	o = graven.NewOriginOptions{Reason: n.reason, Origin: n.origin, Propose: n.propose != ""}
+func (n *newOrigin) options(ctx context.Context, a *cli.App, keys []string, authority string) (o vault.NewOriginOptions, err error) {
+	o = vault.NewOriginOptions{Reason: n.reason, Origin: n.origin, Propose: n.propose != ""}
 	for _, name := range keys {
 		key, err := readKeyToInstall(ctx, name)
 		if err != nil {
@@ -103,7 +104,7 @@ func (n *newOrigin) run(ctx context.Context, a *cli.App, newest, keys []string, 
 	if err := target.CompareStore(ctx, a); err != nil {
 		return err
 	}
-	return target.WithStore(ctx, a, false, func(s *graven.Store) error {
+	return target.WithStore(ctx, a, false, func(s *store.Store) error {
 		all, err := s.Vaults(ctx)
 		if err != nil {
 			return err
@@ -155,7 +156,7 @@ func (n *newOrigin) run(ctx context.Context, a *cli.App, newest, keys []string, 
 }
 
 // newestByVault reads the files of --newest, and assigns each to the vault that has or had its origin.
-func newestByVault(ctx context.Context, a *cli.App, s *graven.Store, vaults, files []string) (map[string][][]byte, error) {
+func newestByVault(ctx context.Context, a *cli.App, s *store.Store, vaults, files []string) (map[string][][]byte, error) {
 	notes := map[string][][]byte{}
 	for _, file := range files {
 		held, err := cli.ReadHeldCheckpoint(ctx, a, file)
@@ -174,7 +175,7 @@ func newestByVault(ctx context.Context, a *cli.App, s *graven.Store, vaults, fil
 	return notes, nil
 }
 
-func (n *newOrigin) report(ctx context.Context, a *cli.App, s *graven.Store, r *graven.NewOriginReport) error {
+func (n *newOrigin) report(ctx context.Context, a *cli.App, s *store.Store, r *vault.NewOriginReport) error {
 	if r.Witnessed {
 		r.Notes = append(r.Notes, notice.Of("its witnesses cannot cosign until their operators add the new verifier key as a new log, and until then a write that waits for them is stored but not acknowledged; see ", notice.Run("graven witnesses")))
 	}

@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 
-	"graven"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 )
 
 // mayNoteRemovals is false if the target belongs to another copy of the store.
 func (b *backupRun) mayNoteRemovals() bool {
-	return len(b.copied) > 0 && (b.keyFlags.takeOver || !errors.Is(errors.Join(b.errs...), graven.ErrConflict))
+	return len(b.copied) > 0 && (b.keyFlags.takeOver || !errors.Is(errors.Join(b.errs...), base.ErrConflict))
 }
 
 // noteRemovals lets the target note which of its vaults were removed. One that has no tombstone either is damage.

@@ -13,10 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/backupset"
+	"graven/internal/copy/repair"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 	"graven/internal/local"
 	"graven/internal/server/reads"
@@ -76,7 +78,7 @@ func repairCommand(a *cli.App) *cobra.Command {
 			for _, name := range damagedVaults(a, func(name string) bool { return name == a.Conf.Vault || !a.Conf.VaultGiven }) {
 				nameDamaged(cmd.Context(), a, name)
 			}
-			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {
+			return target.WithStore(cmd.Context(), a, false, func(s *store.Store) error {
 				return repairStore(cmd.Context(), a, s, from, key)
 			})
 		},
@@ -90,25 +92,25 @@ func repairCommand(a *cli.App) *cobra.Command {
 // those of other commands.
 func repairAdvice(a *cli.App, err error) error {
 	switch {
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		return cli.WithHint(err, "Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. A mirror accepts the grants of its source vault. If the mirror has a different name, use: --from https://HOST/log/NAME")
-	case errors.Is(err, graven.ErrInterrupted):
+	case errors.Is(err, base.ErrInterrupted):
 		return cli.WithHint(err, "Check that the server is running, then run the repair again. Files that were not replaced are unchanged.")
-	case errors.Is(err, graven.ErrNotFound):
+	case errors.Is(err, base.ErrNotFound):
 		return cli.WithHint(err, "--from must be a backup directory, another copy of the vault's directory, or a store that contains a copy. If the vault has a different name in that store, use: --from DIR/vaults/NAME")
-	case errors.Is(err, graven.ErrConflict):
+	case errors.Is(err, base.ErrConflict):
 		return cli.WithHint(err, "Nothing was changed. Use a different copy of this vault.")
-	case errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrFull):
 		return cli.WithHint(err, "Free some disk space for the store and run the repair again. Files that were not replaced are unchanged.")
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		return cli.WithHint(err, "Files that were not replaced are unchanged. Try another copy. To salvage the intact data, run: "+a.RescueCommand())
 	}
 	return target.Answered(err)
 }
 
 // repairStore repairs the chosen vault, or else every vault that the source has a copy of.
-func repairStore(ctx context.Context, a *cli.App, s *graven.Store, from string, key *target.TrustedKey) error {
-	var o graven.RepairOptions
+func repairStore(ctx context.Context, a *cli.App, s *store.Store, from string, key *target.TrustedKey) error {
+	var o repair.Options
 	if key != nil && a.Conf.LogKeySetting == "" && len(key.Keys) == 1 { // the flag also selects the vault
 		o.VKey = key.Keys[0]
 	}
@@ -150,7 +152,7 @@ func repairStore(ctx context.Context, a *cli.App, s *graven.Store, from string, 
 }
 
 // noteMissingVaults names the vaults of a backup that the store lacks, since a repair creates no vault.
-func noteMissingVaults(a *cli.App, s *graven.Store, from string, all []string) {
+func noteMissingVaults(a *cli.App, s *store.Store, from string, all []string) {
 	folder, err := backupset.Open(from)
 	if err != nil {
 		return // copiesIn reports it
@@ -167,7 +169,7 @@ func noteMissingVaults(a *cli.App, s *graven.Store, from string, all []string) {
 
 // copiesIn finds the copies of vaults in a directory: a store, a backup of one or more vaults, or a
 // vault's folder. If it finds none, it returns the first candidate, whose repair then says why.
-func copiesIn(a *cli.App, s *graven.Store, from string, candidates, all []string) (names []string, copies map[string]string, err error) {
+func copiesIn(a *cli.App, s *store.Store, from string, candidates, all []string) (names []string, copies map[string]string, err error) {
 	copies = map[string]string{}
 	if !target.IsURL(from) && cli.IsDirectory(from) {
 		folder, err := backupset.Open(from)
@@ -203,7 +205,7 @@ func copiesIn(a *cli.App, s *graven.Store, from string, candidates, all []string
 }
 
 // repairFrom repairs from a directory or a server.
-func repairFrom(ctx context.Context, a *cli.App, s *graven.Store, vault, from string, o graven.RepairOptions) (*graven.RepairReport, error) {
+func repairFrom(ctx context.Context, a *cli.App, s *store.Store, vault, from string, o repair.Options) (*repair.Report, error) {
 	if !target.IsURL(from) {
 		return local.Repair(ctx, s, vault, from, o)
 	}
@@ -212,11 +214,11 @@ func repairFrom(ctx context.Context, a *cli.App, s *graven.Store, vault, from st
 	if err != nil {
 		return nil, err
 	}
-	return s.Repair(ctx, vault, remote.Disk(ctx), o)
+	return repair.Run(ctx, s, vault, remote.Disk(ctx), o)
 }
 
 // reportRepair prints the result of one vault's repair, and returns its error with advice.
-func reportRepair(a *cli.App, r *graven.RepairReport, err error, several bool) error {
+func reportRepair(a *cli.App, r *repair.Report, err error, several bool) error {
 	if r != nil {
 		for _, f := range r.Files {
 			item := map[string]any{"file": f.File, "what": f.What, "replaced": f.Err == nil}

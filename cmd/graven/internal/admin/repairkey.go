@@ -4,14 +4,15 @@ import (
 	"context"
 	"slices"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/repair"
+	"graven/internal/engine/store"
 )
 
 // repairUnderKey is repairFrom with the user's verifier key, which may be nil. The repair needs the key only if the
 // vault cannot name its own, so the vault is compared with it afterwards, when it opens.
-func repairUnderKey(ctx context.Context, a *cli.App, s *graven.Store, key *target.TrustedKey, vault, from string, o graven.RepairOptions) (*graven.RepairReport, error) {
+func repairUnderKey(ctx context.Context, a *cli.App, s *store.Store, key *target.TrustedKey, vault, from string, o repair.Options) (*repair.Report, error) {
 	if key == nil {
 		return repairFrom(ctx, a, s, vault, from, o)
 	}

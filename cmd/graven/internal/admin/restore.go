@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/restoring"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/local"
 )
@@ -144,7 +144,7 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 	}
 	if f.keyBackup != "" {
 		if r.Keys, err = openKeySource(ctx, f.keyBackup, f.recoveryKeys); err != nil {
-			if f.ownKeys && (errors.Is(err, keybackup.ErrWrongKey) || errors.Is(err, graven.ErrNotFound)) {
+			if f.ownKeys && (errors.Is(err, keybackup.ErrWrongKey) || errors.Is(err, base.ErrNotFound)) {
 				err = cli.WithHint(err, "Nothing was restored. Give the private half of the recovery key that the store had at its last backup to this folder. "+
 					"To restore only the ledger, pass --ledger-only instead.")
 			}
@@ -156,7 +156,7 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 		}
 	}
 	if f.usesKeys() {
-		if r.KeyOptions, err = target.WithKeys(ctx, a, graven.Options{}); err != nil {
+		if r.KeyOptions, err = target.WithKeys(ctx, a, base.Options{}); err != nil {
 			return err
 		}
 	}
@@ -193,7 +193,7 @@ func (r *restoreRun) restoredSoFar() string {
 // run restores the ledgers and then their keys. It calls finish while the store is still open.
 func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish func(context.Context) error) (err error) {
 	a, source := r.a, r.Source
-	if r.store, err = local.OpenForRestore(ctx, a.Conf.Store, target.WithMemory(ctx, a, graven.Options{LockWait: a.LockWait()})); err != nil {
+	if r.store, err = local.OpenForRestore(ctx, a.Conf.Store, target.WithMemory(ctx, a, base.Options{LockWait: a.LockWait()})); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.store.Close()) }()
@@ -220,19 +220,19 @@ var repairBackupAdvice = notice.Of("If the original store is intact, you can rep
 
 func restoreAdvice(err error) error {
 	switch {
-	case errors.Is(err, graven.ErrVaultExists):
+	case errors.Is(err, base.ErrVaultExists):
 		return cli.WithHint(err, "Nothing was changed. Restore into another store: --store DIR")
 	case errors.Is(err, errNotAnArchive):
 		return cli.WithHint(err, "Nothing was restored. SOURCE must be a directory or a complete .tar.zst file that graven backup wrote. If this file is a backup, it is truncated or damaged: use another copy.")
 	case lacksSalvagedValues(err):
 		return cli.WithHint(err, salvagedAdvice)
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		return cli.WithHint(err, "Nothing was restored. Use another backup. "+salvageAdvice+"\n", repairBackupAdvice)
-	case errors.Is(err, graven.ErrOtherKey):
+	case errors.Is(err, base.ErrOtherKey):
 		return cli.WithHint(err, "Nothing was restored. The backup and the verifier key belong to different logs. ", notice.Run("graven key"), " prints a vault's verifier key.")
-	case errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrFull):
 		return cli.WithHint(err, "Nothing was restored. Free some disk space for the store and run the restore again.")
-	case errors.Is(err, graven.ErrNotFound):
+	case errors.Is(err, base.ErrNotFound):
 		return cli.WithHint(err, "SOURCE must be a directory that contains backup.txt, a .tar.zst file, or - for standard input.")
 	}
 	return err

@@ -8,9 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -65,10 +66,10 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 		return err
 	}
 	r.advice = func(err error, name string) error {
-		if errors.Is(err, graven.ErrFull) && from.bucket != "" && !r.partial.leave && r.Drill == nil {
+		if errors.Is(err, base.ErrFull) && from.bucket != "" && !r.partial.leave && r.Drill == nil {
 			return cli.WithHint(err, "Free some disk space for the store, or add --leave-blocks, and run the restore again.")
 		}
-		if errors.Is(err, graven.ErrVaultExists) || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrFull) || errors.Is(err, errVaultMissing) {
+		if errors.Is(err, base.ErrVaultExists) || errors.Is(err, base.ErrConflict) || errors.Is(err, base.ErrFull) || errors.Is(err, errVaultMissing) {
 			return memberAdvice(err, name)
 		}
 		return bucketRestoreAdvice(err)
@@ -77,9 +78,9 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 	for i, name := range r.selected.Names {
 		// The size of a vault is known only when its index has been read, so each has its own total.
 		r.progress = r.a.NewVaultsProgress(fmt.Sprintf("vault %s (%d of %d): restored", name, i+1, len(r.selected.Names)), nil, nil)
-		err := r.member(ctx, name, func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
+		err := r.member(ctx, name, func(o backup.RestoreOptions) (*backup.RestoreReport, error) {
 			files, err := reader(saved, ctx, name)
-			if errors.Is(err, graven.ErrNotFound) && !errors.Is(err, s3archive.ErrSuperseded) {
+			if errors.Is(err, base.ErrNotFound) && !errors.Is(err, s3archive.ErrSuperseded) {
 				return r.missing(o)
 			}
 			limit := r.upTo[name]
@@ -99,7 +100,7 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 				err = files.Explain(ctx, err, time.Now())
 			}
 			if err == nil && limit > 0 && v.Size > limit {
-				return nil, fmt.Errorf("%w: the store already has vault %q with %d records, which --up-to does not shorten", graven.ErrConflict, name, v.Size)
+				return nil, fmt.Errorf("%w: the store already has vault %q with %d records, which --up-to does not shorten", base.ErrConflict, name, v.Size)
 			}
 			if err == nil {
 				err = r.compareWithNewest(ctx, files, v, limit > 0 || r.Earlier)
@@ -114,7 +115,7 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 }
 
 // compareWithNewest reports how a restored vault falls short of the archive's newest backup.
-func (r *restoreRun) compareWithNewest(ctx context.Context, files *s3archive.Reader, v *graven.RestoreReport, onPurpose bool) (err error) {
+func (r *restoreRun) compareWithNewest(ctx context.Context, files *s3archive.Reader, v *backup.RestoreReport, onPurpose bool) (err error) {
 	if onPurpose {
 		warnings, err := r.LaterBackups(ctx, files, v)
 		r.warnings = append(r.warnings, notice.Backup.Each(warnings)...)
@@ -146,15 +147,15 @@ func bucketRestoreAdvice(err error) error {
 		return cli.WithHint(err, "The object is not lost. Once it can be read, run the restore again; it resumes where it stopped.")
 	case errors.Is(err, s3archive.ErrUnavailable):
 		return cli.WithHint(err, "Check AWS_ENDPOINT_URL and the network, and run the restore again; it resumes where it stopped.")
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		return cli.WithHint(err, bucketAccessAdvice)
 	case errors.Is(err, s3archive.ErrSuperseded):
 		return cli.WithHint(err, "Restore a later backup, which has the whole history, and read the earlier state with --at.")
-	case errors.Is(err, graven.ErrNotFound):
+	case errors.Is(err, base.ErrNotFound):
 		return cli.WithHint(err, "SOURCE must be the s3://BUCKET/PREFIX that graven backup was given.")
 	case lacksSalvagedValues(err):
 		return cli.WithHint(err, salvagedAdvice)
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		return cli.WithHint(err, "If the original store is intact, repair the archive with: ", notice.Run("graven backup s3://BUCKET/PREFIX --verify --store ORIGINAL"), "\n"+
 			"Otherwise restore what is intact with --salvage, or choose an earlier backup with --uploaded-before TIME.\n"+
 			"A download lacks objects that are hidden by delete markers, so restore from the bucket itself if you can.")

@@ -12,12 +12,14 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/restoring"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 )
 
@@ -38,11 +40,11 @@ func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k 
 		if k.Identities, err = target.RecoveryIdentities(ctx, recoveryKeys...); err != nil {
 			return nil, err
 		}
-		if k.Vaults, err = keybackup.Vaults(ctx, k.Place, k.Identities); errors.Is(err, graven.ErrNotFound) {
+		if k.Vaults, err = keybackup.Vaults(ctx, k.Place, k.Identities); errors.Is(err, base.ErrNotFound) {
 			err = cli.WithHint(err, advice+"\n"+without)
 		} else if errors.Is(err, keybackup.ErrWrongKey) {
 			err = cli.WithHint(err, "Nothing was restored. Give the private key for the public key that the server last had as --recovery-key.\n"+without)
-		} else if errors.Is(err, graven.ErrDenied) {
+		} else if errors.Is(err, base.ErrDenied) {
 			err = cli.WithHint(err, "Nothing was restored. The credentials must allow listing and reading the key backup.")
 		}
 		return k, err
@@ -79,9 +81,9 @@ func (r *restoreRun) shortfall(list ...notice.Notice) {
 }
 
 // admit makes a restore refuse a vault before it writes anything.
-func (r *restoreRun) admit(ctx context.Context, o *graven.RestoreOptions) {
+func (r *restoreRun) admit(ctx context.Context, o *backup.RestoreOptions) {
 	accept, storedAs := o.Accept, o.StoredAs
-	o.Accept = func(info graven.BackupInfo) error {
+	o.Accept = func(info backup.Info) error {
 		if err := accept(info); err != nil {
 			return err
 		}
@@ -118,7 +120,7 @@ func (r *restoreRun) restoreKeys(ctx context.Context) error {
 		if !slices.Contains(r.restored, name) {
 			continue
 		}
-		switch err := withReader(ctx, r.a, r.KeyOptions, name, func(v *graven.Vault) error { return r.keysOf(ctx, v, item) }); {
+		switch err := withReader(ctx, r.a, r.KeyOptions, name, func(v *vault.Vault) error { return r.keysOf(ctx, v, item) }); {
 		case err == nil:
 		case endsCommand(ctx, err):
 			return err
@@ -152,7 +154,7 @@ func (r *restoreRun) recallRecoveryKey(ctx context.Context) {
 }
 
 // withReader opens one vault for reading, while this process holds the store's lock.
-func withReader(ctx context.Context, a *cli.App, o graven.Options, name string, fn func(*graven.Vault) error) (err error) {
+func withReader(ctx context.Context, a *cli.App, o base.Options, name string, fn func(*vault.Vault) error) (err error) {
 	o.ReadOnly = true
 	s, err := target.OpenWith(ctx, a, o)
 	if err != nil {
@@ -167,7 +169,7 @@ func withReader(ctx context.Context, a *cli.App, o graven.Options, name string, 
 }
 
 // keysOf completes one vault, and adds the findings to the report.
-func (r *restoreRun) keysOf(ctx context.Context, v *graven.Vault, item map[string]any) error {
+func (r *restoreRun) keysOf(ctx context.Context, v *vault.Vault, item map[string]any) error {
 	name := v.Name()
 	found, err := r.Complete(ctx, v)
 	r.warnings = append(r.warnings, found.Warnings...)

@@ -5,7 +5,7 @@ package admin
 import (
 	"slices"
 
-	"graven"
+	"graven/internal/copy/backup"
 )
 
 // demandedKey returns the keys of which the first vault must have one, or "".
@@ -17,14 +17,14 @@ func (r *restoreRun) demandedKey() string {
 }
 
 // applyKey makes each key bind the other vault that has its origin.
-func (r *restoreRun) applyKey(o *graven.RestoreOptions) {
+func (r *restoreRun) applyKey(o *backup.RestoreOptions) {
 	if o.VKey == "" {
 		o.VKey, o.OtherOrigins = r.demandedKey(), true
 	}
 }
 
 // noteCoverage records whether a key has vouched for the vault that was restored last.
-func (r *restoreRun) noteCoverage(v *graven.RestoreReport) {
+func (r *restoreRun) noteCoverage(v *backup.RestoreReport) {
 	if r.key == nil {
 		return
 	}

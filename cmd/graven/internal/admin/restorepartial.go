@@ -9,9 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
@@ -39,7 +40,7 @@ type lostValue struct {
 const salvagedAdvice = "The vault had lost values, from its archive or in an earlier salvage, so its backups lack them too. Add --salvage, which restores the rest and names them."
 
 func lacksSalvagedValues(err error) bool {
-	return errors.Is(err, graven.ErrDamaged) && errors.Is(err, errreason.LostInSalvage)
+	return errors.Is(err, base.ErrDamaged) && errors.Is(err, errreason.LostInSalvage)
 }
 
 func (p *restorePartial) addFlags(cmd *cobra.Command) {
@@ -77,7 +78,7 @@ func (p *restorePartial) prepare(ctx context.Context, a *cli.App, source string,
 }
 
 // apply begins a vault.
-func (p *restorePartial) apply(o *graven.RestoreOptions) {
+func (p *restorePartial) apply(o *backup.RestoreOptions) {
 	p.lost, p.older = nil, nil
 	o.Salvage, o.LeaveBlocks, o.Checkpoints = p.salvage, p.leave, p.checkpoints
 	o.Lost = func(seq uint64, op *record.Op) {
@@ -97,7 +98,7 @@ func (p *restorePartial) apply(o *graven.RestoreOptions) {
 }
 
 // report extends the result that was added last.
-func (p *restorePartial) report(r *restoreRun, v *graven.RestoreReport) {
+func (p *restorePartial) report(r *restoreRun, v *backup.RestoreReport) {
 	item, lines := r.items[len(r.items)-1], []string{r.lines[len(r.lines)-1]}
 	defer func() { r.lines[len(r.lines)-1] = strings.Join(lines, "\n") }()
 	if v.LeftBlocks > 0 {

@@ -7,11 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/restoring"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 	"graven/internal/server/reads"
 )
@@ -20,7 +23,7 @@ import (
 type restoreRun struct {
 	outcomes
 	restoring.Run
-	store    *graven.Store
+	store    *store.Store
 	key      *target.TrustedKey // nil if none was given
 	selected restoring.Selection
 	partial  restorePartial
@@ -48,12 +51,12 @@ type restoreRun struct {
 }
 
 // restoreFunc restores one vault from the source.
-type restoreFunc func(o graven.RestoreOptions) (*graven.RestoreReport, error)
+type restoreFunc func(o backup.RestoreOptions) (*backup.RestoreReport, error)
 
 // fromFolder restores from a directory. It returns only errors that end the command.
 func (r *restoreRun) fromFolder(ctx context.Context) error {
 	from := func(dir string) restoreFunc {
-		return func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
+		return func(o backup.RestoreOptions) (*backup.RestoreReport, error) {
 			return restoring.FromFolder(ctx, r.store, dir, o)
 		}
 	}
@@ -77,7 +80,7 @@ func (r *restoreRun) fromFolder(ctx context.Context) error {
 	})
 	for _, name := range r.selected.Names {
 		restore := from(folder.Dir(name))
-		if _, err := folder.Describe(name); errors.Is(err, graven.ErrNotFound) && (!r.Salvage || !cli.IsDirectory(folder.Dir(name))) {
+		if _, err := folder.Describe(name); errors.Is(err, base.ErrNotFound) && (!r.Salvage || !cli.IsDirectory(folder.Dir(name))) {
 			restore = r.missing
 		}
 		if err := r.member(ctx, name, restore); err != nil {
@@ -91,9 +94,9 @@ func (r *restoreRun) fromFolder(ctx context.Context) error {
 }
 
 // errVaultMissing means that the list of a backup names a vault that the backup lacks.
-var errVaultMissing = fmt.Errorf("%w: %s lists the vault, but it is missing from the backup", graven.ErrDamaged, backupset.ListFile)
+var errVaultMissing = fmt.Errorf("%w: %s lists the vault, but it is missing from the backup", base.ErrDamaged, backupset.ListFile)
 
-func (r *restoreRun) missing(graven.RestoreOptions) (*graven.RestoreReport, error) {
+func (r *restoreRun) missing(backup.RestoreOptions) (*backup.RestoreReport, error) {
 	return nil, fmt.Errorf("%s: %w", r.Source, errVaultMissing)
 }
 
@@ -108,7 +111,7 @@ func (r *restoreRun) failBackup(err error) {
 // single restores the backup of one vault.
 func (r *restoreRun) single(ctx context.Context, restore restoreFunc) error {
 	r.progress = r.a.NewVaultsProgress("restored", nil, nil)
-	o := graven.RestoreOptions{VKey: r.demandedKey()}
+	o := backup.RestoreOptions{VKey: r.demandedKey()}
 	if r.a.Conf.VaultGiven {
 		o.Vault = r.a.Conf.Vault
 	}
@@ -139,13 +142,13 @@ func (r *restoreRun) existsError(name string, present []string) error {
 	if absent := slices.DeleteFunc(slices.Clone(r.List), func(name string) bool { return slices.Contains(present, name) }); len(absent) > 0 {
 		hint += "\nOr choose a vault that this store lacks with --vault NAME: " + strings.Join(absent, ", ")
 	}
-	return cli.WithHint(fmt.Errorf("%s: vault %q: %w", r.a.Conf.Store, name, graven.ErrVaultExists), hint)
+	return cli.WithHint(fmt.Errorf("%s: vault %q: %w", r.a.Conf.Store, name, base.ErrVaultExists), hint)
 }
 
 // member restores one vault of the list. It returns only errors that end the command.
 func (r *restoreRun) member(ctx context.Context, name string, restore restoreFunc) error {
 	r.progress.Begin(name)
-	var backup graven.BackupInfo
+	var backup backup.Info
 	o := r.selected.Options(name, r.demandedKey(), &backup)
 	if slices.Index(r.selected.Names, name) == len(r.removed) { // all before it were removed, so it is the first
 		o.VKey = r.demandedKey()
@@ -160,7 +163,7 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	case errors.Is(err, restoring.ErrRemoved):
 		r.removed = append(r.removed, name)
 		r.a.Talk("note: vault %s was removed from its store, and is left out", name)
-	case errors.Is(err, graven.ErrOtherKey) && r.demandedKey() != "":
+	case errors.Is(err, base.ErrOtherKey) && r.demandedKey() != "":
 		return cli.WithHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault. "+
 			"A backup from before a key rotation or a new origin requires the earlier verifier key.", name))
 	default:
@@ -169,7 +172,7 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	return nil
 }
 
-func (r *restoreRun) reportMember(name string, err error, backup graven.BackupInfo) {
+func (r *restoreRun) reportMember(name string, err error, backup backup.Info) {
 	switch r.selected.Judge(name, err, backup, r.store.Identify(name)) {
 	case restoring.LedgerKept:
 		r.a.Talk("note: the store already has the read ledger %s, which was kept", name)
@@ -185,25 +188,25 @@ func memberAdvice(err error, name string) error {
 	switch {
 	case errors.Is(err, errVaultMissing):
 		return cli.WithHint(err, "Its backup failed or was interrupted, or its folder was removed. Restore it from another backup with --vault "+name)
-	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
+	case errors.Is(err, base.ErrVaultExists), errors.Is(err, base.ErrConflict):
 		return cli.WithHint(err, "Restore it into another store: --store DIR --vault "+name)
 	case lacksSalvagedValues(err):
 		return cli.WithHint(err, salvagedAdvice)
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		return cli.WithHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+". "+salvageAdvice+"\n", repairBackupAdvice)
-	case errors.Is(err, graven.ErrOtherKey):
+	case errors.Is(err, base.ErrOtherKey):
 		return cli.WithHint(err, "This vault was not restored. A backup from before a key rotation requires the earlier verifier key in --vkey.")
-	case errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrFull):
 		return cli.WithHint(err, "Free some disk space for the store and run the restore again; it keeps the vaults that are restored.")
 	}
 	return err
 }
 
 // vault restores one vault, and records the result if there is no error.
-func (r *restoreRun) vault(ctx context.Context, restore restoreFunc, o graven.RestoreOptions) error {
+func (r *restoreRun) vault(ctx context.Context, restore restoreFunc, o backup.RestoreOptions) error {
 	audited := false
 	o.Update = true
-	o.Progress, o.Inspect = r.progress.Progress, func(w *graven.View) { audited = reads.Known(w) }
+	o.Progress, o.Inspect = r.progress.Progress, func(w *ledger.View) { audited = reads.Known(w) }
 	r.partial.apply(&o)
 	r.applyKey(&o)
 	r.collectID(&o)

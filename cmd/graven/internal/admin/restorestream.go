@@ -12,9 +12,10 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -58,10 +59,10 @@ func (r *restoreRun) fromStream(ctx context.Context) error {
 	return r.sections(ctx, files)
 }
 
-func (r *restoreRun) fromArchive(ctx context.Context, files graven.BackupReader) restoreFunc {
-	return func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
-		report, err := r.store.Restore(ctx, files, o)
-		if err != nil && !errors.Is(err, graven.ErrFull) { // that is the store's disk
+func (r *restoreRun) fromArchive(ctx context.Context, files backup.Reader) restoreFunc {
+	return func(o backup.RestoreOptions) (*backup.RestoreReport, error) {
+		report, err := backup.Restore(ctx, r.store, files, o)
+		if err != nil && !errors.Is(err, base.ErrFull) { // that is the store's disk
 			err = fmt.Errorf("%s: %w", r.Source, err)
 		}
 		return report, err
@@ -75,12 +76,12 @@ var errSkipped = errors.New("the vault was not chosen")
 func (r *restoreRun) sections(ctx context.Context, files *archive) error {
 	for i, name := range r.List {
 		s := &section{archive: files, folder: r.List.Path(name)}
-		restore := func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
+		restore := func(o backup.RestoreOptions) (*backup.RestoreReport, error) {
 			if errors.Is(s.peek(), io.EOF) {
 				return r.missing(o)
 			}
 			accept := o.Accept
-			o.Accept = func(info graven.BackupInfo) error {
+			o.Accept = func(info backup.Info) error {
 				s.begin(info)
 				return accept(info)
 			}
@@ -93,13 +94,13 @@ func (r *restoreRun) sections(ctx context.Context, files *archive) error {
 				return err
 			}
 		} else { // if this fails, skip breaks the archive for the vaults that follow
-			_, _ = restore(graven.RestoreOptions{Accept: func(graven.BackupInfo) error { return errSkipped }})
+			_, _ = restore(backup.RestoreOptions{Accept: func(backup.Info) error { return errSkipped }})
 		}
 		s.skip()
 	}
 	err := files.peek()
 	if err == nil {
-		err = fmt.Errorf("%w: the archive holds %q, which belongs to no vault of %s", graven.ErrDamaged, files.name, backupset.ListFile)
+		err = fmt.Errorf("%w: the archive holds %q, which belongs to no vault of %s", base.ErrDamaged, files.name, backupset.ListFile)
 	}
 	switch {
 	case endsCommand(ctx, err):
@@ -113,9 +114,9 @@ func (r *restoreRun) sections(ctx context.Context, files *archive) error {
 	return nil
 }
 
-// archive is a [graven.BackupReader] that can look at the next file. Its first error is final.
+// archive is a [backup.Reader] that can look at the next file. Its first error is final.
 type archive struct {
-	src  graven.BackupReader
+	src  backup.Reader
 	name string
 	body io.Reader
 	held bool // name and body are of a file that Next has not returned yet
@@ -130,7 +131,7 @@ func (a *archive) peek() error {
 	return a.err
 }
 
-// Next implements [graven.BackupReader].
+// Next implements [backup.Reader].
 func (a *archive) Next() (string, io.Reader, error) {
 	err := a.peek()
 	a.held = false
@@ -147,7 +148,7 @@ type section struct {
 	body    io.Reader
 }
 
-func (s *section) begin(info graven.BackupInfo) {
+func (s *section) begin(info backup.Info) {
 	s.begun, s.files, s.bytes = true, info.Files, info.Bytes
 }
 
@@ -163,7 +164,7 @@ func (s *section) peek() error {
 	return io.EOF
 }
 
-// Next implements [graven.BackupReader].
+// Next implements [backup.Reader].
 func (s *section) Next() (string, io.Reader, error) {
 	if s.begun && s.files == 0 {
 		return "", nil, io.EOF // damage after this point is not this vault's
@@ -185,7 +186,7 @@ func (s *section) skip() {
 	a := s.archive
 	for s.body != nil && a.err == nil {
 		if !s.begun || s.bytes < 0 {
-			a.err = fmt.Errorf("%w: the archive cannot be read past %q, which does not match the format of a backup", graven.ErrDamaged, a.name)
+			a.err = fmt.Errorf("%w: the archive cannot be read past %q, which does not match the format of a backup", base.ErrDamaged, a.name)
 			return
 		}
 		if !a.held { // otherwise the file was passed already

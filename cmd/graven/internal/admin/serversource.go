@@ -9,12 +9,14 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/notice"
 	"graven/internal/server/inspect"
 	"graven/internal/server/reads"
@@ -64,15 +66,12 @@ func (s *serverSource) addLedgers(c *coverage) {
 }
 
 // Identify implements [backupset.Store].
-func (s *serverSource) Identify(name string) graven.VaultInfo {
+func (s *serverSource) Identify(name string) vaultdir.VaultInfo {
 	v := s.vaults[name]
-	return graven.VaultInfo{ID: v.ID, Name: v.Name, Mirror: v.Mirror, LogBytes: v.LogBytes, BlockBytes: v.BlockBytes}
+	return vaultdir.VaultInfo{ID: v.ID, Name: v.Name, Mirror: v.Mirror, LogBytes: v.LogBytes, BlockBytes: v.BlockBytes}
 }
 
-// BeginBackup implements [backupset.Store].
-func (s *serverSource) BeginBackup(disk graven.Disk) error { return graven.BeginBackup(disk) }
-
-func (s *serverSource) check(ctx context.Context, name string, o inspect.Options, found func(graven.Finding)) ([]inspect.Result, error) {
+func (s *serverSource) check(ctx context.Context, name string, o inspect.Options, found func(base.Finding)) ([]inspect.Result, error) {
 	said, err := s.server.Check(ctx, name, client.CheckOptions{Quick: o.Quick, Resume: o.Resume, Ledger: o.Ledger, Event: func(e maintenance.Event) {
 		switch {
 		case e.Begin != "":
@@ -82,7 +81,7 @@ func (s *serverSource) check(ctx context.Context, name string, o inspect.Options
 		case e.Stamps != nil:
 			o.Stamps(uint64(e.Stamps.Done), uint64(e.Stamps.Total))
 		case e.Finding != nil:
-			found(graven.Finding(*e.Finding))
+			found(inspect.DecodeFinding(*e.Finding))
 		}
 	}})
 	if err != nil {
@@ -115,10 +114,10 @@ func (s *serverSource) beginSet(dir string, names, all []string) (*backupset.Wri
 	return backupset.Begin(s, dir, names, all)
 }
 
-func (s *serverSource) backup(ctx context.Context, name, dir string, o graven.BackupOptions) (*graven.BackupReport, error) {
+func (s *serverSource) backup(ctx context.Context, name, dir string, o backup.Options) (*backup.Report, error) {
 	from, err := s.vault(ctx, name)
 	if err != nil {
-		return &graven.BackupReport{}, err
+		return &backup.Report{}, err
 	}
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
@@ -127,25 +126,25 @@ func (s *serverSource) backup(ctx context.Context, name, dir string, o graven.Ba
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	r, err := from.Backup(ctx, disk, o)
+	r, err := backup.Receive(ctx, from, disk, o)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", dir, err)
 	}
 	return r, errors.Join(err, disk.Close())
 }
 
-func (s *serverSource) stream(ctx context.Context, name string, to graven.BackupStream, o graven.BackupOptions) (*graven.BackupReport, error) {
+func (s *serverSource) stream(ctx context.Context, name string, to backup.Stream, o backup.Options) (*backup.Report, error) {
 	from, err := s.vault(ctx, name)
 	if err != nil {
-		return &graven.BackupReport{}, err
+		return &backup.Report{}, err
 	}
-	return from.BackupStream(ctx, to, o)
+	return backup.ReceiveStream(ctx, from, to, o)
 }
 
-func (s *serverSource) send(ctx context.Context, name string, use func(graven.BackupSource) (*graven.BackupReport, error)) (*graven.BackupReport, error) {
+func (s *serverSource) send(ctx context.Context, name string, use func(backup.Source) (*backup.Report, error)) (*backup.Report, error) {
 	from, err := s.vault(ctx, name)
 	if err != nil {
-		return &graven.BackupReport{}, err
+		return &backup.Report{}, err
 	}
 	return use(from)
 }
@@ -172,8 +171,8 @@ func (s *serverSource) ids(names []string) (map[string]string, error) { return i
 
 // vault prepares the backup of a vault. If its verifier key is known, the backup must belong to the history that this
 // machine has seen.
-func (s *serverSource) vault(ctx context.Context, name string) (graven.BackupSource, error) {
-	from := graven.BackupSource{Name: name, Ask: func(ctx context.Context, request []byte) (io.ReadCloser, error) {
+func (s *serverSource) vault(ctx context.Context, name string) (backup.Source, error) {
+	from := backup.Source{Name: name, Ask: func(ctx context.Context, request []byte) (io.ReadCloser, error) {
 		body, err := s.server.Backup(ctx, name, request)
 		if err != nil {
 			return nil, target.Answered(err)

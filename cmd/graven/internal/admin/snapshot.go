@@ -9,10 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/maintenance/check"
 )
 
 func snapshotCommand(a *cli.App) *cobra.Command {
@@ -112,7 +114,7 @@ func snapshotVerifyCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			return target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
-				return adviseSnapshot(verifySnapshot(cmd.Context(), a, v, n, graven.SnapshotOptions{Replay: replay}))
+				return adviseSnapshot(verifySnapshot(cmd.Context(), a, v, n, check.SnapshotOptions{Replay: replay}))
 			})
 		},
 	}
@@ -122,7 +124,7 @@ func snapshotVerifyCommand(a *cli.App) *cobra.Command {
 
 // adviseSnapshot says where to look for a snapshot that is not there.
 func adviseSnapshot(err error) error {
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return cli.WithHint(err, "List the snapshots with: ", notice.Run("graven snapshot list"))
 	}
 	return err
@@ -148,7 +150,7 @@ type snapshotItem struct {
 	Pages    bool   `json:"pages"`
 }
 
-func snapshotItemOf(i graven.SnapshotInfo) snapshotItem {
+func snapshotItemOf(i vault.SnapshotInfo) snapshotItem {
 	return snapshotItem{i.Number, i.Position, i.Size, i.Seq, cli.FormatTime(i.Time), i.Manifest.String(), i.Pages}
 }
 
@@ -157,7 +159,7 @@ func snapshotListing(a *cli.App) *cli.Listing {
 		Titled("NUMBER", "POSITION", "RECORD", "TIME (UTC)", "PAGES", "MANIFEST")
 }
 
-func printSnapshot(l *cli.Listing, i graven.SnapshotInfo) error {
+func printSnapshot(l *cli.Listing, i vault.SnapshotInfo) error {
 	kept := "kept"
 	if !i.Pages {
 		kept = "not kept"
@@ -190,14 +192,14 @@ func listSnapshots(ctx context.Context, a *cli.App) error {
 }
 
 // verifySnapshot verifies a snapshot; 0 stands for the newest.
-func verifySnapshot(ctx context.Context, a *cli.App, v target.Ledger, number uint64, o graven.SnapshotOptions) error {
+func verifySnapshot(ctx context.Context, a *cli.App, v target.Ledger, number uint64, o check.SnapshotOptions) error {
 	if number == 0 {
 		list, err := v.Snapshots()
 		if err != nil {
 			return err
 		}
 		if len(list) == 0 {
-			return fmt.Errorf("vault %q: %w: it has no snapshot", v.Name(), graven.ErrNotFound)
+			return fmt.Errorf("vault %q: %w: it has no snapshot", v.Name(), base.ErrNotFound)
 		}
 		number = list[len(list)-1].Number
 	}
@@ -246,7 +248,7 @@ func verifySnapshot(ctx context.Context, a *cli.App, v target.Ledger, number uin
 }
 
 // stateFrom says where the state was read.
-func stateFrom(r *graven.SnapshotReport) string {
+func stateFrom(r *check.SnapshotReport) string {
 	switch {
 	case r.Paged && r.Replayed:
 		return "the state is that of its pages and of the log"

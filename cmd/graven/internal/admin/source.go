@@ -5,13 +5,16 @@ import (
 	"errors"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/copy/archive"
+	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server/inspect"
 )
@@ -21,13 +24,13 @@ type source interface {
 	// beginChecks prepares for calls of check, and says how many may run at a time. end must follow the last one.
 	beginChecks(ctx context.Context, rebuild bool) (limits checkLimits, end func() error, err error)
 	// check may call found for the first findings of a vault, before it returns them in the report.
-	check(ctx context.Context, name string, o inspect.Options, found func(graven.Finding)) ([]inspect.Result, error)
+	check(ctx context.Context, name string, o inspect.Options, found func(base.Finding)) ([]inspect.Result, error)
 	// beginSet is [backupset.Begin].
 	beginSet(dir string, names, all []string) (*backupset.Writer, error)
-	backup(ctx context.Context, name, dir string, o graven.BackupOptions) (*graven.BackupReport, error)
-	stream(ctx context.Context, name string, to graven.BackupStream, o graven.BackupOptions) (*graven.BackupReport, error)
+	backup(ctx context.Context, name, dir string, o backup.Options) (*backup.Report, error)
+	stream(ctx context.Context, name string, to backup.Stream, o backup.Options) (*backup.Report, error)
 	// send calls use with a vault that sends its backup.
-	send(ctx context.Context, name string, use func(graven.BackupSource) (*graven.BackupReport, error)) (*graven.BackupReport, error)
+	send(ctx context.Context, name string, use func(backup.Source) (*backup.Report, error)) (*backup.Report, error)
 	// unsavedKeys is [keybackup.Unsaved].
 	unsavedKeys(ctx context.Context, name string, signingCopied, readAll bool) (string, error)
 	// ids returns the id of each vault, which is empty if it cannot be read.
@@ -43,19 +46,19 @@ func openSource(ctx context.Context, a *cli.App) (source, coverage, error) {
 	if err != nil {
 		return nil, c, err
 	}
-	options, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
+	options, err := target.WithKeys(ctx, a, base.Options{LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
 	return &storeSource{a: a, options: options, open: opener(ctx, a, options)}, c, err
 }
 
 // storeSource opens the store once for each vault, except for checks that share its lock.
 type storeSource struct {
 	a      *cli.App
-	open   func(readOnly bool) (*graven.Store, error)
-	locked *graven.Store // for checks; nil if the store cannot be opened for writing
+	open   func(readOnly bool) (*store.Store, error)
+	locked *store.Store // for checks; nil if the store cannot be opened for writing
 
-	options graven.Options // of open
-	keys    *keySaver      // nil unless a backup to a folder saves the keys too
-	lacking []string       // the key backups of the vaults whose keys are unsaved
+	options base.Options // of open
+	keys    *keySaver    // nil unless a backup to a folder saves the keys too
+	lacking []string     // the key backups of the vaults whose keys are unsaved
 }
 
 // beginChecks takes the store's lock if it can. With the lock a check can recover and rebuild; without
@@ -73,7 +76,7 @@ func (l *storeSource) beginChecks(ctx context.Context, rebuild bool) (checkLimit
 		l.locked, limits.canSpill = s, true
 		return limits, s.Close, nil
 	}
-	unwritable := errors.Is(err, graven.ErrLocked) || cli.Code(err) == cli.ExitDenied
+	unwritable := errors.Is(err, base.ErrLocked) || cli.Code(err) == cli.ExitDenied
 	if rebuild || !unwritable {
 		return limits, nil, err
 	}
@@ -81,7 +84,7 @@ func (l *storeSource) beginChecks(ctx context.Context, rebuild bool) (checkLimit
 	return limits, func() error { return nil }, nil
 }
 
-func (l *storeSource) check(ctx context.Context, name string, o inspect.Options, _ func(graven.Finding)) (_ []inspect.Result, err error) {
+func (l *storeSource) check(ctx context.Context, name string, o inspect.Options, _ func(base.Finding)) (_ []inspect.Result, err error) {
 	checked := &checkedStore{Store: l.locked, open: l.open, shared: l.locked != nil}
 	if !checked.shared {
 		if checked.Store, err = l.open(true); err != nil {
@@ -103,8 +106,8 @@ func (l *storeSource) beginSet(dir string, names, all []string) (*backupset.Writ
 	return backupset.Begin(s, dir, names, all)
 }
 
-func (l *storeSource) backup(ctx context.Context, name, dir string, o graven.BackupOptions) (*graven.BackupReport, error) {
-	return l.reading(ctx, name, func(s *graven.Store) (*graven.BackupReport, error) {
+func (l *storeSource) backup(ctx context.Context, name, dir string, o backup.Options) (*backup.Report, error) {
+	return l.reading(ctx, name, func(s *store.Store) (*backup.Report, error) {
 		if l.keys != nil {
 			return l.keys.backup(ctx, s, name, dir, o)
 		}
@@ -112,25 +115,25 @@ func (l *storeSource) backup(ctx context.Context, name, dir string, o graven.Bac
 	})
 }
 
-func (l *storeSource) stream(ctx context.Context, name string, to graven.BackupStream, o graven.BackupOptions) (*graven.BackupReport, error) {
-	return l.reading(ctx, name, func(s *graven.Store) (*graven.BackupReport, error) { return s.BackupStream(ctx, name, to, o) })
+func (l *storeSource) stream(ctx context.Context, name string, to backup.Stream, o backup.Options) (*backup.Report, error) {
+	return l.reading(ctx, name, func(s *store.Store) (*backup.Report, error) { return backup.ToStream(ctx, s, name, to, o) })
 }
 
-func (l *storeSource) send(ctx context.Context, name string, use func(graven.BackupSource) (*graven.BackupReport, error)) (*graven.BackupReport, error) {
-	return l.reading(ctx, name, func(s *graven.Store) (*graven.BackupReport, error) {
+func (l *storeSource) send(ctx context.Context, name string, use func(backup.Source) (*backup.Report, error)) (*backup.Report, error) {
+	return l.reading(ctx, name, func(s *store.Store) (*backup.Report, error) {
 		if err := s.Unlock(ctx, name); err != nil { // so that writers need not wait for the upload
-			return &graven.BackupReport{}, err
+			return &backup.Report{}, err
 		}
 		v, err := s.Vault(ctx, name)
 		if err != nil {
-			return &graven.BackupReport{}, err
+			return &backup.Report{}, err
 		}
 		return use(s3archive.Source(v))
 	})
 }
 
 func (l *storeSource) unsavedKeys(ctx context.Context, name string, signingCopied, readAll bool) (kinds string, err error) {
-	err = withReader(ctx, l.a, target.ForReading(l.a, l.options), name, func(v *graven.Vault) error {
+	err = withReader(ctx, l.a, target.ForReading(l.a, l.options), name, func(v *vault.Vault) error {
 		if kinds, err = keybackup.Unsaved(ctx, v, signingCopied, readAll); kinds != "" {
 			l.lacking = append(l.lacking, keybackup.SeparatePlaces(v)...)
 		}
@@ -155,15 +158,13 @@ func idsOf(s backupset.Store, names []string) map[string]string {
 	return ids
 }
 
-func (l *storeSource) reading(ctx context.Context, name string, fn func(*graven.Store) (*graven.BackupReport, error)) (*graven.BackupReport, error) {
+func (l *storeSource) reading(ctx context.Context, name string, fn func(*store.Store) (*backup.Report, error)) (*backup.Report, error) {
 	s, err := l.open(true)
 	if err != nil {
 		return nil, err
 	}
 	r, err := fn(s)
-	if target.RequireRecovered(l.a, s, name); errors.Is(err, graven.ErrUnrecovered) { // the command fails at its end
-		err = nil
-	}
+	target.RequireRecovered(l.a, s, name) // the command fails at its end
 	if s3archive.Archived(err) && !errors.Is(err, s3archive.ErrIncomplete) {
 		_ = recovery.NoteCopy(s, name, r.Size, time.Now()) // the store may be read-only
 	}

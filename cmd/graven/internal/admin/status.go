@@ -9,9 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 )
 
@@ -34,7 +35,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"capitals. Copies that other tools made are not known. The exit code is 0 whatever is lacking.",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			writable := func(st graven.Status) bool { return notWritable(st).Text == "" }
+			writable := func(st vault.Status) bool { return notWritable(st).Text == "" }
 			return target.WithReport(cmd.Context(), a, writable, func(r *target.Report) error {
 				for i, p := range r.Problems {
 					if p.Vault != "" && p.Vault != r.Name {
@@ -221,7 +222,7 @@ func printLacks(w io.Writer, lacks []target.Lack) {
 }
 
 // scrubText says how far the reading of the whole vault over time has come.
-func scrubText(s graven.ScrubStatus) string {
+func scrubText(s base.ScrubStatus) string {
 	if s.Started.IsZero() {
 		return "has not begun; it runs while a process has the vault open for writing"
 	}
@@ -235,7 +236,7 @@ func scrubText(s graven.ScrubStatus) string {
 	return text
 }
 
-func scrubJSON(s graven.ScrubStatus) map[string]any {
+func scrubJSON(s base.ScrubStatus) map[string]any {
 	out := map[string]any{"done": s.Done, "findings": findingsJSON(s.Findings), "more": s.More}
 	if !s.Started.IsZero() {
 		out["started"] = cli.FormatTime(s.Started)
@@ -246,7 +247,7 @@ func scrubJSON(s graven.ScrubStatus) map[string]any {
 	return out
 }
 
-func findingsJSON(list []graven.Finding) []finding {
+func findingsJSON(list []base.Finding) []finding {
 	found := []finding{}
 	for _, f := range list {
 		item := finding{File: f.File, What: f.What, Mended: f.Mended}
@@ -260,7 +261,7 @@ func findingsJSON(list []graven.Finding) []finding {
 
 // notWritable says why a vault could not be written. That status itself opened
 // it for reading only is no reason.
-func notWritable(st graven.Status) notice.Notice {
+func notWritable(st vault.Status) notice.Notice {
 	if st.Writable || st.Why.Kind == notice.OnlyReading {
 		return notice.Notice{}
 	}

@@ -7,9 +7,9 @@ import (
 	"io"
 	"slices"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -40,8 +40,8 @@ func verdictOn(problems []target.Problem) error {
 		text    string
 	}{
 		{func(p target.Problem) bool { return p.Damage }, cli.ErrDamage, "the store is damaged"},
-		{func(p target.Problem) bool { return !p.Unknown }, graven.ErrBusy, "the store needs attention"},
-		{func(p target.Problem) bool { return p.Unknown }, graven.ErrBusy, "not everything could be checked"},
+		{func(p target.Problem) bool { return !p.Unknown }, base.ErrBusy, "the store needs attention"},
+		{func(p target.Problem) bool { return p.Unknown }, base.ErrBusy, "not everything could be checked"},
 	} {
 		if i := slices.IndexFunc(problems, v.applies); i >= 0 {
 			problem := describeProblem(problems[i])

@@ -10,13 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 	"graven/internal/server/reads"
 )
 
@@ -51,7 +53,7 @@ func initCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			o, err := target.WithKeys(cmd.Context(), a, graven.Options{})
+			o, err := target.WithKeys(cmd.Context(), a, base.Options{})
 			if err != nil {
 				return err
 			}
@@ -60,8 +62,8 @@ func initCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			s, err := local.Create(cmd.Context(), a.Conf.Store, graven.CreateOptions{Vault: a.Conf.Vault, Origin: origin}, o)
-			if ifMissing && errors.Is(err, graven.ErrStoreExists) {
+			s, err := local.Create(cmd.Context(), a.Conf.Store, base.CreateOptions{Vault: a.Conf.Vault, Origin: origin}, o)
+			if ifMissing && errors.Is(err, base.ErrStoreExists) {
 				a.Talk("%s already holds a store; nothing was changed.", a.Conf.Store)
 				return cmp.Or(target.CompareStore(cmd.Context(), a), compareRecoveryKey(cmd.Context(), a, to), compareProtections(cmd, a, o, origin))
 			} else if err != nil {
@@ -97,10 +99,10 @@ func compareRecoveryKey(ctx context.Context, a *cli.App, given keybackup.Recipie
 	if len(given.PublicKeys()) == 0 {
 		return nil
 	}
-	return target.WithStoreNotes(ctx, a, func(s *graven.Store) error {
+	return target.WithStoreNotes(ctx, a, func(s *store.Store) error {
 		known, err := keybackup.Known(s)
 		if err != nil || slices.ContainsFunc(given.PublicKeys(), func(key string) bool { return !slices.Contains(known.PublicKeys(), key) }) {
-			return cli.WithHint(fmt.Errorf("%w: the store does not use this --recovery-key", graven.ErrConflict), giveRecoveryKey)
+			return cli.WithHint(fmt.Errorf("%w: the store does not use this --recovery-key", base.ErrConflict), giveRecoveryKey)
 		}
 		return nil
 	})
@@ -161,11 +163,11 @@ func vaultCommand(a *cli.App) *cobra.Command {
 			if err := target.CheckSigner(cmd.Context(), a, origin, cmd.Flags().Changed("signer-socket")); err != nil {
 				return err
 			}
-			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {
+			return target.WithStore(cmd.Context(), a, false, func(s *store.Store) error {
 				if _, is := reads.Of(argv[0]); is {
 					return cli.Usage("vault %q: names that end with %s are reserved for read ledgers, which the server creates", argv[0], reads.Suffix)
 				}
-				v, err := s.CreateVault(cmd.Context(), graven.CreateOptions{Vault: argv[0], Origin: origin})
+				v, err := s.CreateVault(cmd.Context(), base.CreateOptions{Vault: argv[0], Origin: origin})
 				if err != nil {
 					return err
 				}
@@ -254,7 +256,7 @@ func rebuildCommand(a *cli.App) *cobra.Command {
 			if err := refuseNode(a, replicaAdvice); err != nil {
 				return err
 			}
-			return checkStore(cmd.Context(), a, graven.CheckOptions{Rebuild: true})
+			return checkStore(cmd.Context(), a, check.Options{Rebuild: true})
 		},
 	}
 }

@@ -14,10 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/delta"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/local"
@@ -101,7 +103,7 @@ type syncEnd struct {
 	server, vault string // vault: if the address names one
 	folder        string
 	dir           string
-	store         *graven.Store // in dir, of TO
+	store         *store.Store // in dir, of TO
 }
 
 func parseSyncEnd(text string) *syncEnd {
@@ -160,7 +162,7 @@ func awaitVaults(ctx context.Context, a *cli.App, patience time.Duration) (targe
 			return list, nil
 		}
 		err = a.Own(fmt.Errorf("asking %s for its vaults: %w", a.Conf.Server, cmp.Or(err, list.Gap)))
-		if !errors.Is(err, graven.ErrBusy) {
+		if !errors.Is(err, base.ErrBusy) {
 			return list, err
 		}
 		if time.Until(end) <= 0 {
@@ -184,7 +186,7 @@ func namesAt(ctx context.Context, a *cli.App, from *syncEnd, o syncOptions) (lis
 		list.Names, err = transport.Names(from.folder)
 		return list, err
 	}
-	source, err := local.OpenWithArchive(ctx, from.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, graven.Options{ReadOnly: true, LockWait: a.LockWait()}))
+	source, err := local.OpenWithArchive(ctx, from.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, base.Options{ReadOnly: true, LockWait: a.LockWait()}))
 	if err != nil {
 		return list, adviseStore(err)
 	}
@@ -212,7 +214,7 @@ func runSync(ctx context.Context, a *cli.App, from, to *syncEnd, o syncOptions) 
 // syncVaults syncs each of the named vaults, also after one has failed.
 func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []string, o syncOptions) (err error) {
 	if len(names) == 0 {
-		return cli.WithHint(fmt.Errorf("%v: %w: it has no vault to sync", from, graven.ErrNotFound), "Check that FROM is correct and, for a server, that your token has access to its vaults.")
+		return cli.WithHint(fmt.Errorf("%v: %w: it has no vault to sync", from, base.ErrNotFound), "Check that FROM is correct and, for a server, that your token has access to its vaults.")
 	}
 	if to.dir != "" {
 		undo := cli.Undoing(to.dir)
@@ -220,7 +222,7 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 		if owner.Keep(to.dir); from.dir != "" {
 			a.PrepareCopy(from.dir, to.dir)
 		}
-		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.LockWait()})); errors.Is(err, graven.ErrLocked) {
+		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, base.Options{LockWait: a.LockWait()})); errors.Is(err, base.ErrLocked) {
 			return adviseSync(err)
 		} else if err != nil {
 			return err
@@ -238,7 +240,7 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 		if err = adviseSync(cli.FullAt(to.String(), err)); err == nil {
 			err = saySynced(a, r, from, to, used)
 		}
-		if ctx.Err() != nil || used.first && o.key != nil && errors.Is(err, graven.ErrOtherKey) {
+		if ctx.Err() != nil || used.first && o.key != nil && errors.Is(err, base.ErrOtherKey) {
 			return err
 		}
 		if err != nil && len(names) > 1 {
@@ -261,23 +263,23 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 // adviseSync gives an error of a sync the advice that fits two stores.
 func adviseSync(err error) error {
 	switch {
-	case errors.Is(err, graven.ErrFork):
+	case errors.Is(err, base.ErrFork):
 		return err
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		return cli.WithHint(err, "Pass an access token in --token-file FILE or GRAVEN_TOKEN. Pulling requires the audit role (see graven grant --help). Pushing requires a line in the server's --edges file.")
-	case errors.Is(err, graven.ErrLocked):
+	case errors.Is(err, base.ErrLocked):
 		return cli.WithHint(err, "Wait for that process to exit, or wait longer with --lock-wait. If the process is graven serve, use its URL instead of the directory.")
-	case errors.Is(err, graven.ErrInterrupted):
+	case errors.Is(err, base.ErrInterrupted):
 		return cli.WithHint(err, "The data received so far is kept. Run the sync again to resume; for files:DIR, run it at the source.")
-	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
+	case errors.Is(err, base.ErrVaultExists), errors.Is(err, base.ErrConflict):
 		return cli.WithHint(err, "The target holds something other than a mirror of this vault, and was left unchanged. Sync under another name (--as), or into another directory.")
-	case errors.Is(err, graven.ErrLost):
+	case errors.Is(err, base.ErrLost):
 		return cli.WithHint(err, "If FROM was rolled back, do not write to it: restore it from a backup of TO. If FROM is a mirror, sync that mirror first. If FROM has taken a new origin, keep both as they are.")
-	case errors.Is(err, graven.ErrOtherKey):
+	case errors.Is(err, base.ErrOtherKey):
 		return cli.WithHint(err, "Nothing was transferred. FROM holds a different log, or the verifier key belongs to a different log. Print a vault's key with: ", notice.Run("graven key --store DIR"))
-	case errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrFull):
 		return cli.WithHint(err, "Free some disk space at TO and run the sync again to resume. Readers of the mirror still see its previous contents.")
-	case errors.Is(err, graven.ErrDamaged), errors.Is(err, proof.ErrSignature):
+	case errors.Is(err, base.ErrDamaged), errors.Is(err, proof.ErrSignature):
 		return cli.WithHint(err, "Readers of the mirror still see its previous contents. Check both stores with: ", notice.Run("graven check --store DIR"))
 	}
 	return target.Answered(err)
@@ -286,7 +288,7 @@ func adviseSync(err error) error {
 // adviseStore gives an error about a store that was named as an argument the advice
 // for that.
 func adviseStore(err error) error {
-	if errors.Is(err, graven.ErrNoStore) {
+	if errors.Is(err, base.ErrNoStore) {
 		return cli.WithHint(err, "FROM must be a store: a directory that graven init or a sync has created.")
 	}
 	return err
@@ -305,7 +307,7 @@ func (e *firstOf) Unwrap() []error { return e.errs }
 
 // syncVault syncs one vault. It sets o.vkey if o.key covers a local source.
 func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, o *syncOptions) (r transport.Report, err error) {
-	var source graven.Source
+	var source delta.Source
 	if from.dir != "" {
 		stored := &syncSource{a: a, dir: from.dir, name: name}
 		if err := stored.open(ctx); err != nil {
@@ -328,10 +330,10 @@ func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, 
 	p, mirror := newSyncProgress(a, name), cmp.Or(o.as, name)
 	defer p.end()
 	tries := transport.Options{Patience: o.patience, Records: p.records, Progress: p.carried, Broke: p.broke}
-	var dest graven.Target
+	var dest delta.Target
 	switch {
 	case to.store != nil:
-		dest = to.store.Mirror(mirror, o.mirrorOptions(from))
+		dest = delta.NewMirror(to.store, mirror, o.mirrorOptions(from))
 		defer to.store.Release(mirror) // a thousand do not stay in memory
 	case to.folder != "":
 		dest = transport.Folder{Dir: to.folder, Name: mirror}

@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/delta"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 )
 
@@ -28,20 +30,20 @@ func (o *syncOptions) readKey(ctx context.Context, a *cli.App, to *syncEnd) (err
 
 // checkSourceKey compares a vault of a local source with the key. A server cannot do this for an edge, because it checks
 // the key in its list of edges instead.
-func checkSourceKey(v *graven.Vault, key *target.TrustedKey, required bool) (covered bool, err error) {
+func checkSourceKey(v *vault.Vault, key *target.TrustedKey, required bool) (covered bool, err error) {
 	covered, err = key.Covers(v)
 	if ended, is := errors.AsType[*proof.NewOriginError](err); is {
-		return false, fmt.Errorf("%w: %w", graven.ErrOtherKey, ended)
+		return false, fmt.Errorf("%w: %w", base.ErrOtherKey, ended)
 	}
-	if errors.Is(err, graven.ErrOtherKey) || err == nil && !covered && required {
-		return false, fmt.Errorf("%w: the log has the verifier key %s, expected %s", graven.ErrOtherKey, v.VKeys()[0], strings.Join(key.Keys, " or "))
+	if errors.Is(err, base.ErrOtherKey) || err == nil && !covered && required {
+		return false, fmt.Errorf("%w: the log has the verifier key %s, expected %s", base.ErrOtherKey, v.VKeys()[0], strings.Join(key.Keys, " or "))
 	}
 	return covered, err
 }
 
 // mirrorOptions gives a local mirror the key.
-func (o syncOptions) mirrorOptions(from *syncEnd) graven.SyncOptions {
-	options := graven.SyncOptions{Where: from.where()}
+func (o syncOptions) mirrorOptions(from *syncEnd) delta.Options {
+	options := delta.Options{Where: from.where()}
 	if o.key != nil {
 		options.VKey, options.OtherOrigins = o.key.Text(), !o.first
 	}

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 )
 
@@ -18,15 +21,15 @@ type syncSource struct {
 	a         *cli.App
 	dir, name string
 
-	store *graven.Store // nil while it is closed
-	vault *graven.Vault
+	store *store.Store // nil while it is closed
+	vault *vault.Vault
 }
 
 func (s *syncSource) open(ctx context.Context) (err error) {
 	if err := target.Publish(ctx, s.dir); err != nil {
 		return err
 	}
-	if s.store, err = local.OpenWithArchive(ctx, s.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, s.a, graven.Options{ReadOnly: true, LockWait: s.a.LockWait()})); err != nil {
+	if s.store, err = local.OpenWithArchive(ctx, s.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, s.a, base.Options{ReadOnly: true, LockWait: s.a.LockWait()})); err != nil {
 		return adviseStore(err)
 	}
 	if s.vault, err = s.store.Vault(ctx, s.name); err == nil {
@@ -46,16 +49,16 @@ func (s *syncSource) close() {
 	}
 }
 
-// WriteDelta implements [graven.Source].
-func (s *syncSource) WriteDelta(ctx context.Context, w io.Writer, at graven.Position) error {
+// WriteDelta implements [delta.Source].
+func (s *syncSource) WriteDelta(ctx context.Context, w io.Writer, at delta.Position) error {
 	if s.store == nil {
 		if err := s.open(ctx); err != nil {
 			return err
 		}
 		defer s.close() // it reads evicted blocks under this attempt's context
 	}
-	err := s.vault.WriteDelta(ctx, w, at)
-	if errors.Is(err, graven.ErrInterrupted) {
+	err := delta.Write(ctx, s.vault, w, at)
+	if errors.Is(err, base.ErrInterrupted) {
 		s.close()
 	}
 	return err

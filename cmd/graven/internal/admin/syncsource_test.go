@@ -4,17 +4,20 @@ import (
 	"errors"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
 func TestSyncResumesAfterADisposal(t *testing.T) {
 	ctx, dir, f := t.Context(), t.TempDir(), &retentiontest.Fixture{T: t}
 	write := func(do func()) {
-		store, err := local.OpenOrCreate(ctx, dir, graven.CreateOptions{}, graven.Options{})
+		store, err := local.OpenOrCreate(ctx, dir, base.CreateOptions{}, base.Options{})
 		f.Must(err)
 		f.Vault, err = store.Vault(ctx, "main")
 		f.Must(err)
@@ -29,19 +32,19 @@ func TestSyncResumesAfterADisposal(t *testing.T) {
 	f.Must(source.open(ctx))
 	defer source.close()
 	write(func() {
-		_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "ann"})
+		_, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: "ann"})
 		f.Must(err)
-		_, err = f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{})
+		_, err = disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{})
 		f.Must(err)
 	})
-	mirrors, err := local.OpenForSync(ctx, t.TempDir(), graven.Options{})
+	mirrors, err := local.OpenForSync(ctx, t.TempDir(), base.Options{})
 	f.Must(err)
 	defer mirrors.Close()
-	mirror := mirrors.Mirror("main", graven.SyncOptions{})
-	if _, err := graven.Sync(ctx, source, mirror); !errors.Is(err, graven.ErrInterrupted) {
+	mirror := delta.NewMirror(mirrors, "main", delta.Options{})
+	if _, err := delta.Sync(ctx, source, mirror); !errors.Is(err, base.ErrInterrupted) {
 		t.Fatalf("with the old view: %v", err)
 	}
-	if r, err := graven.Sync(ctx, source, mirror); err != nil || r.Size < f.Vault.View().Size() {
+	if r, err := delta.Sync(ctx, source, mirror); err != nil || r.Size < f.Vault.View().Size() {
 		t.Errorf("the next attempt: %+v, %v", r, err)
 	}
 }

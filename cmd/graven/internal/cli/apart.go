@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // Apart refuses a directory that is to be written if it is the source or lies in it, or
@@ -147,7 +147,7 @@ func Undoing(dir string) func(error) {
 		}
 	}
 	return func(err error) {
-		if err == nil || errors.Is(err, graven.ErrLocked) {
+		if err == nil || errors.Is(err, base.ErrLocked) {
 			return
 		}
 		now, err := os.ReadDir(dir)

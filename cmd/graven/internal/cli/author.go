@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/proof"
 	"graven/internal/format/record/retention"
@@ -16,7 +16,7 @@ import (
 
 // Author makes a transaction the actor's who writes, signed if there is a key, with
 // an id of its own if it has none.
-func (a *App) Author(tx *graven.Tx) error {
+func (a *App) Author(tx *vault.Tx) error {
 	tx.Actor = a.Conf.Actor
 	if a.Conf.Sign == "" {
 		return nil
@@ -36,7 +36,7 @@ func (a *App) Author(tx *graven.Tx) error {
 
 // Change is [App.Author] for an administrative change.
 func (a *App) Change(reason string) (retention.Change, error) {
-	var tx graven.Tx
+	var tx vault.Tx
 	err := a.Author(&tx)
 	return retention.Change{Actor: tx.Actor, Sign: tx.Sign, Reason: reason}, err
 }

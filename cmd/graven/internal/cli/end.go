@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 )
@@ -23,7 +23,7 @@ func ClosingText(seq uint64, successor string) string {
 // endHint returns the advice for an error about a closed or removed vault.
 func endHint(err error, vault string) (hint notice.Notice, is bool) {
 	switch {
-	case errors.Is(err, graven.ErrRemoved):
+	case errors.Is(err, base.ErrRemoved):
 		return notice.Of("Its name cannot be used again. Its folder under removed/ in the store says when it ended, and what continues it."), true
 	case deniedFor(err, errreason.VaultClosed):
 		return notice.Of("Nothing was written. To see which vault continues this one, run: ", notice.Run("graven policy")), true
@@ -32,7 +32,7 @@ func endHint(err error, vault string) (hint notice.Notice, is bool) {
 			"To close it, run: ", notice.Run("graven vault close %s --store SOURCE", vault)), true
 	case deniedFor(err, errreason.VaultOpen):
 		return notice.Of("Nothing was changed. Closing cannot be undone, and a successor cannot be named later. To close it, run: ", notice.Run("graven vault close %s --successor @FILE", vault), ", or leave out --successor if no vault continues it."), true
-	case deniedFor(err, errreason.FilesProtected, errreason.OperatorRemoves), errors.Is(err, graven.ErrVaultExists) && errors.Is(err, errreason.NameRetired):
+	case deniedFor(err, errreason.FilesProtected, errreason.OperatorRemoves), errors.Is(err, base.ErrVaultExists) && errors.Is(err, errreason.NameRetired):
 		return notice.Notice{}, true // the message says what to do
 	}
 	return notice.Notice{}, false

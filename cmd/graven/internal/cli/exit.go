@@ -15,15 +15,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/copy/restoring"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/record/anchoring"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/verdict"
 	"graven/internal/server/signer/device"
@@ -70,7 +71,7 @@ func WithHint(err error, hint ...any) error { return &advisedError{err, notice.O
 
 // FullAt names the directory whose disk is full, if an error says that one is.
 func FullAt(dir string, err error) error {
-	if errors.Is(err, graven.ErrFull) {
+	if errors.Is(err, base.ErrFull) {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	return err
@@ -82,7 +83,7 @@ var ErrDamage = errors.New("damage was found")
 // signsOfChange returns the errors that give err the verdict "changed".
 func signsOfChange(err error) []error {
 	signs := []error{
-		graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
+		base.ErrDamaged, base.ErrFork, base.ErrLost, base.ErrOtherKey, ErrDamage, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
 		proof.ErrProof, proof.ErrTooOld, proof.ErrSubject, proof.ErrValue, proof.ErrDamaged, client.ErrLie, restoring.ErrLoss,
 	}
 	if verdict.CannotTell(err) { // the rest come with every refusal of their format
@@ -101,11 +102,11 @@ func Code(err error) int {
 		{ExitDenied, []error{errreason.StaysReadable}}, // also if nothing else of the subject is found
 		{ExitNotFound, []error{stamping.ErrNoAuthority, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrNotAnchored}},
 		{ExitDamage, signsOfChange(err)},
-		{ExitUsage, []error{graven.ErrLimit, graven.ErrInvalid}},
-		{ExitUnavailable, []error{graven.ErrLocked, graven.ErrBusy, graven.ErrFull, graven.ErrPoisoned, graven.ErrUnfinished, graven.ErrInterrupted, syscall.ENOSPC}},
-		{ExitConflict, []error{graven.ErrConflict, graven.ErrStoreExists, graven.ErrNotEmpty, graven.ErrVaultExists, fs.ErrExist}},
-		{ExitDenied, []error{graven.ErrDenied, graven.ErrReadOnly, graven.ErrNoKey, fs.ErrPermission, syscall.EROFS}},
-		{ExitNotFound, []error{graven.ErrNoStore, graven.ErrNoVault, graven.ErrNotFound, graven.ErrErased, graven.ErrFuture, fs.ErrNotExist, syscall.ENOTDIR}},
+		{ExitUsage, []error{base.ErrLimit, base.ErrInvalid}},
+		{ExitUnavailable, []error{base.ErrLocked, base.ErrBusy, base.ErrFull, base.ErrPoisoned, base.ErrUnfinished, base.ErrInterrupted, syscall.ENOSPC}},
+		{ExitConflict, []error{base.ErrConflict, base.ErrStoreExists, base.ErrNotEmpty, base.ErrVaultExists, fs.ErrExist}},
+		{ExitDenied, []error{base.ErrDenied, base.ErrReadOnly, retention.ErrNoKey, fs.ErrPermission, syscall.EROFS}},
+		{ExitNotFound, []error{base.ErrNoStore, base.ErrNoVault, base.ErrNotFound, retention.ErrErased, base.ErrFuture, fs.ErrNotExist, syscall.ENOTDIR}},
 	} {
 		for _, e := range row.errors {
 			if oserr.Is(err, e) {
@@ -176,7 +177,7 @@ func (a *App) Hint(err error) notice.Notice {
 	a, err = a.owner(err), errreason.With(err, errkind.Reasons(err)...)
 	var advised *advisedError
 	var advising interface{ Advice() notice.Notice }
-	var conflict *graven.ConflictError
+	var conflict *base.ConflictError
 	var fork *client.ForkError
 	if hint := a.ownerHint(err); hint != "" {
 		return notice.Of(hint)
@@ -215,52 +216,52 @@ func (a *App) Hint(err error) notice.Notice {
 		return notice.Of("The log's signing key has signed two conflicting histories. Both checkpoints were saved as evidence, next to the last checkpoint seen from this server.")
 	case errors.Is(err, client.ErrLie):
 		return notice.Of("The server's answer failed verification and was not used. Either the server is faulty or dishonest, or " + a.Conf.KeyFlag() + " belongs to another log.")
-	case errors.Is(err, graven.ErrFork):
+	case errors.Is(err, base.ErrFork):
 		return notice.Of("The log's signing key has signed two conflicting histories. This also happens if a vault is copied and both copies are written to. Keep both as evidence.")
 	case errors.Is(err, stamping.ErrNoAuthority):
 		return notice.Of("To name one, run: ", notice.Run("graven timestamp set --tsa URL --tsa-root FILE"))
 	case errors.Is(err, anchoring.ErrNoLog):
 		return notice.Of("To name one, run: ", notice.Run("graven anchor set --log URL --anchor-key @FILE"))
-	case errors.Is(err, graven.ErrReadOnly) && a.awaitsAdoption():
+	case errors.Is(err, base.ErrReadOnly) && a.awaitsAdoption():
 		return notice.Of("If nothing newer than the backup was ever given out, run: ", notice.Run("graven adopt --nothing-newer"), "\nOtherwise see: graven manual restore")
-	case errors.Is(err, graven.ErrUnfinished):
+	case errors.Is(err, base.ErrUnfinished):
 		return notice.Of("Run the sync again; it resumes where it stopped.")
-	case errors.Is(err, graven.ErrVaultExists):
+	case errors.Is(err, base.ErrVaultExists):
 		return notice.Of("Use the existing vault with --vault NAME, or choose another name.")
-	case errors.Is(err, graven.ErrNoStore):
+	case errors.Is(err, base.ErrNoStore):
 		return notice.Of(noStoreHint(a.Conf.Store))
-	case errors.Is(err, graven.ErrNotEmpty):
+	case errors.Is(err, base.ErrNotEmpty):
 		return notice.Of("Choose a new or empty directory with --store DIR.")
-	case errors.Is(err, graven.ErrStoreExists):
+	case errors.Is(err, base.ErrStoreExists):
 		return notice.Of("Nothing in the store was changed. "+a.EmptiedOutput()+"To print the vault's verifier keys again, run: ", notice.Run("graven key"))
 	case errors.Is(err, errkind.ErrElsewhere):
 		return notice.Of("Nothing was read or written. Give a node of that region with --server URL.")
-	case errors.Is(err, graven.ErrNoVault):
+	case errors.Is(err, base.ErrNoVault):
 		return notice.Of("Choose a vault with --vault NAME, or create one with: ", notice.Run("graven vault create %s", Quote(a.Conf.Vault)))
-	case errors.Is(err, graven.ErrLocked):
+	case errors.Is(err, base.ErrLocked):
 		return notice.Of("Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL" +
 			orAsOwner(a.Conf.Store) + "; stop it for commands that work on files, such as repair.")
-	case errors.Is(err, graven.ErrFull):
+	case errors.Is(err, base.ErrFull):
 		return notice.Of("Free some disk space and try again. No part of the refused transaction was written.")
 	case oserr.Is(err, syscall.ENOSPC):
 		return notice.Of("There is no disk space for the output. Any transaction that was already committed is durable; see ", notice.Run("graven log -n 2"), ".")
-	case errors.Is(err, graven.ErrRefused):
+	case errors.Is(err, base.ErrRefused):
 		return notice.Of("The signer does not know this vault yet, or the vault differs from what the signer last signed: it was rolled back, or another copy was written to. If the vault is new to the signer, or was restored and no newer checkpoint was ever given out, run this on the signer's machine: graven signer accept CHECKPOINT --dir DIR")
 	case errors.Is(err, device.ErrUnavailable):
 		return notice.Of("Check that the key device is running, has the key and accepts the token, and try again.")
-	case errors.Is(err, graven.ErrNoSigner):
+	case errors.Is(err, base.ErrNoSigner):
 		return notice.Of("Start the signer with graven signer, or give its socket with --signer-socket. Read-only commands still work.")
-	case errors.Is(err, graven.ErrPoisoned):
+	case errors.Is(err, base.ErrPoisoned):
 		return notice.Of("A disk write failed, so the vault stopped accepting writes. Correct the cause that is named above, and repeat the command: the vault recovers when it is opened.")
-	case errors.Is(err, graven.ErrPassphrase):
+	case errors.Is(err, base.ErrPassphrase):
 		return notice.Of("Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write.")
 	case deniedFor(err, errreason.AppendOnly), deniedFor(err, errreason.HoldsUnconfirmed):
 		return notice.Notice{} // no signature or right helps, and the message has its own advice
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		return notice.Of("See who may write with: ", notice.Run("graven policy"), ". Actors listed there must sign their writes: --actor NAME --sign FILE.")
-	case errors.Is(err, graven.ErrFuture):
+	case errors.Is(err, base.ErrFuture):
 		return notice.Of("See the newest record with: ", notice.Run("graven log -n 1"))
-	case errors.Is(err, graven.ErrNotFound):
+	case errors.Is(err, base.ErrNotFound):
 		return notice.Of("See the current keys with: ", notice.Run("graven list"), "\nFor earlier ones, add --at AT.")
 	case errors.Is(err, proof.ErrDamaged):
 		// Stored audit reports tell readers and scripts to look for the words before the colon.
@@ -276,17 +277,17 @@ func (a *App) Hint(err error) notice.Notice {
 		return notice.Of("The proof and the verifier key or checkpoint belong to different logs. Each vault has its own verifier key, which graven key --vault NAME prints.")
 	case errors.Is(err, proof.ErrTooOld):
 		return notice.Of("Ask for a newer proof: this one dates from when the log had fewer records than you require.")
-	case errors.Is(err, graven.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
+	case errors.Is(err, base.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
 		return notice.Of("If this was written by a newer version of Graven, it may be intact. Use a newer version to read it.")
 	case errors.Is(err, proof.ErrTooLarge):
 		return notice.Of("Nothing was verified, and nothing is known to be wrong. Check that this is the right file, or ask for a proof of less.")
-	case errors.Is(err, graven.ErrDerived):
+	case errors.Is(err, base.ErrDerived):
 		return notice.Notice{} // it says what makes it again
-	case errors.Is(err, graven.ErrDamaged):
+	case errors.Is(err, base.ErrDamaged):
 		return notice.Of("List all damage with: ", notice.Run("graven check"), "\n", a.RepairHint())
 	case errors.Is(err, fs.ErrExist):
 		return notice.Of("Nothing was changed. Choose a file name that does not exist yet.")
-	case errors.Is(err, graven.ErrNoLinks):
+	case errors.Is(err, base.ErrNoLinks):
 		return notice.Notice{} // the error says what to do
 	case oserr.InUse(err):
 		return notice.Of("Close the program that has the file open, and try again.")
@@ -297,7 +298,7 @@ func (a *App) Hint(err error) notice.Notice {
 }
 
 // conflictingKey returns the key of a conflict as an argument.
-func conflictingKey(conflict *graven.ConflictError) string {
+func conflictingKey(conflict *base.ConflictError) string {
 	key, err := strconv.Unquote(conflict.Key)
 	if err != nil || strings.HasPrefix(key, "-") { // that would be taken for a flag
 		return "KEY"
@@ -317,7 +318,7 @@ func orAsOwner(store string) string {
 
 // deniedFor reports whether err is a denial for one of the reasons.
 func deniedFor(err error, reasons ...errreason.Reason) bool {
-	return errors.Is(err, graven.ErrDenied) && slices.ContainsFunc(reasons, func(r errreason.Reason) bool { return errors.Is(err, r) })
+	return errors.Is(err, base.ErrDenied) && slices.ContainsFunc(reasons, func(r errreason.Reason) bool { return errors.Is(err, r) })
 }
 
 // noStoreHint looks around the directory that was named for the one that was meant.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
+	"graven/internal/engine/ledger"
 )
 
 func AtFlag(cmd *cobra.Command, at *string) {
@@ -20,7 +20,7 @@ func RangeFlags(cmd *cobra.Command, from, to *string) {
 
 // RangeQuery is the query for keys between bounds that begin with a prefix; each
 // may be missing.
-func RangeQuery(prefix, from, to string) (q graven.Query, err error) {
+func RangeQuery(prefix, from, to string) (q ledger.Query, err error) {
 	var errs [3]error
 	q.Prefix, errs[0] = ParsePrefix(prefix)
 	q.From, errs[1] = ParsePrefix(from)

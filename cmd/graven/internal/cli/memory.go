@@ -8,7 +8,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"graven"
+	"graven/internal/engine/budget"
 )
 
 const (
@@ -43,8 +43,8 @@ func (c *Config) loadMemory() error {
 	if err := c.memory.Set(c.Memory); err != nil {
 		return Usage("--memory, GRAVEN_MEMORY or the setting memory is %q: expected %w", c.Memory, err)
 	}
-	if c.memory.Bytes < graven.LeastMemory {
-		return Usage("--memory, GRAVEN_MEMORY or the setting memory is %q: expected at least %dMiB", c.Memory, graven.LeastMemory>>20)
+	if c.memory.Bytes < budget.Least {
+		return Usage("--memory, GRAVEN_MEMORY or the setting memory is %q: expected at least %dMiB", c.Memory, budget.Least>>20)
 	}
 	return nil
 }

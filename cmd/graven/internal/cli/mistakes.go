@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
@@ -114,7 +114,7 @@ func (a *App) RestoreLedgerAdvice(vault string) notice.Notice {
 
 // SignedBy advises whose document was refused because too few keys have signed it.
 func SignedBy(err error) error {
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		return WithHint(err, "See whose signatures are required with: ", notice.Run("graven authority"), ". To collect them, write a proposal: add --propose FILE to a change of the policy or the witnesses, or see graven authority propose --help.")
 	}
 	return err

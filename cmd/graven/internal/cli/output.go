@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/util/iox"
 )
 
@@ -41,7 +41,7 @@ func (a *App) PrintStored(v any, terminal bool) error {
 
 // Receipt prints what a commit returned. A person gets the words of did instead, such as "stored a.txt, version 2", and
 // the number of the record. did is called only then, and must return one line that is safe to print.
-func (a *App) Receipt(r *graven.Receipt, did func() string) error {
+func (a *App) Receipt(r *vault.Receipt, did func() string) error {
 	return a.Print(ReceiptOf(r), func(w io.Writer) {
 		switch {
 		case !a.ForPerson():
@@ -55,7 +55,7 @@ func (a *App) Receipt(r *graven.Receipt, did func() string) error {
 }
 
 // ReceiptOf is a receipt's JSON.
-func ReceiptOf(r *graven.Receipt) any {
+func ReceiptOf(r *vault.Receipt) any {
 	return struct {
 		Seq        uint64   `json:"seq"`
 		Size       uint64   `json:"size"`

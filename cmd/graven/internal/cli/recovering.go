@@ -14,7 +14,7 @@ type recoveryProgress struct {
 	began map[string]time.Time // by vault
 }
 
-// Recovering returns a function for [graven.Options.Recovering]. It shows the progress of a long recovery on a
+// Recovering returns a function for [base.Options.Recovering]. It shows the progress of a long recovery on a
 // terminal, and stops the recovery when ctx ends.
 func (a *App) Recovering(ctx context.Context) func(vault string, done, total uint64) error {
 	p := &recoveryProgress{bar: &ProgressBar{w: a.Err, term: takesEscapes(a.Err)}, began: map[string]time.Time{}}

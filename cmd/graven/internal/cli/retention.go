@@ -3,7 +3,7 @@ package cli
 import (
 	"errors"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
@@ -13,26 +13,26 @@ import (
 // kind, because neither a grant nor a signature helps.
 func retentionHint(err error) (hint notice.Notice, is bool) {
 	switch {
-	case errors.Is(err, graven.ErrWrittenOff):
+	case errors.Is(err, retention.ErrWrittenOff):
 		return notice.Of("The value's proofs still verify. To see who wrote off its key and why, run: ", showErasure(err)), true
-	case errors.Is(err, graven.ErrErased) && errors.Is(err, errreason.UnrecordedShred):
+	case errors.Is(err, retention.ErrErased) && errors.Is(err, errreason.UnrecordedShred):
 		return notice.Of("The keyring is newer than this ledger. After a restore, record that with: ", notice.Run("graven keyring write-off --reason TEXT")), true
 	case deniedFor(err, errreason.AwaitsWriteOff):
 		return notice.Of("Until then, you can accept the server's claim with --trust-erasures."), true
-	case errors.Is(err, graven.ErrErased):
+	case errors.Is(err, retention.ErrErased):
 		return notice.Of("The value was destroyed on purpose, and its proofs still verify. To see who erased it and why, run: ", showErasure(err)), true
-	case errors.Is(err, graven.ErrRetained):
+	case errors.Is(err, retention.ErrRetained):
 		return notice.Of("See what keeps a value with: ", notice.Run("graven retention show KEY"), "\nSee the legal holds with: ", notice.Run("graven hold list")), true
-	case errors.Is(err, graven.ErrPassphrase) && errors.Is(err, errreason.KeyringLocked):
+	case errors.Is(err, base.ErrPassphrase) && errors.Is(err, errreason.KeyringLocked):
 		return notice.Of("Encrypted values need the passphrase of the keyring. Give it with --passphrase-file FILE."), true
-	case errors.Is(err, graven.ErrNoSigner) && errors.Is(err, errreason.KeyringLocked):
+	case errors.Is(err, base.ErrNoSigner) && errors.Is(err, errreason.KeyringLocked):
 		return notice.Of("Encrypted values need the signer that has the keyring's master key. Start it with graven signer."), true
-	case errors.Is(err, graven.ErrNoKey) && errors.Is(err, errreason.ExternalMasterKey):
+	case errors.Is(err, retention.ErrNoKey) && errors.Is(err, errreason.ExternalMasterKey):
 		return notice.Of("Give the master key with --master-key-file FILE or --master-key-command COMMAND, or the signer that has it with --signer-socket FILE."), true
-	case errors.Is(err, graven.ErrNoKey) && errors.Is(err, errreason.KeyringIncomplete):
+	case errors.Is(err, retention.ErrNoKey) && errors.Is(err, errreason.KeyringIncomplete):
 		return notice.Of("Restore the keyring with: ", notice.Run("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"), "\n"+
 			"If the copy in DIR was made without a recovery key, leave out that flag."), true
-	case errors.Is(err, graven.ErrClock), deniedFor(err, errreason.NeedsFeature, errreason.ApprovalsOn, errreason.KeyNotLost, errreason.HomeOnly):
+	case errors.Is(err, retention.ErrClock), deniedFor(err, errreason.NeedsFeature, errreason.ApprovalsOn, errreason.KeyNotLost, errreason.HomeOnly):
 		return notice.Notice{}, true // the message says what to do
 	case errors.Is(err, errreason.StaysReadable):
 		return notice.Of("Abort unfinished uploads, and destroy such versions of keys as this describes: graven help dispose\n" +

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kballard/go-shellquote"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 const (
@@ -100,7 +100,7 @@ type secretCommandError struct {
 }
 
 func (e *secretCommandError) Error() string   { return fmt.Sprintf("%s failed: %v", e.program, e.cause) }
-func (e *secretCommandError) Unwrap() []error { return []error{graven.ErrBusy, e.cause} }
+func (e *secretCommandError) Unwrap() []error { return []error{base.ErrBusy, e.cause} }
 
 // firstBytes keeps one byte more than its limit, and calls full for each write beyond the limit.
 type firstBytes struct {

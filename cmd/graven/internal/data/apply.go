@@ -13,10 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/strictjson"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/util/textfile"
 )
@@ -101,7 +102,7 @@ func apply(ctx context.Context, a *cli.App, v target.Ledger, in io.Reader, id st
 	if b.tx.Len() == 0 {
 		return cli.Usage("the input has no operations: expected one JSON object per line")
 	}
-	return b.atLine(commit(ctx, a, v, b.tx, func(*graven.Receipt) string {
+	return b.atLine(commit(ctx, a, v, b.tx, func(*vault.Receipt) string {
 		return "applied " + cli.CountOf(b.tx.Len(), "operation") + " as one transaction"
 	}))
 }
@@ -152,8 +153,8 @@ func (b *batch) later(write func()) {
 // says which op that is.
 func (b *batch) atLine(err error) error {
 	lines := append(b.conds, b.ops...)
-	var op *graven.OpError
-	var conflict *graven.ConflictError
+	var op *base.OpError
+	var conflict *base.ConflictError
 	switch {
 	case errors.As(err, &op) && op.Op < len(lines): // the reason has no line
 		return fmt.Errorf("line %d: %w", lines[op.Op], op.Err)
@@ -290,7 +291,7 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		if err != nil {
 			return err
 		}
-		options := graven.PutOptions{Type: op.media(), If: cond}
+		options := vault.PutOptions{Type: op.media(), If: cond}
 		b.later(func() { b.tx.Put(key, c, options) })
 		return nil
 	case "delete":
@@ -301,7 +302,7 @@ func (b *batch) applied(ctx context.Context, op *appliedOp) error {
 		if err != nil {
 			return err
 		}
-		b.later(func() { b.tx.Delete(key, graven.DeleteOptions{If: cond}) })
+		b.later(func() { b.tx.Delete(key, vault.DeleteOptions{If: cond}) })
 		return nil
 	case "":
 		return cli.Usage("op is missing: expected put, append, delete or if")

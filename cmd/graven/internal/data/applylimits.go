@@ -3,10 +3,11 @@ package data
 import (
 	"runtime/debug"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -36,7 +37,7 @@ func collectEagerly() (restore func()) {
 
 func overLimit(field string, value, limit int) error {
 	if value > limit {
-		return &graven.LimitError{Field: field, Value: uint64(value), Limit: uint64(limit)}
+		return &base.LimitError{Field: field, Value: uint64(value), Limit: uint64(limit)}
 	}
 	return nil
 }
@@ -61,19 +62,19 @@ func (b *applyBudget) addOp(op *appliedOp) error {
 		}
 		b.names += len(key)
 	}
-	return overLimit("op lines of the transaction", b.names, graven.MaxInline)
+	return overLimit("op lines of the transaction", b.names, vault.MaxInline)
 }
 
 // addValue counts a staged value, unless it is on disk or at the server already.
 func (b *applyBudget) addValue(c target.Content) error {
 	inMemory := c.Size() <= client.MaxInline
-	if local, ok := c.(graven.Content); ok {
+	if local, ok := c.(vault.Content); ok {
 		inMemory = local.Chunks() == nil
 	}
 	if inMemory {
 		b.inline += int(c.Size())
 	}
-	return overLimit("values inside the transaction", b.inline, graven.MaxInline)
+	return overLimit("values inside the transaction", b.inline, vault.MaxInline)
 }
 
 // addBlank counts a blank line and its line ending.

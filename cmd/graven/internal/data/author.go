@@ -1,9 +1,9 @@
 package data
 
 import (
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/lanes"
@@ -27,7 +27,7 @@ type authors struct {
 
 // of returns nil for a version that was written at home. It tells the author on standard error, because scripts parse the
 // columns of a history. An origin that cannot be verified does not hide the version.
-func (s *authors) of(e graven.Entry, tx *record.Tx) *laneAuthor {
+func (s *authors) of(e ledger.Entry, tx *record.Tx) *laneAuthor {
 	if tx == nil || e.Seq >= lanes.Provisional || lanes.Reserved(e.Key) {
 		return nil
 	}

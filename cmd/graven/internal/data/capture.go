@@ -19,10 +19,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -126,7 +127,7 @@ func (c *capture) run(ctx context.Context) (err error) {
 	// What can be known before the command is better known then than after it.
 	check := func(v target.Ledger) error { return c.check(ctx, v) }
 	err = target.WithKeyValues(ctx, c.a, false, check)
-	if errors.Is(err, graven.ErrLocked) { // a capture that is recorded already needs no lock
+	if errors.Is(err, base.ErrLocked) { // a capture that is recorded already needs no lock
 		err = cmp.Or(target.WithKeyValues(ctx, c.a, true, check), fmt.Errorf("nothing was run: %w", err))
 	}
 	if err != nil {
@@ -146,7 +147,7 @@ func (c *capture) run(ctx context.Context) (err error) {
 		err = c.commit(context.WithoutCancel(ctx), files, run)
 	}
 	if err != nil {
-		outcome, unknown := "was not recorded", errors.Is(err, graven.ErrUnknown) || errors.As(err, new(*client.UnconfirmedError))
+		outcome, unknown := "was not recorded", errors.Is(err, base.ErrUnknown) || errors.As(err, new(*client.UnconfirmedError))
 		if unknown {
 			outcome = "may not be recorded"
 		}
@@ -174,7 +175,7 @@ func (c *capture) check(ctx context.Context, v target.Ledger) error {
 		return err
 	}
 	for _, name := range append(c.outputs(), "run.json") {
-		tx.Put([]byte(c.key+"/"+name), nil, graven.PutOptions{})
+		tx.Put([]byte(c.key+"/"+name), nil, vault.PutOptions{})
 	}
 	if err := c.dropOldStderr(v, tx); err != nil {
 		return err
@@ -194,7 +195,7 @@ func (c *capture) check(ctx context.Context, v target.Ledger) error {
 		return err
 	}
 	if was == nil || !slices.Equal(was.Command, inJSON(c.argv)) || was.Pty != c.pty {
-		return fmt.Errorf("nothing was run: %w", &graven.ConflictError{ID: c.id, Seq: seq})
+		return fmt.Errorf("nothing was run: %w", &base.ConflictError{ID: c.id, Seq: seq})
 	}
 	if c.a.JSON() {
 		if err := c.json(map[string]any{"seq": seq, "replayed": true}); err != nil {
@@ -213,7 +214,7 @@ func (c *capture) recorded(v target.Ledger, seq uint64) (*runRecord, error) {
 		return nil, err
 	}
 	e, err := w.Get([]byte(c.key + "/run.json"))
-	if errors.Is(err, graven.ErrNotFound) || err == nil && e.Seq != seq {
+	if errors.Is(err, base.ErrNotFound) || err == nil && e.Seq != seq {
 		return nil, nil
 	}
 	if err != nil {
@@ -381,9 +382,9 @@ func (c *capture) dropOldStderr(v target.Ledger, tx target.Transaction) error {
 	}
 	key := []byte(c.key + "/stderr")
 	switch _, err := v.View().Get(key); {
-	case err == nil, errors.Is(err, graven.ErrDenied):
-		tx.Delete(key, graven.DeleteOptions{AllowAbsent: true})
-	case !errors.Is(err, graven.ErrNotFound):
+	case err == nil, errors.Is(err, base.ErrDenied):
+		tx.Delete(key, vault.DeleteOptions{AllowAbsent: true})
+	case !errors.Is(err, base.ErrNotFound):
 		return err
 	}
 	return nil
@@ -418,7 +419,7 @@ func (c *capture) commit(ctx context.Context, files *outputFiles, run runRecord)
 				return err
 			}
 			staged = append(staged, value)
-			tx.Put([]byte(c.key+"/"+name), value, graven.PutOptions{})
+			tx.Put([]byte(c.key+"/"+name), value, vault.PutOptions{})
 		}
 		if err := c.dropOldStderr(v, tx); err != nil {
 			return err
@@ -428,7 +429,7 @@ func (c *capture) commit(ctx context.Context, files *outputFiles, run runRecord)
 			return err
 		}
 		staged = append(staged, value)
-		tx.Put([]byte(c.key+"/run.json"), value, graven.PutOptions{Type: "application/json"})
+		tx.Put([]byte(c.key+"/run.json"), value, vault.PutOptions{Type: "application/json"})
 		r, err := v.Commit(ctx, tx)
 		if err != nil {
 			return err

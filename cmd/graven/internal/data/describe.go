@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	sentence "graven/internal/format/describe"
 	"graven/internal/format/record"
 	"graven/internal/sql/changes"
@@ -44,7 +44,7 @@ func (d *describer) describe(r *logRecord, rec *record.Record) sentence.Descript
 
 // succeeded reports whether err is nil, and warns of a failure that neither rights nor an erasure explain.
 func (d *describer) succeeded(err error) bool {
-	if err != nil && !unreadable(err) && !errors.Is(err, graven.ErrDenied) {
+	if err != nil && !unreadable(err) && !errors.Is(err, base.ErrDenied) {
 		d.a.Warn("cannot read the details of a record: " + err.Error())
 	}
 	return err == nil
@@ -56,7 +56,7 @@ func (d *describer) value(r *logRecord, seq uint64, key string) []byte {
 		return nil
 	}
 	value, err := r.systemValue(seq, key)
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		d.denied = append(d.denied, family)
 	}
 	if !d.succeeded(err) {
@@ -94,7 +94,7 @@ func (d *describer) loadTables(source changes.Source, seq uint64) error {
 		return nil
 	}
 	catalog, err := source.Get(seq, []byte("/catalog")) // every change of a definition writes it
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		d.tables, d.first, d.last = nil, 0, seq
 		return nil
 	}

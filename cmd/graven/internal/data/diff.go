@@ -13,9 +13,10 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/sql/changes"
 )
 
@@ -66,10 +67,10 @@ func diffCommand(a *cli.App) *cobra.Command {
 			p.omitSQL = a.JSON() && !withSQL && table == ""
 			return p.out.End(target.WithLedgerAt(cmd.Context(), a, to, func(v target.Ledger, after target.View) error {
 				before, err := target.ViewAt(after, from, a.Now)
-				if errors.Is(err, graven.ErrFuture) && to != "" {
+				if errors.Is(err, base.ErrFuture) && to != "" {
 					return cli.Usage("--from %s is later than --to", from)
 				}
-				if errors.Is(err, graven.ErrNotFound) && !cli.AllDigits(from) {
+				if errors.Is(err, base.ErrNotFound) && !cli.AllDigits(from) {
 					return cli.WithHint(err, "To compare with the empty vault at its beginning, use --from 0.")
 				}
 				if err == nil && table != "" {
@@ -108,7 +109,7 @@ type diffPrinter struct {
 // difference is one changed key, row or definition.
 type difference struct {
 	key      string
-	old, now *graven.Entry
+	old, now *ledger.Entry
 	sql      *changes.Change // nil for a key that is shown as it is stored
 	item     map[string]any  // the JSON members that only this kind of difference has
 	// With --text, one of these is set: the unified diff, or why there is none.
@@ -141,7 +142,7 @@ func (p *diffPrinter) tables(ctx context.Context, before, after target.View, tab
 	decoder := changes.NewDecoder(after.Tables())
 	for c, err := range decoder.Diff(before.Seq(), after.Seq(), table) {
 		err = withoutRepeat(err)
-		if errors.Is(err, graven.ErrDenied) && table == "" {
+		if errors.Is(err, base.ErrDenied) && table == "" {
 			// A grant with only the prove role can list keys, but cannot read the definitions of tables.
 			p.out.App.Talk("warning: SQL tables were not compared: %s", cli.OneLine(err.Error()))
 			return nil
@@ -197,7 +198,7 @@ func joinLines(lines []string) []byte {
 // compareValues reads both values of a key and compares them, unless one is too large or binary.
 func (d *difference) compareValues(w target.View) error {
 	var sizes []string
-	for _, e := range []*graven.Entry{d.old, d.now} {
+	for _, e := range []*ledger.Entry{d.old, d.now} {
 		if e != nil {
 			sizes = append(sizes, cli.CountOf(e.Size, "byte"))
 		}
@@ -211,7 +212,7 @@ func (d *difference) compareValues(w target.View) error {
 		return nil
 	}
 	var texts [2]bytes.Buffer
-	for i, e := range []*graven.Entry{d.old, d.now} {
+	for i, e := range []*ledger.Entry{d.old, d.now} {
 		if e == nil {
 			continue
 		}
@@ -267,7 +268,7 @@ func (p *diffPrinter) print(d *difference) error {
 		name, cells[2], cells[3] = "SQL "+cli.OneLine(d.sql.Subject()), d.sql.Name, d.sql.RowKey()
 	}
 	d.item["change"], d.item["key"] = word, d.key
-	for i, e := range []*graven.Entry{d.old, d.now} {
+	for i, e := range []*ledger.Entry{d.old, d.now} {
 		if e == nil {
 			cells = append(cells, nil, nil, nil)
 			continue

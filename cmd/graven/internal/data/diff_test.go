@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/ledger"
 )
 
 // A value over the limit is not read: there is no view to read it from.
 func TestDiffSkipsLargeValue(t *testing.T) {
-	d := difference{now: &graven.Entry{Size: maxDiffText + 1}}
+	d := difference{now: &ledger.Entry{Size: maxDiffText + 1}}
 	if err := d.compareValues(nil); err != nil {
 		t.Fatal(err)
 	}

@@ -10,11 +10,13 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // plainID returns the SHA-256 of a value's plaintext.
@@ -28,13 +30,13 @@ func plainID(v target.Value, err error) (record.ID, error) {
 
 // unreadable reports whether a value is intact, but erased, said to be erased, or without its data key.
 func unreadable(err error) bool {
-	keyless := errors.Is(err, graven.ErrNoKey) && !errors.Is(err, graven.ErrDamaged)
-	return errors.Is(err, graven.ErrErased) || keyless || unproven(err)
+	keyless := errors.Is(err, retention.ErrNoKey) && !errors.Is(err, base.ErrDamaged)
+	return errors.Is(err, retention.ErrErased) || keyless || unproven(err)
 }
 
 // unproven reports whether a server calls a value erased, and that is neither verified nor trusted.
 func unproven(err error) bool {
-	return errors.Is(err, client.ErrUnproven) && !errors.Is(err, graven.ErrErased)
+	return errors.Is(err, client.ErrUnproven) && !errors.Is(err, retention.ErrErased)
 }
 
 // unprovenErasures is the final error of a command that has named n such values and continued.
@@ -53,9 +55,9 @@ func askFiling(v target.Ledger, id string, key []byte, f target.Filing) error {
 	if len(key) == 0 {
 		key = []byte("-")
 	}
-	tx.Put(key, nil, graven.PutOptions{})
+	tx.Put(key, nil, vault.PutOptions{})
 	_, _, err = v.Admits(tx)
-	if errors.Is(err, graven.ErrDenied) && (id != "" || isAboutOneOp(err)) { // a retry gets its first receipt
+	if errors.Is(err, base.ErrDenied) && (id != "" || isAboutOneOp(err)) { // a retry gets its first receipt
 		return nil
 	}
 	return err
@@ -68,7 +70,7 @@ func (c *capture) findEncryption(ctx context.Context, v target.Ledger) {
 	for _, name := range c.outputs() {
 		key := []byte(c.key + "/" + name)
 		if c.bound = c.bound || rules.Binding(key).Encrypted; err != nil && c.filing.Class == "" && !c.bound {
-			c.bound = !errors.Is(askFiling(v, "", key, target.Filing{DataSubject: cmp.Or(c.filing.DataSubject, "-")}), graven.ErrInvalid)
+			c.bound = !errors.Is(askFiling(v, "", key, target.Filing{DataSubject: cmp.Or(c.filing.DataSubject, "-")}), base.ErrInvalid)
 		}
 	}
 	class := c.filing.Class

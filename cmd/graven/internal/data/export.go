@@ -11,12 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/notice"
+	"graven/internal/format/record/retention"
 )
 
 func exportCommand(a *cli.App) *cobra.Command {
@@ -86,7 +88,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("--tlog cannot be used with --server; the server already publishes these files at %s/log/%s/", a.Conf.Server, a.Conf.Vault)
 			}
 			if tlog {
-				return target.WithVault(cmd.Context(), a, true, func(v *graven.Vault) error {
+				return target.WithVault(cmd.Context(), a, true, func(v *vault.Vault) error {
 					return (&logExporter{a: a, ctx: cmd.Context(), v: v, w: v.View()}).run(argv[0])
 				})
 			}
@@ -99,7 +101,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				timely := func(e *graven.Entry) (bool, error) { return e.Seq >= from.first && e.Seq <= from.Seq(), nil }
+				timely := func(e *ledger.Entry) (bool, error) { return e.Seq >= from.first && e.Seq <= from.Seq(), nil }
 				if err := (eventlog.KeyExport{Prefix: start, Dates: audit.dates, Timely: timely}).CheckEvents(w.List); err != nil {
 					return err
 				}
@@ -147,7 +149,7 @@ var archiveName = regexp.MustCompile(`(?i)\.(zip|7z|tgz|tar(\.\w+)?)$`)
 
 // hasPrefix reports whether a key is known to begin with prefix.
 func (s treeSource) hasPrefix(prefix string) bool {
-	for _, err := range s.List(graven.Query{Prefix: []byte(prefix)}) {
+	for _, err := range s.List(ledger.Query{Prefix: []byte(prefix)}) {
 		return err == nil
 	}
 	return false
@@ -214,7 +216,7 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, p
 	case r.Damaged > 0:
 		return fmt.Errorf("%w: %s could not be written; see above", cli.ErrDamage, cli.CountOf(r.Damaged, "value"))
 	case r.Keyless > 0:
-		return cli.WithHint(fmt.Errorf("%w: %s could not be exported; see above", graven.ErrNoKey, cli.CountOf(r.Skipped, "key")), "See: graven keyring --help")
+		return cli.WithHint(fmt.Errorf("%w: %s could not be exported; see above", retention.ErrNoKey, cli.CountOf(r.Skipped, "key")), "See: graven keyring --help")
 	case r.Unproven > 0:
 		return unprovenErasures(r.Unproven)
 	case r.Denied > 0:

@@ -6,9 +6,10 @@ import (
 	"iter"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 )
 
@@ -27,7 +28,7 @@ type datedSource struct {
 func sourceDuring(s treeSource, d retention.Dates) (datedSource, error) {
 	if !d.Before.IsZero() {
 		w, err := s.AtTime(d.Before.Add(-time.Nanosecond))
-		if errors.Is(err, graven.ErrNotFound) { // the vault begins later
+		if errors.Is(err, base.ErrNotFound) { // the vault begins later
 			w, err = s.At(0)
 		}
 		if err != nil {
@@ -38,7 +39,7 @@ func sourceDuring(s treeSource, d retention.Dates) (datedSource, error) {
 	if !d.From.IsZero() {
 		if w, err := s.AtTime(d.From.Add(-time.Nanosecond)); err == nil {
 			return datedSource{treeSource: s, first: w.Seq() + 1}, nil
-		} else if !errors.Is(err, graven.ErrNotFound) {
+		} else if !errors.Is(err, base.ErrNotFound) {
 			return datedSource{}, err
 		}
 	}
@@ -46,8 +47,8 @@ func sourceDuring(s treeSource, d retention.Dates) (datedSource, error) {
 }
 
 // List dates a revived version by the record that revived it. The query must have only a prefix.
-func (s datedSource) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	var revived []graven.Entry
+func (s datedSource) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	var revived []ledger.Entry
 	for _, r := range s.revived {
 		if r.By >= s.first && bytes.HasPrefix(r.Key, q.Prefix) {
 			revived = append(revived, r.Entry)
@@ -57,8 +58,8 @@ func (s datedSource) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 }
 
 // newest keeps older metadata, because it has the modes of newer files too.
-func (s datedSource) newest(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (s datedSource) newest(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		for e, err := range s.treeSource.List(q) {
 			if (err != nil || e.Seq >= s.first || e.Type == treemeta.MediaType) && !yield(e, err) {
 				return

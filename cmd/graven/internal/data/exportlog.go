@@ -9,8 +9,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/proof"
 	"graven/internal/util/replace"
@@ -24,8 +27,8 @@ import (
 type logExporter struct {
 	a     *cli.App
 	ctx   context.Context
-	v     *graven.Vault
-	w     *graven.View
+	v     *vault.Vault
+	w     *ledger.View
 	root  *os.Root
 	files int
 	bytes int64
@@ -78,15 +81,15 @@ func (ex *logExporter) before() (uint64, error) {
 	}
 	old, err := ex.v.OpenCheckpoint(note)
 	if err != nil {
-		return 0, fmt.Errorf("%w: the checkpoint does not belong to this log: %v", graven.ErrConflict, err)
+		return 0, fmt.Errorf("%w: the checkpoint does not belong to this log: %v", base.ErrConflict, err)
 	}
 	if origin := ex.w.Head().Origin; old.Origin != origin {
-		return 0, fmt.Errorf("%w: the checkpoint is of the earlier origin %q; keep this folder, and export %q into a new one", graven.ErrConflict, old.Origin, origin)
+		return 0, fmt.Errorf("%w: the checkpoint is of the earlier origin %q; keep this folder, and export %q into a new one", base.ErrConflict, old.Origin, origin)
 	}
 	if head := ex.w.Head(); old.Size > head.Size {
-		return 0, fmt.Errorf("%w: the checkpoint covers %d records, but the vault has only %d", graven.ErrConflict, old.Size, head.Size)
+		return 0, fmt.Errorf("%w: the checkpoint covers %d records, but the vault has only %d", base.ErrConflict, old.Size, head.Size)
 	}
-	file, err := ex.w.ProveConsistency(old.Size)
+	file, err := prove.Consistency(ex.w, old.Size)
 	if err != nil {
 		return 0, err
 	}
@@ -99,7 +102,7 @@ func (ex *logExporter) before() (uint64, error) {
 		err = result.CheckOld(old)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: the checkpoint belongs to a different history: %v", graven.ErrConflict, err)
+		return 0, fmt.Errorf("%w: the checkpoint belongs to a different history: %v", base.ErrConflict, err)
 	}
 	return old.Size, nil
 }
@@ -140,7 +143,7 @@ func (ex *logExporter) file(name string) error {
 	if err := ex.ctx.Err(); err != nil {
 		return err
 	}
-	body, _, err := ex.w.Resource(name)
+	body, _, err := prove.Resource(ex.w, name)
 	if err != nil {
 		return err
 	}

@@ -14,9 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
@@ -294,7 +295,7 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 	if a.Conf.Server != "" {
 		return downloadPackage(ctx, a, r, folder)
 	}
-	err = target.WithSigningReader(ctx, a, func(v *graven.Vault) (err error) {
+	err = target.WithSigningReader(ctx, a, func(v *vault.Vault) (err error) {
 		r.options.View = v.View()
 		if err := r.resolve(a, target.StoredView{View: r.options.View}); err != nil {
 			return err
@@ -313,7 +314,7 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 		err = cli.WithHint(err, "If a graven signer has the key, add --signer-socket. On a mirror or a restored backup, add --unsigned;\n"+
 			"the proofs are the same, and the recipient verifies the package with --allow-unsigned.")
 	}
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		err = cli.WithHint(err, "") // the usual advice is about keys
 	}
 	return report, err
@@ -324,9 +325,9 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 func refuseIncomplete(ctx context.Context, a *cli.App, p *packageFlags) (leftOut []string, _ error) {
 	plan, err := target.PlanErasure(ctx, a, p.subject)
 	switch {
-	case errors.Is(err, graven.ErrNotFound):
+	case errors.Is(err, base.ErrNotFound):
 		return nil, cli.WithHint(err, "Data from before a binding has no subject. ", cli.ReadLeftOut)
-	case errors.Is(err, graven.ErrDenied) && a.Conf.Server != "": // the server searches this vault by itself
+	case errors.Is(err, base.ErrDenied) && a.Conf.Server != "": // the server searches this vault by itself
 		plan, err = &retention.Report{Elsewhere: true}, nil
 		if p.partial {
 			leftOut = []string{"any data that was stored without the subject, for which this token may not search"}

@@ -7,10 +7,10 @@ import (
 	"io/fs"
 	"sync"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/export"
 )
@@ -38,9 +38,9 @@ func downloadPackage(ctx context.Context, a *cli.App, r *packageRequest, folder 
 		return target.Answered(err)
 	})
 	switch {
-	case errors.Is(err, graven.ErrReadOnly):
+	case errors.Is(err, base.ErrReadOnly):
 		err = cli.WithHint(err, "If the server has only a mirror, add --unsigned; the proofs are the same, and the recipient verifies\nthe package with --allow-unsigned.")
-	case errors.Is(err, graven.ErrNotFound):
+	case errors.Is(err, base.ErrNotFound):
 		err = cli.WithHint(err, "") // the usual advice is about keys
 	}
 	return report, err

@@ -10,10 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/keyprefix"
 	"graven/internal/server/ruleadvice"
 	"graven/internal/util/slicex"
@@ -26,7 +27,7 @@ func spellingsOf(w target.View, typed string, prefix []byte) ([]string, error) {
 		return []string{own}, nil
 	}
 	others, err := target.OtherSpellings(w, own)
-	if errors.Is(err, graven.ErrDenied) { // the grant covers only this spelling
+	if errors.Is(err, base.ErrDenied) { // the grant covers only this spelling
 		return []string{own}, nil
 	}
 	if err == nil && len(others) == 0 {
@@ -47,7 +48,7 @@ func refuseMistake(w target.View, prefix string) error {
 	err := keyprefix.CheckRule(prefix, ruleadvice.Keys(w.List), nil)
 	if errors.As(err, new(keyprefix.Mistake)) {
 		return cli.Usage("--prefix: %w; to export exactly this prefix, write --prefix %s", err, target.ExactPrefix(prefix))
-	} else if errors.Is(err, graven.ErrDenied) { // the grant covers no other letter case
+	} else if errors.Is(err, base.ErrDenied) { // the grant covers no other letter case
 		return nil
 	}
 	return err
@@ -60,7 +61,7 @@ func refuseEqualPaths(from treeSource, prefixes []string) error {
 	}
 	paths := map[string]bool{}
 	for _, prefix := range prefixes {
-		for e, err := range from.List(graven.Query{Prefix: []byte(prefix)}) {
+		for e, err := range from.List(ledger.Query{Prefix: []byte(prefix)}) {
 			if err != nil {
 				return err
 			}

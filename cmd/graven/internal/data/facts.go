@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/ending"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -142,7 +142,7 @@ func factValue(w target.View, seq uint64, number int, op *record.Op) (string, er
 	if err == nil {
 		_, err = v.WriteTo(&text)
 	}
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		return "", nil
 	}
 	return text.String(), err

@@ -13,9 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -60,7 +61,7 @@ func findCommand(a *cli.App) *cobra.Command {
 // meansName reports whether a search failed in a way that suggests that the argument was meant as the name of a key.
 func meansName(err error, arg string) bool {
 	missing, ok := errors.AsType[*fs.PathError](err)
-	return ok && missing.Path == arg && errors.Is(err, fs.ErrNotExist) || errors.Is(err, graven.ErrNotFound)
+	return ok && missing.Path == arg && errors.Is(err, fs.ErrNotExist) || errors.Is(err, base.ErrNotFound)
 }
 
 // findInOne searches the chosen vault.
@@ -74,7 +75,7 @@ func findInOne(ctx context.Context, a *cli.App, arg string, scan bool) error {
 	return l.End(target.WithView(ctx, a, "", func(w target.View) error {
 		found, err := search{out: l, view: w}.run(ctx, target.FinderOf(w, scan), id, size)
 		if err == nil && found == 0 {
-			err = fmt.Errorf("value %s: %w in any of %d records", id, graven.ErrNotFound, w.Size())
+			err = fmt.Errorf("value %s: %w in any of %d records", id, base.ErrNotFound, w.Size())
 		}
 		return err
 	}))
@@ -133,7 +134,7 @@ func hashInput(ctx context.Context, name string, in io.Reader, small int64, limi
 	largest := int64(min(size, math.MaxInt64-1))
 	more, err := io.Copy(to, io.LimitReader(in, largest+1-n))
 	if err == nil && n+more > largest {
-		err = fmt.Errorf("%s: %w: it is longer than the limit of %d bytes, the size of the vault's largest value", name, graven.ErrNotFound, largest)
+		err = fmt.Errorf("%s: %w: it is longer than the limit of %d bytes, the size of the vault's largest value", name, base.ErrNotFound, largest)
 	}
 	return record.ID(h.Sum(nil)), err
 }
@@ -153,13 +154,13 @@ func (s search) run(ctx context.Context, finder target.Finder, id record.ID, siz
 	if size >= 0 {
 		encryptedSize = uint64(size) + encryption.Overhead
 	}
-	for h, err := range finder.FindCandidates(ctx, id, encryptedSize) {
+	for h, err := range finder.Find(ctx, id, encryptedSize) {
 		if err != nil {
 			return found, err
 		}
 		if h.Op.Value != id {
 			plain, err := plainID(s.view.ValueOf(h.Seq, h.Number, &h.Op))
-			if unreadable(err) || errors.Is(err, graven.ErrDenied) {
+			if unreadable(err) || errors.Is(err, base.ErrDenied) {
 				uncompared++
 			} else if err != nil {
 				return found, err
@@ -195,7 +196,7 @@ func (s search) run(ctx context.Context, finder target.Finder, id record.ID, siz
 }
 
 // printHit prints where a value was found.
-func (s search) printHit(h *graven.Hit, notes *goneNotes) error {
+func (s search) printHit(h *ledger.Hit, notes *goneNotes) error {
 	op := &h.Op
 	item := map[string]any{"seq": h.Seq, "time": cli.FormatTime(h.Time), "size": op.Size}
 	what, mark, state := "append", " ", ""
@@ -205,10 +206,10 @@ func (s search) printHit(h *graven.Hit, notes *goneNotes) error {
 			what = keyWords(s.out.App, op.Key)
 		}
 		now, err := s.view.Get(op.Key)
-		if err != nil && !errors.Is(err, graven.ErrNotFound) {
+		if err != nil && !errors.Is(err, base.ErrNotFound) {
 			return err
 		}
-		current := err == nil && now.Value == op.Value && op.Space == record.SpaceUser && !whereabouts(s.view.Locate(now)).Gone()
+		current := err == nil && now.Value == op.Value && op.Space == record.SpaceUser && !whereabouts(s.view.LocateEntry(now)).Gone()
 		item["key"], item["n"], item["current"] = what, op.N, current
 		if current {
 			mark, state = "*", "current"

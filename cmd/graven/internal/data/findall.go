@@ -7,9 +7,9 @@ import (
 	"slices"
 	"syscall"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/server/reads"
 	"graven/internal/util/oserr"
 )
@@ -34,7 +34,7 @@ func findInAll(ctx context.Context, a *cli.App, arg string, scan bool) error {
 	id, size, err := valueID(ctx, a, arg, func() (largest uint64, err error) {
 		for _, name := range names {
 			size, err := largestValue(ctx, a, name, scan)
-			if err != nil && !errors.Is(err, graven.ErrDenied) {
+			if err != nil && !errors.Is(err, base.ErrDenied) {
 				return 0, err
 			}
 			largest = max(largest, size)
@@ -58,7 +58,7 @@ func findInAll(ctx context.Context, a *cli.App, arg string, scan bool) error {
 			searched++
 		case ctx.Err() != nil, oserr.Is(err, syscall.EPIPE):
 			return l.End(err)
-		case errors.Is(err, graven.ErrDenied) && a.Conf.Server != "":
+		case errors.Is(err, base.ErrDenied) && a.Conf.Server != "":
 			a.Talk("note: vault %q was not searched: %s", name, cli.OneLine(err.Error()))
 		default:
 			failures = append(failures, fmt.Errorf("vault %q was not searched: %w", name, err))
@@ -71,9 +71,9 @@ func findInAll(ctx context.Context, a *cli.App, arg string, scan bool) error {
 	case len(failures) > 0:
 		return incomplete(a, failures, searched)
 	case searched == 0 && len(names) > 0:
-		return cli.WithHint(fmt.Errorf("%w: you may not search any vault", graven.ErrDenied), "Use a grant with the role audit.")
+		return cli.WithHint(fmt.Errorf("%w: you may not search any vault", base.ErrDenied), "Use a grant with the role audit.")
 	case found == 0:
-		return fmt.Errorf("value %s: %w in any of %s", id, graven.ErrNotFound, cli.CountOf(searched, "vault"))
+		return fmt.Errorf("value %s: %w in any of %s", id, base.ErrNotFound, cli.CountOf(searched, "vault"))
 	}
 	return l.End(nil)
 }
@@ -89,7 +89,7 @@ func incomplete(a *cli.App, failures []error, searched int) error {
 	}
 	err := fmt.Errorf("the result is incomplete, with %s searched: %w", cli.CountOf(searched, "vault"), failures[worst])
 	if cli.Code(err) == cli.ExitNotFound {
-		return &target.AnsweredError{Text: err.Error(), Kind: graven.ErrBusy}
+		return &target.AnsweredError{Text: err.Error(), Kind: base.ErrBusy}
 	}
 	return err
 }

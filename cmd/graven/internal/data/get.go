@@ -11,9 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/util/iox"
 )
 
@@ -58,7 +59,7 @@ func getCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				val, err := w.Value(e)
-				if errors.Is(err, graven.ErrDamaged) {
+				if errors.Is(err, base.ErrDamaged) {
 					return fmt.Errorf("key %s: %w", cli.FormatKey(key), err)
 				}
 				if err != nil {
@@ -100,7 +101,7 @@ func getOp(ctx context.Context, a *cli.App, record, number string, o getOptions)
 		if err != nil {
 			return fmt.Errorf("op %d of record %d: %w", wanted, seq, err)
 		}
-		e := graven.Entry{Key: op.Key, Seq: seq, N: op.N, Live: true, Value: op.Value, Size: op.Size, Type: op.Type}
+		e := ledger.Entry{Key: op.Key, Seq: seq, N: op.N, Live: true, Value: op.Value, Size: op.Size, Type: op.Type}
 		return value(ctx, a, w, e, val, o)
 	})
 }
@@ -174,7 +175,7 @@ func valueKey(ctx context.Context, a *cli.App, v target.Value, out string) error
 
 // value writes a value, or a part, to a file or to standard output. As JSON it is the
 // entry, and the bytes in base64 unless they go to a file.
-func value(ctx context.Context, a *cli.App, w target.View, e graven.Entry, whole target.Value, o getOptions) error {
+func value(ctx context.Context, a *cli.App, w target.View, e ledger.Entry, whole target.Value, o getOptions) error {
 	if o.valueKey {
 		return valueKey(ctx, a, whole, o.out)
 	}

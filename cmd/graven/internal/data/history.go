@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
@@ -67,7 +67,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 }
 
 // printVersion prints one version of a key. The actor and the reason are last, so that the other columns keep their places.
-func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *authors, notes *goneNotes) error {
+func printVersion(l *cli.Listing, w target.View, e ledger.Entry, authors *authors, notes *goneNotes) error {
 	item, r, err := describeWithRecord(w, e)
 	var tx *record.Tx
 	if r != nil {
@@ -98,7 +98,7 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 		if !e.Live {
 			return l.Table.Add(e.Seq, e.N, item.at, nil, nil, "deleted", actorCell(l.App, name), why.words())
 		}
-		hash, state := notes.hashAndState(w, e, notes.add(l.App.Key(e.Key), e.Seq, whereabouts(w.Locate(e))))
+		hash, state := notes.hashAndState(w, e, notes.add(l.App.Key(e.Key), e.Seq, whereabouts(w.LocateEntry(e))))
 		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), hash, state, actorCell(l.App, name), why.words())
 	}
 	if !e.Live {
@@ -122,7 +122,7 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 			fmt.Fprintf(o, "%-8d %-4d %10s  %s  deleted%s\n", item.Seq, item.N, "-", item.when(), who)
 		}, item.Key, item.Seq, item.N, item.Time, name, true)
 	}
-	item.Where = notes.add(item.Key, e.Seq, whereabouts(w.Locate(e)))
+	item.Where = notes.add(item.Key, e.Seq, whereabouts(w.LocateEntry(e)))
 	out := struct {
 		listed
 		Actor  *string     `json:"actor,omitempty"`

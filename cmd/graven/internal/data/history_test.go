@@ -7,8 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 )
 
@@ -22,7 +23,7 @@ func (endlessZeros) Read(p []byte) (int, error) {
 
 func TestFindLimitsItsInput(t *testing.T) {
 	dir, value := filepath.Join(t.TempDir(), "store"), strings.Repeat("v", 100)
-	store, err := local.Create(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,8 +32,8 @@ func TestFindLimitsItsInput(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tx := &graven.Tx{}
-	tx.Put([]byte("k"), graven.Bytes([]byte(value)), graven.PutOptions{})
+	tx := &vault.Tx{}
+	tx.Put([]byte("k"), vault.Bytes([]byte(value)), vault.PutOptions{})
 	if _, err := v.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func TestFindLimitsItsInput(t *testing.T) {
 		if id, err := hashInput(t.Context(), "-", strings.NewReader(value), small, limit); err != nil || id != entry.Value {
 			t.Errorf("after %d bytes: %v, %v", small, id, err)
 		}
-		if _, err := hashInput(t.Context(), "-", endlessZeros{}, small, limit); !errors.Is(err, graven.ErrNotFound) {
+		if _, err := hashInput(t.Context(), "-", endlessZeros{}, small, limit); !errors.Is(err, base.ErrNotFound) {
 			t.Errorf("endless input after %d bytes: %v", small, err)
 		}
 	}

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
@@ -197,10 +197,10 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	case err != nil:
 		return err
 	case r.Damaged > 0:
-		return fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDamaged, cli.CountOf(r.Failed, "file"))
+		return fmt.Errorf("%w: %s could not be imported; see above", base.ErrDamaged, cli.CountOf(r.Failed, "file"))
 	case r.Denied > 0:
 		return cli.WithHint(
-			fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDenied, cli.CountOf(r.Failed, "file")),
+			fmt.Errorf("%w: %s could not be imported; see above", base.ErrDenied, cli.CountOf(r.Failed, "file")),
 			"The other files are not affected. ", advice,
 		)
 	case r.Failed > 0:

@@ -8,10 +8,11 @@ import (
 	"syscall"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/local"
 )
 
@@ -35,7 +36,7 @@ func TestImportRaces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	store, err := local.Create(t.Context(), path("store"), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), path("store"), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +87,7 @@ func TestImportRaces(t *testing.T) {
 		t.Errorf("nothing says that sub/file was left out:\n%s", &talk)
 	}
 	var keys []string
-	for e, err := range v.View().List(graven.Query{}) {
+	for e, err := range v.View().List(ledger.Query{}) {
 		if err != nil {
 			t.Fatal(err)
 		}

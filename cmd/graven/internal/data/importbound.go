@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"sync"
 
-	"graven"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 )
 
@@ -17,7 +17,7 @@ import (
 func (t *treeVault) plan(o *filetree.ImportOptions) error {
 	refusal := askFiling(t.v, "", []byte(o.Prefix), t.filing)
 	// A subject without a class may suit the files under a longer prefix.
-	onlyBound := errors.Is(refusal, graven.ErrInvalid) && t.filing.Class == "" && t.rules.EncryptsUnder(o.Prefix)
+	onlyBound := errors.Is(refusal, base.ErrInvalid) && t.filing.Class == "" && t.rules.EncryptsUnder(o.Prefix)
 	if refusal != nil && !onlyBound {
 		return refusal
 	}

@@ -11,11 +11,13 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -33,11 +35,11 @@ type treeSource struct {
 }
 
 // List leaves out what home records about lanes.
-func (s treeSource) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+func (s treeSource) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	return lanes.ListData(s.View.List, q)
 }
 
-func (s treeSource) WriteValue(w io.Writer, e graven.Entry) error {
+func (s treeSource) WriteValue(w io.Writer, e ledger.Entry) error {
 	val, err := s.Value(e)
 	if err == nil {
 		_, err = val.WriteTo(w)
@@ -70,26 +72,26 @@ type treeVault struct {
 	filing target.Filing
 	rules  filing.Rules
 	// unmarked stands for the objects whose delete markers S3 has removed. It is set only for --delete.
-	unmarked []graven.Entry
+	unmarked []ledger.Entry
 	records  map[uint64]bool // that it has committed
 }
 
-func (t treeVault) Get(key []byte) (graven.Entry, error) { return t.v.View().Get(key) }
+func (t treeVault) Get(key []byte) (ledger.Entry, error) { return t.v.View().Get(key) }
 
 // List leaves out what home records about lanes, so that --delete never removes it.
-func (t treeVault) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	within := slices.DeleteFunc(slices.Clone(t.unmarked), func(e graven.Entry) bool { return !bytes.HasPrefix(e.Key, q.Prefix) })
+func (t treeVault) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	within := slices.DeleteFunc(slices.Clone(t.unmarked), func(e ledger.Entry) bool { return !bytes.HasPrefix(e.Key, q.Prefix) })
 	return withRevived(lanes.ListData(t.v.View().List, q), within)
 }
 
-func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
+func (t treeVault) WriteValue(w io.Writer, e ledger.Entry) error {
 	err := treeSource{t.v.View(), t.v}.WriteValue(w, e)
-	if errors.Is(err, graven.ErrWrittenOff) && e.Type != treemeta.MediaType {
+	if errors.Is(err, retention.ErrWrittenOff) && e.Type != treemeta.MediaType {
 		t.warnLost(e.Key)
 	}
 	if unproven(err) {
 		t.a.Warn("the server calls " + cli.FormatKey(e.Key) + " erased, without a proof")
-		return errors.Join(err, graven.ErrErased)
+		return errors.Join(err, retention.ErrErased)
 	}
 	return err
 }
@@ -99,7 +101,7 @@ func (t treeVault) warnLost(key []byte) {
 }
 
 // ErasedSince takes the time of a version's erasure for that of its write if the caller may not read records.
-func (t treeVault) ErasedSince(key []byte, since time.Time) (erased []graven.Entry) {
+func (t treeVault) ErasedSince(key []byte, since time.Time) (erased []ledger.Entry) {
 	const most = 16 // the file was not touched after any of these versions, so other writers made all but one
 	w, seen := t.v.View(), 0
 	for e, err := range w.History(key) {
@@ -118,7 +120,7 @@ func (t treeVault) ErasedSince(key []byte, since time.Time) (erased []graven.Ent
 		if !e.Live {
 			continue
 		}
-		if where, err := w.Locate(e); err == nil && where.State == retention.Erased && where.By != nil && !where.By.Time.Before(since) {
+		if where, err := w.LocateEntry(e); err == nil && where.State == retention.Erased && where.By != nil && !where.By.Time.Before(since) {
 			erased = append(erased, e)
 		}
 	}
@@ -126,9 +128,9 @@ func (t treeVault) ErasedSince(key []byte, since time.Time) (erased []graven.Ent
 }
 
 // Keeps accepts a server's claims, because the server could as well drop the write that they prevent.
-func (t treeVault) Keeps(e graven.Entry) (bool, error) {
+func (t treeVault) Keeps(e ledger.Entry) (bool, error) {
 	w := t.v.View()
-	switch where, err := w.Locate(e); {
+	switch where, err := w.LocateEntry(e); {
 	case err != nil:
 		return false, err
 	case where.By != nil:
@@ -137,7 +139,7 @@ func (t treeVault) Keeps(e graven.Entry) (bool, error) {
 		}
 		return false, nil
 	case where.Gone(): // a new version would refer to the same block
-		return false, &target.AnsweredError{Text: "its stored value " + fateOf(where), Kind: graven.ErrDamaged}
+		return false, &target.AnsweredError{Text: "its stored value " + fateOf(where), Kind: base.ErrDamaged}
 	}
 	hidden, err := target.IsHidden(w, e)
 	return !hidden, err
@@ -149,7 +151,7 @@ func (t treeVault) Stage(ctx context.Context, key []byte, r io.Reader, progress 
 	}
 	c, err := t.v.StageKey(ctx, r, t.filingOf(key), key)
 	isBound := t.rules.Binding(key).Class != ""
-	if errors.Is(err, graven.ErrDenied) && isBound || isBadSubject(err, key) { // a lane refuses it this early
+	if errors.Is(err, base.ErrDenied) && isBound || isBadSubject(err, key) { // a lane refuses it this early
 		err = &filetree.RefusedError{Err: err}
 	}
 	return c, err
@@ -166,10 +168,10 @@ func (t treeVault) begin(changes ...filetree.Change) (target.Transaction, error)
 	}
 	for _, c := range changes {
 		if c.Value == nil {
-			_, unmarked := slices.BinarySearchFunc(t.unmarked, c.Key, func(e graven.Entry, key []byte) int { return bytes.Compare(e.Key, key) })
-			tx.Delete(c.Key, graven.DeleteOptions{If: c.If, AllowAbsent: unmarked})
+			_, unmarked := slices.BinarySearchFunc(t.unmarked, c.Key, func(e ledger.Entry, key []byte) int { return bytes.Compare(e.Key, key) })
+			tx.Delete(c.Key, vault.DeleteOptions{If: c.If, AllowAbsent: unmarked})
 		} else {
-			tx.Put(c.Key, c.Value, graven.PutOptions{Type: c.Type, If: c.If})
+			tx.Put(c.Key, c.Value, vault.PutOptions{Type: c.Type, If: c.If})
 		}
 	}
 	return tx, nil
@@ -199,8 +201,8 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 func (t treeVault) Committed(seq uint64) bool { return t.records[seq] }
 
 // StateOf accepts a server's claim, as Keeps does.
-func (t treeVault) StateOf(e graven.Entry) retention.State {
-	where, err := t.v.View().Locate(e)
+func (t treeVault) StateOf(e ledger.Entry) retention.State {
+	where, err := t.v.View().LocateEntry(e)
 	if err != nil {
 		return ""
 	}
@@ -221,15 +223,15 @@ func (t treeVault) Admits(ctx context.Context, changes []filetree.Change) error 
 	hasPut := false
 	for _, c := range changes {
 		if c.Value == nil {
-			tx.Delete(c.Key, graven.DeleteOptions{If: never})
+			tx.Delete(c.Key, vault.DeleteOptions{If: never})
 		} else {
-			tx.Put(c.Key, nil, graven.PutOptions{Type: c.Type, If: never})
+			tx.Put(c.Key, nil, vault.PutOptions{Type: c.Type, If: never})
 			hasPut = true
 		}
 	}
 	if _, local := t.v.(target.Stored); local || hasPut {
 		_, _, err = t.v.Admits(tx)
-	} else if _, err = t.v.Commit(ctx, tx); errors.Is(err, graven.ErrConflict) { // Admits asks no server about deletes alone
+	} else if _, err = t.v.Commit(ctx, tx); errors.Is(err, base.ErrConflict) { // Admits asks no server about deletes alone
 		return nil
 	}
 	return refusalOfChange(err, changes)
@@ -248,7 +250,7 @@ func refuseReserved(changes []filetree.Change) error {
 // isBadSubject reports whether an error may mean that a segment of a key cannot be a data subject. The caller may lack the
 // right to read the binding that makes it one.
 func isBadSubject(err error, key []byte) bool {
-	return errors.Is(err, graven.ErrInvalid) && (!utf8.Valid(key) || len(key) > retention.MaxScope)
+	return errors.Is(err, base.ErrInvalid) && (!utf8.Valid(key) || len(key) > retention.MaxScope)
 }
 
 // opNumber begins the message about one op. It would mean nothing beside the name of a file.
@@ -256,9 +258,9 @@ var opNumber = regexp.MustCompile(`^(op \d+|ops\[\d+\]): `)
 
 // refusalOfChange marks an error that one change of a transaction may have caused.
 func refusalOfChange(err error, changes []filetree.Change) error {
-	keyDenied := errors.Is(err, graven.ErrDenied) && isAboutOneOp(err)
+	keyDenied := errors.Is(err, base.ErrDenied) && isAboutOneOp(err)
 	badName := slices.ContainsFunc(changes, func(c filetree.Change) bool { return isBadSubject(err, c.Key) })
-	if keyDenied || badName || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
+	if keyDenied || badName || errors.Is(err, base.ErrConflict) || errors.Is(err, base.ErrLimit) {
 		return &filetree.RefusedError{Err: &target.AnsweredError{Text: opNumber.ReplaceAllString(err.Error(), ""), Kind: err}}
 	}
 	return err
@@ -277,5 +279,5 @@ func (t treeVault) WriteOnce(key []byte) bool {
 	} else {
 		_, err = t.v.Commit(t.ctx, tx)
 	}
-	return errors.Is(err, graven.ErrDenied) && errkind.Has(err, errreason.VaultOp) // a vault denies one op for no other reason
+	return errors.Is(err, base.ErrDenied) && errkind.Has(err, errreason.VaultOp) // a vault denies one op for no other reason
 }

@@ -10,9 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -39,17 +40,17 @@ type listed struct {
 }
 
 // describe is an entry with the time of its record.
-func describe(w target.View, e graven.Entry) (listed, error) {
+func describe(w target.View, e ledger.Entry) (listed, error) {
 	item, _, err := describeWithRecord(w, e)
 	return item, err
 }
 
 // describeWithRecord also returns the entry's record, or nil if the reader may not see it.
-func describeWithRecord(w target.View, e graven.Entry) (listed, *logRecord, error) {
+func describeWithRecord(w target.View, e ledger.Entry) (listed, *logRecord, error) {
 	item := listed{Key: cli.FormatKey(e.Key), Seq: e.Seq, N: e.N, ID: e.Value.String(), Size: e.Size, Type: e.Type}
 	item.Provisional = e.Seq >= lanes.Provisional
 	line, err := w.Record(e.Seq)
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		return item, nil, nil
 	}
 	if err != nil {
@@ -57,7 +58,7 @@ func describeWithRecord(w target.View, e graven.Entry) (listed, *logRecord, erro
 	}
 	f, err := record.ParseFrame(line)
 	if err != nil {
-		return listed{}, nil, fmt.Errorf("record %d: %w: %w", e.Seq, graven.ErrDamaged, err)
+		return listed{}, nil, fmt.Errorf("record %d: %w: %w", e.Seq, base.ErrDamaged, err)
 	}
 	item.Time, item.at = cli.FormatTime(f.Time), f.Time
 	return item, &logRecord{Frame: f, line: line, view: w}, nil
@@ -151,9 +152,9 @@ func listCommand(a *cli.App) *cobra.Command {
 }
 
 // printKey prints one entry of a list. It reads the entry's record only if the output has its time.
-func printKey(l *cli.Listing, w target.View, e graven.Entry, long bool, notes *goneNotes) error {
+func printKey(l *cli.Listing, w target.View, e ledger.Entry, long bool, notes *goneNotes) error {
 	name := l.App.Key(e.Key)
-	where := notes.add(name, e.Seq, whereabouts(w.Locate(e)))
+	where := notes.add(name, e.Seq, whereabouts(w.LocateEntry(e)))
 	notes.addHidden(w, e, where)
 	if !long && l.Table != nil {
 		return l.Table.Add(name, notes.state(where), cli.Spelling(name))

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/sql/changes"
 )
@@ -270,7 +270,7 @@ func readLogRecord(ctx context.Context, w target.View, seq uint64) (*logRecord, 
 	}
 	frame, err := record.ParseFrame(line)
 	if err != nil {
-		return nil, fmt.Errorf("record %d: %w: %w", seq, graven.ErrDamaged, err)
+		return nil, fmt.Errorf("record %d: %w: %w", seq, base.ErrDamaged, err)
 	}
 	return &logRecord{Frame: frame, line: line, view: w}, nil
 }
@@ -289,7 +289,7 @@ func (r *logRecord) transaction() (*record.Tx, error) {
 	}
 	rec, err := r.parse()
 	if err != nil {
-		return nil, fmt.Errorf("record %d: %w: %w", r.Seq, graven.ErrDamaged, err)
+		return nil, fmt.Errorf("record %d: %w: %w", r.Seq, base.ErrDamaged, err)
 	}
 	tx, _ := rec.Body.(*record.Tx)
 	return tx, nil

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql/changes"
 )
@@ -163,7 +163,7 @@ func (f *logFilter) span(w target.View) (first, end uint64, err error) {
 // candidates yields the records from first to last that can pass the filter, in its order. A server could leave some out,
 // so only a local view is asked for them.
 func (f *logFilter) candidates(ctx context.Context, w target.View, first, last uint64) iter.Seq2[uint64, error] {
-	q := graven.RecordQuery{First: first, Last: last, Reverse: !f.ascending}
+	q := ledger.RecordQuery{First: first, Last: last, Reverse: !f.ascending}
 	switch stored, local := w.(target.StoredView); {
 	case !local:
 	case f.actor != nil:

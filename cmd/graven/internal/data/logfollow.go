@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 )
 
@@ -40,7 +40,7 @@ func followStore(ctx context.Context, a *cli.App, f *logFollower) error {
 	if err := target.CompareStore(ctx, a); err != nil {
 		return err
 	}
-	o, err := target.WithKeys(ctx, a, graven.Options{ReadOnly: true})
+	o, err := target.WithKeys(ctx, a, base.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}
@@ -68,14 +68,14 @@ func followServer(ctx context.Context, a *cli.App, f *logFollower) error {
 	if err := f.begin(ctx, w); err != nil || f.done {
 		return err
 	}
-	for line, err := range r.Client.Follow(ctx, f.next) { // it resumes a broken stream by itself
+	for rec, err := range r.Client.Follow(ctx, f.next) { // it resumes a broken stream by itself
 		if err != nil {
 			if ctx.Err() == nil {
 				a.Talk("note: stopped before record %d; to resume there, use --since %[1]d", f.next)
 			}
 			return target.Answered(err)
 		}
-		if err := f.step(ctx, r.ViewWithLine(f.next, line)); err != nil || f.done {
+		if err := f.step(ctx, r.ViewWithLine(f.next, rec.Line)); err != nil || f.done {
 			return err
 		}
 	}

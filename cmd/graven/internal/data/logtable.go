@@ -3,9 +3,9 @@ package data
 import (
 	"fmt"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/sql/changes"
 	"graven/internal/sql/proven"
@@ -22,7 +22,7 @@ func findTable(w target.View, text string) (string, error) {
 		return name, err
 	}
 	return "", cli.WithHint(
-		fmt.Errorf("--table: %w: the vault has never had a table named %s", graven.ErrNotFound, proven.Quote(name)),
+		fmt.Errorf("--table: %w: the vault has never had a table named %s", base.ErrNotFound, proven.Quote(name)),
 		"Check the name and --vault. A view has no changes of its own. See the changes to all tables with: ", notice.Run("graven log --kind tx"),
 	)
 }

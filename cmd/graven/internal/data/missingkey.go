@@ -8,9 +8,10 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 	"graven/internal/server/reads"
 )
@@ -31,7 +32,7 @@ type missingKey struct {
 // searchVault looks for the cause of err in the key's own vault. w is the view that lacks the key.
 func (m *missingKey) searchVault(v target.Ledger, w target.View, err error) {
 	isWatched := m.a.ForPerson() || !m.a.JSON() && cli.ReachesTerminal(m.a.Err) // a value is often redirected
-	if m.wantsHint = isWatched && errors.Is(err, graven.ErrNotFound); !m.wantsHint {
+	if m.wantsHint = isWatched && errors.Is(err, base.ErrNotFound); !m.wantsHint {
 		return
 	}
 	if hasVersions(v.View(), m.key) {
@@ -79,7 +80,7 @@ func (m *missingKey) otherVault(ctx context.Context) (found string) {
 	if target.Served(m.a) {
 		return ""
 	}
-	_ = target.WithStore(ctx, m.a, true, func(s *graven.Store) error { // a failure costs only the hint
+	_ = target.WithStore(ctx, m.a, true, func(s *store.Store) error { // a failure costs only the hint
 		names, err := s.Vaults(ctx)
 		names = slices.DeleteFunc(names, func(name string) bool {
 			_, isReadLedger := reads.Of(name)

@@ -7,15 +7,16 @@ import (
 	"errors"
 	"iter"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 )
 
 // currentVersion returns a key's newest version, or the earlier one that S3 has made current again.
-func currentVersion(a *cli.App, w target.View, key []byte) (graven.Entry, error) {
+func currentVersion(a *cli.App, w target.View, key []byte) (ledger.Entry, error) {
 	newest, absent := w.Get(key)
-	if absent != nil && !errors.Is(absent, graven.ErrNotFound) {
+	if absent != nil && !errors.Is(absent, base.ErrNotFound) {
 		return newest, absent
 	}
 	var revived *target.Revived
@@ -24,11 +25,11 @@ func currentVersion(a *cli.App, w target.View, key []byte) (graven.Entry, error)
 		revived, err = hidden.Revived(w, key)
 	}
 	switch {
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		a.Talk("warning: the newest version of %s was deleted through S3, so an earlier one may be current; "+
 			"to get that, use S3 or a grant that may read the entire vault", a.Key(key))
 	case err != nil:
-		return graven.Entry{}, err
+		return ledger.Entry{}, err
 	case revived != nil:
 		noteRevived(a, revived)
 		return revived.Entry, nil
@@ -43,8 +44,8 @@ func noteRevived(a *cli.App, r *target.Revived) {
 }
 
 // noteDeleted names a version that record by has hidden, unless by is 0 or wrote it. For a pruned version, the read says more.
-func noteDeleted(a *cli.App, w target.View, e graven.Entry, by uint64) {
-	if by != 0 && by != e.Seq && !whereabouts(w.Locate(e)).Gone() {
+func noteDeleted(a *cli.App, w target.View, e ledger.Entry, by uint64) {
+	if by != 0 && by != e.Seq && !whereabouts(w.LocateEntry(e)).Gone() {
 		a.Talk("note %s: record %d deleted this version through S3; the ledger keeps it, so export and get still return it", a.Key(e.Key), by)
 	}
 }
@@ -54,7 +55,7 @@ func (s *datedSource) followS3(prefix []byte) (err error) {
 	if s.hidden, err = target.HiddenVersions(s.View); err == nil {
 		s.revived, err = s.hidden.AllRevived(s.View, prefix)
 	}
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		s.hiddenErr = err
 		return nil
 	}
@@ -71,15 +72,15 @@ func (t *treeVault) findUnmarked(prefix []byte) error {
 	}
 	for _, r := range s.revived {
 		if r.Marker != 0 {
-			t.unmarked = append(t.unmarked, graven.Entry{Key: r.Key, Seq: r.Marker, Live: true})
+			t.unmarked = append(t.unmarked, ledger.Entry{Key: r.Key, Seq: r.Marker, Live: true})
 		}
 	}
 	return err
 }
 
 // withRevived merges revived versions into an ascending list, in which they replace those of the same keys.
-func withRevived(list iter.Seq2[graven.Entry, error], revived []graven.Entry) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func withRevived(list iter.Seq2[ledger.Entry, error], revived []ledger.Entry) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		rest := revived
 		for e, err := range list {
 			if err != nil {
@@ -114,7 +115,7 @@ func noteHidden(a *cli.App, from datedSource, prefix []byte) error {
 			noteRevived(a, r)
 		}
 	}
-	for e, err := range from.List(graven.Query{Prefix: prefix}) {
+	for e, err := range from.List(ledger.Query{Prefix: prefix}) {
 		if err != nil {
 			return err
 		}
@@ -125,7 +126,7 @@ func noteHidden(a *cli.App, from datedSource, prefix []byte) error {
 
 // adviseOnRevived completes the error of a delete that has found its key absent, if S3 has made an object of it current again.
 func adviseOnRevived(a *cli.App, v target.Ledger, key []byte, result error) error {
-	if !errors.Is(result, graven.ErrNotFound) {
+	if !errors.Is(result, base.ErrNotFound) {
 		return result
 	}
 	if _, err := currentVersion(a, v.View(), key); err == nil {

@@ -3,9 +3,9 @@ package data
 import (
 	"errors"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/spelling"
 )
@@ -27,7 +27,7 @@ func twinWarning(a *cli.App, v target.Ledger, key []byte) notice.Notice {
 		return notice.Notice{}
 	}
 	w := v.View()
-	if _, err := w.Get(key); !errors.Is(err, graven.ErrNotFound) {
+	if _, err := w.Get(key); !errors.Is(err, base.ErrNotFound) {
 		return notice.Notice{}
 	}
 	other := otherSpelling(w, key)

@@ -10,10 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/maintenance/filing"
 )
@@ -67,7 +68,7 @@ func (o outlook) describe(p protection) string {
 }
 
 // miss returns the refusal of a key that gets less than the binding b gives, or "". b may be the zero value.
-func (o outlook) miss(key []byte, b graven.Bound) string {
+func (o outlook) miss(key []byte, b ledger.Bound) string {
 	if !b.Encrypted || b.Scope.Value == "" || o.asked.Class != "" {
 		return ""
 	}
@@ -138,7 +139,7 @@ func (t *treeVault) announce(tree *filetree.Tree, dir string, options filetree.I
 		t.a.Talk("protection of %s: %s", cli.CountOf(counts[p], "file"), cli.OneLine(o.describe(p)))
 	}
 	if len(misses) > 0 {
-		return errreason.NeedsClass.Errorf("%w: nothing was stored: %s", graven.ErrDenied, strings.Join(slices.Sorted(maps.Values(misses)), "; "))
+		return errreason.NeedsClass.Errorf("%w: nothing was stored: %s", base.ErrDenied, strings.Join(slices.Sorted(maps.Values(misses)), "; "))
 	}
 	return nil
 }

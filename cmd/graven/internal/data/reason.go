@@ -5,11 +5,12 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 )
 
 // shownReason says why a transaction was written. It is the zero value if the transaction has no reason.
@@ -42,7 +43,7 @@ func (r *logRecord) reason(a *cli.App) (why shownReason) {
 		return why
 	}
 	report := func(err error) {
-		if err != nil && !unreadable(err) && !errors.Is(err, graven.ErrDenied) {
+		if err != nil && !unreadable(err) && !errors.Is(err, base.ErrDenied) {
 			a.Warn("cannot look up the reason of a write: " + err.Error())
 		}
 	}
@@ -54,9 +55,9 @@ func (r *logRecord) reason(a *cli.App) (why shownReason) {
 			continue
 		}
 		switch text, err := r.reasonText(i); {
-		case errors.Is(err, graven.ErrWrittenOff):
+		case errors.Is(err, retention.ErrWrittenOff):
 			why.Missing = "lost"
-		case errors.Is(err, graven.ErrErased):
+		case errors.Is(err, retention.ErrErased):
 			why.Missing = "erased"
 		case err != nil:
 			why.Missing = "unreadable"
@@ -72,7 +73,7 @@ func (r *logRecord) reason(a *cli.App) (why shownReason) {
 func (r *logRecord) reasonText(number int) (string, error) {
 	op := &r.ops[number]
 	if op.Size > record.MaxReason+encryption.Overhead { // any writer can append a value of this type
-		return "", &graven.LimitError{Field: "reason", Value: op.Size, Limit: record.MaxReason}
+		return "", &base.LimitError{Field: "reason", Value: op.Size, Limit: record.MaxReason}
 	}
 	var text strings.Builder
 	v, err := r.view.ValueOf(r.Seq, number, op)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/sql/changes"
 	"graven/internal/sql/proven"
@@ -31,7 +31,7 @@ func (t *tableReader) use(w target.View) *tableReader {
 // tolerate turns an error that only prevents decoding into a warning, so that the log itself can still
 // be read in a damaged vault or with limited access.
 func (t *tableReader) tolerate(err error) error {
-	if !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrDenied) {
+	if !errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrDenied) {
 		return err
 	}
 	if !t.warned {

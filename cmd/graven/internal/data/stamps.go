@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
@@ -90,7 +90,7 @@ func stampValue(w target.View, seq uint64, number int, op *record.Op) (string, e
 	if err == nil {
 		_, err = v.WriteTo(&text)
 	}
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		return "", nil
 	}
 	var held struct {

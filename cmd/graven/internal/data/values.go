@@ -6,15 +6,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
 // commit commits a transaction and prints its receipt. An interrupt does not
 // reach into a transaction that is under way. did is as for [cli.App.Receipt].
-func commit(ctx context.Context, a *cli.App, v target.Ledger, tx target.Transaction, did func(*graven.Receipt) string) error {
+func commit(ctx context.Context, a *cli.App, v target.Ledger, tx target.Transaction, did func(*vault.Receipt) string) error {
 	r, err := v.Commit(context.WithoutCancel(ctx), tx)
 	if err != nil {
 		return err
@@ -83,7 +84,7 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 			return err
 		}
 		add(tx, c)
-		did := func(r *graven.Receipt) string {
+		did := func(r *vault.Receipt) string {
 			if key == nil {
 				return "stored a value without a key"
 			}
@@ -158,7 +159,7 @@ func putCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return stage(cmd.Context(), a, argv, 1, id, key, filing, func(tx target.Transaction, c target.Content) {
-				tx.Put(key, c, graven.PutOptions{Type: media, If: cond})
+				tx.Put(key, c, vault.PutOptions{Type: media, If: cond})
 			})
 		},
 	}
@@ -211,7 +212,7 @@ func deleteCommand(a *cli.App) *cobra.Command {
 			}
 			return target.WithKeyValues(cmd.Context(), a, false, func(v target.Ledger) error {
 				if ifExists && id == "" && cond == nil {
-					if _, err := currentVersion(a, v.View(), key); errors.Is(err, graven.ErrNotFound) {
+					if _, err := currentVersion(a, v.View(), key); errors.Is(err, base.ErrNotFound) {
 						a.Talk("%s is absent: nothing to delete", a.Key(key))
 						return nil
 					}
@@ -220,8 +221,8 @@ func deleteCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				tx.Delete(key, graven.DeleteOptions{AllowAbsent: ifExists, If: cond})
-				return adviseOnRevived(a, v, key, commit(cmd.Context(), a, v, tx, func(*graven.Receipt) string {
+				tx.Delete(key, vault.DeleteOptions{AllowAbsent: ifExists, If: cond})
+				return adviseOnRevived(a, v, key, commit(cmd.Context(), a, v, tx, func(*vault.Receipt) string {
 					return "marked " + keyWords(a, key) + " as deleted; its history is kept"
 				}))
 			})

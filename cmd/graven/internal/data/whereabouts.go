@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 )
 
@@ -68,7 +68,7 @@ func (g *goneNotes) state(where *retention.Whereabouts) string {
 
 // hashAndState is state for a table with sizes, which also marks what is encrypted. Such a version gets no hash,
 // because that of its ciphertext matches no file of the user's.
-func (g *goneNotes) hashAndState(w target.View, e graven.Entry, where *retention.Whereabouts) (hash, state string) {
+func (g *goneNotes) hashAndState(w target.View, e ledger.Entry, where *retention.Whereabouts) (hash, state string) {
 	encrypted, err := g.ciphertexts.Has(w, e)
 	switch {
 	case err != nil: // the version is still listed
@@ -85,7 +85,7 @@ func (g *goneNotes) hashAndState(w target.View, e graven.Entry, where *retention
 }
 
 // addHidden follows the note of a key's newest version, if S3 has deleted that.
-func (g *goneNotes) addHidden(w target.View, e graven.Entry, where *retention.Whereabouts) {
+func (g *goneNotes) addHidden(w target.View, e ledger.Entry, where *retention.Whereabouts) {
 	if where == nil || !where.Gone() || g.a.JSON() || g.gone > maxGoneNotes {
 		return
 	}

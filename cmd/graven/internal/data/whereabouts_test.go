@@ -15,11 +15,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
 )
@@ -96,7 +99,7 @@ func bothWays(t *testing.T, f *retentiontest.Fixture, test func(shell)) {
 	})
 	t.Run("server", func(t *testing.T) {
 		s := shell{T: t}
-		store, err := local.Open(t.Context(), s.folder(files), graven.Options{})
+		store, err := local.Open(t.Context(), s.folder(files), base.Options{})
 		s.must(err)
 		defer store.Close()
 		handler, err := server.New(store, server.Options{Token: server.NewToken()})
@@ -111,15 +114,15 @@ func bothWays(t *testing.T, f *retentiontest.Fixture, test func(shell)) {
 
 func TestErasedVersionDoesNotLookPresent(t *testing.T) {
 	t.Parallel()
-	f, content := retentiontest.New(t, graven.Options{}), []byte("evidence")
+	f, content := retentiontest.New(t, base.Options{}), []byte("evidence")
 	f.Class("old", "1d", retention.Governance, false)
 	f.Put("a", content, "", "") // the same bytes stay in another class
 	seq := f.Put("b", content, "old", "")
 	class := retention.Class{Name: "old", Keep: retention.Period{Seconds: 86400}, Mode: retention.Governance, Closed: true}
-	_, err := f.Vault.Retention().SetClass(t.Context(), class, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).SetClass(t.Context(), class, retentiontest.By)
 	f.Must(err)
 	f.Clock.Pass(48 * time.Hour)
-	r, err := f.Vault.Retention().Dispose(t.Context(), retention.DisposeRequest{})
+	r, err := disposal.RetentionOf(f.Vault).Dispose(t.Context(), retention.DisposeRequest{})
 	f.Must(err)
 	bothWays(t, f, func(s shell) {
 		note, id := fmt.Sprintf("the value of record %d was erased by record %d", seq, r.Disposed[0].Seq), record.IDOf(content).String()
@@ -131,7 +134,7 @@ func TestErasedVersionDoesNotLookPresent(t *testing.T) {
 		}
 		s.lists(",erased", "list")
 		s.lists(",erased", "find", id)
-		if _, _, err := s.try("get", "--record", fmt.Sprint(seq)); !errors.Is(err, graven.ErrErased) {
+		if _, _, err := s.try("get", "--record", fmt.Sprint(seq)); !errors.Is(err, retention.ErrErased) {
 			s.Errorf("reading the op gives %v", err)
 		}
 		dir := s.folder(map[string][]byte{"a": content, "b": content})
@@ -143,7 +146,7 @@ func TestErasedVersionDoesNotLookPresent(t *testing.T) {
 
 func TestMissingVersionIsDamage(t *testing.T) {
 	t.Parallel()
-	f, content := retentiontest.New(t, graven.Options{}), bytes.Repeat([]byte("missing"), 40<<10)
+	f, content := retentiontest.New(t, base.Options{}), bytes.Repeat([]byte("missing"), 40<<10)
 	f.Put("a", content, "", "")
 	_, err := f.Vault.Snapshot(t.Context()) // so the store opens without the block
 	f.Must(err)
@@ -151,7 +154,7 @@ func TestMissingVersionIsDamage(t *testing.T) {
 		s.says("is missing", "history", "a")
 		s.lists("missing", "list")
 		for _, args := range [][]string{{"import", s.folder(map[string][]byte{"a": content}), "--dry-run"}, {"get", "a"}} {
-			if _, talk, err := s.try(args...); !errors.Is(err, graven.ErrDamaged) {
+			if _, talk, err := s.try(args...); !errors.Is(err, base.ErrDamaged) {
 				s.Errorf("%s gives %v and:\n%s", args[0], err, talk)
 			}
 		}
@@ -160,28 +163,28 @@ func TestMissingVersionIsDamage(t *testing.T) {
 
 func TestObjectsThatAreCurrentAgain(t *testing.T) {
 	t.Parallel()
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	// A key spells its versions: v is a value and m a delete marker. Those in upper case are deleted through S3.
 	// Each has the number of the version that get gives.
 	long := strings.Repeat("x", 801) // the names of its versions have only its hash
 	want := map[string]string{"1vV": "1", "2vM": "1", "3vvMV": "2", "4vVv": "3", "5V": "1", "6vmM": "", "7VM": "", "8vM": "1", long + "vM": "1"}
-	commit := func(tx *graven.Tx) {
+	commit := func(tx *vault.Tx) {
 		_, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
 	}
-	hide := &graven.Tx{}
+	hide := &vault.Tx{}
 	hide.In(record.SpaceHidden)
 	for key := range want {
 		for i, kind := range strings.TrimLeft(key[1:], "x") {
 			if kind == 'v' || kind == 'V' {
 				f.Put(key, fmt.Append(nil, i+1), "", "")
 			} else {
-				tx := &graven.Tx{}
-				tx.Delete([]byte(key), graven.DeleteOptions{AllowAbsent: true})
+				tx := &vault.Tx{}
+				tx.Delete([]byte(key), vault.DeleteOptions{AllowAbsent: true})
 				commit(tx)
 			}
 			if kind < 'a' {
-				hide.Put([]byte(retention.VersionScope([]byte(key), uint64(i+1)).Value), graven.Bytes(nil), graven.PutOptions{})
+				hide.Put([]byte(retention.VersionScope([]byte(key), uint64(i+1)).Value), vault.Bytes(nil), vault.PutOptions{})
 			}
 		}
 	}
@@ -197,7 +200,7 @@ func TestObjectsThatAreCurrentAgain(t *testing.T) {
 			name := strings.TrimPrefix(key, long)
 			out, _, err := s.try("get", key)
 			file, _ := os.ReadFile(filepath.Join(dir, name))
-			if out != version || string(file) != version || errors.Is(err, graven.ErrNotFound) != (version == "") {
+			if out != version || string(file) != version || errors.Is(err, base.ErrNotFound) != (version == "") {
 				s.Errorf("%s: expected %q, but get gives %q and %v, and export %q", name, version, out, err, file)
 			}
 		}
@@ -207,7 +210,7 @@ func TestObjectsThatAreCurrentAgain(t *testing.T) {
 		s.says("deleted this version through S3", "get", "5V")
 		s.says("imported 1 file, 0 unchanged", "import", s.folder(map[string][]byte{"1vV": []byte("2")}))
 		s.says("imported 1 file", "import", s.folder(map[string][]byte{"8vM": nil}), "--delete")
-		if out, _, err := s.try("get", "2vM"); !errors.Is(err, graven.ErrNotFound) {
+		if out, _, err := s.try("get", "2vM"); !errors.Is(err, base.ErrNotFound) {
 			s.Errorf("after an import with --delete, get gives %q and %v", out, err)
 		}
 	})
@@ -215,16 +218,16 @@ func TestObjectsThatAreCurrentAgain(t *testing.T) {
 
 func TestAStandInIsAnOrdinaryValue(t *testing.T) {
 	t.Parallel()
-	f := retentiontest.New(t, graven.Options{})
+	f := retentiontest.New(t, base.Options{})
 	f.Put("k", []byte("first"), "", "")
 	f.Put("k", []byte("withdrawn"), "", "")
 	for _, n := range []uint64{2, 3} {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		if n == 3 {
-			tx.Put([]byte("k"), graven.Bytes([]byte("first")), graven.PutOptions{})
+			tx.Put([]byte("k"), vault.Bytes([]byte("first")), vault.PutOptions{})
 		}
 		tx.In(record.SpaceHidden)
-		tx.Put([]byte(retention.VersionScope([]byte("k"), n).Value), graven.Bytes(nil), graven.PutOptions{})
+		tx.Put([]byte(retention.VersionScope([]byte("k"), n).Value), vault.Bytes(nil), vault.PutOptions{})
 		_, err := f.Vault.Commit(t.Context(), tx)
 		f.Must(err)
 	}

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/util/filelock"
 	"graven/internal/util/private"
@@ -123,7 +123,7 @@ func openCursor(ctx context.Context, s *sink, file, name string) (_ *cursorFile,
 		}
 	}()
 	if err := filelock.Try(c.lock, filelock.Exclusive); err != nil {
-		return nil, fmt.Errorf("%w: another command follows %s into this stream: %v", graven.ErrBusy, file, err)
+		return nil, fmt.Errorf("%w: another command follows %s into this stream: %v", base.ErrBusy, file, err)
 	}
 	text, err := os.ReadFile(c.name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -143,7 +143,7 @@ func openCursor(ctx context.Context, s *sink, file, name string) (_ *cursorFile,
 		return nil, cli.WithHint(cli.Usage("the cursor %s belongs to another log, stream or file: %s", c.name, cli.OneLine(c.Origin+" "+c.Of)),
 			"Give each its own --cursor. A new cursor adds the file from its start.")
 	case c.Seq >= s.ledger.View().Size() || hash != "" && c.Record != "" && hash != c.Record:
-		return nil, cli.WithHint(fmt.Errorf("%w: events of %s were stored in record %d, which the log no longer has", graven.ErrLost, file, c.Seq), again)
+		return nil, cli.WithHint(fmt.Errorf("%w: events of %s were stored in record %d, which the log no longer has", base.ErrLost, file, c.Seq), again)
 	}
 	c.Origin = s.ledger.Origin()
 	return c, nil

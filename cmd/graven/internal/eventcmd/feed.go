@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventlog"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/record/events"
@@ -84,7 +84,7 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 		return err
 	}
 	if w.Seq() < f.reached.record {
-		return cli.WithHint(fmt.Errorf("--after %d: %w: the newest record is %d", f.spell(f.reached.record), graven.ErrFuture, w.Seq()),
+		return cli.WithHint(fmt.Errorf("--after %d: %w: the newest record is %d", f.spell(f.reached.record), base.ErrFuture, w.Seq()),
 			"The position belongs to another vault, or this copy lacks records.")
 	}
 	from, err := f.source(w)
@@ -252,7 +252,7 @@ func (f *feed) eachView(ctx context.Context, step func(target.View) error) error
 	if err := target.CompareStore(ctx, a); err != nil {
 		return err
 	}
-	o, err := target.WithKeys(ctx, a, graven.Options{ReadOnly: true})
+	o, err := target.WithKeys(ctx, a, base.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -64,7 +64,7 @@ func (f *follower) passOver(name, why string) {
 	f.noteGap("skipped %s, %s; unless it is another program's log, its lines are MISSING from the stream", name, why)
 	if c := f.cursor; !slices.Contains(c.Skipped, name) && !slices.Contains(f.doubted, name) {
 		f.doubted = append(f.doubted, name)
-		f.stop = cli.WithHint(fmt.Errorf("%w: cannot tell whether %s belongs to the log %s", graven.ErrInvalid, name, f.path),
+		f.stop = cli.WithHint(fmt.Errorf("%w: cannot tell whether %s belongs to the log %s", base.ErrInvalid, name, f.path),
 			notice.Sprintf("If it does, add it with: %s. Then start this command again; it skips that file.", notice.Run("graven events add %s %s", f.stream.Name, name)))
 	}
 }
@@ -107,7 +107,7 @@ func (f *follower) refuseRenamed(files *fileSet) error {
 		continues := !isListed && l.recognise([]*knownFile{new(*k)}) == nil && l.known != nil
 		_ = l.Close() // nothing was written to it
 		if continues {
-			return cli.WithHint(fmt.Errorf("%w: %s was rotated to %s, and that name is not read", graven.ErrInvalid, f.path, name), f.renameAdvice())
+			return cli.WithHint(fmt.Errorf("%w: %s was rotated to %s, and that name is not read", base.ErrInvalid, f.path, name), f.renameAdvice())
 		}
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -266,5 +266,5 @@ func (l *logFile) undecodable(err error) bool {
 	if errors.Is(err, events.ErrSeveralSubjects) {
 		return false
 	}
-	return l.compressed && (errors.Is(err, graven.ErrInvalid) || errors.Is(err, io.ErrUnexpectedEOF))
+	return l.compressed && (errors.Is(err, base.ErrInvalid) || errors.Is(err, io.ErrUnexpectedEOF))
 }

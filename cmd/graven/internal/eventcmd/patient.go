@@ -7,12 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 )
 
 // longestReadPause bounds how long a feed takes to notice that its server is back.
@@ -28,7 +29,7 @@ type patience struct {
 }
 
 func isOutage(err error) bool {
-	return errors.Is(err, graven.ErrBusy) || errors.Is(err, graven.ErrUnknown) || errors.Is(err, graven.ErrPoisoned)
+	return errors.Is(err, base.ErrBusy) || errors.Is(err, base.ErrUnknown) || errors.Is(err, base.ErrPoisoned)
 }
 
 // do calls read until it succeeds or fails for good. An answer that fails verification is never asked for again.
@@ -94,7 +95,7 @@ func (s patientSource) Read(ctx context.Context, list []*proof.Present) iter.Seq
 		rest := list
 		err := s.patience.do(ctx, func() error {
 			for value, err := range s.from.Read(ctx, rest) {
-				if err != nil && !errors.Is(err, graven.ErrErased) {
+				if err != nil && !errors.Is(err, retention.ErrErased) {
 					return err
 				}
 				rest = rest[1:]

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 )
 
 // perEpoch is what each adoption adds to a position. Positions stay numbers, which scripts compare and a float64 holds exactly.
@@ -36,7 +36,7 @@ func (f *feed) enter(ctx context.Context, w target.View) error {
 
 func (f *feed) checkPosition(w target.View, now uint64) error {
 	record := f.reached.record
-	lost := fmt.Errorf("--after %d: %w: the vault was restored, and the position may skip events", f.spell(record), graven.ErrLost)
+	lost := fmt.Errorf("--after %d: %w: the vault was restored, and the position may skip events", f.spell(record), base.ErrLost)
 	if f.epoch > now {
 		return cli.WithHint(lost, "This copy is older than the position, or of another vault. Begin again with --after 0.")
 	}

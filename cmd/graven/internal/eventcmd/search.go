@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventlog"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/notice"
@@ -171,7 +171,7 @@ var listAdvice = notice.Of("Run ", notice.Run("graven events list"), " to see th
 
 // noEvents refuses a stream without events, whose name is most likely mistyped.
 func (r *searcher) noEvents() error {
-	return cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, graven.ErrNotFound), listAdvice)
+	return cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, base.ErrNotFound), listAdvice)
 }
 
 // once searches the newest position. Unless prove is nil, it is called with that position before anything is printed.

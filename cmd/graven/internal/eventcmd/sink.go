@@ -8,9 +8,11 @@ import (
 	"io"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
@@ -107,14 +109,14 @@ func (s *sink) commit(ctx context.Context, l *lot, id string) error {
 	}
 	for pause, stale := firstPause, 0; ; {
 		err := s.try(ctx, l, id, s.stream.Class)
-		if errors.Is(err, graven.ErrConflict) && stale < 3 || errors.Is(err, graven.ErrDenied) && stale == 0 { // the settings or the class may have changed
+		if errors.Is(err, base.ErrConflict) && stale < 3 || errors.Is(err, base.ErrDenied) && stale == 0 { // the settings or the class may have changed
 			var now *events.Stream
-			if now, _ = target.OpenStream(ctx, s.app, s.ledger, s.stream.Name, nil); now != nil && (*now != *s.stream || errors.Is(err, graven.ErrConflict)) {
+			if now, _ = target.OpenStream(ctx, s.app, s.ledger, s.stream.Name, nil); now != nil && (*now != *s.stream || errors.Is(err, base.ErrConflict)) {
 				s.stream, stale = now, stale+1
 				continue
 			}
 		}
-		if errors.Is(err, graven.ErrDenied) && s.stream.Class != "" { // some hours may be bound to another class
+		if errors.Is(err, base.ErrDenied) && s.stream.Class != "" { // some hours may be bound to another class
 			err = s.try(ctx, l, id, "")
 		}
 		if err == nil {
@@ -127,12 +129,15 @@ func (s *sink) commit(ctx context.Context, l *lot, id string) error {
 }
 
 func (s *sink) isTemporary(err error) bool {
-	if errors.Is(err, graven.ErrFull) || errors.Is(err, graven.ErrBusy) {
+	if unconfirmed, is := errors.AsType[*client.UnconfirmedError](err); is {
+		err = unconfirmed.Err // it always matches ErrUnknown, even if the receipt was false
+	}
+	if errors.Is(err, base.ErrFull) || errors.Is(err, base.ErrBusy) {
 		return true
 	}
 	// Only a server's vault can be repaired or opened again while this command runs.
-	return target.Served(s.app) && (errors.Is(err, graven.ErrUnknown) || errors.Is(err, graven.ErrPoisoned) || errors.Is(err, graven.ErrReadOnly) ||
-		errors.Is(err, retention.ErrClock) || errors.Is(err, graven.ErrNoKey))
+	return target.Served(s.app) && (errors.Is(err, base.ErrUnknown) || errors.Is(err, base.ErrPoisoned) || errors.Is(err, base.ErrReadOnly) ||
+		errors.Is(err, retention.ErrClock) || errors.Is(err, retention.ErrNoKey))
 }
 
 // try commits once. A named class puts the batches into blocks that expire together.
@@ -164,11 +169,11 @@ func (s *sink) try(ctx context.Context, l *lot, id, class string) error {
 		if b.Subject != "" {
 			content = s.ledger.Encrypted(content, target.Filing{DataSubject: b.Subject})
 		}
-		tx.Put(b.Key, content, graven.PutOptions{Type: b.Type})
+		tx.Put(b.Key, content, vault.PutOptions{Type: b.Type})
 	}
 	receipt, err := s.ledger.Commit(ctx, tx)
-	if used, is := errors.AsType[*graven.ConflictError](err); is && used.ID == id { // its keys differ from those of the first attempt
-		receipt, err = &graven.Receipt{Seq: used.Seq}, nil
+	if used, is := errors.AsType[*base.ConflictError](err); is && used.ID == id { // its keys differ from those of the first attempt
+		receipt, err = &vault.Receipt{Seq: used.Seq}, nil
 	}
 	if err != nil {
 		return err
@@ -215,7 +220,7 @@ func (s *sink) report(failed error) error {
 		if s.total.Events > 0 {
 			s.app.Talk("note: stored the first %s, up to record %d", cli.CountOf(s.total.Events, "event"), s.seq)
 		}
-		if errors.Is(failed, graven.ErrDenied) && errors.Is(failed, errreason.NeedsSubject) {
+		if errors.Is(failed, base.ErrDenied) && errors.Is(failed, errreason.NeedsSubject) {
 			refusal := &unattributedError{failed, s.stream.Name}
 			return cli.WithHint(refusal, refusal.Advice()) // a server's refusal has a hint about grants
 		}

@@ -10,9 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/events/eventfiling"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/events"
@@ -111,7 +112,7 @@ func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream,
 		if asked.SubjectField != "" {
 			create = notice.Of(create, " --encrypt")
 		}
-		return nil, cli.WithHint(fmt.Errorf("class %q: %w", asked.Class, graven.ErrNotFound), create)
+		return nil, cli.WithHint(fmt.Errorf("class %q: %w", asked.Class, base.ErrNotFound), create)
 	}
 	s, err := target.OpenStream(ctx, a, v, asked.Name, nil)
 	if err != nil {
@@ -148,7 +149,7 @@ func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream,
 
 // hasEvents reports whether a stream is known to have a batch.
 func hasEvents(v target.Ledger, name string) bool {
-	for _, err := range v.View().List(graven.Query{Prefix: []byte(events.KeyPrefix(name))}) {
+	for _, err := range v.View().List(ledger.Query{Prefix: []byte(events.KeyPrefix(name))}) {
 		return err == nil
 	}
 	return false
@@ -157,7 +158,7 @@ func hasEvents(v target.Ledger, name string) bool {
 func bind(ctx context.Context, a *cli.App, v target.Ledger, s *events.Stream) error {
 	binder, can := v.Retention().(retention.Binder)
 	if !can {
-		return fmt.Errorf("%w: bindings on this target", graven.ErrUnsupported)
+		return fmt.Errorf("%w: bindings on this target", base.ErrUnsupported)
 	}
 	by, err := target.Author(a, v, "")
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"math"
 	"os"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/notice"
@@ -63,7 +63,7 @@ func survey(ctx context.Context, stream *events.Stream, plain io.Reader) (*event
 		return nil, refused
 	}
 	if err := s.Check(); err != nil {
-		return nil, cli.WithHint(fmt.Errorf("%w: %w", graven.ErrInvalid, err),
+		return nil, cli.WithHint(fmt.Errorf("%w: %w", base.ErrInvalid, err),
 			`Nothing was stored. If no setting fits, send the file through a pipe, as in "cat FILE | `, notice.Run("graven events add STREAM -"), `". `+
 				"Its events then match every date that they may have.")
 	}
@@ -113,5 +113,5 @@ func checkEncoding(line []byte, number int) error {
 	if order, err := textfile.UTF16Order(line); order == nil && err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: event %d is in UTF-16 or UTF-32, unlike the start of the input; convert that part to UTF-8", graven.ErrInvalid, number)
+	return fmt.Errorf("%w: event %d is in UTF-16 or UTF-32, unlike the start of the input; convert that part to UTF-8", base.ErrInvalid, number)
 }

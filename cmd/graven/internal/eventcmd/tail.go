@@ -14,8 +14,8 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record/events"
@@ -222,7 +222,7 @@ func checkPlain(name string, head []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: %w: it is UTF-16, compressed or binary, and --follow reads only plain lines; add it without --follow", name, graven.ErrInvalid)
+	return fmt.Errorf("%s: %w: it is UTF-16, compressed or binary, and --follow reads only plain lines; add it without --follow", name, base.ErrInvalid)
 }
 
 // isLive reports whether a file has the log's name.
@@ -259,6 +259,6 @@ func (f *follower) leave(l *logFile) {
 	files, _ := f.rotated() // the next round reports an error
 	if platform.HasName(l.File) && !includes(files, l) {
 		f.noteGap("%s was rotated to an unknown name or folder; if it was rotated again at once, lines are MISSING from the stream", f.path)
-		f.stop = cli.WithHint(fmt.Errorf("%w: %s was rotated to an unknown name or folder", graven.ErrInvalid, f.path), f.renameAdvice())
+		f.stop = cli.WithHint(fmt.Errorf("%w: %s was rotated to an unknown name or folder", base.ErrInvalid, f.path), f.renameAdvice())
 	}
 }

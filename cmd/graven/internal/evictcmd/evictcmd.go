@@ -12,11 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/archive/s3bucket"
+	"graven/internal/copy/backup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/maintenance/evict"
 )
 
 // Commands returns the top-level commands of this package, which run with a's streams and settings.
@@ -51,8 +55,8 @@ func evictCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			to, ctx := archive.New(client.Bucket(place.Bucket), place, archive.Options{}), cmd.Context()
-			return withVault(ctx, a, func(s *graven.Store, v *graven.Vault) error {
-				return evict(ctx, a, s, v, to, graven.EvictOptions{Above: above.Bytes, AllowUnlocked: unlocked})
+			return withVault(ctx, a, func(s *store.Store, v *vault.Vault) error {
+				return runEviction(ctx, a, s, v, to, evict.Options{Above: above.Bytes, AllowUnlocked: unlocked})
 			})
 		},
 	}
@@ -62,8 +66,8 @@ func evictCommand(a *cli.App) *cobra.Command {
 }
 
 // withVault opens the chosen vault for writing. Unlike a write, this is also allowed for a read ledger.
-func withVault(ctx context.Context, a *cli.App, fn func(*graven.Store, *graven.Vault) error) error {
-	err := target.WithStore(ctx, a, false, func(s *graven.Store) error {
+func withVault(ctx context.Context, a *cli.App, fn func(*store.Store, *vault.Vault) error) error {
+	err := target.WithStore(ctx, a, false, func(s *store.Store) error {
 		v, err := s.Vault(ctx, a.Conf.Vault)
 		if err == nil {
 			err = target.CompareKey(ctx, a, s, v)
@@ -76,16 +80,16 @@ func withVault(ctx context.Context, a *cli.App, fn func(*graven.Store, *graven.V
 	switch {
 	case errors.Is(err, archive.ErrNotLocked):
 		return cli.WithHint(err, "Nothing was evicted. Use a bucket with Object Lock, and keys with the permissions in \"graven manual archive-access\".")
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		return cli.WithHint(err, "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile or role. \"graven manual archive-access\" lists the permissions that they need.")
-	case errors.Is(err, graven.ErrLocked):
+	case errors.Is(err, base.ErrLocked):
 		return cli.WithHint(err, "Stop the process that has the store open. A running server evicts by itself, with --evict-above.")
 	}
 	return err
 }
 
-func evict(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault, to *archive.Archive, o graven.EvictOptions) error {
-	evictor, err := v.Evictor()
+func runEviction(ctx context.Context, a *cli.App, s *store.Store, v *vault.Vault, to *archive.Archive, o evict.Options) error {
+	evictor, err := evict.New(v)
 	if err != nil {
 		return err
 	}
@@ -111,7 +115,7 @@ func evict(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault, to
 	}))
 }
 
-func backUp(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault, to *archive.Archive) (*archive.Vault, error) {
+func backUp(ctx context.Context, a *cli.App, s *store.Store, v *vault.Vault, to *archive.Archive) (*archive.Vault, error) {
 	list, err := target.VaultsIn(ctx, s, a.Conf.Store) // complete, because the store of a node does not open for writing
 	if err != nil {
 		return nil, err
@@ -124,7 +128,7 @@ func backUp(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault, t
 	if err != nil {
 		return nil, err
 	}
-	report, err := vaults[v.Name()].Backup(ctx, archive.Source(v), graven.BackupOptions{})
+	report, err := vaults[v.Name()].Backup(ctx, archive.Source(v), backup.Options{})
 	for _, note := range report.Notes {
 		a.Talk("note: %s", note.Map(cli.OneLine))
 	}
@@ -141,11 +145,11 @@ func recallCommand(a *cli.App) *cobra.Command {
 		Example: "  graven recall\n  graven recall --vault finance",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withVault(cmd.Context(), a, func(s *graven.Store, v *graven.Vault) error {
+			return withVault(cmd.Context(), a, func(s *store.Store, v *vault.Vault) error {
 				if list, _ := target.VaultsIn(cmd.Context(), s, a.Conf.Store); len(list.Names) > 1 && !a.Conf.VaultGiven { // without the list there is only no note
 					a.Talk("note: this recalls only vault %q of %d; use --vault for each of the others", v.Name(), len(list.Names))
 				}
-				blocks, size, err := v.Recall(cmd.Context())
+				blocks, size, err := evict.Recall(cmd.Context(), v)
 				report := struct {
 					Recalled int   `json:"recalled"`
 					Bytes    int64 `json:"bytes"`

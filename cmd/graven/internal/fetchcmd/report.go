@@ -9,13 +9,14 @@ import (
 	"os"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
+	"graven/internal/format/record/retention"
 	"graven/internal/ingest/federation"
 )
 
@@ -44,10 +45,10 @@ func (s *summary) add(o federation.Outcome) error {
 	switch {
 	case o.Skipped != nil && s.single:
 		return skipAdvice(fmt.Errorf("key %q: %w", o.Key, o.Skipped))
-	case errors.Is(o.Skipped, graven.ErrWrittenOff):
+	case errors.Is(o.Skipped, retention.ErrWrittenOff):
 		s.Lost++
 		s.a.Talk("lost: %s: %s", s.a.Key(o.Key), cli.OneLine(o.Skipped.Error()))
-	case errors.Is(o.Skipped, graven.ErrErased):
+	case errors.Is(o.Skipped, retention.ErrErased):
 		s.Erased++
 		s.a.Talk("erased: %s: %s", s.a.Key(o.Key), cli.OneLine(o.Skipped.Error()))
 	case o.Skipped != nil:
@@ -163,14 +164,14 @@ func sourceFailed(ctx context.Context, source cli.Config, err error) error {
 		hint = notice.Sprintf("Both checkpoints are saved as evidence, in the files %s.fork-*. Check them with: graven verify FILE.proof --old FILE.known --vkey @SOURCE.vkey", cli.OneLine(kept))
 	case isKeyUnknown(err):
 		hint = notice.Of("Get the source's verifier key from its operator, who prints it with ", notice.Run("graven key"), ". Pass it once with --vkey VKEY or @FILE.")
-	case errors.Is(err, graven.ErrOtherKey):
+	case errors.Is(err, base.ErrOtherKey):
 	case errors.Is(err, client.ErrLie) && missing == nil:
 		hint = notice.Of(hint, fmt.Sprintf("\nThe source may also have rolled back its log. The newest checkpoint that it has signed is in %s; keep it as evidence.", cli.OneLine(kept)))
-	case errors.Is(err, graven.ErrNoVault):
+	case errors.Is(err, base.ErrNoVault):
 		hint = notice.Of("Name the source's vault in the URL: SERVER/log/VAULT. --vault chooses your own.")
-	case errors.Is(err, graven.ErrNotFound):
+	case errors.Is(err, base.ErrNotFound):
 		hint = notice.Of("The source has proven that the key has no value. To copy all keys that begin with it, use --prefix.")
-	case errors.Is(err, graven.ErrBusy):
+	case errors.Is(err, base.ErrBusy):
 		hint = notice.Of("Check that the source is running at that address, and run the command again.")
 	}
 	text := fmt.Sprintf("source %s: %s", source.Server, sourceFlags.Replace(err.Error()))

@@ -6,8 +6,9 @@ import (
 	"io"
 	"sync"
 
-	"graven"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/ingest/federation"
 	"graven/internal/maintenance/filing"
 )
@@ -46,7 +47,7 @@ func (w writer) Admits(key []byte) error {
 	if err != nil {
 		return err
 	}
-	tx.Put(key, nil, graven.PutOptions{})
+	tx.Put(key, nil, vault.PutOptions{})
 	_, _, err = w.ledger.Admits(tx)
 	return err
 }
@@ -54,7 +55,7 @@ func (w writer) Admits(key []byte) error {
 // examiner returns the function for [federation.Fetch.Examine].
 func (w writer) examiner(ctx context.Context, rules filing.Rules) func(key []byte, seq uint64) (bool, error) {
 	var mu sync.Mutex
-	filed := target.FilingCheck(ctx, w.ledger, w.filing, rules, func(key []byte) bool { return errors.Is(w.Admits(key), graven.ErrDenied) })
+	filed := target.FilingCheck(ctx, w.ledger, w.filing, rules, func(key []byte) bool { return errors.Is(w.Admits(key), base.ErrDenied) })
 	return func(key []byte, seq uint64) (bool, error) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -70,7 +71,7 @@ func (w writer) gone(key []byte) error {
 	if err != nil {
 		return err
 	}
-	where, err := view.Locate(e)
+	where, err := view.LocateEntry(e)
 	if where.Gone() {
 		_, err = view.Value(e)
 	}
@@ -87,7 +88,7 @@ func (w writer) Commit(ctx context.Context, writes []federation.Write) (uint64, 
 		if c := write.Value.(target.Content); write.Key == nil {
 			tx.Append(c, write.Type)
 		} else {
-			tx.Put(write.Key, c, graven.PutOptions{Type: write.Type, If: write.If})
+			tx.Put(write.Key, c, vault.PutOptions{Type: write.Type, If: write.If})
 		}
 	}
 	r, err := w.ledger.Commit(context.WithoutCancel(ctx), tx)

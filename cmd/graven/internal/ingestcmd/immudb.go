@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/ingest"
 	"graven/internal/ingest/immudb"
 )
@@ -163,9 +163,9 @@ func immudbFailure(err error) error {
 		hint        string
 	}{
 		{immudb.ErrAltered, cli.ErrDamage, "Nothing that failed the check was imported. Keep a copy of the source's files as evidence."},
-		{immudb.ErrLogin, graven.ErrDenied, "Check the user and the database in the URL, and the password there or in " + immudbPasswordVariable + "."},
-		{immudb.ErrUnreachable, graven.ErrBusy, "What was imported so far is durable. The same command resumes after it."},
-		{immudb.ErrOccupied, graven.ErrConflict, "No existing data was replaced."},
+		{immudb.ErrLogin, base.ErrDenied, "Check the user and the database in the URL, and the password there or in " + immudbPasswordVariable + "."},
+		{immudb.ErrUnreachable, base.ErrBusy, "What was imported so far is durable. The same command resumes after it."},
+		{immudb.ErrOccupied, base.ErrConflict, "No existing data was replaced."},
 	} {
 		if errors.Is(err, row.match) {
 			return ingest.Errorf(row.kind, row.hint, "%v", err)

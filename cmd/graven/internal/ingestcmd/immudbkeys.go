@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 
-	"graven"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/ingest/immudb"
 )
 
@@ -19,7 +22,7 @@ type ledgerKeys struct {
 func (k ledgerKeys) Refresh(ctx context.Context) error { return k.ledger.Refresh(ctx) }
 
 func (k ledgerKeys) Any(prefix []byte) (bool, error) {
-	for _, err := range k.ledger.View().List(graven.Query{Prefix: prefix, Limit: 1}) {
+	for _, err := range k.ledger.View().List(ledger.Query{Prefix: prefix, Limit: 1}) {
 		return err == nil, err
 	}
 	return false, nil
@@ -33,7 +36,7 @@ func (k ledgerKeys) Seq(key []byte, at uint64) (seq uint64, err error) {
 		}
 	}
 	e, err := view.Get(key)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return 0, nil
 	}
 	return e.Seq, err
@@ -42,7 +45,7 @@ func (k ledgerKeys) Seq(key []byte, at uint64) (seq uint64, err error) {
 func (k ledgerKeys) Read(key []byte) ([]byte, uint64, error) {
 	view := k.ledger.View()
 	e, err := view.Get(key)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return nil, 0, nil
 	}
 	if err != nil {
@@ -53,7 +56,7 @@ func (k ledgerKeys) Read(key []byte) ([]byte, uint64, error) {
 	if err == nil {
 		_, err = value.WriteTo(&b)
 	}
-	if errors.Is(err, graven.ErrErased) {
+	if errors.Is(err, retention.ErrErased) {
 		err = &immudb.ErasedError{Type: e.Type, Err: err}
 	}
 	return b.Bytes(), e.Seq, err
@@ -72,7 +75,7 @@ func (k ledgerKeys) Commit(ctx context.Context, writes []immudb.Write) (uint64, 
 	}()
 	for _, w := range writes {
 		if w.Delete {
-			tx.Delete(w.Key, graven.DeleteOptions{AllowAbsent: true, If: &w.If})
+			tx.Delete(w.Key, vault.DeleteOptions{AllowAbsent: true, If: &w.If})
 			continue
 		}
 		c, err := k.ledger.StageKey(ctx, bytes.NewReader(w.Value), target.Filing{}, w.Key)
@@ -80,7 +83,7 @@ func (k ledgerKeys) Commit(ctx context.Context, writes []immudb.Write) (uint64, 
 			return 0, err
 		}
 		staged = append(staged, c)
-		tx.Put(w.Key, c, graven.PutOptions{Type: w.Type, If: &w.If})
+		tx.Put(w.Key, c, vault.PutOptions{Type: w.Type, If: &w.If})
 	}
 	receipt, err := k.ledger.Commit(ctx, tx)
 	if err != nil {

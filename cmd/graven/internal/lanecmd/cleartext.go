@@ -9,15 +9,17 @@ import (
 	"os"
 	"slices"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
 	"graven/internal/lanes"
 )
 
 // dropClearText removes home's mirror of such a lane, which is in folder, and returns a warning that names what stays
 // readable. The receipts have all that later merges need of the mirror, and the device still has its data.
-func (m *merge) dropClearText(ctx context.Context, lane arrival, inbox *graven.Store, mirror *graven.View, folder string) (warning string, err error) {
+func (m *merge) dropClearText(ctx context.Context, lane arrival, inbox *store.Store, mirror *ledger.View, folder string) (warning string, err error) {
 	rules, err := m.home.Rules(ctx)
 	if err != nil {
 		return "", err
@@ -33,7 +35,7 @@ func (m *merge) dropClearText(ctx context.Context, lane arrival, inbox *graven.S
 		return "", fmt.Errorf("home's mirror of the lane has clear text of an encrypted class; remove %s: %w", folder, err)
 	}
 	if m.from.folder != "" { // this leaves an empty position, so that the next trip carries the entire lane
-		err = lane.deliver(inbox.Mirror(lane.mirror, graven.SyncOptions{VKey: m.vkey, Where: m.from.String()}))
+		err = lane.deliver(delta.NewMirror(inbox, lane.mirror, delta.Options{VKey: m.vkey, Where: m.from.String()}))
 	}
 	return fmt.Sprintf("the lane has %s in clear text that home binds to an encrypted class. Home has removed its mirror of the lane. "+
 		"No shred reaches the device's store, its backups or folders that carry it, nor the hashes in home's receipts. "+

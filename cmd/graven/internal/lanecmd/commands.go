@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/vault"
 	"graven/internal/lanes"
 )
 
@@ -42,6 +42,6 @@ func withHomeView(ctx context.Context, a *cli.App, fn func(w lanes.Reader, lane 
 	}
 	return target.WithLaneOrVault(ctx, a, true,
 		func(l *lanes.Lane) error { return fn(lanes.Stored{View: l.Mirror.View()}, l) },
-		func(v *graven.Vault) error { return fn(lanes.Stored{View: v.View()}, nil) },
+		func(v *vault.Vault) error { return fn(lanes.Stored{View: v.View()}, nil) },
 	)
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/lanes"
 )
@@ -125,7 +125,7 @@ func resolveCommand(a *cli.App) *cobra.Command {
 				switch resolved, err := lanes.Resolve(cmd.Context(), h, seq, choice); {
 				case errors.Is(err, lanes.ErrChanged):
 					return cli.WithHint(err, "Look at that version with ", notice.Run("graven history KEY"), ". To replace it, add --force.")
-				case errors.Is(err, graven.ErrNotFound):
+				case errors.Is(err, base.ErrNotFound):
 					return cli.WithHint(err, "See the open conflicts with: ", notice.Run("graven lane conflicts"))
 				case err != nil:
 					return err

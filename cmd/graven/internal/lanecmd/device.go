@@ -16,10 +16,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/delta"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/lanes"
@@ -69,7 +72,7 @@ func onDevice(a *cli.App) error {
 // nameAfter derives a lane's name from its directory.
 func nameAfter(dir string) string {
 	abs, _ := filepath.Abs(dir) // without it, the name is the fallback
-	if name := strings.ToLower(filepath.Base(abs)); graven.CheckName(name) == nil {
+	if name := strings.ToLower(filepath.Base(abs)); base.CheckName(name) == nil {
 		return name
 	}
 	return "lane"
@@ -100,10 +103,10 @@ func initLane(ctx context.Context, a *cli.App, where, name string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(graven.CheckName(name), graven.CheckName(lanes.HomeName(vault)), cli.Apart("--store", dir, from.store), target.OfNoCluster(dir)); err != nil {
+	if err := cmp.Or(base.CheckName(name), base.CheckName(lanes.HomeName(vault)), cli.Apart("--store", dir, from.store), target.OfNoCluster(dir)); err != nil {
 		return err
 	}
-	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
+	o, err := target.WithKeys(ctx, a, base.Options{LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
 	if err != nil {
 		return err
 	}
@@ -127,20 +130,20 @@ func initLane(ctx context.Context, a *cli.App, where, name string) (err error) {
 }
 
 // createLane copies home first, so that an interruption never leaves a lane without its copy.
-func createLane(ctx context.Context, a *cli.App, s *graven.Store, from place, id lanes.Identity) (*lanes.Lane, error) {
+func createLane(ctx context.Context, a *cli.App, s *store.Store, from place, id lanes.Identity) (*lanes.Lane, error) {
 	vault := a.Conf.Vault
 	v, err := s.Vault(ctx, vault)
 	if err == nil {
 		err = lanes.CheckEmpty(v)
 	}
-	if errors.Is(err, graven.ErrVaultExists) {
+	if errors.Is(err, base.ErrVaultExists) {
 		return nil, cli.WithHint(err, "Choose a new directory with --store DIR. To update an existing lane, run: ", notice.Run("graven lane refresh"))
-	} else if err != nil && !errors.Is(err, graven.ErrNoVault) {
+	} else if err != nil && !errors.Is(err, base.ErrNoVault) {
 		return nil, err
 	}
 	home, err := copyHome(ctx, a, s, from, id)
 	if err == nil && v == nil {
-		v, err = s.CreateVault(ctx, graven.CreateOptions{Vault: vault})
+		v, err = s.CreateVault(ctx, base.CreateOptions{Vault: vault})
 	}
 	if err != nil {
 		return nil, err
@@ -149,13 +152,13 @@ func createLane(ctx context.Context, a *cli.App, s *graven.Store, from place, id
 }
 
 // copyHome makes the copy of home for a new lane, or resumes it. It removes a new copy that cannot serve as a home.
-func copyHome(ctx context.Context, a *cli.App, s *graven.Store, from place, id lanes.Identity) (*graven.Vault, error) {
+func copyHome(ctx context.Context, a *cli.App, s *store.Store, from place, id lanes.Identity) (*vault.Vault, error) {
 	name := lanes.HomeName(a.Conf.Vault)
 	folder := filepath.Join(a.Conf.Store, "vaults", name)
 	_, err := os.Lstat(folder)
 	isNew := errors.Is(err, fs.ErrNotExist)
-	if err := pullHome(ctx, a, from, id.HomeVault, nil, s.Mirror(name, graven.SyncOptions{VKey: id.HomeKey, Where: id.Where})); err != nil {
-		if !isNew && errors.Is(err, graven.ErrConflict) {
+	if err := pullHome(ctx, a, from, id.HomeVault, nil, delta.NewMirror(s, name, delta.Options{VKey: id.HomeKey, Where: id.Where})); err != nil {
+		if !isNew && errors.Is(err, base.ErrConflict) {
 			err = cli.WithHint(err, fmt.Sprintf("If an interrupted lane init for another home has left %s, remove that directory. Otherwise choose a new one with --store DIR.", cli.OneLine(folder)))
 		}
 		return nil, fmt.Errorf("copying home: %w", err)
@@ -170,16 +173,16 @@ func copyHome(ctx context.Context, a *cli.App, s *graven.Store, from place, id l
 	return home, err
 }
 
-func notALane(v *graven.Vault, store string) error {
+func notALane(v *vault.Vault, store string) error {
 	return cli.Usage("vault %q of %s is not a lane; run this command on the device, or create a lane with %w", v.Name(), store, notice.Run("graven lane init"))
 }
 
 // withIdentity runs fn in the store of a lane, whose copy of home may be missing.
-func withIdentity(ctx context.Context, a *cli.App, fn func(*graven.Store, *graven.Vault, *lanes.Identity) error) error {
+func withIdentity(ctx context.Context, a *cli.App, fn func(*store.Store, *vault.Vault, *lanes.Identity) error) error {
 	if err := onDevice(a); err != nil {
 		return err
 	}
-	return target.WithVaultInStore(ctx, a, false, func(s *graven.Store, v *graven.Vault) error {
+	return target.WithVaultInStore(ctx, a, false, func(s *store.Store, v *vault.Vault) error {
 		if !lanes.IsLane(v) {
 			return notALane(v, a.Conf.Store)
 		}
@@ -210,12 +213,12 @@ func refreshCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withIdentity(ctx, a, func(s *graven.Store, v *graven.Vault, id *lanes.Identity) error {
+			return withIdentity(ctx, a, func(s *store.Store, v *vault.Vault, id *lanes.Identity) error {
 				from, err := parsePlace(cmp.Or(where, id.Where))
 				if err != nil {
 					return adviseRefresh(a, err, where == "")
 				}
-				mirror := s.Mirror(lanes.HomeName(v.Name()), graven.SyncOptions{VKey: cmp.Or(given, requiredHomeKey(ctx, s, v, id)), Where: from.String()})
+				mirror := delta.NewMirror(s, lanes.HomeName(v.Name()), delta.Options{VKey: cmp.Or(given, requiredHomeKey(ctx, s, v, id)), Where: from.String()})
 				if err := pullHome(ctx, a, from, cmp.Or(from.vault, id.HomeVault), id, mirror); err != nil {
 					return adviseRefresh(a, fmt.Errorf("copying home: %w", err), where == "" && from.folder == "")
 				}
@@ -233,7 +236,7 @@ func refreshCommand(a *cli.App) *cobra.Command {
 }
 
 // requiredHomeKey is empty once the copy of home has followed it to a new origin. The copy then knows the key itself.
-func requiredHomeKey(ctx context.Context, s *graven.Store, v *graven.Vault, id *lanes.Identity) string {
+func requiredHomeKey(ctx context.Context, s *store.Store, v *vault.Vault, id *lanes.Identity) string {
 	origin, _, _ := strings.Cut(id.HomeKey, "+")
 	if all := s.Origins(ctx, lanes.HomeName(v.Name())); len(all) > 1 && slices.Contains(all[:len(all)-1], origin) {
 		return ""
@@ -245,9 +248,9 @@ func requiredHomeKey(ctx context.Context, s *graven.Store, v *graven.Vault, id *
 func adviseRefresh(a *cli.App, err error, usual bool) error {
 	const restored = "If home was restored from a backup, this lane cannot be refreshed again. Merge it at home, and then create a new lane."
 	switch code := cli.Code(err); {
-	case errors.Is(err, graven.ErrFork):
+	case errors.Is(err, base.ErrFork):
 		return cli.WithHint(err, restored+"\nOtherwise home's key has signed two histories. Keep this store as evidence.")
-	case errors.Is(err, graven.ErrLost):
+	case errors.Is(err, base.ErrLost):
 		return cli.WithHint(err, "That copy of home is older than the one on this device. Use a newer one with --home.\n"+restored)
 	case usual && (code == cli.ExitUnavailable || code == cli.ExitNotFound):
 		return cli.WithHint(err, notice.Of(a.Hint(err), "\nTo reach home at another place, such as another node of its cluster, add --home HOME.").Map(strings.TrimSpace))
@@ -273,14 +276,14 @@ func sendCommand(a *cli.App) *cobra.Command {
 			if to.folder == "" {
 				return cli.Usage("%s is not a carried folder; if home can be reached, merge the lane directly with %w", argv[0], notice.Run("graven lane merge LANE --store HOME"))
 			}
-			return withIdentity(ctx, a, func(s *graven.Store, v *graven.Vault, id *lanes.Identity) error {
+			return withIdentity(ctx, a, func(s *store.Store, v *vault.Vault, id *lanes.Identity) error {
 				// This takes what an earlier merge has left in the folder, and leaves the position of the copy.
-				mirror := s.Mirror(lanes.HomeName(v.Name()), graven.SyncOptions{VKey: requiredHomeKey(ctx, s, v, id), Where: to.String()})
+				mirror := delta.NewMirror(s, lanes.HomeName(v.Name()), delta.Options{VKey: requiredHomeKey(ctx, s, v, id), Where: to.String()})
 				if _, err := deliver(ctx, returnTrip(to.folder, id.ID()), mirror); err != nil {
 					a.Talk("note: the copy of home was not updated from the folder: %s", cli.OneLine(err.Error()))
 				}
-				r, err := transport.Sync(ctx, v, transport.Folder{Dir: to.folder, Name: lanes.MirrorName(id.ID(), id.Home)}, transport.Options{})
-				if errors.Is(err, graven.ErrFork) {
+				r, err := transport.Sync(ctx, delta.SourceOf(v), transport.Folder{Dir: to.folder, Name: lanes.MirrorName(id.ID(), id.Home)}, transport.Options{})
+				if errors.Is(err, base.ErrFork) {
 					return cli.WithHint(err, "Home has received another copy of this lane. ", target.ForkedLaneHint)
 				} else if err != nil {
 					return adviseCopy(err)

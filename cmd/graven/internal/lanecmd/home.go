@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/delta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/lanes"
@@ -24,8 +27,8 @@ import (
 type home struct {
 	a      *cli.App
 	ledger target.Ledger
-	source graven.Source // for the deltas that devices get
-	store  *graven.Store // nil with --server
+	source delta.Source // for the deltas that devices get
+	store  *store.Store // nil with --server
 
 	reason  string // for each transaction with a receipt or a resolution
 	subject string // for the values that home encrypts
@@ -50,20 +53,20 @@ func withHome(ctx context.Context, a *cli.App, fn func(*home) error) error {
 		}
 		return run(&home{a: a, ledger: remote, source: source})
 	}
-	return target.WithVaultInStore(ctx, a, false, func(s *graven.Store, v *graven.Vault) error {
+	return target.WithVaultInStore(ctx, a, false, func(s *store.Store, v *vault.Vault) error {
 		if lanes.IsLane(v) {
 			return cli.Usage("vault %q of %s is a lane; run this command at its home, with --store or --server", v.Name(), a.Conf.Store)
 		}
 		if st := v.Status(); !st.Writable {
-			return fmt.Errorf("vault %q: %w: %w", v.Name(), graven.ErrReadOnly, st.Why)
+			return fmt.Errorf("vault %q: %w: %w", v.Name(), base.ErrReadOnly, st.Why)
 		}
-		return run(&home{a: a, ledger: target.Stored{Vault: v, App: a}, source: v, store: s})
+		return run(&home{a: a, ledger: target.Stored{Vault: v, App: a}, source: delta.SourceOf(v), store: s})
 	})
 }
 
 // withInbox runs fn with the store that holds the mirror of a lane, and its directory. That is home's own store. With
 // --server it is one in the user's state directory.
-func (h *home) withInbox(ctx context.Context, mirror string, fn func(s *graven.Store, dir string) error) error {
+func (h *home) withInbox(ctx context.Context, mirror string, fn func(s *store.Store, dir string) error) error {
 	if h.store != nil {
 		return fn(h.store, h.a.Conf.Store)
 	}
@@ -72,7 +75,7 @@ func (h *home) withInbox(ctx context.Context, mirror string, fn func(s *graven.S
 		return err
 	}
 	dir := filepath.Join(state, mirror)
-	s, err := local.OpenForSync(ctx, dir, target.WithMemory(ctx, h.a, graven.Options{LockWait: h.a.LockWait()}))
+	s, err := local.OpenForSync(ctx, dir, target.WithMemory(ctx, h.a, base.Options{LockWait: h.a.LockWait()}))
 	if err != nil {
 		return err
 	}
@@ -146,11 +149,11 @@ func (h *home) Commit(ctx context.Context, b *lanes.Batch) (uint64, error) {
 		}
 		switch {
 		case op.Kind == record.OpPut:
-			tx.Put(op.Key, value, graven.PutOptions{Type: op.Type, If: op.If})
+			tx.Put(op.Key, value, vault.PutOptions{Type: op.Type, If: op.If})
 		case op.Kind == record.OpAppend:
 			tx.Append(value, op.Type)
 		case op.Kind == record.OpDelete:
-			tx.Delete(op.Key, graven.DeleteOptions{AllowAbsent: true, If: op.If})
+			tx.Delete(op.Key, vault.DeleteOptions{AllowAbsent: true, If: op.If})
 		case op.If != nil:
 			tx.Require(op.Key, *op.If)
 		default:

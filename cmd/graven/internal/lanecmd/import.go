@@ -8,9 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/lanes"
 )
@@ -36,7 +37,7 @@ func importCommand(a *cli.App) *cobra.Command {
 			}
 			return target.WithLaneOrVault(ctx, a, false,
 				func(l *lanes.Lane) error { return importLane(ctx, a, l, dir) },
-				func(v *graven.Vault) error { return notALane(v, a.Conf.Store) },
+				func(v *vault.Vault) error { return notALane(v, a.Conf.Store) },
 			)
 		},
 	}
@@ -56,9 +57,9 @@ func importLane(ctx context.Context, a *cli.App, l *lanes.Lane, dir string) erro
 		switch {
 		case errors.Is(err, lanes.ErrNoLane):
 			return cli.Usage("vault %q of %s is not a lane; OLD must name the store of the lane that home refuses", old.Name(), dir)
-		case errors.Is(err, graven.ErrFork):
+		case errors.Is(err, base.ErrFork):
 			return cli.WithHint(err, target.ForkedLaneHint)
-		case errors.Is(err, graven.ErrConflict):
+		case errors.Is(err, base.ErrConflict):
 			return cli.WithHint(err, "Import it into a lane of its own home.")
 		case err != nil:
 			return err

@@ -12,10 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/delta"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 	"graven/internal/lanes"
 )
@@ -73,7 +75,7 @@ type merge struct {
 // arrival is a lane that was found in a store or a folder.
 type arrival struct {
 	id, mirror string
-	deliver    func(graven.Target) error
+	deliver    func(delta.Target) error
 }
 
 func (m *merge) run(ctx context.Context, h *home) error {
@@ -102,7 +104,7 @@ func (m *merge) run(ctx context.Context, h *home) error {
 	})
 }
 
-func inStore(ctx context.Context, a *cli.App, s *graven.Store) (found []arrival, err error) {
+func inStore(ctx context.Context, a *cli.App, s *store.Store) (found []arrival, err error) {
 	names, err := s.Vaults(ctx)
 	if err != nil {
 		return nil, err
@@ -121,11 +123,11 @@ func inStore(ctx context.Context, a *cli.App, s *graven.Store) (found []arrival,
 		} else if err != nil {
 			return nil, fmt.Errorf("vault %q: %w", name, err)
 		}
-		found = append(found, arrival{id.ID(), lanes.MirrorName(id.ID(), id.Home), func(to graven.Target) error {
+		found = append(found, arrival{id.ID(), lanes.MirrorName(id.ID(), id.Home), func(to delta.Target) error {
 			if err := target.Unlock(ctx, a, s, name); err != nil { // the device may write meanwhile
 				return err
 			}
-			_, err := transport.Sync(ctx, v, to, transport.Options{})
+			_, err := transport.Sync(ctx, delta.SourceOf(v), to, transport.Options{})
 			return err
 		}})
 	}
@@ -137,7 +139,7 @@ func (m *merge) inFolder(ctx context.Context) (found []arrival, err error) {
 	for _, name := range names {
 		if rest, ok := strings.CutPrefix(name, "lane-"); ok {
 			id, _, _ := strings.Cut(rest, ".")
-			found = append(found, arrival{id, name, func(to graven.Target) error {
+			found = append(found, arrival{id, name, func(to delta.Target) error {
 				_, err := deliver(ctx, transport.Folder{Dir: m.from.folder, Name: name}, to)
 				return err
 			}})
@@ -150,15 +152,15 @@ func (m *merge) inFolder(ctx context.Context) (found []arrival, err error) {
 func (m *merge) mergeAll(ctx context.Context, found []arrival, homeID string) error {
 	var first error
 	var tried []arrival
-	none := cli.WithHint(fmt.Errorf("%v: %w: it holds no lane", m.from, graven.ErrNotFound),
+	none := cli.WithHint(fmt.Errorf("%v: %w: it holds no lane", m.from, base.ErrNotFound),
 		"Create a lane with: ", notice.Run("graven lane init --home HOME --store LANE"), "\nWrite one to a carried folder with: ", notice.Run("graven lane send FOLDER --store LANE"))
 	for _, lane := range found {
 		switch {
 		case m.vkey != "" && lanes.IDOf(m.vkey) != lane.id:
-			none = fmt.Errorf("%v: %w: it holds no lane with the key of --vkey", m.from, graven.ErrOtherKey)
+			none = fmt.Errorf("%v: %w: it holds no lane with the key of --vkey", m.from, base.ErrOtherKey)
 			m.a.Talk("note: skipped %s, which has another key", lane.mirror)
 		case lane.mirror != lanes.MirrorName(lane.id, homeID):
-			none = cli.WithHint(fmt.Errorf("%v: %w: the lane was made for another home", m.from, graven.ErrConflict), "Check --store, --server and --vault.")
+			none = cli.WithHint(fmt.Errorf("%v: %w: the lane was made for another home", m.from, base.ErrConflict), "Check --store, --server and --vault.")
 			m.a.Talk("note: skipped %s, which belongs to another home", lane.mirror)
 		default:
 			if err := m.admit(lane); err != nil {
@@ -169,7 +171,7 @@ func (m *merge) mergeAll(ctx context.Context, found []arrival, homeID string) er
 				continue
 			}
 			tried = append(tried, lane)
-			err := m.home.withInbox(ctx, lane.mirror, func(inbox *graven.Store, dir string) error {
+			err := m.home.withInbox(ctx, lane.mirror, func(inbox *store.Store, dir string) error {
 				return m.mergeLane(ctx, lane, inbox, dir)
 			})
 			if fork, ok := errors.AsType[*lanes.Fork](err); ok {
@@ -203,23 +205,23 @@ func (m *merge) admit(lane arrival) error {
 	if known, err := lanes.IsRegistered(target.LaneReader{View: m.home.ledger.View()}, lane.id); known || err != nil {
 		return err
 	}
-	return cli.WithHint(fmt.Errorf("lane %s: %w: home does not know it, so none of its writes were merged", lane.id, graven.ErrDenied),
+	return cli.WithHint(fmt.Errorf("lane %s: %w: home does not know it, so none of its writes were merged", lane.id, base.ErrDenied),
 		`Get the key that "graven lane init" has printed from the device's owner, and run: `, notice.Run("graven lane merge %s --vkey @FILE", cli.Quote(cli.OneLine(m.from.String()))))
 }
 
 // mergeLane brings home's mirror of a lane up to date, and merges from that mirror.
-func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *graven.Store, dir string) error {
-	refused := lane.deliver(inbox.Mirror(lane.mirror, graven.SyncOptions{VKey: m.vkey, Where: m.from.String()}))
+func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *store.Store, dir string) error {
+	refused := lane.deliver(delta.NewMirror(inbox, lane.mirror, delta.Options{VKey: m.vkey, Where: m.from.String()}))
 	folder := filepath.Join(dir, "vaults", lane.mirror)
 	mirror, err := inbox.Vault(ctx, lane.mirror)
-	if fork, ok := errors.AsType[*graven.ForkError](refused); ok && err == nil {
+	if fork, ok := errors.AsType[*base.ForkError](refused); ok && err == nil {
 		saved, err := os.ReadFile(filepath.Join(folder, fork.File))
 		if err != nil {
 			return errors.Join(refused, err)
 		}
 		return lanes.ExplainFork(mirror.View(), fork, saved)
 	}
-	if refused == nil && errors.Is(err, graven.ErrNoVault) {
+	if refused == nil && errors.Is(err, base.ErrNoVault) {
 		if r := m.withoutMirror(ctx, lane); r != nil {
 			return m.print(r, nil)
 		}
@@ -234,14 +236,14 @@ func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *graven.Store
 		return m.adviseArrival(fmt.Errorf("lane %s: %w", name, cmp.Or(refused, err)), folder)
 	}
 	if lanes.IDOf(mirror.View().LogKey()) != lane.id {
-		return fmt.Errorf("%w: the mirror %s is not signed with the key of that lane; remove it", graven.ErrOtherKey, folder)
+		return fmt.Errorf("%w: the mirror %s is not signed with the key of that lane; remove it", base.ErrOtherKey, folder)
 	}
 	earlier := len(m.a.Warned())
 	r, err := lanes.Merge(ctx, m.home, mirror.View())
 	if r.Registered {
 		m.a.Talk("Registered lane %s with the verifier key %s", r.Name, r.Key)
 	}
-	if errors.Is(err, graven.ErrDenied) && m.home.store == nil {
+	if errors.Is(err, base.ErrDenied) && m.home.store == nil {
 		err = cli.WithHint(err, "A merge requires the roles read and append for all keys.")
 	}
 	warnings := m.a.Warned()[earlier:]
@@ -260,13 +262,13 @@ func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *graven.Store
 func (m *merge) adviseArrival(err error, mirror string) error {
 	hint := notice.Of("Carry the folder to the device, run ", notice.Run("graven lane send FOLDER --store LANE"), " there, and merge again.")
 	switch carried := m.from.folder != ""; {
-	case carried && (isUnusable(err) || errors.Is(err, graven.ErrFork) || errors.Is(err, graven.ErrNoVault)):
-	case errors.Is(err, graven.ErrDamaged):
+	case carried && (isUnusable(err) || errors.Is(err, base.ErrFork) || errors.Is(err, base.ErrNoVault)):
+	case errors.Is(err, base.ErrDamaged):
 		hint = notice.Of("Check the lane with: ", notice.Run("graven check --store %s", cli.Quote(cli.OneLine(m.from.store))))
 	default:
 		return err
 	}
-	if errors.Is(err, graven.ErrDamaged) && cli.IsDirectory(mirror) {
+	if errors.Is(err, base.ErrDamaged) && cli.IsDirectory(mirror) {
 		hint = notice.Of(hint, fmt.Sprintf("\nIf that does not help, remove home's mirror of the lane, %s.", cli.OneLine(mirror)))
 	}
 	return cli.WithHint(err, "Nothing of this lane was merged. ", hint)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/lanes"
 )
@@ -111,7 +111,7 @@ func originCommand(a *cli.App) *cobra.Command {
 			}
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				o, err := lanes.OriginOf(target.LaneReader{View: w}, key)
-				if errors.Is(err, graven.ErrNotFound) {
+				if errors.Is(err, base.ErrNotFound) {
 					return cli.WithHint(err, "See the key's versions with ", notice.Run("graven history KEY"), ", and choose one with --at SEQ.")
 				}
 				if err == nil && out != "" {

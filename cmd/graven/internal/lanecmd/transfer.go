@@ -17,10 +17,12 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/copy/delta"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/lanes"
@@ -67,17 +69,17 @@ func (p place) String() string {
 	return p.store + p.server
 }
 
-func closing(s *graven.Store, fn func() error) (err error) {
+func closing(s *store.Store, fn func() error) (err error) {
 	defer func() { err = errors.Join(err, s.Close()) }()
 	return fn()
 }
 
-func openSource(ctx context.Context, a *cli.App, dir string) (*graven.Store, error) {
-	return local.OpenWithArchive(ctx, dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, graven.Options{ReadOnly: true, LockWait: a.LockWait()}))
+func openSource(ctx context.Context, a *cli.App, dir string) (*store.Store, error) {
+	return local.OpenWithArchive(ctx, dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, base.Options{ReadOnly: true, LockWait: a.LockWait()}))
 }
 
 // pullHome brings a device's copy of home up to date. lane is nil if the lane does not exist yet.
-func pullHome(ctx context.Context, a *cli.App, from place, vault string, lane *lanes.Identity, to *graven.Mirror) error {
+func pullHome(ctx context.Context, a *cli.App, from place, vault string, lane *lanes.Identity, to *delta.Mirror) error {
 	switch {
 	case from.server != "":
 		source, err := target.Reach(a, from.server, vault)
@@ -100,14 +102,14 @@ func pullHome(ctx context.Context, a *cli.App, from place, vault string, lane *l
 			err = s.Unlock(ctx, vault) // the next refresh brings what this one lacks
 		}
 		if err == nil {
-			_, err = transport.Sync(ctx, v, to, tries)
+			_, err = transport.Sync(ctx, delta.SourceOf(v), to, tries)
 		}
 		return err
 	})
 }
 
 // deliver is [transport.Folder.Deliver] with errors that name the file.
-func deliver(ctx context.Context, from transport.Folder, to graven.Target) (transport.Report, error) {
+func deliver(ctx context.Context, from transport.Folder, to delta.Target) (transport.Report, error) {
 	r, err := from.Deliver(ctx, to)
 	if isUnusable(err) {
 		err = fmt.Errorf("%s: %w", deltaFile(from.Dir, from.Name), err)
@@ -119,11 +121,11 @@ func deltaFile(dir, name string) string { return filepath.Join(dir, name+".delta
 
 // isUnusable reports whether an error may mean that a delta is truncated or damaged.
 func isUnusable(err error) bool {
-	return errors.Is(err, graven.ErrInterrupted) || errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrInvalid)
+	return errors.Is(err, base.ErrInterrupted) || errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrInvalid)
 }
 
 // pullCarried prefers what a merge has left for this lane to the copy of all of home.
-func pullCarried(ctx context.Context, a *cli.App, dir, vault string, lane *lanes.Identity, to *graven.Mirror) error {
+func pullCarried(ctx context.Context, a *cli.App, dir, vault string, lane *lanes.Identity, to *delta.Mirror) error {
 	if lane == nil {
 		_, err := pullWhole(ctx, dir, vault, to)
 		if errors.Is(err, fs.ErrNotExist) || isUnusable(err) {
@@ -162,7 +164,7 @@ func pullCarried(ctx context.Context, a *cli.App, dir, vault string, lane *lanes
 }
 
 // pullWhole reads what graven sync has written to a folder, and leaves it there for other devices.
-func pullWhole(ctx context.Context, dir, vault string, to *graven.Mirror) (grew bool, err error) {
+func pullWhole(ctx context.Context, dir, vault string, to *delta.Mirror) (grew bool, err error) {
 	delta, err := cli.OpenInput(ctx, deltaFile(dir, vault))
 	if err != nil {
 		return false, err
@@ -181,7 +183,7 @@ func pullWhole(ctx context.Context, dir, vault string, to *graven.Mirror) (grew 
 
 // advise gives the errors of a transfer advice that fits lanes.
 func advise(err error) error {
-	if errors.Is(err, graven.ErrOtherKey) {
+	if errors.Is(err, base.ErrOtherKey) {
 		return cli.WithHint(err, "Nothing was transferred. Print a vault's verifier key with: ", notice.Run("graven key --store DIR"))
 	}
 	return err
@@ -189,7 +191,7 @@ func advise(err error) error {
 
 // adviseCopy is advise for a transfer of a lane.
 func adviseCopy(err error) error {
-	if errors.Is(err, graven.ErrLost) {
+	if errors.Is(err, base.ErrLost) {
 		return cli.WithHint(err, "Home has received a newer copy of this lane. Use that one, and do not write to this one.\n", target.ForkedLaneHint)
 	}
 	return advise(err)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 )
@@ -51,7 +51,7 @@ func refuseIdleEvent(ctx context.Context, a *cli.App, s retention.Scope) error {
 			return err
 		}
 		if !slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.FromEvent }) {
-			return fmt.Errorf("a class that waits for an event: %w", graven.ErrNotFound)
+			return fmt.Errorf("a class that waits for an event: %w", base.ErrNotFound)
 		}
 		_, err = m.Shred(ctx, retention.ShredRequest{DataSubject: s.Value, DryRun: true})
 		return err
@@ -79,12 +79,12 @@ func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredReques
 			case err != nil:
 				return err
 			case len(report.Blocked) == 0:
-				if err = retain.Incomplete(graven.ErrDenied, r, report); err != nil { // the refusal refers to the report
+				if err = retain.Incomplete(base.ErrDenied, r, report); err != nil { // the refusal refers to the report
 					err = errors.Join(err, printReport(in, in.Conf.Vault, report, r))
 				}
 				return err
 			}
-			return fmt.Errorf("%w: %w", graven.ErrDenied, retain.Retained(countValues(report.Blocked)+" of the subject", report.Blocked[0].Rules))
+			return fmt.Errorf("%w: %w", base.ErrDenied, retain.Retained(countValues(report.Blocked)+" of the subject", report.Blocked[0].Rules))
 		})
 	})
 	if err != nil && !target.KnowsNoSubject(err) && ctx.Err() == nil {

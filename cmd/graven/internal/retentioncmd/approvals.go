@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/duration"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
@@ -138,7 +138,7 @@ func approve(ctx context.Context, a *cli.App, m retention.Manager, action retent
 	}
 	seq, err := m.(retention.Approvals).Approve(ctx, action, until, by)
 	switch {
-	case errors.Is(err, graven.ErrDenied), errors.Is(err, graven.ErrNotFound):
+	case errors.Is(err, base.ErrDenied), errors.Is(err, base.ErrNotFound):
 		err = cli.WithHint(err, "Nothing was written. See the approvers with: ", notice.Run("graven retention list"))
 	case err != nil:
 	case until.IsZero():
@@ -204,7 +204,7 @@ func explainRelease(ctx context.Context, m retention.Manager, key string) (strin
 		return key != retain.HoldPrefix+h.Matter && key != retain.HoldKey(h.Matter, h.Scope)
 	})
 	if err == nil && len(holds) == 0 {
-		return "", notFound(fmt.Errorf("the legal hold %q: %w", strings.TrimPrefix(key, retain.HoldPrefix), graven.ErrNotFound), "See the holds with: ", notice.Run("graven hold list"))
+		return "", notFound(fmt.Errorf("the legal hold %q: %w", strings.TrimPrefix(key, retain.HoldPrefix), base.ErrNotFound), "See the holds with: ", notice.Run("graven hold list"))
 	}
 	lines := []string{"the release of " + cli.CountOf(len(holds), "legal hold") + ":"}
 	for _, h := range holds {
@@ -252,7 +252,7 @@ func describeRules(rules []retention.PruneRule) string {
 
 // askApprover completes the command in a refusal for lack of an approval. It returns other errors as they are.
 func askApprover(a *cli.App, err error) error {
-	if !errors.Is(err, graven.ErrDenied) || !errors.Is(err, errreason.NeedsApproval) {
+	if !errors.Is(err, base.ErrDenied) || !errors.Is(err, errreason.NeedsApproval) {
 		return err
 	}
 	if errors.Is(err, errreason.Mirror) {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
@@ -111,7 +111,7 @@ func previewBinding(ctx context.Context, a *cli.App, b retention.Binding) error 
 	return previewRule(ctx, a, func(v target.Ledger, o *retention.Overview) (retention.Action, error) {
 		hasRules := slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.Name == b.Class })
 		if !hasRules && b.Class != defaultClass(v) {
-			return retention.Action{}, notFound(fmt.Errorf("class %q: %w", b.Class, graven.ErrNotFound), "Create the class first: ", notice.Run("graven retention set %s", b.Class))
+			return retention.Action{}, notFound(fmt.Errorf("class %q: %w", b.Class, base.ErrNotFound), "Create the class first: ", notice.Run("graven retention set %s", b.Class))
 		}
 		err := resolve(ctx, v, &b.Scope)
 		b.SubjectColumn = columnName(v.View(), b)

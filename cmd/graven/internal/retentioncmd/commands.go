@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 )
 
@@ -63,7 +63,7 @@ func read(ctx context.Context, a *cli.App, fn func(retention.Manager) error) err
 
 // notFound gives an error about a missing class, hold or data subject advice that is not about keys.
 func notFound(err error, hint ...any) error {
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return cli.WithHint(err, hint...)
 	}
 	return err

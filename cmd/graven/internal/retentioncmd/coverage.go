@@ -9,9 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -39,7 +40,7 @@ func coverageOf(ctx context.Context, v target.Ledger, s retention.Scope) coverag
 	case s.Kind == retention.OfKey:
 		w := v.View()
 		for e, err := range w.History([]byte(s.Value)) {
-			return coverage{known: err == nil || errors.Is(err, graven.ErrNotFound), empty: err != nil, text: "1 key", gone: countGone(w, e)}
+			return coverage{known: err == nil || errors.Is(err, base.ErrNotFound), empty: err != nil, text: "1 key", gone: countGone(w, e)}
 		}
 	case s.Kind == retention.OfPrefix && s.Value != "":
 		return prefixCoverage(v.View(), s.Value)
@@ -48,11 +49,11 @@ func coverageOf(ctx context.Context, v target.Ledger, s retention.Scope) coverag
 }
 
 // countGone returns 1 if the value of a version is known to be erased or missing, and otherwise 0.
-func countGone(w target.View, e graven.Entry) int {
+func countGone(w target.View, e ledger.Entry) int {
 	if !e.Live {
 		return 0
 	}
-	if where, err := w.Locate(e); err != nil || !where.Gone() {
+	if where, err := w.LocateEntry(e); err != nil || !where.Gone() {
 		return 0
 	}
 	return 1
@@ -61,7 +62,7 @@ func countGone(w target.View, e graven.Entry) int {
 func subjectCoverage(ctx context.Context, m retention.Manager, subject string) coverage {
 	r, err := m.Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true})
 	if err != nil {
-		return coverage{known: errors.Is(err, graven.ErrNotFound), empty: true}
+		return coverage{known: errors.Is(err, base.ErrNotFound), empty: true}
 	}
 	values := 0
 	for _, k := range slices.Concat(r.Shredded, r.Blocked, r.Waiting) {
@@ -89,7 +90,7 @@ func definitionOf(w target.View, table string) (*retain.Definition, error) {
 func tableCoverage(w target.View, name string) coverage {
 	d, err := definitionOf(w, name)
 	if err != nil {
-		absent := errors.Is(err, graven.ErrNotFound)
+		absent := errors.Is(err, base.ErrNotFound)
 		return coverage{known: absent, empty: true, noTable: absent}
 	}
 	rows := 0
@@ -114,7 +115,7 @@ func sayRecords(a *cli.App, w target.View, d retention.Dates) {
 		switch past, err := w.AtTime(bound.Add(-time.Nanosecond)); {
 		case err == nil:
 			ends[i] = past.Seq() + 1
-		case errors.Is(err, graven.ErrNotFound):
+		case errors.Is(err, base.ErrNotFound):
 			ends[i] = 0
 		default:
 			return
@@ -129,7 +130,7 @@ func sayRecords(a *cli.App, w target.View, d retention.Dates) {
 func prefixCoverage(w target.View, prefix string) coverage {
 	var keys []string
 	gone := 0
-	for e, err := range w.List(graven.Query{Prefix: []byte(prefix), Limit: maxCounted}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte(prefix), Limit: maxCounted}) {
 		if err != nil {
 			return coverage{}
 		}
@@ -150,7 +151,7 @@ func prefixCoverage(w target.View, prefix string) coverage {
 // it finds none.
 func deletedUnder(w target.View, prefix string) string {
 	listed, deleted := 0, 0
-	for e, err := range w.List(graven.Query{Prefix: []byte(prefix), Limit: maxCounted, Deleted: true}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte(prefix), Limit: maxCounted, Deleted: true}) {
 		if err != nil {
 			return ""
 		}

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
@@ -51,7 +51,7 @@ func destroy(ctx context.Context, a *cli.App, disposer retention.Disposer, r ret
 		return errors.Join(err, a.PrintReport(report, func(w io.Writer) { printDestruction(w, r.Versions, report) }), report.Unfinished())
 	case errors.Is(err, errreason.NeedsApproval):
 		return askApprover(a, err)
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		return cli.WithHint(err, "Nothing was destroyed.")
 	}
 	return notFound(err, "Nothing was destroyed. List the versions with: ", notice.Run("graven history KEY"))

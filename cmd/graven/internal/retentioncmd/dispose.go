@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -54,7 +54,7 @@ func disposeCommand(a *cli.App) *cobra.Command {
 			return target.WithLedger(cmd.Context(), a, r.DryRun, func(v target.Ledger) (err error) {
 				disposer, can := v.Retention().(retention.Disposer)
 				if !can {
-					return fmt.Errorf("%w: disposal on this target", graven.ErrUnsupported)
+					return fmt.Errorf("%w: disposal on this target", base.ErrUnsupported)
 				}
 				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err

@@ -7,9 +7,9 @@ import (
 	"io"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 )
@@ -43,7 +43,7 @@ func bindAction(b retention.Binding) retention.Action {
 
 func forecastEvent(ctx context.Context, m retention.Manager, s retention.Scope) forecast {
 	s, err := storedScope(ctx, m, s)
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return forecast{effect: &retention.Effect{}}
 	}
 	if err != nil {
@@ -89,7 +89,7 @@ func (f forecast) String() string {
 // say prints the forecast of a change that was attempted with a result. Whoever is refused may ask for an approval next,
 // and should know for what. In JSON, a failure prints only its error.
 func (f forecast) say(a *cli.App, result error) {
-	refused := errors.Is(result, graven.ErrDenied) && f.err == nil && len(f.lines()) > 0 && !a.JSON()
+	refused := errors.Is(result, base.ErrDenied) && f.err == nil && len(f.lines()) > 0 && !a.JSON()
 	if result == nil || refused {
 		a.Talk("%v", f)
 	}

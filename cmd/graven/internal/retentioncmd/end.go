@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
@@ -40,7 +40,7 @@ func closeCommand(a *cli.App) *cobra.Command {
 			"  graven vault close books-2031 --successor @books-2032.vkey --prove books-2031.proof",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			if err := errors.Join(cli.RefuseEmpty(cmd, "successor", "prove", "propose"), graven.CheckName(argv[0])); err != nil {
+			if err := errors.Join(cli.RefuseEmpty(cmd, "successor", "prove", "propose"), base.CheckName(argv[0])); err != nil {
 				return err
 			}
 			if o.proof != "" && o.propose != "" {
@@ -71,7 +71,7 @@ func closeVault(ctx context.Context, a *cli.App, o closeOptions) (err error) {
 	case err != nil:
 		return err
 	case removed && end.Closed == 0:
-		return fmt.Errorf("vault %q: %w", end.Vault, graven.ErrRemoved)
+		return fmt.Errorf("vault %q: %w", end.Vault, base.ErrRemoved)
 	case end.Closed == 0:
 		if err := enactClosing(ctx, a, o); err != nil || o.propose != "" {
 			return err
@@ -80,7 +80,7 @@ func closeVault(ctx context.Context, a *cli.App, o closeOptions) (err error) {
 			return fmt.Errorf("the vault is closed, but: %w", err)
 		}
 	case o.successor != "" && o.successor != end.Successor, o.propose != "":
-		return cli.WithHint(fmt.Errorf("vault %q: %w: it was %s", end.Vault, graven.ErrConflict, closingText(end)), "Nothing was written. A closing cannot be changed.")
+		return cli.WithHint(fmt.Errorf("vault %q: %w: it was %s", end.Vault, base.ErrConflict, closingText(end)), "Nothing was written. A closing cannot be changed.")
 	case removed:
 		a.Talk("Vault %q was closed and then removed; nothing was changed.", end.Vault)
 	default:
@@ -105,7 +105,7 @@ func enactClosing(ctx context.Context, a *cli.App, o closeOptions) error {
 			if now.Policy.Closed() && now.Policy.Successor == o.successor { // by another request, just now
 				return nil
 			}
-			if _, err = v.SetPolicy(ctx, doc, now.Number); errors.Is(err, graven.ErrDenied) && errors.Is(err, errreason.NeedsSignatures) {
+			if _, err = v.SetPolicy(ctx, doc, now.Number); errors.Is(err, base.ErrDenied) && errors.Is(err, errreason.NeedsSignatures) {
 				return cli.WithHint(err, "Nothing was written. Repeat the command with --propose FILE, and see: graven authority --help")
 			}
 			return err
@@ -140,7 +140,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 		Example: "  graven vault remove books-2021 --dry-run\n  graven vault remove books-2021 --reason 'ten years have passed'",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			if err := graven.CheckName(argv[0]); err != nil {
+			if err := base.CheckName(argv[0]); err != nil {
 				return err
 			}
 			a := a.InVault(argv[0])

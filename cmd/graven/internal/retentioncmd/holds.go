@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -216,7 +216,7 @@ func proveHolds(ctx context.Context, a *cli.App, v target.Ledger, w target.View,
 		return 0, err
 	}
 	text, err := newest.Prove("list:" + subject.Format())
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return 0, cli.WithHint(err, "Choose a point after the vault's first commit.")
 	}
 	if err != nil {

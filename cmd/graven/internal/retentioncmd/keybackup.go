@@ -10,12 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 )
@@ -55,7 +57,7 @@ func (f saveFlags) recipients(ctx context.Context, a *cli.App, where string) (to
 	if len(f.keyFiles) > 0 {
 		to, err = target.RecoveryRecipients(ctx, f.keyFiles)
 	} else {
-		err = target.WithStoreNotes(ctx, a, func(s *graven.Store) error {
+		err = target.WithStoreNotes(ctx, a, func(s *store.Store) error {
 			to, err = keybackup.Known(s)
 			return err
 		})
@@ -91,16 +93,16 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 		to = to.ForOneVault()
 	}
 	waiting, claim := map[string]bool{}, keybackup.Claim{Sole: true, TakeOver: f.takeOver}
-	err = k.eachVault(ctx, func(v *graven.Vault) error {
+	err = k.eachVault(ctx, func(v *vault.Vault) error {
 		if f.takeOver {
 			v.Keyring().TakeOver(place.String())
 		}
 		saved, err := keybackup.Save(ctx, v, place, to)
 		claim.Sole = claim.Sole && saved.Sole
-		if f.takeOver && errors.Is(err, graven.ErrConflict) && !errors.Is(err, keybackup.ErrDropsKey) {
+		if f.takeOver && errors.Is(err, base.ErrConflict) && !errors.Is(err, keybackup.ErrDropsKey) {
 			return cli.WithHint(err, "The take-over is not undone: this store's shreds may have reached the backup. If it is a test copy, delete it, and run the same command on the vault in service, which puts its keys back.")
 		}
-		if errors.Is(err, graven.ErrConflict) {
+		if errors.Is(err, base.ErrConflict) {
 			return cli.WithHint(err, "")
 		} else if err != nil {
 			return err
@@ -129,14 +131,14 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 		})
 	})
 	if err == nil && len(waiting) > 0 {
-		err = k.eachVault(ctx, func(v *graven.Vault) error {
+		err = k.eachVault(ctx, func(v *vault.Vault) error {
 			if !waiting[v.Name()] {
 				return nil
 			}
 			return k.finishReplacement(ctx, v, place, to)
 		})
 	}
-	if errors.Is(err, graven.ErrConflict) {
+	if errors.Is(err, base.ErrConflict) {
 		return err
 	}
 	if err == nil && !archive.IsURL(where) {
@@ -149,7 +151,7 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, f saveFlags) erro
 func (k *keyrings) refuseTestCopy(ctx context.Context, place keybackup.Place, where string, f saveFlags) (refusal error) {
 	list, _ := k.chosen(ctx) // the backup reports this error, and those of each vault
 	for _, name := range list.Names {
-		_ = k.with(ctx, name, k.options, func(v *graven.Vault) error {
+		_ = k.with(ctx, name, k.options, func(v *vault.Vault) error {
 			if err := keybackup.CheckOwner(ctx, v, place); keybackup.Refuses(err, f.takeOver) {
 				refusal = cmp.Or(refusal, err)
 			}
@@ -164,7 +166,7 @@ func (k *keyrings) refuseTestCopy(ctx context.Context, place keybackup.Place, wh
 }
 
 // finishReplacement drops an earlier recovery key from a vault that has waited for the others.
-func (k *keyrings) finishReplacement(ctx context.Context, v *graven.Vault, place keybackup.Place, to keybackup.Recipients) error {
+func (k *keyrings) finishReplacement(ctx context.Context, v *vault.Vault, place keybackup.Place, to keybackup.Recipients) error {
 	saved, err := keybackup.Save(ctx, v, place, to)
 	if saved.Waiting {
 		return cli.WithHint(keybackup.Unfinished(place), "")
@@ -174,7 +176,7 @@ func (k *keyrings) finishReplacement(ctx context.Context, v *graven.Vault, place
 	return err
 }
 
-func (k *keyrings) warn(v *graven.Vault, warnings ...notice.Notice) {
+func (k *keyrings) warn(v *vault.Vault, warnings ...notice.Notice) {
 	for _, warning := range warnings {
 		k.a.InAnyVault(v.Name()).Talk("warning: vault %s: %s", v.Name(), warning.Map(cli.OneLine))
 	}
@@ -195,7 +197,7 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 	}
 	k.withLedger = true
 	var restored []keybackup.Vault // without mirrors, whose backups need no keys
-	restore := func(v *graven.Vault) error {
+	restore := func(v *vault.Vault) error {
 		r, err := keybackup.Restore(ctx, v, place, ids)
 		if err != nil {
 			return notFound(err, "Give the folder of graven backup, or the place that --key-backup named. The keys there have a folder for the id of each vault, which graven status shows.")
@@ -217,21 +219,21 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 	if !inBackup || len(restored) == 0 {
 		return err
 	}
-	return errors.Join(err, target.WithStoreNotes(ctx, k.a, func(s *graven.Store) error {
+	return errors.Join(err, target.WithStoreNotes(ctx, k.a, func(s *store.Store) error {
 		return target.RecallRecoveryKey(ctx, k.a, s, place, ids, restored)
 	}))
 }
 
 // printRestored fails if the backup could not supply all that it should have.
-func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored, inv *retention.Inventory) (failure error) {
+func (k *keyrings) printRestored(v *vault.Vault, r keybackup.Restored, inv *retention.Inventory) (failure error) {
 	result, lines := "incomplete", r.Lines()
 	switch {
 	case len(r.Problems) > 0:
-		failure = fmt.Errorf("%w: %s of the key backup could not be used", graven.ErrDamaged, cli.CountOf(len(r.Problems), "file"))
+		failure = fmt.Errorf("%w: %s of the key backup could not be used", base.ErrDamaged, cli.CountOf(len(r.Problems), "file"))
 	case len(r.SigningKeys) > 0 && r.SigningKeys[0].State == keybackup.KeyMissing:
-		failure = fmt.Errorf("the log's signing key: %w; try a newer key backup", graven.ErrNotFound)
+		failure = fmt.Errorf("the log's signing key: %w; try a newer key backup", base.ErrNotFound)
 	case len(r.Unprotected) > 0:
-		failure = fmt.Errorf("%w: %w", graven.ErrConflict, r.Unprotected[0])
+		failure = fmt.Errorf("%w: %w", base.ErrConflict, r.Unprotected[0])
 	case inv != nil && inv.Incomplete():
 		failure = errLacksKeys
 	default:

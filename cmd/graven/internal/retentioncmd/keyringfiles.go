@@ -13,32 +13,34 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // keyrings runs one command on the keyring of the chosen vault, or else of every vault.
 type keyrings struct {
 	a          *cli.App
-	options    graven.Options
+	options    base.Options
 	withLedger bool // the chosen vault includes its read ledger
 }
 
 // newKeyrings reads the passphrase and the master key once for all vaults. The store is opened for reading, so the
 // commands also work on mirrors, restored vaults and cluster nodes.
 func newKeyrings(ctx context.Context, a *cli.App) (*keyrings, error) {
-	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.LockWait()})
+	o, err := target.WithKeys(ctx, a, base.Options{LockWait: a.LockWait()})
 	return &keyrings{a: a, options: target.ForReading(a, o)}, err
 }
 
 // with opens one vault. The store is opened once for each, so that memory does not grow with their number.
-func (k *keyrings) with(ctx context.Context, name string, o graven.Options, fn func(*graven.Vault) error) (err error) {
+func (k *keyrings) with(ctx context.Context, name string, o base.Options, fn func(*vault.Vault) error) (err error) {
 	s, err := target.OpenWith(ctx, k.a, o)
 	if err != nil {
 		return err
@@ -53,13 +55,13 @@ func (k *keyrings) with(ctx context.Context, name string, o graven.Options, fn f
 
 // exclusively is with for a command that rewrites the keyring. It holds the store's lock, and opens no vault under it,
 // because a cluster node's vaults must not be opened for writing.
-func (k *keyrings) exclusively(ctx context.Context, name string, o graven.Options, fn func(*graven.Vault) error) (err error) {
+func (k *keyrings) exclusively(ctx context.Context, name string, o base.Options, fn func(*vault.Vault) error) (err error) {
 	// A reader recovers the vault after a crash, but only while the lock is free.
-	if err := k.with(ctx, name, o, func(*graven.Vault) error { return nil }); err != nil {
+	if err := k.with(ctx, name, o, func(*vault.Vault) error { return nil }); err != nil {
 		return err
 	}
-	lock, err := local.Open(ctx, k.a.Conf.Store, graven.Options{LockWait: o.LockWait})
-	if errors.Is(err, graven.ErrLocked) {
+	lock, err := local.Open(ctx, k.a.Conf.Store, base.Options{LockWait: o.LockWait})
+	if errors.Is(err, base.ErrLocked) {
 		return cli.WithHint(err, "Stop that process first, or wait for it to end (--lock-wait sets how long).")
 	}
 	if err != nil {
@@ -103,7 +105,7 @@ func (k *keyrings) each(ctx context.Context, fn func(name string) error) error {
 		}
 		if err := fn(name); err != nil {
 			errs = append(errs, fmt.Errorf("keyring of vault %q: %w", name, err))
-			if errors.Is(err, graven.ErrLocked) {
+			if errors.Is(err, base.ErrLocked) {
 				break
 			}
 		}
@@ -112,7 +114,7 @@ func (k *keyrings) each(ctx context.Context, fn func(name string) error) error {
 }
 
 // eachVault is each for a command that needs the vault open.
-func (k *keyrings) eachVault(ctx context.Context, fn func(*graven.Vault) error) error {
+func (k *keyrings) eachVault(ctx context.Context, fn func(*vault.Vault) error) error {
 	return k.each(ctx, func(name string) error { return k.with(ctx, name, k.options, fn) })
 }
 
@@ -196,8 +198,8 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 			"Give its private half: ", notice.Run("graven keyring restore %s --recovery-key PRIVATE_KEY_FILE", cli.Quote(cli.OneLine(dir))))
 	}
 	found := false
-	restore := func(v *graven.Vault) error {
-		o, err := v.Retention().Overview(ctx)
+	restore := func(v *vault.Vault) error {
+		o, err := retentionadmin.New(v).Overview(ctx)
 		if err != nil {
 			return err
 		}
@@ -229,11 +231,11 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 	return err
 }
 
-var errLacksKeys = fmt.Errorf("%w: the key backup lacks keys that the ledger uses", graven.ErrNoKey)
+var errLacksKeys = fmt.Errorf("%w: the key backup lacks keys that the ledger uses", retention.ErrNoKey)
 
 // tellInventory says what a vault can read after a restore.
-func (k *keyrings) tellInventory(ctx context.Context, v *graven.Vault) (*retention.Inventory, error) {
-	inv, err := v.Retention().Inventory(ctx, true)
+func (k *keyrings) tellInventory(ctx context.Context, v *vault.Vault) (*retention.Inventory, error) {
+	inv, err := retentionadmin.New(v).Inventory(ctx, true)
 	if err != nil {
 		return nil, fmt.Errorf("its data keys could not be counted: %w", err)
 	}
@@ -254,20 +256,20 @@ func keyringForgetCommand(a *cli.App) *cobra.Command {
 }
 
 func (k *keyrings) forget(ctx context.Context, dir string) error {
-	if err := k.eachVault(ctx, func(v *graven.Vault) error {
+	if err := k.eachVault(ctx, func(v *vault.Vault) error {
 		return cmp.Or(keybackup.CheckDestroyed(ctx, v, dir, os.Getenv), keybackup.CheckDestroyed(ctx, v, filepath.Join(dir, keybackup.Subfolder), os.Getenv))
 	}); err != nil {
 		return cli.WithHint(err, "Nothing was forgotten.")
 	}
 	found := false
-	err := k.eachVault(ctx, func(v *graven.Vault) error {
+	err := k.eachVault(ctx, func(v *vault.Vault) error {
 		dir := dir
 		err := v.Keyring().ForgetBackup(dir)
-		if errors.Is(err, graven.ErrNotFound) { // it may be the folder of graven backup
+		if errors.Is(err, base.ErrNotFound) { // it may be the folder of graven backup
 			dir = filepath.Join(dir, keybackup.Subfolder)
 			err = v.Keyring().ForgetBackup(dir)
 		}
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			return nil
 		} else if err != nil {
 			return err
@@ -278,7 +280,7 @@ func (k *keyrings) forget(ctx context.Context, dir string) error {
 		})
 	})
 	if err == nil && !found {
-		return cli.WithHint(fmt.Errorf("keyring backup %s: %w", dir, graven.ErrNotFound), "See the known backups with: ", notice.Run("graven keyring status"))
+		return cli.WithHint(fmt.Errorf("keyring backup %s: %w", dir, base.ErrNotFound), "See the known backups with: ", notice.Run("graven keyring status"))
 	}
 	return err
 }

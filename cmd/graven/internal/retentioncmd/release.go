@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -86,7 +86,7 @@ func refusePersonElsewhere(ctx context.Context, a *cli.App, matter string) error
 	if len(elsewhere) == 0 {
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("%w: the matter %q also holds data subjects in the vaults %q", graven.ErrDenied, matter, slices.Sorted(maps.Keys(elsewhere))),
+	return cli.WithHint(fmt.Errorf("%w: the matter %q also holds data subjects in the vaults %q", base.ErrDenied, matter, slices.Sorted(maps.Keys(elsewhere))),
 		"Nothing was released. For every vault, add --all-vaults. For this vault alone, add --vault "+cli.Quote(a.Conf.Vault)+".")
 }
 

@@ -10,9 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/server/signer"
 )
 
@@ -91,7 +92,7 @@ func (k *keyrings) rotate(ctx context.Context, next protection) error {
 	found := false
 	err := k.each(ctx, func(name string) error {
 		now, err := k.rotateVault(ctx, name, k.options.MasterKey, next)
-		if errors.Is(err, graven.ErrNoKey) && next.external != nil { // an interrupted run may have reached this vault
+		if errors.Is(err, retention.ErrNoKey) && next.external != nil { // an interrupted run may have reached this vault
 			if again, err2 := k.rotateVault(ctx, name, next.external, next); err2 == nil {
 				now, err = again, nil
 			}
@@ -129,7 +130,7 @@ func (k *keyrings) rotateVault(ctx context.Context, name string, current target.
 		}
 		return file, err
 	}
-	err := k.exclusively(ctx, name, o, func(v *graven.Vault) error {
+	err := k.exclusively(ctx, name, o, func(v *vault.Vault) error {
 		ring, err := v.Keyring().Describe()
 		if err != nil || ring.Files == 0 && ring.Master == "" {
 			next.kind = ""

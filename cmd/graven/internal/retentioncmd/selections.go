@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -104,7 +104,7 @@ func spreads(cmd *cobra.Command, a *cli.App, s retention.Scope) (bool, error) {
 	case target.HasOtherVaults(cmd.Context(), a):
 		return true, nil
 	case plan != nil:
-		return false, cli.WithHint(fmt.Errorf("%w: vaults that you do not administer may have %v too", graven.ErrDenied, s),
+		return false, cli.WithHint(fmt.Errorf("%w: vaults that you do not administer may have %v too", base.ErrDenied, s),
 			"Nothing was written. For this vault alone, add --vault "+cli.Quote(a.Conf.Vault)+".")
 	}
 	return false, nil
@@ -148,7 +148,7 @@ func rehearseKeeping(cmd *cobra.Command, asked step, run stepFunc) (steps []step
 		s := step{in, asked.scope, asked.spread, asked.future}
 		err := run(ctx, s)
 		selects = selects || err == nil
-		if errors.Is(err, errreason.EmptyDates) || coversAllVaults(cmd) && errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, errreason.EmptyDates) || coversAllVaults(cmd) && errors.Is(err, base.ErrNotFound) {
 			if empty == nil || errors.Is(err, errreason.EmptyDates) {
 				empty = err
 			}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record/retention"
 )
@@ -17,7 +17,7 @@ import (
 func TestOnlyAnExistingHoldCountsAsPlaced(t *testing.T) {
 	t.Parallel()
 	scopes := []retention.Scope{{Kind: retention.OfTable, Value: "a"}, {Kind: retention.OfTable, Value: "b"}}
-	for refusal, want := range map[error]error{errreason.With(graven.ErrConflict, errreason.AlreadyHeld): nil, graven.ErrConflict: graven.ErrConflict} {
+	for refusal, want := range map[error]error{errreason.With(base.ErrConflict, errreason.AlreadyHeld): nil, base.ErrConflict: base.ErrConflict} {
 		cmd := &cobra.Command{}
 		cmd.SetContext(t.Context())
 		if err := keepEach(cmd, &cli.App{Err: io.Discard}, scopes, func(context.Context, step) error { return refusal }); !errors.Is(err, want) {

@@ -10,12 +10,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/archive/s3bucket"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 )
@@ -25,7 +26,7 @@ type archiveOptions struct {
 	url   string // empty: no archiving
 	every time.Duration
 	// after is [archive.FollowOptions.After].
-	after func(ctx context.Context, v *graven.Vault, archived archive.Locator) error
+	after func(ctx context.Context, v *vault.Vault, archived archive.Locator) error
 
 	keys keyBackupOptions
 
@@ -37,7 +38,7 @@ type archiveOptions struct {
 	clustered bool
 
 	folder  archive.Folder // in a tenant's worker, the relay to dir
-	checked *graven.Vault  // one that checkKeyPlace has admitted; may be nil
+	checked *vault.Vault   // one that checkKeyPlace has admitted; may be nil
 }
 
 func (o *archiveOptions) addFlags(f *pflag.FlagSet) {
@@ -86,7 +87,7 @@ func (o *archiveOptions) openBucket() error {
 
 // suggestRestore adds advice to the error for a missing store. A new store could not continue the archive of a lost one.
 func (o *archiveOptions) suggestRestore(a *cli.App, err error) error {
-	if o.url == "" || !errors.Is(err, graven.ErrNoStore) {
+	if o.url == "" || !errors.Is(err, base.ErrNoStore) {
 		return err
 	}
 	restore := notice.Run("graven restore %s --store %s", cli.Quote(o.url), cli.Quote(a.Conf.Store))
@@ -104,7 +105,7 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	if o.keys.site != nil { // a tenant's sandbox hides all other places
 		open = func(string) keybackup.Place { return nil }
 	}
-	s.handler.SetKeyFinder(func(ctx context.Context, v *graven.Vault, readAll bool) (signing, data bool) {
+	s.handler.SetKeyFinder(func(ctx context.Context, v *vault.Vault, readAll bool) (signing, data bool) {
 		return keybackup.Vanished(ctx, v, o.keys.place, open, readAll)
 	})
 	if o.keys.place == nil {
@@ -116,7 +117,7 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 			return keybackup.SiteOf(o.keys.place, store, o.dir), nil
 		}
 	}
-	var replica func(string) (*graven.Vault, error)
+	var replica func(string) (*vault.Vault, error)
 	if n, ok := s.store.(*node); ok {
 		follow.Leads, replica = n.Leads, n.Replica
 	}

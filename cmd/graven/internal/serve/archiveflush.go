@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"net/url"
 
-	"graven"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
 )
 
 // Only the leader of a vault archives it, and any node may be asked to remove it.
@@ -26,7 +26,7 @@ func flushAtLeader(n *cluster.Node, here flusher) flusher {
 		if done, err := here(ctx, vault); done || err != nil {
 			return done, err
 		}
-		failures := []error{fmt.Errorf("%w: no node has archived vault %q; try again", graven.ErrBusy, vault)}
+		failures := []error{fmt.Errorf("%w: no node has archived vault %q; try again", base.ErrBusy, vault)}
 		for name, peer := range n.Peers(flushService) {
 			done, err := askToFlush(ctx, peer, vault)
 			if done {

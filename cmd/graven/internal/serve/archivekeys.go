@@ -5,12 +5,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 )
 
@@ -23,7 +24,7 @@ var errNoRecoveryKey = cli.WithHint(cli.Usage("--archive requires a recovery key
 func (o *archiveOptions) keysInArchive() bool { return o.dir != "" && o.keys.url == "" }
 
 // checkKeys sets the place and the recovery keys for keysInArchive, and calls checkKeyPlace. It changes no file.
-func (o *archiveOptions) checkKeys(ctx context.Context, s *graven.Store, vaults archive.Store) (err error) {
+func (o *archiveOptions) checkKeys(ctx context.Context, s *store.Store, vaults archive.Store) (err error) {
 	if !o.keysInArchive() {
 		return o.checkKeyPlace(ctx, vaults)
 	}
@@ -76,7 +77,7 @@ func (o *archiveOptions) destination() (to keybackup.Destination, known bool) {
 	return to, to.Name != ""
 }
 
-func (o *archiveOptions) refuseTestCopy(ctx context.Context, v *graven.Vault) error {
+func (o *archiveOptions) refuseTestCopy(ctx context.Context, v *vault.Vault) error {
 	keys, err := o.keys.place.String(), keybackup.CheckOwner(ctx, v, o.keys.place)
 	switch to, known := o.destination(); {
 	case err == nil && known:
@@ -97,7 +98,7 @@ func (o *archiveOptions) admit(ctx context.Context, a *cli.App, served archive.S
 	if !o.keysInArchive() || o.folder != nil {
 		return o.checkKeyPlace(ctx, served)
 	}
-	return target.WithStoreNotes(ctx, a, func(s *graven.Store) error {
+	return target.WithStoreNotes(ctx, a, func(s *store.Store) error {
 		if err := o.checkKeys(ctx, s, served); err != nil {
 			return err
 		}

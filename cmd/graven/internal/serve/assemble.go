@@ -10,10 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/console"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/local"
 	"graven/internal/oversight/anchors"
 	"graven/internal/server"
@@ -27,7 +28,7 @@ type site interface {
 	// enter is called when the secrets have been read, before the store is opened.
 	enter() error
 	// host lends the store its disk.
-	host() (graven.Host, error)
+	host() (base.Host, error)
 	// listenForPeers is for a node.
 	listenForPeers(address string) (net.Listener, error)
 	// opened is called when the store is open, before any request is served.
@@ -55,7 +56,7 @@ type machine struct {
 
 func (*machine) enter() error { return nil }
 
-func (m *machine) host() (graven.Host, error) {
+func (m *machine) host() (base.Host, error) {
 	h, err := local.Host(m.store)
 	h.Archive = target.ArchiveReader(context.Background()) // requests are still served while the server drains
 	return h, err
@@ -201,7 +202,7 @@ func openServed(ctx context.Context, a *cli.App, o *serveOptions, options *serve
 }
 
 // openVaults opens all vaults of a store. It closes the store if that cannot be.
-func openVaults(ctx context.Context, a *cli.App, store *graven.Store, isTenant bool) error {
+func openVaults(ctx context.Context, a *cli.App, store *store.Store, isTenant bool) error {
 	names, err := store.Vaults(ctx)
 	if err != nil {
 		return errors.Join(err, store.Close())

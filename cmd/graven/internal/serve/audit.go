@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client/audit"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 )
@@ -211,11 +211,11 @@ func auditError(err error) error {
 	case errors.Is(err, audit.ErrOptions):
 		return cli.Usage("%w", err)
 	case errors.Is(err, audit.ErrKey):
-		return as(graven.ErrOtherKey, notice.Of("Run ", notice.Run("graven key"), " on the server's machine to print the log's verifier key, then pass it with --vkey or in --policy."))
+		return as(base.ErrOtherKey, notice.Of("Run ", notice.Run("graven key"), " on the server's machine to print the log's verifier key, then pass it with --vkey or in --policy."))
 	case errors.Is(err, audit.ErrDenied):
-		return as(graven.ErrDenied, notice.Of("Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. The vault's administrator can create one with: ", notice.Run("graven grant ACTOR --role audit")))
+		return as(base.ErrDenied, notice.Of("Pass an access token with the audit role in --token-file FILE or GRAVEN_TOKEN. The vault's administrator can create one with: ", notice.Run("graven grant ACTOR --role audit")))
 	case errors.Is(err, audit.ErrAway):
-		return as(graven.ErrBusy, "There are no findings so far, but the audit is incomplete. Run it again to resume.")
+		return as(base.ErrBusy, "There are no findings so far, but the audit is incomplete. Run it again to resume.")
 	}
 	return err
 }

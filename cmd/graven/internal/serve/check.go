@@ -16,10 +16,10 @@ import (
 	"syscall"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/cluster/mesh"
+	"graven/internal/engine/base"
 	"graven/internal/server/idtoken"
 )
 
@@ -96,7 +96,7 @@ func (p *preflight) try(ctx context.Context, subject, worked string, call func(c
 	defer cancel()
 	err := call(ctx)
 	if err != nil && cli.Code(err) == cli.ExitOther {
-		err = &target.AnsweredError{Text: err.Error(), Kind: graven.ErrBusy}
+		err = &target.AnsweredError{Text: err.Error(), Kind: base.ErrBusy}
 	}
 	p.judge(subject, worked, err)
 }

@@ -9,12 +9,13 @@ import (
 	"os"
 	"path/filepath"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/archive/s3bucket"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 )
 
 func (p *preflight) tryBackups(ctx context.Context) {
@@ -91,7 +92,7 @@ func (o *archiveOptions) tryFolder(source string) error {
 
 // folderAccepts returns why the server would not archive these vaults in what the folder holds now.
 // It also sets o.keys.refusal.
-func (o *archiveOptions) folderAccepts(ctx context.Context, store *graven.Store, names []string) error {
+func (o *archiveOptions) folderAccepts(ctx context.Context, store *store.Store, names []string) error {
 	o.keys.refusal = o.checkKeys(ctx, store, store)
 	if o.dir == "" || len(names) == 0 {
 		return nil
@@ -99,7 +100,7 @@ func (o *archiveOptions) folderAccepts(ctx context.Context, store *graven.Store,
 	for _, name := range names {
 		v, err := store.Vault(ctx, name) // an error has its own line
 		if err == nil && keybackup.WasFilled(v, o.dir) && !cli.IsBackup(o.dir) {
-			return fmt.Errorf("%w: the backup that was there is gone; is its disk mounted?", graven.ErrNotFound)
+			return fmt.Errorf("%w: the backup that was there is gone; is its disk mounted?", base.ErrNotFound)
 		}
 	}
 	if err := backupset.Accepts(store, o.dir, names); !errors.Is(err, fs.ErrNotExist) {

@@ -15,26 +15,33 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/oversight/anchors"
 	"graven/internal/oversight/timestamps"
+	"graven/internal/storage/fsx"
 	"graven/internal/wire/tlog"
 )
 
 // unlockedDisk makes a reader behave as it does next to a writer: it recovers nothing, and keeps no server from starting.
-type unlockedDisk struct{ graven.Disk }
+type unlockedDisk struct{ fsx.Disk }
 
 func (unlockedDisk) LockShared(name string) (io.Closer, error) {
-	return nil, &graven.LockedError{Name: name}
+	return nil, &fsx.LockedError{Name: name}
 }
 
 // Unwrap lets the check tell this copy of the store from others.
-func (d unlockedDisk) Unwrap() graven.Disk { return d.Disk }
+func (d unlockedDisk) Unwrap() fsx.Disk { return d.Disk }
 
 // vaultCheck tries the keys of vaults, and the destinations that their ledgers name.
 type vaultCheck struct {
@@ -58,7 +65,7 @@ func (p *preflight) tryStore(ctx context.Context) {
 	}
 }
 
-func (c *vaultCheck) readSecrets(ctx context.Context, outgoing *http.Transport) (graven.Options, error) {
+func (c *vaultCheck) readSecrets(ctx context.Context, outgoing *http.Transport) (base.Options, error) {
 	options, err := target.WithKeys(ctx, c.app, c.options.store)
 	if err != nil {
 		return options, err
@@ -76,7 +83,7 @@ func (c *vaultCheck) readSecrets(ctx context.Context, outgoing *http.Transport) 
 	return options, err
 }
 
-func (c *vaultCheck) tryVaults(ctx context.Context, site *machine, options graven.Options) (err error) {
+func (c *vaultCheck) tryVaults(ctx context.Context, site *machine, options base.Options) (err error) {
 	fits := target.OfNoCluster
 	if c.options.cluster != "" {
 		fits = checkLostNode
@@ -86,7 +93,7 @@ func (c *vaultCheck) tryVaults(ctx context.Context, site *machine, options grave
 	}
 	store, err := openUnlocked(ctx, site, options)
 	creates := c.options.cluster != "" || c.options.edges != ""
-	if creates && errors.Is(err, graven.ErrNoStore) {
+	if creates && errors.Is(err, base.ErrNoStore) {
 		c.judge("store "+site.store, "the server can create it", tryNewFolder(site.store))
 		return nil
 	}
@@ -122,27 +129,27 @@ func (c *vaultCheck) tryRELPVault(vaults []string) {
 	case c.options.cluster != "":
 		c.report(checkWarning, subject, "this node does not have its vault")
 	default:
-		c.failed(subject, fmt.Errorf("vault %q: %w; create it with %w", vault, graven.ErrNotFound, notice.Run("graven vault create %s", vault)))
+		c.failed(subject, fmt.Errorf("vault %q: %w; create it with %w", vault, base.ErrNotFound, notice.Run("graven vault create %s", vault)))
 	}
 }
 
-func openUnlocked(ctx context.Context, site *machine, options graven.Options) (*graven.Store, error) {
+func openUnlocked(ctx context.Context, site *machine, options base.Options) (*store.Store, error) {
 	if _, err := os.Stat(site.store); errors.Is(err, fs.ErrNotExist) {
-		return nil, graven.ErrNoStore // host would create the folder
+		return nil, base.ErrNoStore // host would create the folder
 	}
 	host, err := site.host()
 	if err != nil {
 		return nil, err
 	}
 	host.Disk, options.ReadOnly = unlockedDisk{host.Disk}, true
-	store, err := graven.Open(ctx, host, options)
+	store, err := store.Open(ctx, host, options, scrub.New)
 	if err != nil {
 		return nil, errors.Join(err, host.Close())
 	}
 	return store, nil
 }
 
-func (c *vaultCheck) tryVault(ctx context.Context, v *graven.Vault, info graven.VaultInfo) {
+func (c *vaultCheck) tryVault(ctx context.Context, v *vault.Vault, info vaultdir.VaultInfo) {
 	subject := "vault " + v.Name()
 	switch {
 	case info.Mirror:
@@ -160,7 +167,7 @@ func (c *vaultCheck) tryVault(ctx context.Context, v *graven.Vault, info graven.
 	_, err := view.ReportSigner()
 	c.judge(subject, "its signing key is available", err)
 	// A pseudonym requires a data key, and so the master key. A vault without encrypted classes has neither.
-	if _, err := v.Keyring().Pseudonym("check"); !errors.Is(err, graven.ErrNotFound) {
+	if _, err := v.Keyring().Pseudonym("check"); !errors.Is(err, base.ErrNotFound) {
 		c.judge(subject, "its keyring opens", err)
 	}
 	c.tryWitnesses(ctx, subject, view)
@@ -174,7 +181,7 @@ func (c *vaultCheck) tryVault(ctx context.Context, v *graven.Vault, info graven.
 	}
 }
 
-func (c *vaultCheck) tryAuthorities(ctx context.Context, subject string, v *graven.Vault) {
+func (c *vaultCheck) tryAuthorities(ctx context.Context, subject string, v *vault.Vault) {
 	settings, err := timestamps.NewReader(v.View()).Settings()
 	if c.failed(subject, err) {
 		return
@@ -197,7 +204,7 @@ func (c *vaultCheck) tryAuthorities(ctx context.Context, subject string, v *grav
 	}
 }
 
-func (c *vaultCheck) tryWitnesses(ctx context.Context, subject string, view *graven.View) {
+func (c *vaultCheck) tryWitnesses(ctx context.Context, subject string, view *ledger.View) {
 	if !view.Witnesses().Any() {
 		return
 	}
@@ -220,9 +227,9 @@ func (c *vaultCheck) tryWitnesses(ctx context.Context, subject string, view *gra
 
 // witnessedSize asks a witness for its size of a log. It submits the checkpoint with an old size inside the last group,
 // which was never signed. By C2SP tlog-witness, the witness then stores nothing, and answers 409 with its size.
-func (c *vaultCheck) witnessedSize(ctx context.Context, address string, view *graven.View) (size uint64, err error) {
+func (c *vaultCheck) witnessedSize(ctx context.Context, address string, view *ledger.View) (size uint64, err error) {
 	log := tlog.Log(func(path string) ([]byte, error) {
-		body, _, err := view.Resource(path)
+		body, _, err := prove.Resource(view, path)
 		return body, err
 	})
 	s := tlog.Submission{Old: view.Size() - 1, Note: view.Checkpoint()}

@@ -17,10 +17,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/util/private"
 )
@@ -58,7 +58,7 @@ func changeSigned(ctx context.Context, a *cli.App, ca *authority, v membersView,
 			return nil, err
 		}
 		signed, err := sendMembership(ctx, a, ca, next)
-		if !errors.Is(err, graven.ErrConflict) || attempt == 3 {
+		if !errors.Is(err, base.ErrConflict) || attempt == 3 {
 			return signed, err
 		}
 		before := v.Membership.Signed.Statement
@@ -86,7 +86,7 @@ func sendJSON(ctx context.Context, a *cli.App, method, path string, body, answer
 
 // withoutVaultHint drops the usual advice about grants and keys, which does not apply to a membership change.
 func withoutVaultHint(err error) error {
-	if errors.Is(err, graven.ErrDenied) || errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrDenied) || errors.Is(err, base.ErrNotFound) {
 		return cli.WithHint(err, "")
 	}
 	return err
@@ -118,7 +118,7 @@ func changeNode(ctx context.Context, a *cli.App, dir, name string, unsigned func
 	_, err = changeSigned(ctx, a, ca, v, func(m *cluster.Membership) error {
 		i := slices.IndexFunc(m.Nodes, func(o cluster.Member) bool { return o.Name == name })
 		if i < 0 {
-			return withoutVaultHint(fmt.Errorf("node %q: %w in the cluster; %w lists the nodes", name, graven.ErrNotFound, notice.Run("graven cluster members")))
+			return withoutVaultHint(fmt.Errorf("node %q: %w in the cluster; %w lists the nodes", name, base.ErrNotFound, notice.Run("graven cluster members")))
 		}
 		change(m, m.Nodes[i])
 		return nil

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 )
 
@@ -41,7 +41,7 @@ func clusterRecover(ctx context.Context, a *cli.App) error {
 	if err := target.CompareAll(ctx, a); err != nil {
 		return err
 	}
-	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.LockWait()})
+	o, err := target.WithKeys(ctx, a, base.Options{LockWait: a.LockWait()})
 	if err != nil {
 		return err
 	}

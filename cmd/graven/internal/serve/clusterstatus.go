@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
 )
 
 // withClusterHealth is [target.WithClusterStatus].
@@ -240,7 +240,7 @@ func residency(ctx context.Context, a *cli.App, vault string) error {
 func printResidency(a *cli.App, st clusterHealth, vault string) error {
 	at := slices.IndexFunc(st.Vaults, func(v cluster.VaultStatus) bool { return v.Name == vault })
 	if at < 0 {
-		return fmt.Errorf("vault %q: %w in the cluster", vault, graven.ErrNoVault)
+		return fmt.Errorf("vault %q: %w in the cluster", vault, base.ErrNoVault)
 	}
 	v := st.Vaults[at]
 	members := map[string]string{} // name → part

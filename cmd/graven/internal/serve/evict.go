@@ -13,11 +13,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
+	"graven/internal/maintenance/evict"
 	"graven/internal/server/safeguards"
 	"graven/internal/storage/block"
 )
@@ -81,18 +83,18 @@ func checkLostNode(store string) error {
 
 // evicting is the state of one vault's eviction.
 type evicting struct {
-	vault   *graven.Vault
-	evictor *graven.Evictor // nil if the vault cannot evict
-	told    string          // what was logged last about the blocks that stay
+	vault   *vault.Vault
+	evictor *evict.Evictor // nil if the vault cannot evict
+	told    string         // what was logged last about the blocks that stay
 }
 
 // afterArchiving returns [archive.FollowOptions.After], or nil if the server does not evict.
-func (o *evictOptions) afterArchiving(log *slog.Logger, rounds *evictionRounds) func(context.Context, *graven.Vault, archive.Locator) error {
+func (o *evictOptions) afterArchiving(log *slog.Logger, rounds *evictionRounds) func(context.Context, *vault.Vault, archive.Locator) error {
 	if !o.above.Given {
 		return nil
 	}
 	vaults := map[string]*evicting{}
-	return func(ctx context.Context, v *graven.Vault, archived archive.Locator) (err error) {
+	return func(ctx context.Context, v *vault.Vault, archived archive.Locator) (err error) {
 		if v.Status().Mirror != "" { // it keeps whole blocks, and that is no failure
 			return nil
 		}
@@ -100,15 +102,15 @@ func (o *evictOptions) afterArchiving(log *slog.Logger, rounds *evictionRounds) 
 		if e == nil || e.vault != v { // it was opened again
 			e = &evicting{vault: v}
 			vaults[v.Name()] = e
-			if e.evictor, err = v.Evictor(); err != nil {
+			if e.evictor, err = evict.New(v); err != nil {
 				rounds.record(v.Name(), err)
 			}
 		}
 		if e.evictor == nil {
 			return err
 		}
-		r, err := e.evictor.Run(ctx, graven.EvictOptions{Above: o.above.Bytes, AllowUnlocked: o.unlocked, Locate: target.Locator(archived)})
-		if errors.Is(err, graven.ErrClosed) || errors.Is(err, block.ErrClosed) { // a replica is being rebuilt or moved
+		r, err := e.evictor.Run(ctx, evict.Options{Above: o.above.Bytes, AllowUnlocked: o.unlocked, Locate: target.Locator(archived)})
+		if errors.Is(err, base.ErrClosed) || errors.Is(err, block.ErrClosed) { // a replica is being rebuilt or moved
 			return nil
 		}
 		if ctx.Err() == nil {

@@ -14,9 +14,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/trust"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
@@ -25,14 +26,14 @@ import (
 // tableServer is a server with SQL over both protocols.
 type tableServer struct {
 	t          *testing.T
-	vault      *graven.Vault
+	vault      *vault.Vault
 	web, wire  string
 	adminToken string
 }
 
 func newTableServer(t *testing.T, dir string) *tableServer {
 	t.Helper()
-	store, err := local.OpenOrCreate(t.Context(), dir, graven.CreateOptions{}, graven.Options{})
+	store, err := local.OpenOrCreate(t.Context(), dir, base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

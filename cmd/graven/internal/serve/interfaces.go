@@ -1,16 +1,15 @@
 package serve
 
 import (
-	"graven"
+	"graven/internal/engine/store"
+	"graven/internal/maintenance/check"
 	"graven/internal/server"
-	"graven/internal/server/inspect"
-	"graven/internal/server/optional"
 )
 
 // The server asks for these interfaces at run time, and does without the feature if one is missing.
 var (
-	_ server.Region         = (*node)(nil)
-	_ server.MirrorCluster  = (*node)(nil)
-	_ optional.VaultRemover = (*node)(nil)
-	_ inspect.Store         = (*graven.Store)(nil)
+	_ server.Region        = (*node)(nil)
+	_ server.MirrorCluster = (*node)(nil)
+	_ server.VaultRemover  = (*node)(nil)
+	_ check.Store          = (*store.Store)(nil)
 )

@@ -12,9 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/oversight/mirror"
@@ -56,7 +57,7 @@ func mirrorCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return watch(cmd.Context(), a, &o, func(host graven.Host, logs []proof.PolicyLog, keys graven.Options, logger *slog.Logger) (watcher, error) {
+			return watch(cmd.Context(), a, &o, func(host base.Host, logs []proof.PolicyLog, keys base.Options, logger *slog.Logger) (watcher, error) {
 				options := mirror.Options{Logs: logs, Origins: o.origins, Name: o.name, Keys: keys, Logger: logger, Vaults: vaults}
 				if list == "" {
 					logger.Info("not checked: what the entries mean; the values that they name")
@@ -114,22 +115,22 @@ func vaultOfLine(a *cli.App, words []string, beside string) (v mirror.Vault, err
 		token = filepath.Join(beside, token)
 	}
 	from.Token, err = target.ReadToken(token)
-	return mirror.Vault{Name: words[0], From: from}, errors.Join(err, graven.CheckName(words[0]))
+	return mirror.Vault{Name: words[0], From: from}, errors.Join(err, base.CheckName(words[0]))
 }
 
 // vaultMirror is a mirror, and a server of the vaults that it keeps.
 type vaultMirror struct {
 	*mirror.Mirror
-	store  *graven.Store
+	store  *store.Store
 	server *server.Server
 }
 
-func openVaultMirror(ctx context.Context, a *cli.App, host graven.Host, dir string, o mirror.Options) (watcher, error) {
+func openVaultMirror(ctx context.Context, a *cli.App, host base.Host, dir string, o mirror.Options) (watcher, error) {
 	token, err := target.ReadToken(a.Conf.TokenFile) // without a file, one that nobody knows
 	if err != nil {
 		return nil, err
 	}
-	if o.Store, err = local.OpenForSync(ctx, dir, graven.Options{Logger: o.Logger}); err != nil {
+	if o.Store, err = local.OpenForSync(ctx, dir, base.Options{Logger: o.Logger}); err != nil {
 		return nil, err
 	}
 	m := &vaultMirror{store: o.Store}

@@ -8,8 +8,10 @@ import (
 	"os"
 	"sync"
 
-	"graven"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/storage/health"
 )
@@ -88,12 +90,12 @@ func (n *node) survey(ctx context.Context) (clusterHealth, error) {
 // openWatched opens a standalone store, and lets the server report on its disk and its signer.
 //
 //safeguard:writes
-func openWatched(ctx context.Context, dir string, o *serveOptions, options *server.Options) (*graven.Store, error) {
-	open := graven.OpenForSync // a centre needs no vault of its own
+func openWatched(ctx context.Context, dir string, o *serveOptions, options *server.Options) (*store.Store, error) {
+	open := store.OpenForSync // a centre needs no vault of its own
 	if o.edges == "" {
-		open = graven.Open
+		open = store.Open
 		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s: %w", dir, graven.ErrNoStore)
+			return nil, fmt.Errorf("%s: %w", dir, base.ErrNoStore)
 		}
 	}
 	host, err := o.site.host()
@@ -110,7 +112,7 @@ func openWatched(ctx context.Context, dir string, o *serveOptions, options *serv
 		running.Wait()
 		return closeDisk()
 	}
-	store, err := open(ctx, host, o.store)
+	store, err := open(ctx, host, o.store, scrub.New)
 	if err != nil {
 		_ = host.Close() // nothing depends on it
 		return nil, fmt.Errorf("%s: %w", dir, err)

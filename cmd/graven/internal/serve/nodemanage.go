@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 )
 
@@ -69,7 +69,7 @@ func (n *node) Manage(r *http.Request) (any, error) {
 	case "PUT /cluster/membership":
 		var signed cluster.SignedMembership
 		if err := json.NewDecoder(io.LimitReader(r.Body, 1<<20)).Decode(&signed); err != nil {
-			return nil, fmt.Errorf("signed membership: %w: %w", graven.ErrInvalid, err)
+			return nil, fmt.Errorf("signed membership: %w: %w", base.ErrInvalid, err)
 		}
 		return struct{}{}, n.ChangeMembership(ctx, &signed)
 	case "POST /cluster/nodes":
@@ -92,17 +92,17 @@ func (n *node) Manage(r *http.Request) (any, error) {
 	case "POST /cluster/vaults/{vault}/move":
 		to, err := strconv.ParseUint(r.URL.Query().Get("group"), 10, 64)
 		if err != nil || to == 0 {
-			return nil, fmt.Errorf("group=%q: %w: expected the number of a group that holds vaults", r.URL.Query().Get("group"), graven.ErrInvalid)
+			return nil, fmt.Errorf("group=%q: %w: expected the number of a group that holds vaults", r.URL.Query().Get("group"), base.ErrInvalid)
 		}
 		return struct{}{}, n.MoveVault(ctx, r.PathValue("vault"), to)
 	}
-	return nil, fmt.Errorf("%s %s: %w", r.Method, r.URL.Path, graven.ErrNotFound)
+	return nil, fmt.Errorf("%s %s: %w", r.Method, r.URL.Path, base.ErrNotFound)
 }
 
 // readNode reads what a request says of a node. The name in its path counts, if there is one.
 func readNode(r *http.Request) (m cluster.Member, err error) {
 	if err := json.NewDecoder(io.LimitReader(r.Body, 64<<10)).Decode(&m); err != nil {
-		return m, fmt.Errorf("node description: %w: %w", graven.ErrInvalid, err)
+		return m, fmt.Errorf("node description: %w: %w", base.ErrInvalid, err)
 	}
 	m.Name = cmp.Or(r.PathValue("name"), m.Name)
 	check := checkNode
@@ -110,7 +110,7 @@ func readNode(r *http.Request) (m cluster.Member, err error) {
 		check = checkNewNode
 	}
 	if err := check(m); err != nil {
-		return m, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return m, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	return m, nil
 }

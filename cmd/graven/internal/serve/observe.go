@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/safeguards"
 	"graven/internal/util/timex"
 )
@@ -21,7 +21,7 @@ func (s *service) observe(o *serveOptions) {
 		s.stops = append(s.stops, n.watchPeers(&peers))
 	}
 	evicts := o.evict.above.Given
-	s.handler.SetObserver(func(v *graven.Vault, at *safeguards.Situation) {
+	s.handler.SetObserver(func(v *vault.Vault, at *safeguards.Situation) {
 		at.Peers, at.Edges = peers.Load(), o.edgeList.failure()
 		if evicts {
 			at.Eviction = new(s.evictions.of(v.Name()))

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/stamping"
 	"graven/internal/oversight/timestamps"
 	"graven/internal/server"
@@ -44,13 +44,13 @@ func (o *scheduleOptions) parse() (s server.Schedules, err error) {
 func scheduleStamps(log *slog.Logger, store offered, stamps timestamps.Options, jobs ...timestamps.Job) *timestamps.Schedule {
 	o := timestamps.ScheduleOptions{Options: stamps, Jobs: jobs, Logger: log}
 	if n, ok := store.(*node); ok {
-		o.Vaults, o.Leads = n.replicas, func(v *graven.Vault) bool { return n.Leads(v.Name()) }
+		o.Vaults, o.Leads = n.replicas, func(v *vault.Vault) bool { return n.Leads(v.Name()) }
 	}
 	return timestamps.NewSchedule(o)
 }
 
 // replicas returns the vaults that this node has open now.
-func (n *node) replicas(ctx context.Context) (open []*graven.Vault) {
+func (n *node) replicas(ctx context.Context) (open []*vault.Vault) {
 	names, _ := n.Vaults(ctx) // it never fails
 	for _, name := range names {
 		if v, err := n.Vault(ctx, name); err == nil {

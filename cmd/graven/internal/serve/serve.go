@@ -23,10 +23,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/net/netutil"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/console"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/oversight/cosign"
 	"graven/internal/server"
@@ -60,7 +60,7 @@ type serveOptions struct {
 	sqlTimeout    time.Duration
 	readCommitted bool
 	url           string // as others reach the server; empty: what it listens on
-	store         graven.Options
+	store         base.Options
 	cosign        cosign.Options
 	tenants       string // folder with a store of each tenant; empty: there are none
 	apart         string // the least level at which a tenant is served

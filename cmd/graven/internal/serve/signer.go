@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/server/signer"
@@ -117,7 +117,7 @@ func withSigner(ctx context.Context, a *cli.App, dir string, fn func(*signer.Sig
 		return err
 	}
 	a = a.With(func(c *cli.Config) { c.MasterKeyFile, c.MasterKeyCommand, c.SignerSocket = "", "", "" }) // these settings are for stores
-	o, err := target.WithKeys(ctx, a, graven.Options{})
+	o, err := target.WithKeys(ctx, a, base.Options{})
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func listenSocket(name, group string) (net.Listener, error) {
 		return nil, cli.Usage("--socket %s: the path exists and is not a socket", name)
 	default:
 		if c, err := net.Dial("unix", name); err == nil {
-			return nil, cmp.Or(c.Close(), fmt.Errorf("%s: %w: another process is listening on this socket", name, graven.ErrLocked))
+			return nil, cmp.Or(c.Close(), fmt.Errorf("%s: %w: another process is listening on this socket", name, base.ErrLocked))
 		}
 		if err := os.Remove(name); err != nil {
 			return nil, err

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/server/storesocket"
 )
 
@@ -50,7 +50,7 @@ func (s *service) publish(ctx context.Context) error {
 		if unopened != nil {
 			continue
 		}
-		if failed := v.Publish(); !errors.Is(failed, graven.ErrReadOnly) {
+		if failed := v.Publish(); !errors.Is(failed, base.ErrReadOnly) {
 			err = errors.Join(err, failed)
 		}
 	}

@@ -10,8 +10,9 @@ import (
 	"net/url"
 	"time"
 
-	"graven"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/sql"
 )
 
@@ -31,7 +32,7 @@ func (d replicatedDatabase) CatchUp(ctx context.Context) error {
 	defer cancel()
 	v, err := d.node.Barrier(ctx, d.name)
 	if err != nil {
-		return fmt.Errorf("%w: this node cannot catch up with the leader: %w", graven.ErrBusy, err)
+		return fmt.Errorf("%w: this node cannot catch up with the leader: %w", base.ErrBusy, err)
 	}
 	d.vault.Store(v)
 	return nil
@@ -41,12 +42,12 @@ func (d replicatedDatabase) CatchUp(ctx context.Context) error {
 func (d replicatedDatabase) DialLocks(ctx context.Context) (life context.Context, conn io.ReadWriteCloser, err error) {
 	life, leader, err := d.node.WatchLeader(d.name)
 	switch {
-	case errors.Is(err, graven.ErrReadOnly): // a mirror, whose readers wait for no writer
+	case errors.Is(err, base.ErrReadOnly): // a mirror, whose readers wait for no writer
 		life = context.WithoutCancel(ctx)
 		return life, d.ownLocks(life, d.database), nil
 	case err != nil:
 	case leader == d.node.ID():
-		var v *graven.Vault
+		var v *vault.Vault
 		if life, v, err = d.node.HostLocks(d.name, d.DB); err == nil {
 			conn = d.ownLocks(life, sql.Vault{Vault: v})
 		}
@@ -54,7 +55,7 @@ func (d replicatedDatabase) DialLocks(ctx context.Context) (life context.Context
 		conn, err = dialStream(ctx, life, d.node.Service(lockService, leader), "/?vault="+url.QueryEscape(d.name))
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: cannot reach the locks at the leader: %v", graven.ErrBusy, err) //nolint:errorlint // whatever the cause, nothing was done
+		return nil, nil, fmt.Errorf("%w: cannot reach the locks at the leader: %v", base.ErrBusy, err) //nolint:errorlint // whatever the cause, nothing was done
 	}
 	return life, conn, nil
 }

@@ -14,9 +14,10 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"graven"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/cluster"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/server"
 	"graven/internal/sql"
 	"graven/internal/sql/sqlstate"
@@ -45,14 +46,14 @@ type databases struct {
 type database struct {
 	*sql.DB
 	server *server.Server
-	vault  atomic.Pointer[graven.Vault]
+	vault  atomic.Pointer[vault.Vault]
 }
 
 // View implements [sql.Ledger].
 func (d *database) View() sql.View { return sql.Vault{Vault: d.vault.Load()}.View() }
 
 // Commit implements [sql.Ledger].
-func (d *database) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (d *database) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if err := wire.MayWrite(context.WithValue(ctx, committing{}, true)); err != nil {
 		return nil, err
 	}
@@ -83,10 +84,10 @@ func (d *database) users(ctx context.Context) ([]sql.User, error) {
 }
 
 // Status is for pg_database_size.
-func (d *database) Status() graven.Status { return d.vault.Load().Status() }
+func (d *database) Status() vault.Status { return d.vault.Load().Status() }
 
 // StageBytes implements [sql.Ledger].
-func (d *database) StageBytes(ctx context.Context, b []byte, class string) (graven.Content, error) {
+func (d *database) StageBytes(ctx context.Context, b []byte, class string) (vault.Content, error) {
 	return d.vault.Load().StageBytes(ctx, b, class)
 }
 
@@ -149,7 +150,7 @@ const cannotConnectNow = "57P03"
 
 // loginError tells a password that is wrong from one that cannot be checked at the moment.
 func loginError(user string, err error) error {
-	if errors.Is(err, graven.ErrBusy) {
+	if errors.Is(err, base.ErrBusy) {
 		return sqlstate.New(cannotConnectNow, "%v", err)
 	}
 	return wrongPassword(user)
@@ -183,7 +184,7 @@ func (ds *databases) answer(ctx context.Context, guest *server.Guest, body []byt
 }
 
 // database returns the database of a vault, and opens it if necessary.
-func (ds *databases) database(name string, v *graven.Vault) (d *database, err error) {
+func (ds *databases) database(name string, v *vault.Vault) (d *database, err error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if d = ds.open[name]; d != nil {
@@ -210,10 +211,10 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 	if errors.Is(err, errkind.ErrElsewhere) {
 		return nil, "", nil, &sqlstate.Error{Code: errkind.ElsewhereState, Message: err.Error(), Cause: err}
 	}
-	if errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrNoVault) {
 		return nil, "", nil, sqlstate.New(sqlstate.NoDatabase, "database %q does not exist: a database is a vault of this server", name)
 	}
-	if errors.Is(err, graven.ErrBusy) {
+	if errors.Is(err, base.ErrBusy) {
 		return nil, "", nil, sqlstate.New(cannotConnectNow, "%v", err)
 	}
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/relay"
+	"graven/internal/engine/vault"
 	"graven/internal/storage/block"
 	"graven/internal/storage/keeper"
 )
@@ -54,7 +54,7 @@ func (b *sandbox) useArchive() {
 }
 
 // unreadableBlocks says why a worker cannot read all evicted blocks of a vault. It returns "" if it can.
-func (b *sandbox) unreadableBlocks(v *graven.Vault) string {
+func (b *sandbox) unreadableBlocks(v *vault.Vault) string {
 	e, _ := v.Eviction() // a check reports an unreadable folder
 	o := &b.options.archive
 	i := slices.IndexFunc(e.Archives, func(place string) bool {

@@ -14,8 +14,11 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/budget"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/server"
 	"graven/internal/server/tenants"
 )
@@ -24,7 +27,7 @@ import (
 func asTenant(a *cli.App, o *serveOptions, p *tenants.Part) *cli.App {
 	return a.With(func(c *cli.Config) {
 		c.Store = p.Folder
-		c.UseMemory(max(p.Memory, graven.LeastMemory))
+		c.UseMemory(max(p.Memory, budget.Least))
 		for setting, value := range settingsOf(c, o) {
 			*value = p.Settings[setting]
 		}
@@ -64,7 +67,7 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 	case *node:
 		p.Watch(store.Ping)
 		defer box.recordWhileLeading(ctx, store)()
-	case *graven.Store:
+	case *store.Store:
 		p.Watch(func() { box.touch(ctx, store) })
 	}
 	defer p.OnDrain(s.handler.Drain)()
@@ -84,9 +87,9 @@ type sandbox struct {
 	app     *cli.App
 	options *serveOptions
 
-	lent   graven.Host     // set by enter
-	level  tenants.Level   // set by opened
-	vaults []*graven.Vault // set by opened: those of a standalone store that could be opened
+	lent   base.Host      // set by enter
+	level  tenants.Level  // set by opened
+	vaults []*vault.Vault // set by opened: those of a standalone store that could be opened
 }
 
 // enter confines the worker before it reads its store, which an earlier worker may have poisoned.
@@ -105,7 +108,7 @@ func (b *sandbox) enter() (err error) {
 	return b.Enter()
 }
 
-func (b *sandbox) host() (graven.Host, error) { return b.lent, nil }
+func (b *sandbox) host() (base.Host, error) { return b.lent, nil }
 
 func (b *sandbox) listenForPeers(string) (net.Listener, error) { return b.Peers, nil }
 
@@ -189,7 +192,7 @@ func awaitReplay(ctx context.Context, n *node) {
 }
 
 // record writes the isolation level into a vault, unless it is there already.
-func (b *sandbox) record(ctx context.Context, v *graven.Vault) {
+func (b *sandbox) record(ctx context.Context, v *vault.Vault) {
 	if v.Status().Mirror != "" { // only its source writes to it
 		return
 	}
@@ -229,7 +232,7 @@ func (b *sandbox) recordWhileLeading(ctx context.Context, n *node) (stop func())
 }
 
 // touch takes the locks that requests need, so that it blocks if one of them is deadlocked.
-func (b *sandbox) touch(ctx context.Context, store *graven.Store) {
+func (b *sandbox) touch(ctx context.Context, store *store.Store) {
 	_, _ = store.Vaults(ctx)
 	for _, v := range b.vaults {
 		v.Status()

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/net/netutil"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/local"
 	"graven/internal/oversight/witness"
@@ -95,7 +95,7 @@ type watcher interface {
 }
 
 // watch opens a watcher in its folder, and has it answer until ctx ends.
-func watch(ctx context.Context, a *cli.App, o *watchOptions, open func(graven.Host, []proof.PolicyLog, graven.Options, *slog.Logger) (watcher, error)) (err error) {
+func watch(ctx context.Context, a *cli.App, o *watchOptions, open func(base.Host, []proof.PolicyLog, base.Options, *slog.Logger) (watcher, error)) (err error) {
 	hangups, stop := catchHangups(a)
 	defer stop()
 	o.hangups = hangups
@@ -110,7 +110,7 @@ func watch(ctx context.Context, a *cli.App, o *watchOptions, open func(graven.Ho
 		return cli.Usage("--log-origin: %w", err)
 	}
 	a = a.With(func(c *cli.Config) { c.MasterKeyFile, c.MasterKeyCommand = "", "" }) // these settings are for stores
-	keys, err := target.WithKeys(ctx, a, graven.Options{})
+	keys, err := target.WithKeys(ctx, a, base.Options{})
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func watch(ctx context.Context, a *cli.App, o *watchOptions, open func(graven.Ho
 	}
 	defer func() { err = errors.Join(err, host.Close()) }()
 	w, err := open(host, logs, keys, logger(a))
-	if errors.Is(err, graven.ErrDamaged) { // a vault's advice is to bring files back
+	if errors.Is(err, base.ErrDamaged) { // a vault's advice is to bring files back
 		err = cli.WithHint(err, "Never restore an older copy of this directory: a second history could then be cosigned. See \"What to keep\" in \"graven manual witness\".")
 	}
 	if err != nil {

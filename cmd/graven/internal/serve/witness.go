@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/oversight/witness"
 )
@@ -30,7 +30,7 @@ func witnessCommand(a *cli.App) *cobra.Command {
 			"  graven witness --dir w1 --logs logs.policy --listen :443 --tls-cert tls.crt --tls-key tls.key",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return watch(cmd.Context(), a, &o, func(host graven.Host, logs []proof.PolicyLog, keys graven.Options, logger *slog.Logger) (watcher, error) {
+			return watch(cmd.Context(), a, &o, func(host base.Host, logs []proof.PolicyLog, keys base.Options, logger *slog.Logger) (watcher, error) {
 				return witness.Open(host, witness.Options{Logs: logs, Origins: o.origins, Name: o.name, Keys: keys, Logger: logger})
 			})
 		},

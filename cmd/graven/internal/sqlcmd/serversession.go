@@ -15,10 +15,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/sql"
@@ -187,7 +187,7 @@ func (s *serverSession) sendRows(ctx context.Context, data io.Reader) error {
 func (s *serverSession) lost(ctx context.Context, why error, commits bool) error {
 	s.close(why)
 	e := sqlstate.New("08006", "the session on the server has ended: %v", context.Cause(s.alive))
-	e.Hint, e.Cause = "Uncommitted changes were rolled back. Start the command again to continue.", graven.ErrBusy
+	e.Hint, e.Cause = "Uncommitted changes were rolled back. Start the command again to continue.", base.ErrBusy
 	if commits {
 		e.Code, e.Hint = sqlstate.Unknown, "The outcome is unknown: the change may have been committed. Check the tables before you repeat it."
 		if ctx.Err() != nil {
@@ -200,7 +200,7 @@ func (s *serverSession) lost(ctx context.Context, why error, commits bool) error
 func sqlError(m *pgproto3.ErrorResponse) *sqlstate.Error {
 	kind := errkind.Named(m.UnknownFields[wire.FieldKind])
 	kind = errreason.With(kind, errreason.Parse(m.UnknownFields[errkind.RefusalField])...)
-	if errors.Is(kind, graven.ErrDenied) {
+	if errors.Is(kind, base.ErrDenied) {
 		kind = cli.WithHint(kind, "") // the usual advice is about --sign, and the message names the missing right
 	}
 	e := &sqlstate.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Where: m.Where, Column: m.ColumnName, Cause: kind}

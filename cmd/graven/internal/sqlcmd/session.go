@@ -7,10 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client/sqlview"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/server"
 	"graven/internal/server/reads"
@@ -77,7 +78,7 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		return do(ctx, s)
 	}
 	if !target.Served(a) {
-		return target.WithVault(ctx, a, want < mayWrite, func(v *graven.Vault) error {
+		return target.WithVault(ctx, a, want < mayWrite, func(v *vault.Vault) error {
 			if _, isReadLedger := reads.Of(v.Name()); !isReadLedger { // its grants are in another vault
 				users = func(context.Context) ([]sql.User, error) { return target.SQLUsers(server.SQLUsers(v, v, time.Now())) }
 			}
@@ -87,7 +88,7 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 	s.remote, err = target.Dial(ctx, a)
 	// A grant on tables alone gets no checkpoints, but may write. A refusal must not turn a script of queries into
 	// unverified ones, where nobody reads the note.
-	s.unverified = errors.Is(err, graven.ErrDenied) && (want == writes || want == mayWrite && cli.IsTerminal(a.In))
+	s.unverified = errors.Is(err, base.ErrDenied) && (want == writes || want == mayWrite && cli.IsTerminal(a.In))
 	if err != nil && !s.unverified {
 		return err
 	}
@@ -108,7 +109,7 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		return do(ctx, s)
 	}
 	err = on(&sqlview.Ledger{Client: s.remote.Client, Context: ctx})
-	if errors.Is(err, graven.ErrDenied) && !errkind.Has(err, errreason.AppendOnly) {
+	if errors.Is(err, base.ErrDenied) && !errkind.Has(err, errreason.AppendOnly) {
 		return cli.WithHint(err, "Verified queries and loads require the role read. If the vault's policy requires signatures, stop the server and write with --store.")
 	}
 	return err

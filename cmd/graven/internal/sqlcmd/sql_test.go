@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/sql"
@@ -23,7 +23,7 @@ import (
 func TestSQLOfServer(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
-	store, err := local.Create(t.Context(), filepath.Join(dir, "store"), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), filepath.Join(dir, "store"), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

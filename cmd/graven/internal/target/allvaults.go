@@ -11,9 +11,10 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/wire/errkind"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/maintenance"
@@ -51,7 +52,7 @@ func Vaults(ctx context.Context, a *cli.App) (list VaultList, err error) {
 	if Served(a) {
 		return listServed(ctx, a, askNames, "")
 	}
-	err = WithStore(ctx, a, true, func(s *graven.Store) (err error) {
+	err = WithStore(ctx, a, true, func(s *store.Store) (err error) {
 		list, err = VaultsIn(ctx, s, a.Conf.Store)
 		return err
 	})
@@ -59,7 +60,7 @@ func Vaults(ctx context.Context, a *cli.App) (list VaultList, err error) {
 }
 
 // VaultsIn is [Vaults] for the open store in dir.
-func VaultsIn(ctx context.Context, s *graven.Store, dir string) (list VaultList, err error) {
+func VaultsIn(ctx context.Context, s *store.Store, dir string) (list VaultList, err error) {
 	if OfNoCluster(dir) != nil {
 		list.Warning = storeOfNode
 	}
@@ -95,7 +96,7 @@ func listServed(ctx context.Context, a *cli.App, ask func(context.Context, clien
 		return VaultList{}, err
 	}
 	said, err := ask(ctx, o)
-	if errors.Is(err, graven.ErrBusy) && demandsFreshness(a) { // get what there is, so that the command can finish the rest
+	if errors.Is(err, base.ErrBusy) && demandsFreshness(a) { // get what there is, so that the command can finish the rest
 		refusal := err
 		if said, err = ask(acceptingStale(ctx), o); err != nil {
 			return VaultList{}, refusal
@@ -113,7 +114,7 @@ func listServed(ctx context.Context, a *cli.App, ask func(context.Context, clien
 	switch again, err := ask(wantingComplete(ctx), o); {
 	case err == nil:
 		said, said.complete = again, !again.partial
-	case !errors.Is(err, graven.ErrBusy) || ctx.Err() != nil:
+	case !errors.Is(err, base.ErrBusy) || ctx.Err() != nil:
 		return VaultList{}, err
 	}
 	return said.judge(a), nil
@@ -163,7 +164,7 @@ func askAudited(ctx context.Context, o client.Options, described map[string]main
 	}
 	said = servedList{elsewhere: list.Elsewhere, complete: !list.Partial, partial: list.Partial}
 	for _, v := range list.Vaults {
-		if err := graven.CheckName(v.Name); err != nil { // it becomes the name of a folder
+		if err := base.CheckName(v.Name); err != nil { // it becomes the name of a folder
 			return said, fmt.Errorf("%w: its list of vaults: %w", client.ErrLie, err)
 		}
 		described[v.Name], said.names = v, append(said.names, v.Name)

@@ -5,9 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/format/record/retention"
@@ -61,14 +63,14 @@ func Anchors(ctx context.Context, a *cli.App, readOnly bool, timeout time.Durati
 }
 
 // reopener returns a function that opens the command's vault for each call, so that the store is unlocked in between.
-func reopener(ctx context.Context, a *cli.App, options graven.Options) func(readOnly bool, fn func(*graven.Vault) error) error {
+func reopener(ctx context.Context, a *cli.App, options base.Options) func(readOnly bool, fn func(*vault.Vault) error) error {
 	opened := false
-	return func(readOnly bool, fn func(*graven.Vault) error) error {
+	return func(readOnly bool, fn func(*vault.Vault) error) error {
 		if options.ReadOnly = readOnly; !opened { // notes and warnings are printed once
 			opened = true
 			return withOptions(ctx, a, options, inVault(ctx, a, readOnly, fn))
 		}
-		return withOptions(ctx, a, options, func(s *graven.Store) error {
+		return withOptions(ctx, a, options, func(s *store.Store) error {
 			v, err := s.Vault(ctx, a.Conf.Vault)
 			if err != nil {
 				return err

@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/archive/s3bucket"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/evict"
 )
 
 // A read of an evicted block may take archiveWait, and a second more for every archiveRate bytes.
@@ -20,7 +20,7 @@ const (
 	archiveRate = 256 << 10
 )
 
-// ArchiveReader returns [graven.Host.Archive] for the endpoint and the keys in the environment. It looks at them only
+// ArchiveReader returns [base.Host.Archive] for the endpoint and the keys in the environment. It looks at them only
 // when an evicted block is read. A stub names a bucket and an object, and never chooses the endpoint.
 func ArchiveReader(ctx context.Context) func(location string, p []byte, off int64) error {
 	var client atomic.Pointer[s3bucket.Client]
@@ -36,7 +36,7 @@ func ArchiveReader(ctx context.Context) func(location string, p []byte, off int6
 	})
 }
 
-// TimedReader returns [graven.Host.Archive] for a function that reads an archive. It gives up when a read takes too long.
+// TimedReader returns [base.Host.Archive] for a function that reads an archive. It gives up when a read takes too long.
 func TimedReader(ctx context.Context, read func(ctx context.Context, location string, p []byte, off int64) error) func(string, []byte, int64) error {
 	return func(location string, p []byte, off int64) error {
 		ctx, cancel := context.WithTimeout(ctx, archiveWait+time.Duration(len(p)/archiveRate)*time.Second)
@@ -45,9 +45,9 @@ func TimedReader(ctx context.Context, read func(ctx context.Context, location st
 	}
 }
 
-// Locator returns [graven.EvictOptions.Locate] for the archive of a vault.
-func Locator(archived archive.Locator) func(context.Context, record.ID) (graven.ArchivedBlock, error) {
-	return func(ctx context.Context, block record.ID) (b graven.ArchivedBlock, err error) {
+// Locator returns [evict.Options.Locate] for the archive of a vault.
+func Locator(archived archive.Locator) func(context.Context, record.ID) (evict.Copy, error) {
+	return func(ctx context.Context, block record.ID) (b evict.Copy, err error) {
 		b.Location, b.LockedUntil, b.Held, err = archived.Locate(ctx, block)
 		return b, err
 	}
@@ -55,7 +55,7 @@ func Locator(archived archive.Locator) func(context.Context, record.ID) (graven.
 
 // WhyBlocksStay explains the blocks that an eviction had to leave, except those that the next backup uploads. waiver is
 // the flag that allows copies without a lock.
-func WhyBlocksStay(r graven.EvictReport, waiver string) (reasons []string) {
+func WhyBlocksStay(r evict.Report, waiver string) (reasons []string) {
 	if r.Unlocked > 0 {
 		reasons = append(reasons, fmt.Sprintf("%s not evicted: no lock or legal hold protects the copies in the bucket; give their classes a retention period, or use %s",
 			cli.CountOf(r.Unlocked, "block"), waiver))

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client/logstate"
 	"graven/internal/copy/archive"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/fsx/osfs"
@@ -85,6 +85,6 @@ func RefuseEmptyMount(note recovery.BackedUp, command notice.Notice, dir string)
 
 // EmptyMount is the refusal of [RefuseEmptyMount].
 func EmptyMount(command notice.Notice, dir string) error {
-	return cli.WithHint(fmt.Errorf("%w: %s %w", graven.ErrUnavailable, dir, archive.ErrGone),
+	return cli.WithHint(fmt.Errorf("%w: %s %w", base.ErrUnavailable, dir, archive.ErrGone),
 		"Mount its disk. To start a new backup there, run: ", notice.Run("%s %s --take-over", command, cli.Quote(cli.OneLine(dir))))
 }

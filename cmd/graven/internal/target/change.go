@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 )
@@ -28,13 +29,13 @@ func PrintReceipt(a *cli.App, v Ledger, seq uint64) error {
 }
 
 // receipt describes a record under the checkpoint of w.
-func receipt(a *cli.App, w View, seq uint64) (*graven.Receipt, error) {
-	r := &graven.Receipt{Seq: seq, Size: w.Size(), Root: w.Head().Root, Checkpoint: w.Checkpoint(), Warnings: a.Warned()}
+func receipt(a *cli.App, w View, seq uint64) (*vault.Receipt, error) {
+	r := &vault.Receipt{Seq: seq, Size: w.Size(), Root: w.Head().Root, Checkpoint: w.Checkpoint(), Warnings: a.Warned()}
 	if !a.JSON() {
 		return r, nil
 	}
 	line, err := w.Record(seq)
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		return r, nil // a caller may be allowed to make the change, but not to read the log
 	}
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/server/storesocket"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/timex"
@@ -59,7 +59,7 @@ func Choose(ctx context.Context, a *cli.App) (end func(), _ error) {
 	if err := socket.Begin(within); err != nil && within.Err() != nil { // the command's own requests report other errors
 		socket.Close()
 		return nil, cmp.Or(context.Cause(ctx), cli.WithHint(
-			&AnsweredError{fmt.Sprintf("store %s: its server has not answered within %v", a.Conf.Store, limit), graven.ErrBusy},
+			&AnsweredError{fmt.Sprintf("store %s: its server has not answered within %v", a.Conf.Store, limit), base.ErrBusy},
 			"Nothing was written. Check that the server is not paused, or raise --lock-wait."))
 	}
 	return func() {
@@ -91,7 +91,7 @@ func Publish(ctx context.Context, store string) error {
 		return nil
 	}
 	return cmp.Or(ctx.Err(), cli.WithHint(
-		&AnsweredError{fmt.Sprintf("store %s: the result may lack the newest writes, because its writer has not published them: %v", store, err), graven.ErrBusy},
+		&AnsweredError{fmt.Sprintf("store %s: the result may lack the newest writes, because its writer has not published them: %v", store, err), base.ErrBusy},
 		"Look at the log of the process that has the store, and run the command again."))
 }
 
@@ -130,7 +130,7 @@ func IsLocked(store string) bool {
 	if err == nil {
 		err = lock.Close()
 	}
-	return errors.Is(err, graven.ErrLocked)
+	return errors.Is(err, base.ErrLocked)
 }
 
 // Protections names what the settings protect new keys with.
@@ -159,7 +159,7 @@ func CheckProtections(a *cli.App) error {
 	}
 	for _, name := range Protections(a) {
 		if !slices.Contains(has, name) {
-			return cli.WithHint(fmt.Errorf("store %s: %w: its server would make the new keys, and was not given a %s", a.Conf.Store, graven.ErrLocked, name),
+			return cli.WithHint(fmt.Errorf("store %s: %w: its server would make the new keys, and was not given a %s", a.Conf.Store, base.ErrLocked, name),
 				"Nothing was written. Stop the server and run the command again, or restart the server with that setting.")
 		}
 	}

@@ -1,7 +1,7 @@
 package target
 
 import (
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 )
@@ -23,7 +23,7 @@ type recordEncryption struct {
 }
 
 // Has reports whether a version that w has returned is encrypted.
-func (c *Ciphertexts) Has(w View, e graven.Entry) (bool, error) {
+func (c *Ciphertexts) Has(w View, e ledger.Entry) (bool, error) {
 	if e.Size < encryption.Overhead {
 		return false, nil
 	}

@@ -9,16 +9,17 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
 // Diff yields which keys with a prefix differ between two views of one ledger. In a store it reads only what changed.
-func Diff(before, after View, prefix []byte) iter.Seq2[graven.Change, error] {
+func Diff(before, after View, prefix []byte) iter.Seq2[ledger.Change, error] {
 	a, stored := before.(StoredView)
 	b, both := after.(StoredView)
-	if q := (graven.Query{Prefix: prefix}); stored && both {
-		return graven.Diff(a.ListChanged(b.View, q), b.ListChanged(a.View, q))
+	if q := (ledger.Query{Prefix: prefix}); stored && both {
+		return ledger.Diff(a.ListChanged(b.View, q), b.ListChanged(a.View, q))
 	}
 	return diffByLog(before, after, prefix)
 }
@@ -36,9 +37,9 @@ var errTooMuch = errors.New("too many writes")
 
 // diffByLog finds the keys that were written in the verified records between two views, and compares only those. If there
 // are many, or the caller may not read the log or the keys, it compares both lists instead. Either way nothing can be left out.
-func diffByLog(before, after View, prefix []byte) iter.Seq2[graven.Change, error] {
-	return func(yield func(graven.Change, error) bool) {
-		var old, now []graven.Entry
+func diffByLog(before, after View, prefix []byte) iter.Seq2[ledger.Change, error] {
+	return func(yield func(ledger.Change, error) bool) {
+		var old, now []ledger.Entry
 		keys, err := writtenBetween(before, after, prefix)
 		if err == nil {
 			old, err = lookUp(before.Get, keys)
@@ -47,13 +48,13 @@ func diffByLog(before, after View, prefix []byte) iter.Seq2[graven.Change, error
 			now, err = lookUp(after.Get, keys)
 		}
 		switch {
-		case errors.Is(err, errTooMuch) || errors.Is(err, graven.ErrDenied):
-			q := graven.Query{Prefix: prefix}
-			graven.Diff(before.List(q), after.List(q))(yield)
+		case errors.Is(err, errTooMuch) || errors.Is(err, base.ErrDenied):
+			q := ledger.Query{Prefix: prefix}
+			ledger.Diff(before.List(q), after.List(q))(yield)
 		case err != nil:
-			yield(graven.Change{}, err)
+			yield(ledger.Change{}, err)
 		default:
-			graven.Diff(listOf(old), listOf(now))(yield)
+			ledger.Diff(listOf(old), listOf(now))(yield)
 		}
 	}
 }
@@ -109,7 +110,7 @@ func CountWritten(w View, after uint64, prefix, from, to []byte) (count uint64, 
 		return 0, false, err
 	}
 	keys, err := writtenBetween(then, w, prefix)
-	if errors.Is(err, errTooMuch) || errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, errTooMuch) || errors.Is(err, base.ErrDenied) {
 		return 0, false, nil
 	}
 	for _, key := range keys {
@@ -121,19 +122,19 @@ func CountWritten(w View, after uint64, prefix, from, to []byte) (count uint64, 
 }
 
 // lookUp returns those of some keys that have a value.
-func lookUp(get func(key []byte) (graven.Entry, error), keys []string) (entries []graven.Entry, err error) {
+func lookUp(get func(key []byte) (ledger.Entry, error), keys []string) (entries []ledger.Entry, err error) {
 	for _, key := range keys {
 		if e, err := get([]byte(key)); err == nil {
 			entries = append(entries, e)
-		} else if !errors.Is(err, graven.ErrNotFound) { // which the client has verified
+		} else if !errors.Is(err, base.ErrNotFound) { // which the client has verified
 			return nil, err
 		}
 	}
 	return entries, nil
 }
 
-func listOf(entries []graven.Entry) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func listOf(entries []ledger.Entry) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		for _, e := range entries {
 			if !yield(e, nil) {
 				return
@@ -143,11 +144,11 @@ func listOf(entries []graven.Entry) iter.Seq2[graven.Entry, error] {
 }
 
 // Diff implements [graven/internal/sql/changes.Differ].
-func (t storedTables) Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Change, error] {
+func (t storedTables) Diff(from, to uint64, prefix []byte) iter.Seq2[ledger.Change, error] {
 	before, err1 := t.view.At(from)
 	after, err2 := t.view.At(to)
 	if err := cmp.Or(err1, err2); err != nil {
-		return func(yield func(graven.Change, error) bool) { yield(graven.Change{}, err) }
+		return func(yield func(ledger.Change, error) bool) { yield(ledger.Change{}, err) }
 	}
 	return Diff(StoredView{before}, StoredView{after}, prefix)
 }
@@ -166,8 +167,8 @@ type writeLister interface {
 }
 
 // Diff implements [graven/internal/sql/changes.Differ], in the way of [diffByLog].
-func (t remoteTables) Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Change, error] {
-	return func(yield func(graven.Change, error) bool) {
+func (t remoteTables) Diff(from, to uint64, prefix []byte) iter.Seq2[ledger.Change, error] {
+	return func(yield func(ledger.Change, error) bool) {
 		w := t.written
 		if w.from != from || w.to != to {
 			*w = writtenRows{from: from, to: to}
@@ -175,15 +176,15 @@ func (t remoteTables) Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Chan
 		}
 		keys := slices.DeleteFunc(slices.Clone(w.keys), func(key string) bool { return !strings.HasPrefix(key, string(prefix)) })
 		if !w.known && w.err == nil || len(keys) > maxDiffRows {
-			graven.Diff(t.List(from, prefix), t.List(to, prefix))(yield)
+			ledger.Diff(t.List(from, prefix), t.List(to, prefix))(yield)
 			return
 		}
-		old, errOld := lookUp(func(key []byte) (graven.Entry, error) { return t.Get(from, key) }, keys)
-		now, errNow := lookUp(func(key []byte) (graven.Entry, error) { return t.Get(to, key) }, keys)
+		old, errOld := lookUp(func(key []byte) (ledger.Entry, error) { return t.Get(from, key) }, keys)
+		now, errNow := lookUp(func(key []byte) (ledger.Entry, error) { return t.Get(to, key) }, keys)
 		if err := cmp.Or(Answered(w.err), errOld, errNow); err != nil {
-			yield(graven.Change{}, err)
+			yield(ledger.Change{}, err)
 			return
 		}
-		graven.Diff(listOf(old), listOf(now))(yield)
+		ledger.Diff(listOf(old), listOf(now))(yield)
 	}
 }

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 )
 
@@ -18,14 +20,14 @@ type elsewhere struct {
 	denied bool // the log cannot be read
 }
 
-func (w elsewhere) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+func (w elsewhere) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
 	*w.lists++
 	return w.View.List(q)
 }
 
 func (w elsewhere) Record(seq uint64) ([]byte, error) {
 	if w.denied {
-		return nil, graven.ErrDenied
+		return nil, base.ErrDenied
 	}
 	return w.View.Record(seq)
 }
@@ -33,7 +35,7 @@ func (w elsewhere) Record(seq uint64) ([]byte, error) {
 // TestDiffByLog compares the two ways to a diff, between any two positions of a history with
 // rewrites of the same value, deletes and one large transaction.
 func TestDiffByLog(t *testing.T) {
-	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), t.TempDir(), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,12 +47,12 @@ func TestDiffByLog(t *testing.T) {
 	const large = 3 // the transaction with too many keys
 	r, views := rand.New(rand.NewPCG(1, 2)), []View{StoredView{v.View()}}
 	for i, ops := range []int{5, 200, 1, maxDiffKeys * 3, 8, 8, 8} {
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		for _, n := range r.Perm(max(ops, 12))[:ops] {
 			if key := fmt.Appendf(nil, "%c/%d", 'a'+n%2, n); r.IntN(4) == 0 {
-				tx.Delete(key, graven.DeleteOptions{AllowAbsent: true})
+				tx.Delete(key, vault.DeleteOptions{AllowAbsent: true})
 			} else {
-				tx.Put(key, graven.Bytes(fmt.Append(nil, r.IntN(2))), graven.PutOptions{})
+				tx.Put(key, vault.Bytes(fmt.Append(nil, r.IntN(2))), vault.PutOptions{})
 			}
 		}
 		if _, err := v.Commit(t.Context(), tx); err != nil {
@@ -61,7 +63,7 @@ func TestDiffByLog(t *testing.T) {
 	changes := func(a, b View, prefix string) (all []string) {
 		for c, err := range Diff(a, b, []byte(prefix)) {
 			all = append(all, fmt.Sprint(err))
-			for _, e := range []*graven.Entry{c.Before, c.After} {
+			for _, e := range []*ledger.Entry{c.Before, c.After} {
 				if all = append(all, "|"); e != nil {
 					all = append(all, fmt.Sprint(string(e.Key), e.Seq, e.Value))
 				}

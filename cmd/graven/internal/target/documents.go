@@ -8,9 +8,12 @@ import (
 	"net/url"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -20,17 +23,17 @@ import (
 )
 
 // Documents administers the policy, the authority and the witnesses of a vault, in the store or on a server.
-// [graven.Vault] documents the methods. A change is not abandoned when its context ends, so that its outcome is known.
+// [vault.Vault] documents the methods. A change is not abandoned when its context ends, so that its outcome is known.
 type Documents interface {
 	Policy(ctx context.Context) (*client.CurrentPolicy, error)
-	SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*graven.Receipt, error)
+	SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*vault.Receipt, error)
 	Authority(ctx context.Context) (doc record.Authority, number uint64, err error)
 	// Rotate returns the new verifier keys.
 	Rotate(ctx context.Context) ([]string, error)
-	Enact(ctx context.Context, p *proof.Proposal) (*graven.Receipt, error)
+	Enact(ctx context.Context, p *proof.Proposal) (*vault.Receipt, error)
 
 	ProposePolicy(ctx context.Context, doc record.Policy, after uint64) (*proof.Proposal, error)
-	ProposeAuthority(ctx context.Context, c graven.AuthorityChange) (*proof.Proposal, error)
+	ProposeAuthority(ctx context.Context, c rules.AuthorityChange) (*proof.Proposal, error)
 	ProposeWitnesses(ctx context.Context, c cosign.Change) (*proof.Proposal, error)
 
 	// Predecessors returns the log's earlier origins.
@@ -55,14 +58,14 @@ func WithDocumentsOfAnyKey(ctx context.Context, a *cli.App, readOnly bool, fn fu
 // that its keys can move to a device. Through a server, readOnly only skips the refusal of read ledgers.
 func WithDocumentsToEnact(ctx context.Context, a *cli.App, p *proof.Proposal, fn func(Documents) error) error {
 	if !Served(a) && p.Kind == record.KindAuthority && refuseReadLedger(a) != nil {
-		return WithStore(ctx, a, false, inVault(ctx, a, false, func(v *graven.Vault) error { return fn(storedDocuments{v}) }))
+		return WithStore(ctx, a, false, inVault(ctx, a, false, func(v *vault.Vault) error { return fn(storedDocuments{v}) }))
 	}
 	return withDocuments(ctx, a, Served(a) && p.Kind == record.KindAuthority, Dial, fn)
 }
 
 func withDocuments(ctx context.Context, a *cli.App, readOnly bool, dial func(context.Context, *cli.App) (*Remote, error), fn func(Documents) error) error {
 	if !Served(a) {
-		return WithVault(ctx, a, readOnly, func(v *graven.Vault) error { return fn(storedDocuments{v}) })
+		return WithVault(ctx, a, readOnly, func(v *vault.Vault) error { return fn(storedDocuments{v}) })
 	}
 	if err := refuseReadLedger(a); err != nil && !readOnly {
 		return err
@@ -74,18 +77,18 @@ func withDocuments(ctx context.Context, a *cli.App, readOnly bool, dial func(con
 	return fn(remoteDocuments{r, r.Client.Documents()})
 }
 
-// KeysOf returns the verifier keys of an authority, as [graven.Vault.VKeys] does.
+// KeysOf returns the verifier keys of an authority, as [vault.Vault.VKeys] does.
 func KeysOf(doc *record.Authority) []string {
 	return append(proof.KeysOf(doc, record.RoleLog), proof.KeysOf(doc, record.RoleCosigner)...)
 }
 
-type storedDocuments struct{ v *graven.Vault }
+type storedDocuments struct{ v *vault.Vault }
 
 func (s storedDocuments) Policy(context.Context) (*client.CurrentPolicy, error) {
 	now := &client.CurrentPolicy{}
 	now.Policy, now.Number = s.v.Policy()
 	if _, err := now.Policy.Append(nil); err != nil { // it says nothing that this program knows
-		return nil, fmt.Errorf("policy %d: %w: a newer version of Graven wrote it", now.Number, graven.ErrUnsupported)
+		return nil, fmt.Errorf("policy %d: %w: a newer version of Graven wrote it", now.Number, base.ErrUnsupported)
 	}
 	stamps, err := timestamps.NewReader(s.v.View()).Settings()
 	if err != nil {
@@ -98,7 +101,7 @@ func (s storedDocuments) Policy(context.Context) (*client.CurrentPolicy, error) 
 	return now, err
 }
 
-func (s storedDocuments) SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*graven.Receipt, error) {
+func (s storedDocuments) SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*vault.Receipt, error) {
 	r, err := s.v.SetPolicy(context.WithoutCancel(ctx), doc, after)
 	return r, cli.SignedBy(err)
 }
@@ -113,7 +116,7 @@ func (s storedDocuments) Rotate(ctx context.Context) ([]string, error) {
 	return s.v.VKeys(), cli.SignedBy(err)
 }
 
-func (s storedDocuments) Enact(ctx context.Context, p *proof.Proposal) (*graven.Receipt, error) {
+func (s storedDocuments) Enact(ctx context.Context, p *proof.Proposal) (*vault.Receipt, error) {
 	r, err := s.v.Enact(context.WithoutCancel(ctx), p)
 	return r, cli.SignedBy(err)
 }
@@ -122,7 +125,7 @@ func (s storedDocuments) ProposePolicy(_ context.Context, doc record.Policy, aft
 	return s.v.ProposePolicy(doc, after)
 }
 
-func (s storedDocuments) ProposeAuthority(_ context.Context, c graven.AuthorityChange) (*proof.Proposal, error) {
+func (s storedDocuments) ProposeAuthority(_ context.Context, c rules.AuthorityChange) (*proof.Proposal, error) {
 	return s.v.ProposeAuthority(c)
 }
 
@@ -137,7 +140,7 @@ func (s storedDocuments) Handover(context.Context) ([]byte, proof.Checkpoint, er
 			w = all
 		}
 	}
-	file, err := w.ProveHandover()
+	file, err := prove.Handover(w)
 	return file, w.Head(), err
 }
 
@@ -154,7 +157,7 @@ func (r remoteDocuments) Policy(ctx context.Context) (*client.CurrentPolicy, err
 	return now, Answered(err)
 }
 
-func (r remoteDocuments) SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*graven.Receipt, error) {
+func (r remoteDocuments) SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*vault.Receipt, error) {
 	return documentReceipt(r.docs.SetPolicy(context.WithoutCancel(ctx), doc, after))
 }
 
@@ -177,7 +180,7 @@ func (r remoteDocuments) Rotate(ctx context.Context) ([]string, error) {
 	return KeysOf(&h.Authority), nil
 }
 
-func (r remoteDocuments) Enact(ctx context.Context, p *proof.Proposal) (*graven.Receipt, error) {
+func (r remoteDocuments) Enact(ctx context.Context, p *proof.Proposal) (*vault.Receipt, error) {
 	return documentReceipt(r.docs.Enact(context.WithoutCancel(ctx), p))
 }
 
@@ -186,7 +189,7 @@ func (r remoteDocuments) ProposePolicy(ctx context.Context, doc record.Policy, a
 	return p, documentError(err)
 }
 
-func (r remoteDocuments) ProposeAuthority(ctx context.Context, c graven.AuthorityChange) (*proof.Proposal, error) {
+func (r remoteDocuments) ProposeAuthority(ctx context.Context, c rules.AuthorityChange) (*proof.Proposal, error) {
 	p, err := r.docs.ProposeAuthority(ctx, client.AuthorityChange(c))
 	return p, documentError(err)
 }
@@ -220,16 +223,16 @@ func (r remoteDocuments) Witnesses(ctx context.Context) (st cosign.Status) {
 	return st
 }
 
-func documentReceipt(r *client.DocumentReceipt, err error) (*graven.Receipt, error) {
+func documentReceipt(r *client.DocumentReceipt, err error) (*vault.Receipt, error) {
 	if err != nil {
 		return nil, changeFailed(err)
 	}
-	return &graven.Receipt{Seq: r.Seq, Size: r.Checkpoint.Size, Root: r.Checkpoint.Root, Time: r.Time, Commit: r.Commit, Checkpoint: r.Note, Replayed: r.Replayed}, nil
+	return &vault.Receipt{Seq: r.Seq, Size: r.Checkpoint.Size, Root: r.Checkpoint.Root, Time: r.Time, Commit: r.Commit, Checkpoint: r.Note, Replayed: r.Replayed}, nil
 }
 
 // changeFailed is documentError for a request that may have taken effect.
 func changeFailed(err error) error {
-	if err = documentError(err); errors.Is(err, graven.ErrBusy) {
+	if err = documentError(err); errors.Is(err, base.ErrBusy) {
 		return cli.WithHint(err, "The change may have taken effect. Look at the number that graven policy or ", notice.Run("graven authority"), " shows before you repeat the command.")
 	}
 	return err
@@ -239,7 +242,7 @@ func documentError(err error) error {
 	switch {
 	case errors.Is(err, client.ErrNotInForce):
 		text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), client.ErrNotInForce.Error()+": "), "failed_precondition: ")
-		return cli.WithHint(&AnsweredError{text, graven.ErrConflict}, "Nothing was written. See what is in force with ", notice.Run("graven policy"), " or ", notice.Run("graven authority"), " before you try again.")
+		return cli.WithHint(&AnsweredError{text, base.ErrConflict}, "Nothing was written. See what is in force with ", notice.Run("graven policy"), " or ", notice.Run("graven authority"), " before you try again.")
 	case errors.Is(err, client.ErrRule):
 		return cli.SignedBy(Answered(err))
 	}

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/server/reads"
 )
 
 // InEachVault runs a command about a data subject or a matter in every vault of the store or the server, except read ledgers. A vault
-// in which it ends with [graven.ErrNotFound] does not know the subject. Another failure does not stop the others, and is
+// in which it ends with [base.ErrNotFound] does not know the subject. Another failure does not stop the others, and is
 // returned at the end.
 func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) error {
 	return eachVault(ctx, a, a.Talk, run)
@@ -55,7 +55,7 @@ func eachVault(ctx context.Context, a *cli.App, talk func(string, ...any), run f
 		return fmt.Errorf("the command cannot cover all vaults: %w", err)
 	}
 	if done == 0 {
-		return cli.WithHint(fmt.Errorf("%w in any vault", graven.ErrNotFound), "Check the spelling of the data subject or the matter. To release a hold with dates, give only its matter.")
+		return cli.WithHint(fmt.Errorf("%w in any vault", base.ErrNotFound), "Check the spelling of the data subject or the matter. To release a hold with dates, give only its matter.")
 	}
 	return nil
 }

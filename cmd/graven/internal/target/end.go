@@ -10,19 +10,22 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
+	"graven/internal/maintenance/removal"
 )
 
 // errMirrorRemoved is the kind of a client.ErrMirrorRemoved that has become an [AnsweredError].
-var errMirrorRemoved = fmt.Errorf("%w: the removal of a mirror has no proof", graven.ErrDenied)
+var errMirrorRemoved = fmt.Errorf("%w: the removal of a mirror has no proof", base.ErrDenied)
 
 // saysRemoved includes the claim about a mirror. The commands that ask for a tombstone call that unverified anyway.
 func saysRemoved(err error) bool {
-	return errors.Is(err, graven.ErrRemoved) || errors.Is(err, errMirrorRemoved)
+	return errors.Is(err, base.ErrRemoved) || errors.Is(err, errMirrorRemoved)
 }
 
 // Closing returns the policy of a closed vault. It is nil for an open one, and if a server does not show the policy.
@@ -45,12 +48,12 @@ func Closing(ctx context.Context, v Ledger) *record.Policy {
 // End says whether the chosen vault is closed. removed says that only its tombstone is left.
 func End(ctx context.Context, a *cli.App) (end *retention.End, removed bool, err error) {
 	if !Served(a) {
-		err = WithStore(ctx, a, true, func(s *graven.Store) (err error) {
+		err = WithStore(ctx, a, true, func(s *store.Store) (err error) {
 			if end, err = s.Tombstone(a.Conf.Vault); end != nil || err != nil {
 				removed = true
 				return err
 			}
-			return inVault(ctx, a, true, func(v *graven.Vault) (err error) {
+			return inVault(ctx, a, true, func(v *vault.Vault) (err error) {
 				end, err = v.End()
 				return err
 			})(s)
@@ -77,7 +80,7 @@ func checkLaneCopy(ctx context.Context, a *cli.App) error {
 	}
 	list, err := Vaults(ctx, a)
 	if slices.ContainsFunc(list.Names, func(lane string) bool { return lanes.HomeName(lane) == name }) {
-		return cli.WithHint(fmt.Errorf("vault %q: %w: it is a lane's copy of home, without which the lane cannot be read", name, graven.ErrDenied),
+		return cli.WithHint(fmt.Errorf("vault %q: %w: it is a lane's copy of home, without which the lane cannot be read", name, base.ErrDenied),
 			"Nothing was changed. To give the lane up, merge it and then delete its store.")
 	}
 	if strings.HasPrefix(name, "lane-") {
@@ -103,10 +106,10 @@ func RemoveVault(ctx context.Context, a *cli.App, q retention.RemoveRequest, pre
 		return err
 	}
 	if !Served(a) {
-		err = WithStore(ctx, a, q.DryRun, func(s *graven.Store) error {
-			err := inVault(ctx, a, q.DryRun, func(v *graven.Vault) error { return begin(Stored{v, a}) })(s)
-			if err == nil || errors.Is(err, graven.ErrRemoved) {
-				report, err = s.RemoveVault(ctx, a.Conf.Vault, q)
+		err = WithStore(ctx, a, q.DryRun, func(s *store.Store) error {
+			err := inVault(ctx, a, q.DryRun, func(v *vault.Vault) error { return begin(Stored{v, a}) })(s)
+			if err == nil || errors.Is(err, base.ErrRemoved) {
+				report, err = removal.Remove(ctx, s, a.Conf.Vault, q)
 			}
 			return err
 		})

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
@@ -67,7 +68,7 @@ func (c *filingCheck) matches(key string, seq uint64) bool {
 }
 
 // fits reports whether a version has what its binding gives. Its record does not tell, and it may be older than the binding.
-func (c *filingCheck) fits(b graven.Bound, key []byte, seq uint64) bool {
+func (c *filingCheck) fits(b ledger.Bound, key []byte, seq uint64) bool {
 	versions, _ := ShowPage(c.ctx, c.vault.Retention(), key, seq+1, 1)
 	return !slices.ContainsFunc(versions, func(v retention.Version) bool {
 		return v.Seq == seq && (v.Class != b.Class || b.Encrypted && v.DataKey == "" || b.NeedsSubject() && v.Pseudonym == "")
@@ -86,7 +87,7 @@ func (c *filingCheck) ofSubject(enc string) bool {
 	if c.subjectKeys == nil {
 		c.subjectKeys = map[string]bool{}
 		r, err := c.vault.Retention().Shred(c.ctx, retention.ShredRequest{DataSubject: c.wanted.DataSubject, DryRun: true})
-		if c.hidden = err != nil && !errors.Is(err, graven.ErrNotFound); err == nil {
+		if c.hidden = err != nil && !errors.Is(err, base.ErrNotFound); err == nil {
 			for _, k := range slices.Concat(r.Shredded, r.Blocked, r.Waiting) {
 				if id, err := encryption.ParseKeyID(k.DataKey); err == nil {
 					c.subjectKeys[id.Name()] = true

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"iter"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
-// Finder searches the puts and appends of a view. Its methods are those of [graven.View].
+// Finder searches the puts and appends of a view. Its methods are those of [ledger.View].
 type Finder interface {
-	FindCandidates(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[graven.Hit, error]
+	Find(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[ledger.Hit, error]
 	EncryptedValues(ctx context.Context) (uint64, error)
 	LargestValue(ctx context.Context) (uint64, error)
 }
@@ -36,13 +37,13 @@ type scanner struct {
 	encrypted, largest uint64
 }
 
-func (s *scanner) FindCandidates(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[graven.Hit, error] {
-	return func(yield func(graven.Hit, error) bool) {
+func (s *scanner) Find(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[ledger.Hit, error] {
+	return func(yield func(ledger.Hit, error) bool) {
 		s.scanned, s.encrypted, s.largest = false, 0, 0
 		for seq := range s.view.Seq() + 1 {
 			frame, ops, err := s.read(ctx, seq)
 			if err != nil {
-				yield(graven.Hit{}, err)
+				yield(ledger.Hit{}, err)
 				return
 			}
 			for i, op := range ops {
@@ -50,7 +51,7 @@ func (s *scanner) FindCandidates(ctx context.Context, value record.ID, encrypted
 					s.encrypted++
 				}
 				selected := op.HasValue() && op.Value == value || op.Enc != "" && encryptedSize > 0 && op.Size == encryptedSize
-				if selected && !yield(graven.Hit{Seq: seq, Number: i, Time: frame.Time, Op: op}, nil) {
+				if selected && !yield(ledger.Hit{Seq: seq, Number: i, Time: frame.Time, Op: op}, nil) {
 					return
 				}
 			}
@@ -69,7 +70,7 @@ func (s *scanner) read(ctx context.Context, seq uint64) (f record.Frame, ops []r
 		return f, nil, err
 	}
 	if f, err = record.ParseFrame(line); err != nil {
-		return f, nil, fmt.Errorf("record %d: %w: %w", seq, graven.ErrDamaged, err)
+		return f, nil, fmt.Errorf("record %d: %w: %w", seq, base.ErrDamaged, err)
 	}
 	if f.Kind == record.KindTx && f.V == record.Version {
 		ops, err = s.view.Ops(seq)
@@ -82,7 +83,7 @@ func (s *scanner) scanOnce(ctx context.Context) error {
 	if s.scanned {
 		return nil
 	}
-	for _, err := range s.FindCandidates(ctx, record.ID{}, 0) {
+	for _, err := range s.Find(ctx, record.ID{}, 0) {
 		if err != nil {
 			return err
 		}

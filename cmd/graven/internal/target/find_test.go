@@ -14,9 +14,10 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/local"
 	"graven/internal/server"
@@ -27,7 +28,7 @@ import (
 func TestFindThroughAServer(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
-	store, err := local.Create(t.Context(), filepath.Join(dir, "store"), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), filepath.Join(dir, "store"), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,9 +38,9 @@ func TestFindThroughAServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range 20 { // enough hits for them to be fetched together, and a wide transaction
-		tx := &graven.Tx{}
+		tx := &vault.Tx{}
 		for k := range max(1, 1000*(i-18)) {
-			tx.Put(fmt.Appendf(nil, "k/%d/%d", i, k), graven.Bytes(fmt.Append(nil, k%500)), graven.PutOptions{})
+			tx.Put(fmt.Appendf(nil, "k/%d/%d", i, k), vault.Bytes(fmt.Append(nil, k%500)), vault.PutOptions{})
 		}
 		if _, err := v.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
@@ -78,7 +79,7 @@ func TestFindThroughAServer(t *testing.T) {
 	}
 	find := func(w View, scan bool, value string) (out string, err error) {
 		f := FinderOf(w, scan)
-		for h, err := range f.FindCandidates(t.Context(), record.IDOf([]byte(value)), 0) {
+		for h, err := range f.Find(t.Context(), record.IDOf([]byte(value)), 0) {
 			if err != nil {
 				return out, err
 			}

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/wire/errkind"
 	"graven/internal/wire/paging"
 )
@@ -45,7 +45,7 @@ func behindError(a *cli.App, text string) error {
 	if a.Conf.Consistency == eventual {
 		return nil
 	}
-	return cli.WithHint(&AnsweredError{text, graven.ErrBusy}, "Run the command again later, or against another node. To accept what this node has, pass --consistency eventual.")
+	return cli.WithHint(&AnsweredError{text, base.ErrBusy}, "Run the command again later, or against another node. To accept what this node has, pass --consistency eventual.")
 }
 
 // WithClusterStatus reads the status of the cluster into status after the node has caught up, and calls use. If the node
@@ -56,7 +56,7 @@ func WithClusterStatus(ctx context.Context, a *cli.App, status any, use func() e
 	}
 	var gap error
 	err := ask(wantingComplete(ctx))
-	if errors.Is(err, graven.ErrBusy) {
+	if errors.Is(err, base.ErrBusy) {
 		gap = behindError(a, "this node has not caught up with its cluster, so it may not know every node and vault")
 		err = ask(acceptingStale(ctx))
 	}

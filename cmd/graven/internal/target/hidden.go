@@ -10,8 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/lanes"
@@ -38,7 +39,7 @@ func (h Hidden) add(name []byte, seq uint64) {
 }
 
 // By returns the record that deleted a version through S3, or 0.
-func (h Hidden) By(e graven.Entry) uint64 {
+func (h Hidden) By(e ledger.Entry) uint64 {
 	if e.Seq >= lanes.Provisional { // its number is not one of home's
 		return 0
 	}
@@ -83,7 +84,7 @@ func hiddenUnder(w View, prefix []byte) (Hidden, error) {
 	}
 	switch w := homeOf(w).(type) {
 	case StoredView:
-		for e, err := range w.In(record.SpaceHidden).List(graven.Query{Prefix: prefix}) {
+		for e, err := range w.In(record.SpaceHidden).List(ledger.Query{Prefix: prefix}) {
 			if err != nil {
 				return nil, err
 			}
@@ -101,7 +102,7 @@ func hiddenUnder(w View, prefix []byte) (Hidden, error) {
 }
 
 // IsHidden reports whether a version that w has returned was deleted through S3. With a server that is unverified.
-func IsHidden(w View, e graven.Entry) (bool, error) {
+func IsHidden(w View, e ledger.Entry) (bool, error) {
 	if r, remote := w.(*remoteView); remote {
 		_, hidden := r.notes.Of(e.Seq, e.Value)
 		return hidden, nil
@@ -110,7 +111,7 @@ func IsHidden(w View, e graven.Entry) (bool, error) {
 		return false, nil
 	}
 	by, err := homeOf(w).(StoredView).In(record.SpaceHidden).Get(retain.HiddenKey(e.Key, e.N))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return false, nil
 	}
 	return err == nil && by.Seq != e.Seq, err // a stand-in is hidden by its own record
@@ -118,7 +119,7 @@ func IsHidden(w View, e graven.Entry) (bool, error) {
 
 // Revived is an earlier version that is the current object again.
 type Revived struct {
-	graven.Entry
+	ledger.Entry
 	By     uint64 // the last record that hid a newer version
 	Marker uint64 // the record of the newest version if that is a delete, or 0
 }
@@ -131,7 +132,7 @@ func (h Hidden) Revived(w View, key []byte) (*Revived, error) {
 	var by, marker, standIn uint64
 	for e, err := range w.History(key) {
 		switch {
-		case errors.Is(err, graven.ErrNotFound):
+		case errors.Is(err, base.ErrNotFound):
 			return nil, nil
 		case err != nil:
 			return nil, err
@@ -157,7 +158,7 @@ func (h Hidden) AllRevived(w View, prefix []byte) (list []Revived, err error) {
 	if len(h) == 0 {
 		return nil, nil
 	}
-	for e, err := range homeOf(w).List(graven.Query{Prefix: prefix, Deleted: true}) {
+	for e, err := range homeOf(w).List(ledger.Query{Prefix: prefix, Deleted: true}) {
 		if err != nil {
 			return nil, err
 		}

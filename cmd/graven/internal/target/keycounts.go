@@ -5,8 +5,9 @@ import (
 	"context"
 	"strings"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/lanes"
@@ -40,9 +41,9 @@ func countKeys(ctx context.Context, v Ledger) *KeyCounts {
 
 // countBatches takes a folder under "events/" for a stream if its first key is a batch. People may keep documents there too.
 func countBatches(ctx context.Context, v Ledger) (batches uint64, err error) {
-	q := graven.Query{Prefix: []byte("events/"), Limit: 1}
+	q := ledger.Query{Prefix: []byte("events/"), Limit: 1}
 	for range maxStreams + 1 {
-		var first graven.Entry
+		var first ledger.Entry
 		for first, err = range v.View().List(q) {
 			break
 		}
@@ -72,7 +73,7 @@ func countBatches(ctx context.Context, v Ledger) (batches uint64, err error) {
 func countPrefix(ctx context.Context, v Ledger, prefix []byte) (uint64, error) {
 	switch v := v.(type) {
 	case Stored:
-		return v.Vault.View().Estimate(graven.Query{Prefix: prefix})
+		return v.Vault.View().Estimate(ledger.Query{Prefix: prefix})
 	case *Remote:
 		p, err := v.Client.Prove(ctx, "count:"+record.RangeSubject{Space: record.SpaceUser, Prefix: prefix}.Format(), client.ProveOptions{})
 		if err != nil {
@@ -82,5 +83,5 @@ func countPrefix(ctx context.Context, v Ledger, prefix []byte) (uint64, error) {
 			return counted.Live, nil
 		}
 	}
-	return 0, graven.ErrUnsupported
+	return 0, base.ErrUnsupported
 }

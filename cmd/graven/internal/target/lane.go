@@ -11,16 +11,20 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
+	"graven/internal/maintenance/disposal"
 )
 
 // limitToOwnLog is for commands that know nothing of lanes. They may read the lane's own vault, and not write it.
-func limitToOwnLog(a *cli.App, v *graven.Vault, readOnly bool) error {
+func limitToOwnLog(a *cli.App, v *vault.Vault, readOnly bool) error {
 	if readOnly {
 		a.Talk("note: vault %q is a lane, and this command uses only the lane's own log; for its copy of home, add --vault %s", v.Name(), lanes.HomeName(v.Name()))
 		return nil
@@ -45,7 +49,7 @@ func WithKeyValues(ctx context.Context, a *cli.App, readOnly bool, fn func(Ledge
 			a.Talk("provisional: home up to record %d, with the unmerged writes of lane %s", w.Home().Seq(), l.Name)
 		}
 		return fn(&laneLedger{Stored{l.Vault, a}, ctx, l, w})
-	}, func(v *graven.Vault) error { return fn(Stored{v, a}) })
+	}, func(v *vault.Vault) error { return fn(Stored{v, a}) })
 }
 
 // WithKeyValuesAt is [WithLedgerAt] for the same commands.
@@ -54,13 +58,13 @@ func WithKeyValuesAt(ctx context.Context, a *cli.App, at string, fn func(Ledger,
 }
 
 // WithLaneOrVault opens the chosen vault of the store, and runs the function that fits it.
-func WithLaneOrVault(ctx context.Context, a *cli.App, readOnly bool, lane func(*lanes.Lane) error, vault func(*graven.Vault) error) error {
-	return WithVaultInStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
+func WithLaneOrVault(ctx context.Context, a *cli.App, readOnly bool, lane func(*lanes.Lane) error, opened func(*vault.Vault) error) error {
+	return WithVaultInStore(ctx, a, readOnly, func(s *store.Store, v *vault.Vault) error {
 		if !lanes.IsLane(v) {
-			return vault(v)
+			return opened(v)
 		}
 		l, err := lanes.Open(ctx, s, v)
-		if errors.Is(err, graven.ErrNoVault) || errors.Is(err, graven.ErrUnfinished) {
+		if errors.Is(err, base.ErrNoVault) || errors.Is(err, base.ErrUnfinished) {
 			return cli.WithHint(err, "Fetch it with: ", notice.Run("graven lane refresh"))
 		} else if err != nil {
 			return err
@@ -79,7 +83,7 @@ type laneLedger struct {
 
 func (l *laneLedger) View() View { return laneView{StoredView{l.Vault.View()}, l.view} }
 
-func (l *laneLedger) Retention() retention.Manager { return l.lane.Mirror.Retention() }
+func (l *laneLedger) Retention() retention.Manager { return disposal.RetentionOf(l.lane.Mirror) }
 
 var errSubjectInLane = cli.Usage("a lane cannot encrypt, because it does not have home's data keys; write values with a data subject at home")
 
@@ -112,7 +116,7 @@ type withSubject struct{ Content }
 
 func (l *laneLedger) Encrypted(c Content, _ Filing) Content { return withSubject{c} }
 
-func (l *laneLedger) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
+func (l *laneLedger) Commit(ctx context.Context, tx Transaction) (*vault.Receipt, error) {
 	t := tx.(*laneTx)
 	if t.refused != nil {
 		return nil, t.refused
@@ -144,9 +148,9 @@ var ForkedLaneHint = notice.Of("To save the writes of the refused copy, import t
 
 func adviseLane(err error) error {
 	switch {
-	case errors.Is(err, graven.ErrFork):
+	case errors.Is(err, base.ErrFork):
 		return cli.WithHint(err, ForkedLaneHint)
-	case errors.Is(err, graven.ErrDenied):
+	case errors.Is(err, base.ErrDenied):
 		return cli.WithHint(err, "Nothing was written. A lane follows home's rules as of its last refresh.")
 	}
 	return err
@@ -164,24 +168,24 @@ type laneTx struct {
 func (t *laneTx) explained() *lanes.Tx {
 	tx := t.Tx
 	if t.reason != "" && len(tx.Ops) > 0 {
-		tx.Ops = append(slices.Clip(tx.Ops), lanes.Op{Kind: record.OpAppend, Type: record.TypeReason, Value: graven.Bytes([]byte(t.reason))})
+		tx.Ops = append(slices.Clip(tx.Ops), lanes.Op{Kind: record.OpAppend, Type: record.TypeReason, Value: vault.Bytes([]byte(t.reason))})
 	}
 	return &tx
 }
 
 func (t *laneTx) add(op lanes.Op, c Content) {
 	switch c := c.(type) {
-	case graven.Content:
+	case vault.Content:
 		op.Value = c
 	case withSubject:
 		t.refused = errSubjectInLane
 	default:
-		op.Value = graven.Bytes(nil)
+		op.Value = vault.Bytes(nil)
 	}
 	t.Ops = append(t.Ops, op)
 }
 
-func (t *laneTx) Put(key []byte, c Content, o graven.PutOptions) {
+func (t *laneTx) Put(key []byte, c Content, o vault.PutOptions) {
 	t.add(lanes.Op{Kind: record.OpPut, Key: slices.Clone(key), Type: o.Type, If: o.If}, c)
 }
 
@@ -189,7 +193,7 @@ func (t *laneTx) Append(c Content, mediaType string) {
 	t.add(lanes.Op{Kind: record.OpAppend, Type: mediaType}, c)
 }
 
-func (t *laneTx) Delete(key []byte, o graven.DeleteOptions) {
+func (t *laneTx) Delete(key []byte, o vault.DeleteOptions) {
 	t.Ops = append(t.Ops, lanes.Op{Kind: record.OpDelete, Key: slices.Clone(key), If: o.If, AllowAbsent: o.AllowAbsent})
 }
 
@@ -224,10 +228,10 @@ func (w laneView) At(seq uint64) (View, error) {
 
 func (w laneView) AtTime(t time.Time) (View, error)                   { return w.with(w.both.AtTime(t)) }
 func (w laneView) Seq() uint64                                        { return w.both.Seq() }
-func (w laneView) Get(key []byte) (graven.Entry, error)               { return w.both.Get(key) }
-func (w laneView) List(q graven.Query) iter.Seq2[graven.Entry, error] { return w.both.List(q) }
-func (w laneView) History(key []byte) iter.Seq2[graven.Entry, error]  { return w.both.History(key) }
-func (w laneView) Value(e graven.Entry) (Value, error)                { return asValue(w.both.Value(e)) }
+func (w laneView) Get(key []byte) (ledger.Entry, error)               { return w.both.Get(key) }
+func (w laneView) List(q ledger.Query) iter.Seq2[ledger.Entry, error] { return w.both.List(q) }
+func (w laneView) History(key []byte) iter.Seq2[ledger.Entry, error]  { return w.both.History(key) }
+func (w laneView) Value(e ledger.Entry) (Value, error)                { return asValue(w.both.Value(e)) }
 
 func (w laneView) Record(seq uint64) ([]byte, error) {
 	log, seq := w.both.Source(seq)
@@ -244,10 +248,10 @@ func (w laneView) ValueOf(seq uint64, _ int, op *record.Op) (Value, error) {
 	return asValue(log.ValueAt(seq, op))
 }
 
-func (w laneView) Locate(e graven.Entry) (retention.Whereabouts, error) {
+func (w laneView) LocateEntry(e ledger.Entry) (retention.Whereabouts, error) {
 	log, seq := w.both.Source(e.Seq)
 	e.Seq = seq
-	return log.Locate(e)
+	return log.LocateEntry(e)
 }
 
 func (w laneView) LocateOp(seq uint64, op *record.Op) (retention.Whereabouts, error) {

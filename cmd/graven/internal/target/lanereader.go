@@ -1,7 +1,7 @@
 package target
 
 import (
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/lanes"
 )
 
@@ -12,4 +12,4 @@ type LaneReader struct{ View }
 func (r LaneReader) Record(seq uint64) ([]byte, error) { return OneRecord(r.View, seq) }
 
 // Open implements [lanes.Reader].
-func (r LaneReader) Open(e graven.Entry) (lanes.Value, error) { return r.Value(e) }
+func (r LaneReader) Open(e ledger.Entry) (lanes.Value, error) { return r.Value(e) }

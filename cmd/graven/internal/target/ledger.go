@@ -6,15 +6,18 @@ import (
 	"iter"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 	"graven/internal/ingest"
+	"graven/internal/maintenance/check"
 	"graven/internal/server"
 	"graven/internal/sql"
 	"graven/internal/sql/changes"
@@ -31,7 +34,7 @@ type Ledger interface {
 	Refresh(ctx context.Context) error
 	// SQLTables returns the SQL tables, for an importer. Close the result before the vault.
 	SQLTables(ctx context.Context) (*ingest.DB, error)
-	Status() (graven.Status, error)
+	Status() (vault.Status, error)
 
 	// Begin begins a transaction of whoever the settings say. An empty id is none.
 	Begin(id string, f Filing) (Transaction, error)
@@ -39,18 +42,18 @@ type Ledger interface {
 	Stage(ctx context.Context, r io.Reader, class string) (Content, error)
 	// StageKey is Stage for the value of a known key, or for an appended one if key is empty.
 	StageKey(ctx context.Context, r io.Reader, f Filing, key []byte) (Content, error)
-	// Encrypted gives one value a class or a data subject of its own; see [graven.Content.Encrypted].
+	// Encrypted gives one value a class or a data subject of its own; see [vault.Content.Encrypted].
 	Encrypted(c Content, f Filing) Content
 	// Commit also prints the warnings of the receipt.
-	Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error)
+	Commit(ctx context.Context, tx Transaction) (*vault.Receipt, error)
 	// Admits says whether the vault would take a transaction, and which record its id stands
 	// for already, if any.
 	Admits(tx Transaction) (seq uint64, used bool, err error)
 
-	Snapshots() ([]graven.SnapshotInfo, error)
-	Snapshot(ctx context.Context) (graven.SnapshotInfo, error)
+	Snapshots() ([]vault.SnapshotInfo, error)
+	Snapshot(ctx context.Context) (vault.SnapshotInfo, error)
 	DropSnapshot(ctx context.Context, number uint64) error
-	VerifySnapshot(ctx context.Context, number uint64, o graven.SnapshotOptions) (*graven.SnapshotReport, error)
+	VerifySnapshot(ctx context.Context, number uint64, o check.SnapshotOptions) (*check.SnapshotReport, error)
 	Grants() ([]server.Grant, error)
 	Grant(ctx context.Context, g server.Grant) (seq uint64, err error)
 	Revoke(ctx context.Context, credential string) (seq uint64, err error)
@@ -71,7 +74,7 @@ type Filing struct{ Class, DataSubject, Reason string }
 // Named reports whether there is a class or a data subject.
 func (f Filing) Named() bool { return f.Class != "" || f.DataSubject != "" }
 
-// View is a ledger at one position; see [graven.View].
+// View is a ledger at one position; see [ledger.View].
 type View interface {
 	Seq() uint64
 	Size() uint64
@@ -81,17 +84,17 @@ type View interface {
 	AtTime(t time.Time) (View, error)
 	Cosigned() (View, error)
 
-	Get(key []byte) (graven.Entry, error)
-	List(q graven.Query) iter.Seq2[graven.Entry, error]
-	History(key []byte) iter.Seq2[graven.Entry, error]
+	Get(key []byte) (ledger.Entry, error)
+	List(q ledger.Query) iter.Seq2[ledger.Entry, error]
+	History(key []byte) iter.Seq2[ledger.Entry, error]
 	Record(seq uint64) ([]byte, error)
 	Ops(seq uint64) ([]record.Op, error)
-	Value(e graven.Entry) (Value, error)
+	Value(e ledger.Entry) (Value, error)
 	// ValueOf opens the value of an op of a record.
 	ValueOf(seq uint64, number int, op *record.Op) (Value, error)
-	// Locate says where a version is now that Get, List or History has returned, and LocateOp one that a [Finder] has.
+	// LocateEntry says where a version is now that Get, List or History has returned, and LocateOp one that a [Finder] has.
 	// With a server the answer is unverified.
-	Locate(e graven.Entry) (retention.Whereabouts, error)
+	LocateEntry(e ledger.Entry) (retention.Whereabouts, error)
 	LocateOp(seq uint64, op *record.Op) (retention.Whereabouts, error)
 	Prove(subject string) ([]byte, error)
 	// Tables reads the space of SQL, at this position and earlier ones.
@@ -114,12 +117,12 @@ type Content interface {
 	Discard()
 }
 
-// Transaction is one under construction; see [graven.Tx].
+// Transaction is one under construction; see [vault.Tx].
 type Transaction interface {
 	// Put sets a key to a value; nil: one without a byte.
-	Put(key []byte, c Content, o graven.PutOptions)
+	Put(key []byte, c Content, o vault.PutOptions)
 	Append(c Content, mediaType string)
-	Delete(key []byte, o graven.DeleteOptions)
+	Delete(key []byte, o vault.DeleteOptions)
 	Require(key []byte, c record.Cond)
 	RequireUnchanged(from, to []byte, since uint64)
 	Len() int
@@ -127,20 +130,20 @@ type Transaction interface {
 
 // Stored is a vault of the store.
 type Stored struct {
-	*graven.Vault
+	*vault.Vault
 	App *cli.App
 }
 
 func (v Stored) View() View                    { return StoredView{v.Vault.View()} }
 func (v Stored) Refresh(context.Context) error { return nil }
-func (v Stored) Status() (graven.Status, error) {
+func (v Stored) Status() (vault.Status, error) {
 	st := v.Vault.Status()
-	st.Damage = v.Damage(context.Background()) // with the keys
+	st.Damage = v.KnownDamage(context.Background()) // with the keys
 	return st, nil
 }
 
 func (v Stored) Begin(id string, f Filing) (Transaction, error) {
-	tx := &graven.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject, Reason: f.Reason}
+	tx := &vault.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject, Reason: f.Reason}
 	return storedTx{tx}, v.App.Author(tx)
 }
 
@@ -156,12 +159,16 @@ func (v Stored) StageKey(ctx context.Context, r io.Reader, f Filing, key []byte)
 }
 
 func (v Stored) Encrypted(c Content, f Filing) Content {
-	return c.(graven.Content).Encrypted(f.Class, f.DataSubject)
+	return c.(vault.Content).Encrypted(f.Class, f.DataSubject)
+}
+
+func (v Stored) VerifySnapshot(ctx context.Context, number uint64, o check.SnapshotOptions) (*check.SnapshotReport, error) {
+	return check.VerifySnapshot(ctx, v.Vault, number, o)
 }
 
 func (v Stored) Retention() retention.Manager { return sql.Retention(v.Vault) }
 
-func (v Stored) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
+func (v Stored) Commit(ctx context.Context, tx Transaction) (*vault.Receipt, error) {
 	r, err := v.Vault.Commit(ctx, tx.(storedTx).Tx)
 	if err == nil {
 		v.App.Warn(r.Warnings...)
@@ -196,22 +203,22 @@ func (v Stored) Revoke(ctx context.Context, credential string) (uint64, error) {
 }
 
 // storedTx is a transaction for the store.
-type storedTx struct{ *graven.Tx }
+type storedTx struct{ *vault.Tx }
 
-func (t storedTx) Put(key []byte, c Content, o graven.PutOptions) {
-	v, ok := c.(graven.Content)
+func (t storedTx) Put(key []byte, c Content, o vault.PutOptions) {
+	v, ok := c.(vault.Content)
 	if !ok {
-		v = graven.Bytes(nil)
+		v = vault.Bytes(nil)
 	}
 	t.Tx.Put(key, v, o)
 }
 
-func (t storedTx) Append(c Content, mediaType string) { t.Tx.Append(c.(graven.Content), mediaType) }
+func (t storedTx) Append(c Content, mediaType string) { t.Tx.Append(c.(vault.Content), mediaType) }
 
 // StoredView is a position of a vault of the store.
-type StoredView struct{ *graven.View }
+type StoredView struct{ *ledger.View }
 
-func asView(w *graven.View, err error) (View, error) {
+func asView(w *ledger.View, err error) (View, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -222,13 +229,15 @@ func (w StoredView) At(seq uint64) (View, error)      { return asView(w.View.At(
 func (w StoredView) AtTime(t time.Time) (View, error) { return asView(w.View.AtTime(t)) }
 func (w StoredView) Cosigned() (View, error)          { return asView(w.View.Cosigned()) }
 
-func (w StoredView) Value(e graven.Entry) (Value, error) { return asValue(w.View.Value(e)) }
+func (w StoredView) Prove(subject string) ([]byte, error) { return prove.Subject(w.View, subject) }
+
+func (w StoredView) Value(e ledger.Entry) (Value, error) { return asValue(w.View.Value(e)) }
 
 func (w StoredView) ValueOf(seq uint64, _ int, op *record.Op) (Value, error) {
 	return asValue(w.ValueAt(seq, op))
 }
 
-func asValue(v *graven.Value, err error) (Value, error) {
+func asValue(v *ledger.Value, err error) (Value, error) {
 	if err != nil {
 		return nil, err
 	}

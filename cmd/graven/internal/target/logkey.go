@@ -14,8 +14,11 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/lanes"
 	"graven/internal/server/reads"
@@ -69,12 +72,12 @@ func (k *TrustedKey) Source() string { return cmp.Or(k.app.Conf.LogKeySetting, k
 
 // Covers reports whether a key has signed a vault's checkpoint, or has handed the log over to the key that did. It
 // returns false and no error for a log with another origin. It reads the vault's authority records and no others.
-func (k *TrustedKey) Covers(v *graven.Vault) (bool, error) {
+func (k *TrustedKey) Covers(v *vault.Vault) (bool, error) {
 	view, own, keys := v.View(), k.For(v.Origin()), k.Keys
 	if own != "" {
 		keys = []string{own}
 	}
-	handover := sync.OnceValues(view.ProveHandover)
+	handover := sync.OnceValues(func() ([]byte, error) { return prove.Handover(view) })
 	for _, key := range keys { // a key of another origin may be one that the log has left
 		verifier, err := proof.NewVerifier(key)
 		if err != nil {
@@ -103,20 +106,20 @@ func (k *TrustedKey) Covers(v *graven.Vault) (bool, error) {
 
 func (k *TrustedKey) mismatch(vault string) error {
 	return cli.WithHint(
-		fmt.Errorf("vault %q: %w: %s is neither its verifier key nor an earlier one", vault, graven.ErrOtherKey, k.Source()),
+		fmt.Errorf("vault %q: %w: %s is neither its verifier key nor an earlier one", vault, base.ErrOtherKey, k.Source()),
 		"Check --store and --vault. To use a server, add --server URL. Each vault has its own key; to trust several, list them in one file. "+
 			"A copy from before a key rotation needs the earlier key, and a log whose key was lost "+
 			"and replaced needs the new one. If none of that applies, do not rely on this log.",
 	)
 }
 
-func (k *TrustedKey) inStore(ctx context.Context, fn func(*graven.Store) error) error {
-	return withOptions(ctx, k.app, WithMemory(ctx, k.app, graven.Options{ReadOnly: true}), fn)
+func (k *TrustedKey) inStore(ctx context.Context, fn func(*store.Store) error) error {
+	return withOptions(ctx, k.app, WithMemory(ctx, k.app, base.Options{ReadOnly: true}), fn)
 }
 
 // VouchesFor is [TrustedKey.Covers] for a verdict on a whole store, which is not open.
 func (k *TrustedKey) VouchesFor(ctx context.Context, name string) (covered bool, err error) {
-	err = k.inStore(ctx, func(s *graven.Store) error {
+	err = k.inStore(ctx, func(s *store.Store) error {
 		covered, err = k.vouchesIn(ctx, s, name)
 		return err
 	})
@@ -125,7 +128,7 @@ func (k *TrustedKey) VouchesFor(ctx context.Context, name string) (covered bool,
 
 // vouchesIn does not count a mirror if another log has taken its original name, unless the user has chosen it: anyone can
 // add a genuine mirror to a store that they have replaced.
-func (k *TrustedKey) vouchesIn(ctx context.Context, s *graven.Store, name string) (bool, error) {
+func (k *TrustedKey) vouchesIn(ctx context.Context, s *store.Store, name string) (bool, error) {
 	covered, err := k.coversIn(ctx, s, name)
 	original := s.Identify(name).Name
 	isChosen := k.app.Conf.VaultGiven && name == k.app.Conf.Vault
@@ -142,7 +145,7 @@ func (k *TrustedKey) WarnIfFromStore() {
 	}
 }
 
-func (k *TrustedKey) coversIn(ctx context.Context, s *graven.Store, name string) (bool, error) {
+func (k *TrustedKey) coversIn(ctx context.Context, s *store.Store, name string) (bool, error) {
 	v, err := s.Vault(ctx, name)
 	if err != nil {
 		return false, &unopenedError{err}
@@ -186,7 +189,7 @@ func vaultList(names []string) string {
 }
 
 // CompareKey compares an open vault, which the user has chosen, with the key if one is given.
-func CompareKey(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault) error {
+func CompareKey(ctx context.Context, a *cli.App, s *store.Store, v *vault.Vault) error {
 	k, err := GivenKey(ctx, a)
 	if k == nil {
 		return err
@@ -194,7 +197,7 @@ func CompareKey(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vaul
 	return k.require(ctx, s, v)
 }
 
-func (k *TrustedKey) require(ctx context.Context, s *graven.Store, v *graven.Vault) error {
+func (k *TrustedKey) require(ctx context.Context, s *store.Store, v *vault.Vault) error {
 	if covered, err := k.Covers(v); covered || err != nil {
 		return err
 	}
@@ -230,7 +233,7 @@ func CompareStore(ctx context.Context, a *cli.App) error {
 
 func (k *TrustedKey) compareChosen(ctx context.Context) error {
 	name := k.app.Conf.Vault
-	err := k.inStore(ctx, func(s *graven.Store) error {
+	err := k.inStore(ctx, func(s *store.Store) error {
 		v, err := s.Vault(ctx, name)
 		if err != nil {
 			return &unopenedError{err}
@@ -238,7 +241,7 @@ func (k *TrustedKey) compareChosen(ctx context.Context) error {
 		return k.require(ctx, s, v)
 	})
 	switch {
-	case errors.Is(err, graven.ErrNoStore):
+	case errors.Is(err, base.ErrNoStore):
 	case errors.As(err, new(*unopenedError)) && ctx.Err() == nil:
 		k.app.WarnOfKey(fmt.Sprintf("%s was not compared with vault %s: %v", k.Source(), name, err))
 	default:
@@ -259,7 +262,7 @@ func CompareVaults(ctx context.Context, a *cli.App, names []string) error {
 	if len(names) == 1 && names[0] == a.Conf.Vault {
 		return k.compareChosen(ctx)
 	}
-	return k.inStore(ctx, func(s *graven.Store) error { return k.compareSeveral(ctx, s, names, false) })
+	return k.inStore(ctx, func(s *store.Store) error { return k.compareSeveral(ctx, s, names, false) })
 }
 
 // CompareAll is [CompareOpenStore] for a store that is not open, and may not exist yet.
@@ -267,8 +270,8 @@ func CompareAll(ctx context.Context, a *cli.App) error {
 	if a.Conf.Server != "" || a.Conf.LogKey == "" {
 		return nil
 	}
-	err := withOptions(ctx, a, WithMemory(ctx, a, graven.Options{ReadOnly: true}), func(s *graven.Store) error { return CompareOpenStore(ctx, a, s) })
-	if errors.Is(err, graven.ErrNoStore) {
+	err := withOptions(ctx, a, WithMemory(ctx, a, base.Options{ReadOnly: true}), func(s *store.Store) error { return CompareOpenStore(ctx, a, s) })
+	if errors.Is(err, base.ErrNoStore) {
 		return nil
 	}
 	return err
@@ -276,7 +279,7 @@ func CompareAll(ctx context.Context, a *cli.App) error {
 
 // CompareOpenStore is [CompareVaults] for all vaults of a store that is open. A mirror may lag behind the key, because it
 // learns of a new one only if it is served.
-func CompareOpenStore(ctx context.Context, a *cli.App, s *graven.Store) error {
+func CompareOpenStore(ctx context.Context, a *cli.App, s *store.Store) error {
 	k, err := GivenKey(ctx, a)
 	if k == nil {
 		return err
@@ -288,7 +291,7 @@ func CompareOpenStore(ctx context.Context, a *cli.App, s *graven.Store) error {
 	return k.compareSeveral(ctx, s, names, true)
 }
 
-func (k *TrustedKey) compareSeveral(ctx context.Context, s *graven.Store, names []string, mirrorsLag bool) error {
+func (k *TrustedKey) compareSeveral(ctx context.Context, s *store.Store, names []string, mirrorsLag bool) error {
 	if i := slices.Index(names, k.app.Conf.Vault); i > 0 { // a genuine copy under another name must not stand in for it
 		names = slices.Concat(names[i:i+1], names[:i], names[i+1:])
 	}

@@ -8,15 +8,16 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/local"
 	"graven/internal/server/signer"
 )
 
-// MasterKey is the type of [graven.Options.MasterKey].
+// MasterKey is the type of [base.Options.MasterKey].
 type MasterKey = func(record.VaultID) ([32]byte, error)
 
 // ReadMasterKey reads a master key from a file or a command. It serves every vault.
@@ -69,7 +70,7 @@ const masterKeyName = "the keyring's master key"
 
 // ForReading makes options from [WithKeys] open the store read-only. A reader is asked for the passphrase only if it
 // needs the keyring's master key, and never for a signing key.
-func ForReading(a *cli.App, o graven.Options) graven.Options {
+func ForReading(a *cli.App, o base.Options) base.Options {
 	o.ReadOnly = true
 	if open := o.OpenKey; !a.Conf.Passphrase().Given() {
 		o.OpenKey = func(name string, file []byte) ([]byte, error) {
@@ -83,7 +84,7 @@ func ForReading(a *cli.App, o graven.Options) graven.Options {
 }
 
 // warnOfClock tells a writer that the newest record is dated after the host's clock, which also dates the next one.
-func warnOfClock(a *cli.App, v *graven.Vault) {
+func warnOfClock(a *cli.App, v *vault.Vault) {
 	if newest, err := v.View().Time(); err == nil && time.Until(newest) > time.Minute {
 		a.Talk("warning: the newest record is dated %s, but this host's clock shows %s; new records get the later time until the clock catches up",
 			newest.UTC().Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339))
@@ -91,7 +92,7 @@ func warnOfClock(a *cli.App, v *graven.Vault) {
 }
 
 // CheckMasterKey refuses to write to a vault whose keyring the master key of the settings does not protect.
-func CheckMasterKey(a *cli.App, v *graven.Vault) error {
+func CheckMasterKey(a *cli.App, v *vault.Vault) error {
 	if !a.Conf.MasterKey().Given() {
 		return nil
 	}

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
@@ -50,7 +50,7 @@ func (r *Remote) refuseEnded(ctx context.Context, vkey string) error {
 }
 
 // Predecessors returns the earlier origins of a vault, whose status is st.
-func Predecessors(ctx context.Context, v Ledger, st graven.Status) ([]record.Predecessor, error) {
+func Predecessors(ctx context.Context, v Ledger, st vault.Status) ([]record.Predecessor, error) {
 	if st.Epoch == 0 { // each new origin begins an epoch
 		return nil, nil
 	}
@@ -58,13 +58,13 @@ func Predecessors(ctx context.Context, v Ledger, st graven.Status) ([]record.Pre
 		return remoteDocuments{r, r.Client.Documents()}.Predecessors(ctx)
 	}
 	if s, is := v.(Stored); is {
-		return s.Vault.View().Predecessors(), nil
+		return s.Vault.View().Authority().Predecessors(), nil
 	}
 	return nil, nil
 }
 
 func (s storedDocuments) Predecessors(context.Context) ([]record.Predecessor, error) {
-	return s.v.View().Predecessors(), nil
+	return s.v.View().Authority().Predecessors(), nil
 }
 
 func (r remoteDocuments) Predecessors(ctx context.Context) ([]record.Predecessor, error) {

@@ -7,8 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/lanes"
 	"graven/internal/local"
@@ -16,8 +18,8 @@ import (
 )
 
 // commandOptions open the store for one command, for reading or for writing.
-func commandOptions(ctx context.Context, a *cli.App, readOnly bool) (graven.Options, error) {
-	return WithKeys(ctx, a, graven.Options{
+func commandOptions(ctx context.Context, a *cli.App, readOnly bool) (base.Options, error) {
+	return WithKeys(ctx, a, base.Options{
 		ReadOnly: readOnly, LockWait: a.LockWait(),
 		// A command that ends soon records what it was asked for, and no more.
 		SnapshotCommits: -1, SnapshotEvery: -1,
@@ -25,7 +27,7 @@ func commandOptions(ctx context.Context, a *cli.App, readOnly bool) (graven.Opti
 }
 
 // WithMemory gives a store the command's memory budget, and shows its recovery. [WithKeys] includes it.
-func WithMemory(ctx context.Context, a *cli.App, o graven.Options) graven.Options {
+func WithMemory(ctx context.Context, a *cli.App, o base.Options) base.Options {
 	a.Conf.LimitHeap(ctx)
 	o.Memory = a.Conf.MemoryBudget()
 	o.Recovering = a.Recovering(ctx)
@@ -33,7 +35,7 @@ func WithMemory(ctx context.Context, a *cli.App, o graven.Options) graven.Option
 }
 
 // OpenWith opens the store of this machine alone.
-func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store, error) {
+func OpenWith(ctx context.Context, a *cli.App, o base.Options) (*store.Store, error) {
 	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
 		return nil, err
 	}
@@ -43,22 +45,22 @@ func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store,
 	return local.OpenWithArchive(ctx, a.Conf.Store, ArchiveReader(ctx), o)
 }
 
-// Unlock is [graven.Store.Unlock] for a command that copies a vault. It calls [RequireRecovered].
-func Unlock(ctx context.Context, a *cli.App, s *graven.Store, name string) error {
+// Unlock is [store.Store.Unlock] for a command that copies a vault. It calls [RequireRecovered].
+func Unlock(ctx context.Context, a *cli.App, s *store.Store, name string) error {
 	err := s.Unlock(ctx, name)
 	RequireRecovered(a, s, name)
 	return err
 }
 
 // RequireRecovered lets a command finish its copy of a vault, and then fail if that may lack acknowledged writes.
-func RequireRecovered(a *cli.App, s *graven.Store, name string) {
+func RequireRecovered(a *cli.App, s *store.Store, name string) {
 	if why := s.Unrecovered(name); why != "" {
 		a.FallShort(fmt.Errorf("vault %q: %s", name, why))
 	}
 }
 
 // WithStore runs fn with the store and closes it.
-func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Store) error) error {
+func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*store.Store) error) error {
 	if a.Conf.Server != "" {
 		return cli.Usage("this command needs the store's files: run it on the machine that serves %s, with --store DIR", a.Conf.Server)
 	}
@@ -69,7 +71,7 @@ func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.S
 	return withOptions(ctx, a, o, fn)
 }
 
-func withOptions(ctx context.Context, a *cli.App, o graven.Options, fn func(*graven.Store) error) (err error) {
+func withOptions(ctx context.Context, a *cli.App, o base.Options, fn func(*store.Store) error) (err error) {
 	s, err := OpenWith(ctx, a, o)
 	if err != nil {
 		return err
@@ -79,12 +81,12 @@ func withOptions(ctx context.Context, a *cli.App, o graven.Options, fn func(*gra
 }
 
 // WithVault runs fn with the chosen vault and closes the store.
-func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vault) error) error {
-	return withVaultAndStore(ctx, a, readOnly, func(_ *graven.Store, v *graven.Vault) error { return fn(v) })
+func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*vault.Vault) error) error {
+	return withVaultAndStore(ctx, a, readOnly, func(_ *store.Store, v *vault.Vault) error { return fn(v) })
 }
 
-func withVaultAndStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Store, *graven.Vault) error) error {
-	return WithVaultInStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
+func withVaultAndStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*store.Store, *vault.Vault) error) error {
+	return WithVaultInStore(ctx, a, readOnly, func(s *store.Store, v *vault.Vault) error {
 		if lanes.IsLane(v) {
 			if err := limitToOwnLog(a, v, readOnly); err != nil {
 				return err
@@ -95,12 +97,12 @@ func withVaultAndStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*
 }
 
 // WithVaultInStore is [WithVault] for a command that handles lanes itself, and may need other vaults of the store.
-func WithVaultInStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Store, *graven.Vault) error) error {
+func WithVaultInStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*store.Store, *vault.Vault) error) error {
 	if err := refuseReadLedger(a); err != nil && !readOnly {
 		return err
 	}
-	return WithStore(ctx, a, readOnly, func(s *graven.Store) error {
-		return inVault(ctx, a, readOnly, func(v *graven.Vault) error { return fn(s, v) })(s)
+	return WithStore(ctx, a, readOnly, func(s *store.Store) error {
+		return inVault(ctx, a, readOnly, func(v *vault.Vault) error { return fn(s, v) })(s)
 	})
 }
 
@@ -112,8 +114,8 @@ func refuseReadLedger(a *cli.App) error {
 }
 
 // inVault opens the chosen vault for fn, and tells the user what opening it found.
-func inVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vault) error) func(*graven.Store) error {
-	return func(s *graven.Store) error {
+func inVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*vault.Vault) error) func(*store.Store) error {
+	return func(s *store.Store) error {
 		v, err := s.Vault(ctx, a.Conf.Vault)
 		if err != nil {
 			return err
@@ -150,7 +152,7 @@ func WithLedger(ctx context.Context, a *cli.App, readOnly bool, fn func(Ledger) 
 		}
 		return fn(r)
 	}
-	return WithVault(ctx, a, readOnly, func(v *graven.Vault) error { return fn(Stored{v, a}) })
+	return WithVault(ctx, a, readOnly, func(v *vault.Vault) error { return fn(Stored{v, a}) })
 }
 
 // WithView runs fn with the vault as of AT (empty: now). What fn prints is
@@ -186,7 +188,7 @@ func OfNoCluster(store string) error {
 		return nil // what else is wrong, whoever opens it says
 	}
 	return cli.WithHint(
-		fmt.Errorf("store %s: %w: it belongs to a cluster node", store, graven.ErrReadOnly),
+		fmt.Errorf("store %s: %w: it belongs to a cluster node", store, base.ErrReadOnly),
 		"Run it with ", notice.Run("graven serve --cluster TICKET"), ", and write through a node with --server URL.",
 	)
 }

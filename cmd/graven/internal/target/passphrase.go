@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/term"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 	"graven/internal/server/signer"
 	"graven/internal/util/textfile"
@@ -20,12 +20,12 @@ import (
 
 // WithKeys adds to a store's options what opens encrypted signing keys and encrypts new ones, and
 // the signer that has those that are not there. It also adds the master key of the keyrings.
-func WithKeys(ctx context.Context, a *cli.App, o graven.Options) (graven.Options, error) {
+func WithKeys(ctx context.Context, a *cli.App, o base.Options) (base.Options, error) {
 	return WithKeysThrough(ctx, a, o, new(net.Dialer).DialContext)
 }
 
 // WithKeysThrough is [WithKeys] for a process that reaches its signer with dial.
-func WithKeysThrough(ctx context.Context, a *cli.App, o graven.Options, dial func(context.Context, string, string) (net.Conn, error)) (_ graven.Options, err error) {
+func WithKeysThrough(ctx context.Context, a *cli.App, o base.Options, dial func(context.Context, string, string) (net.Conn, error)) (_ base.Options, err error) {
 	o = WithMemory(ctx, a, o)
 	var remote *signer.Client
 	if a.Conf.SignerSocket != "" {

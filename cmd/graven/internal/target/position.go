@@ -5,15 +5,15 @@ import (
 	"strconv"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
 // Reached says whether the log has a record seq.
 func Reached(w View, seq uint64) error {
 	if seq > w.Seq() {
-		return fmt.Errorf("record %d: %w: the newest is %d", seq, graven.ErrFuture, w.Seq())
+		return fmt.Errorf("record %d: %w: the newest is %d", seq, base.ErrFuture, w.Seq())
 	}
 	return nil
 }

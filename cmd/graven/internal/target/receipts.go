@@ -6,8 +6,8 @@ package target
 import (
 	"bytes"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/vault"
 	"graven/internal/format/describe"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -15,7 +15,7 @@ import (
 
 // VersionWritten returns the number of the version of a key that a committed transaction wrote, or 0 if that is not
 // known. It asks no server, so it also works for a caller who may only write. In a lane, home decides the number later.
-func VersionWritten(v Ledger, tx Transaction, r *graven.Receipt, key []byte) uint64 {
+func VersionWritten(v Ledger, tx Transaction, r *vault.Receipt, key []byte) uint64 {
 	var ops []record.Op
 	switch v := v.(type) {
 	case Stored:

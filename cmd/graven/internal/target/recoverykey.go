@@ -7,16 +7,17 @@ import (
 	"errors"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 )
 
 // WithStoreNotes calls fn with the local store, which may be in use. fn must open no vault.
-func WithStoreNotes(ctx context.Context, a *cli.App, fn func(*graven.Store) error) error {
-	s, err := OpenWith(ctx, a, graven.Options{ReadOnly: true})
+func WithStoreNotes(ctx context.Context, a *cli.App, fn func(*store.Store) error) error {
+	s, err := OpenWith(ctx, a, base.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}
@@ -24,7 +25,7 @@ func WithStoreNotes(ctx context.Context, a *cli.App, fn func(*graven.Store) erro
 }
 
 // RememberRecoveryKey makes a store know recovery keys, or none, and says what has changed.
-func RememberRecoveryKey(a *cli.App, s *graven.Store, to keybackup.Recipients) error {
+func RememberRecoveryKey(a *cli.App, s *store.Store, to keybackup.Recipients) error {
 	dropped, changed, err := keybackup.Remember(s, to)
 	switch forgets := len(to.PublicKeys()) == 0; {
 	case err != nil:
@@ -42,7 +43,7 @@ func RememberRecoveryKey(a *cli.App, s *graven.Store, to keybackup.Recipients) e
 }
 
 // RecallRecoveryKey gives a restored store the recovery key of its backup, unless the store knows one.
-func RecallRecoveryKey(ctx context.Context, a *cli.App, s *graven.Store, place keybackup.Place, ids keybackup.Identities, vaults []keybackup.Vault) error {
+func RecallRecoveryKey(ctx context.Context, a *cli.App, s *store.Store, place keybackup.Place, ids keybackup.Identities, vaults []keybackup.Vault) error {
 	recalled, err := keybackup.Recall(ctx, s, place, ids, vaults)
 	if recalled {
 		a.Talk(knowsRecoveryKey)
@@ -64,7 +65,7 @@ func SaveKeysAdvice(ctx context.Context, a *cli.App) notice.Notice {
 		return notice.Of("A server with --key-backup saves them by itself. Otherwise back up on the server's machine, as \"graven manual backup\" describes.")
 	}
 	var known []string
-	_ = WithStoreNotes(ctx, a, func(s *graven.Store) (err error) { // the advice for an unknown key also replaces a damaged note
+	_ = WithStoreNotes(ctx, a, func(s *store.Store) (err error) { // the advice for an unknown key also replaces a damaged note
 		known, err = recovery.PublicKeys(s)
 		return err
 	})

@@ -19,14 +19,15 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
 	"graven/internal/client/logstate"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/verdict"
 	"graven/internal/server"
 	"graven/internal/util/cleartext"
@@ -200,7 +201,7 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 	// The log may have changed its key since: then the settings have the old one, or the new.
 	if wanted != "" && !r.Client.KnownBy(wanted) && (err == nil || errors.Is(err, client.ErrLie)) {
 		return nil, cli.WithHint(
-			fmt.Errorf("vault %q of %s: %w: %s differs from the saved verifier key, %s", a.Conf.Vault, a.Conf.Server, graven.ErrOtherKey, a.Conf.KeyFlag(), o.VKey),
+			fmt.Errorf("vault %q of %s: %w: %s differs from the saved verifier key, %s", a.Conf.Vault, a.Conf.Server, base.ErrOtherKey, a.Conf.KeyFlag(), o.VKey),
 			fmt.Sprintf("Ask the server's operator why the key changed. If the log was replaced and you trust the new key, remove %s.", filepath.Join(dir, keptKey)),
 		)
 	}
@@ -277,7 +278,7 @@ func reportedKey(ctx context.Context, a *cli.App, o client.Options) (string, err
 			return "", Answered(err)
 		}
 	}
-	return "", fmt.Errorf("vault %q: %w: %s does not list it yet; try again", a.Conf.Vault, graven.ErrBusy, cmp.Or(a.Conf.Server, "the server"))
+	return "", fmt.Errorf("vault %q: %w: %s does not list it yet; try again", a.Conf.Vault, base.ErrBusy, cmp.Or(a.Conf.Server, "the server"))
 }
 
 // CreateRemote makes a vault on the server. Its key is what the server says.
@@ -302,7 +303,7 @@ func CreateRemote(ctx context.Context, a *cli.App, name, origin string) (Made, e
 }
 
 // errUnproven is the kind of an erasure without a proof. It concerns one value, so a reader of many continues.
-var errUnproven = errors.Join(graven.ErrDenied, client.ErrUnproven)
+var errUnproven = errors.Join(base.ErrDenied, client.ErrUnproven)
 
 // AnsweredError is an error of a server as the store would have it.
 type AnsweredError struct {
@@ -340,24 +341,22 @@ func withLocalKind(err error) error {
 		return &client.UnconfirmedError{ID: unconfirmed.ID, Err: Answered(unconfirmed.Err)}
 	case errors.Is(err, client.ErrMirrorRemoved):
 		return cli.WithHint(&AnsweredError{err.Error(), errMirrorRemoved}, "A mirror has no record of its removal. To accept the server's claim, pass --trust-erasures.")
-	case errors.Is(err, client.ErrUnproven) && !errors.Is(err, graven.ErrErased):
+	case errors.Is(err, client.ErrUnproven) && !errors.Is(err, retention.ErrErased):
 		return cli.WithHint(&AnsweredError{err.Error(), errUnproven}, "Use a grant that may read the entire vault, or accept the server's claim with --trust-erasures.")
-	case errors.Is(err, client.ErrNotFound):
-		return &AnsweredError{err.Error(), graven.ErrNotFound}
 	case errors.As(err, &stranger) && errors.As(err, new(x509.HostnameError)):
 		return cli.WithHint(stranger, "Use a host name that is listed in the server's certificate.")
 	case errors.As(err, &stranger):
 		return cli.WithHint(stranger, "Pass the CA that signed the server's certificate with --server-ca FILE.")
 	case errors.As(err, &unreachable) && unreachable.Net == "unix":
-		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "The store's server has stopped. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
+		return cli.WithHint(&AnsweredError{unreachable.Error(), base.ErrBusy}, "The store's server has stopped. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
 	case errors.As(err, &unreachable):
-		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
+		return cli.WithHint(&AnsweredError{unreachable.Error(), base.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
 	case (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) && (errors.As(err, &said) || errors.As(err, &broken)):
-		return cli.WithHint(&AnsweredError{"the connection ended before the server had answered: " + err.Error(), graven.ErrBusy},
+		return cli.WithHint(&AnsweredError{"the connection ended before the server had answered: " + err.Error(), base.ErrBusy},
 			"Check that the server is running. A change that was in flight may be in force. Before you repeat it, run: ", notice.Run("graven log -n 5"))
 	case errors.As(err, &said):
 	case errors.As(err, &broken):
-		return &AnsweredError{err.Error(), graven.ErrBusy}
+		return &AnsweredError{err.Error(), base.ErrBusy}
 	default:
 		return err
 	}
@@ -370,19 +369,15 @@ func withLocalKind(err error) error {
 	switch said.Code() {
 	case connect.CodeUnauthenticated:
 		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients
-		return cli.WithHint(&AnsweredError{reason, graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert.")
+		return cli.WithHint(&AnsweredError{reason, base.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert.")
 	case connect.CodePermissionDenied:
 		if !errkind.Has(said, errreason.NeedsGrant) { // no grant lifts a refusal by a rule
-			return &AnsweredError{said.Message(), graven.ErrDenied}
+			return &AnsweredError{said.Message(), base.ErrDenied}
 		}
-		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: ", notice.Run("graven grant ACTOR --role ROLE"))
+		return cli.WithHint(&AnsweredError{said.Message(), base.ErrDenied}, "The vault's administrator can give you access with: ", notice.Run("graven grant ACTOR --role ROLE"))
 	}
-	for _, d := range said.Details() {
-		if m, err := d.Value(); err == nil {
-			if c, ok := m.(*ledgerpb.Conflict); ok {
-				return &AnsweredError{said.Message(), &graven.ConflictError{Key: c.Key, Op: int(c.Op), Wanted: c.Wanted, Found: c.Found, ID: c.Id, Seq: c.Seq}}
-			}
-		}
+	if conflict, is := errors.AsType[*base.ConflictError](err); is {
+		return &AnsweredError{said.Message(), conflict}
 	}
 	return &AnsweredError{said.Message(), errkind.Received(said)}
 }
@@ -393,15 +388,15 @@ func proxyAnswered(page *proxy.Error) error {
 	advice := "If a reverse proxy is in front of the server, see \"graven manual proxy\"."
 	switch status := page.Status; {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		kind = graven.ErrDenied
+		kind = base.ErrDenied
 	case page.NoRoute() && page.Reached:
-		kind, advice = graven.ErrUnsupported, "Upgrade the server to this version of Graven."
+		kind, advice = base.ErrUnsupported, "Upgrade the server to this version of Graven."
 	case page.NoRoute(), status == http.StatusNotFound:
-		kind, advice = graven.ErrUnsupported, "Check the address in --server. If it is right, the server is too old for this request: upgrade it, or use --store on its machine."
+		kind, advice = base.ErrUnsupported, "Check the address in --server. If it is right, the server is too old for this request: upgrade it, or use --store on its machine."
 	case status == http.StatusRequestEntityTooLarge:
-		kind = graven.ErrLimit
+		kind = base.ErrLimit
 	case status == http.StatusTooManyRequests, status >= http.StatusBadGateway:
-		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; it is safe to repeat only with the same --id."
+		kind, advice = base.ErrBusy, "A write that was in flight may have been committed; it is safe to repeat only with the same --id."
 	}
 	return cli.WithHint(&AnsweredError{page.Error(), kind}, advice)
 }
@@ -417,7 +412,7 @@ func AskNode(ctx context.Context, a *cli.App, method, path string, body []byte, 
 	}
 	text, err := client.Call(ctx, o, method, path, body)
 	if said, is := errors.AsType[*connect.Error](err); is && said.Code() == connect.CodeFailedPrecondition {
-		return &AnsweredError{said.Message(), graven.ErrConflict} // whatever its kind: scripts rely on this exit code
+		return &AnsweredError{said.Message(), base.ErrConflict} // whatever its kind: scripts rely on this exit code
 	}
 	if err != nil || answer == nil {
 		return Answered(err)

@@ -9,9 +9,9 @@ import (
 	"io"
 	"slices"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/verdict"
@@ -76,7 +76,7 @@ func (r *Remote) checkGrants(list []server.Grant) error {
 }
 
 // checkSnapshot checks that the ledger has the record of a snapshot. Its files are only the server's claim.
-func (r *Remote) checkSnapshot(ctx context.Context, info graven.SnapshotInfo) error {
+func (r *Remote) checkSnapshot(ctx context.Context, info vault.SnapshotInfo) error {
 	proven, err := r.Client.Record(ctx, info.Seq)
 	if err == nil {
 		said := record.Snapshot{Number: info.Number, Position: info.Position, Manifest: info.Manifest}

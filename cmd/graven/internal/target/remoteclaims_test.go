@@ -5,16 +5,18 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/server"
 	"graven/internal/testkit/retentiontest"
 )
 
 func TestFalseClaimsAreRefused(t *testing.T) {
 	t.Parallel()
-	f, ctx, token := retentiontest.New(t, graven.Options{}), t.Context(), server.NewToken()
+	f, ctx, token := retentiontest.New(t, base.Options{}), t.Context(), server.NewToken()
 	h, err := server.New(f.Store, server.Options{Token: token})
 	f.Must(err)
 	defer h.Close()
@@ -36,7 +38,7 @@ func TestFalseClaimsAreRefused(t *testing.T) {
 	f.Must(err)
 	refused("a grant as its revocation", r.checkGrant(ctx, seq, key, nil))
 	refused("an old grant as a new one", r.checkGrant(ctx, seq, key, value))
-	refused("a grant as a snapshot", r.checkSnapshot(ctx, graven.SnapshotInfo{Number: 1, Seq: seq}))
+	refused("a grant as a snapshot", r.checkSnapshot(ctx, vault.SnapshotInfo{Number: 1, Seq: seq}))
 	grants, err := server.Grants(f.Vault)
 	f.Must(err)
 	f.Must(r.checkGrants(grants))
@@ -47,7 +49,7 @@ func TestFalseClaimsAreRefused(t *testing.T) {
 
 	f.Class("people", "none", retention.Governance, true)
 	f.Put("k", []byte("v"), "people", "c-1")
-	versions, err := f.Vault.Retention().Show(ctx, []byte("k"))
+	versions, err := retentionadmin.New(f.Vault).Show(ctx, []byte("k"))
 	f.Must(err)
 	refused("a readable value as erased", r.checkErased(ctx, []byte("k"), versions[0]))
 }

@@ -2,16 +2,11 @@ package target
 
 import (
 	"context"
-	"fmt"
 	"iter"
-	"slices"
 
-	"connectrpc.com/connect"
-
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
-	"graven/internal/storage/valueindex"
 	"graven/internal/wire/ledgerpb"
 )
 
@@ -23,91 +18,40 @@ type remoteFinder struct {
 	scanner scanner               // for a server that has fewer records than the view
 }
 
-// ask returns the records that the server names, in ascending order. f.summary is nil afterwards if the server's answer
-// cannot be complete, because it has fewer records than the view.
-func (f *remoteFinder) ask(ctx context.Context, r *ledgerpb.FindRequest) (seqs []uint64, err error) {
-	r.Vault, r.AllSpaces, r.Summary = f.view.Name(), true, true
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := f.view.api.Find(ctx, connect.NewRequest(r))
-	if err != nil {
-		return nil, Answered(err)
+// ask searches the view. f.summary is nil afterwards if the server's answer cannot be complete, because it has fewer
+// records than the view.
+func (f *remoteFinder) ask(ctx context.Context, q client.SearchQuery) (*client.Search, error) {
+	q.End, q.AllSpaces, q.Notes = f.view.pos+1, true, &f.view.notes
+	s, err := f.view.Client.Search(ctx, q)
+	if err == nil {
+		f.summary = s.Summary
 	}
-	defer stream.Close()
-	defer cancel() // before Close, which would wait for the rest of the stream
-	f.summary = nil
-	if !stream.Receive() || stream.Msg().GetSummary().GetSize() <= f.view.pos {
-		return nil, Answered(stream.Err())
-	}
-	f.summary = stream.Msg().Summary
-	for stream.Receive() && stream.Msg().Seq <= f.view.pos {
-		f.view.notes.Add(stream.Msg().Note)
-		seq, n := stream.Msg().Seq, len(seqs)
-		if n > 0 && seq < seqs[n-1] {
-			return nil, fmt.Errorf("%w: find named record %d after record %d", client.ErrLie, seq, seqs[n-1])
-		}
-		if n == 0 || seq > seqs[n-1] {
-			seqs = append(seqs, seq)
-		}
-	}
-	return seqs, Answered(stream.Err())
+	return s, Answered(err)
 }
 
-func (f *remoteFinder) FindCandidates(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[graven.Hit, error] {
-	return func(yield func(graven.Hit, error) bool) {
-		seqs, err := f.ask(ctx, &ledgerpb.FindRequest{Value: value.String(), EncryptedSize: encryptedSize})
+func (f *remoteFinder) Find(ctx context.Context, value record.ID, encryptedSize uint64) iter.Seq2[ledger.Hit, error] {
+	return func(yield func(ledger.Hit, error) bool) {
+		s, err := f.ask(ctx, client.SearchQuery{Value: value, EncryptedSize: encryptedSize})
 		if err != nil {
-			yield(graven.Hit{}, err)
+			yield(ledger.Hit{}, err)
 			return
 		}
 		if f.summary == nil {
-			f.scanner.FindCandidates(ctx, value, encryptedSize)(yield)
+			f.scanner.Find(ctx, value, encryptedSize)(yield)
 			return
 		}
 		f.view.App.NoteUnverified("each match is verified, but it is unverified that the server has named all; --scan reads the entire log")
-		q := valueindex.Query{Value: value, EncryptedSize: encryptedSize}
-		for i := range seqs {
-			hits, err := f.verified(ctx, q, seqs[i:])
-			if err != nil {
-				yield(graven.Hit{}, err)
+		for h, err := range s.Hits(ctx) {
+			if !yield(ledger.Hit(h), Answered(err)) {
 				return
-			}
-			for _, h := range hits {
-				if !yield(graven.Hit(h), nil) {
-					return
-				}
 			}
 		}
 	}
-}
-
-// verified reads the first of the records that remain, with its proof, and returns its hits.
-func (f *remoteFinder) verified(ctx context.Context, q valueindex.Query, remaining []uint64) ([]valueindex.Hit, error) {
-	const nearby, worthwhile = 1000, 16
-	seq := remaining[0]
-	if n, _ := slices.BinarySearch(remaining, seq+nearby); n >= worthwhile {
-		f.view.window.last = seq - 1 // one request fetches the records from here on
-	} else {
-		f.view.window.last = seq
-	}
-	line, err := f.view.Record(seq)
-	if err != nil {
-		return nil, err
-	}
-	ops, err := valueindex.OpLines(line, func(w *record.Wide) ([]byte, error) { return f.view.Client.OpLines(ctx, seq, w) })
-	if err != nil {
-		return nil, Answered(err)
-	}
-	hits, err := q.Hits(line, ops)
-	if err == nil && len(hits) == 0 {
-		err = fmt.Errorf("%w: find named record %d, which does not have the value %v", client.ErrLie, seq, q.Value)
-	}
-	return hits, err
 }
 
 func (f *remoteFinder) EncryptedValues(ctx context.Context) (uint64, error) {
 	if f.summary == nil && !f.scanner.scanned {
-		if _, err := f.ask(ctx, &ledgerpb.FindRequest{Value: record.ID{}.String()}); err != nil {
+		if _, err := f.ask(ctx, client.SearchQuery{}); err != nil {
 			return 0, err
 		}
 	}
@@ -118,7 +62,7 @@ func (f *remoteFinder) EncryptedValues(ctx context.Context) (uint64, error) {
 }
 
 func (f *remoteFinder) LargestValue(ctx context.Context) (uint64, error) {
-	if _, err := f.ask(ctx, &ledgerpb.FindRequest{Value: record.ID{}.String(), Largest: true}); err != nil {
+	if _, err := f.ask(ctx, client.SearchQuery{Largest: true}); err != nil {
 		return 0, err
 	}
 	if f.summary == nil {

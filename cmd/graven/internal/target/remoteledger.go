@@ -12,14 +12,16 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/steady"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/check"
 	"graven/internal/server"
 	"graven/internal/server/inspect"
 	"graven/internal/wire/ledgerpb"
@@ -36,7 +38,7 @@ type Remote struct {
 	Client *client.Client
 	api    ledgerpbconnect.LedgerServiceClient // what it says is not proven
 	desk   ledgerpbconnect.AdminServiceClient
-	// encrypted maps the id of each encrypted value that a proof has shown to its Enc, which a [graven.Entry] lacks.
+	// encrypted maps the id of each encrypted value that a proof has shown to its Enc, which a [ledger.Entry] lacks.
 	encrypted sync.Map
 	notes     retentionwire.Notes             // of the versions that views have returned
 	genesis   func() (*record.Genesis, error) // proven once; nil without a signing key
@@ -67,14 +69,14 @@ func sent(c Content) client.Content {
 	return c.(remoteContent).Content
 }
 
-func (t *remoteTx) Put(key []byte, c Content, o graven.PutOptions) {
+func (t *remoteTx) Put(key []byte, c Content, o vault.PutOptions) {
 	t.puts = append(t.puts, key)
 	t.Tx.Put(key, sent(c), client.PutOptions(o))
 }
 
 func (t *remoteTx) Append(c Content, mediaType string) { t.Tx.Append(sent(c), mediaType) }
 
-func (t *remoteTx) Delete(key []byte, o graven.DeleteOptions) {
+func (t *remoteTx) Delete(key []byte, o vault.DeleteOptions) {
 	t.deletes = append(t.deletes, key)
 	t.Tx.Delete(key, client.DeleteOptions(o))
 }
@@ -155,20 +157,20 @@ func (r *Remote) stageFile(ctx context.Context, file *steady.Reader, all *io.Sec
 }
 
 // Commit implements [Ledger].
-func (r *Remote) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
+func (r *Remote) Commit(ctx context.Context, tx Transaction) (*vault.Receipt, error) {
 	got, err := r.Client.Commit(ctx, &tx.(*remoteTx).Tx)
 	if err != nil {
 		return nil, Answered(err)
 	}
 	tx.(*remoteTx).proof = got.Proof
-	out := &graven.Receipt{
+	out := &vault.Receipt{
 		Seq: got.Seq, Size: got.Checkpoint.Size, Root: got.Checkpoint.Root, Time: got.Time, Checkpoint: got.Note, Replayed: got.Replayed,
 		Warnings: got.Warnings,
 	}
 	r.App.Warn(got.Warnings...)
 	if r.App.JSON() { // which has the commit line
 		line, err := r.Client.Record(ctx, out.Size-1)
-		if err = Answered(err); errors.Is(err, graven.ErrDenied) {
+		if err = Answered(err); errors.Is(err, base.ErrDenied) {
 			return out, nil // who may not see it goes without
 		}
 		if err != nil {
@@ -196,7 +198,7 @@ func (r *Remote) Admits(tx Transaction) (seq uint64, used bool, err error) {
 	}
 	_, err = r.Client.Commit(r.ctx, probe)
 	err = Answered(err)
-	var conflict *graven.ConflictError
+	var conflict *base.ConflictError
 	switch {
 	case err == nil:
 		return 0, false, fmt.Errorf("%w: it accepted a transaction whose condition can never be true", client.ErrLie)
@@ -216,7 +218,7 @@ func (r *Remote) Admits(tx Transaction) (seq uint64, used bool, err error) {
 }
 
 // Status implements [Ledger].
-func (r *Remote) Status() (st graven.Status, err error) {
+func (r *Remote) Status() (st vault.Status, err error) {
 	a, err := r.api.GetStatus(r.ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: r.Name()}))
 	if err != nil {
 		return st, Answered(err)
@@ -224,10 +226,10 @@ func (r *Remote) Status() (st graven.Status, err error) {
 	return statusOf(a.Msg)
 }
 
-func statusOf(m *ledgerpb.GetStatusResponse) (st graven.Status, _ error) {
+func statusOf(m *ledgerpb.GetStatusResponse) (st vault.Status, _ error) {
 	root, err1 := merkle.ParseHash(m.Root)
 	state, err2 := merkle.ParseHash(m.State)
-	st = graven.Status{
+	st = vault.Status{
 		Name: m.Name, Vault: m.Id, Origin: m.Origin, Size: m.Size, Published: m.Published, Height: m.Height, Epoch: m.Epoch,
 		Root: root, State: state, Keys: m.KeysEver, Live: m.Keys, Versions: m.Versions, Artifacts: m.Artifacts,
 		LogBytes: int64(m.LogBytes), BlockBytes: int64(m.BlockBytes), Time: m.Time.AsTime(),
@@ -235,7 +237,7 @@ func statusOf(m *ledgerpb.GetStatusResponse) (st graven.Status, _ error) {
 	}
 	st.Scrub.Started, st.Scrub.Finished, st.Scrub.Done = timeOf(m.ScrubStarted), timeOf(m.ScrubFinished), m.ScrubDone
 	for _, what := range m.Findings {
-		st.Scrub.Findings = append(st.Scrub.Findings, graven.Finding{What: what, Offset: -1})
+		st.Scrub.Findings = append(st.Scrub.Findings, base.Finding{What: what, Offset: -1})
 	}
 	return st, errors.Join(err1, err2)
 }
@@ -248,15 +250,15 @@ func timeOf(t *timestamppb.Timestamp) time.Time {
 	return t.AsTime()
 }
 
-func snapshotOf(m *ledgerpb.Snapshot) (graven.SnapshotInfo, error) {
+func snapshotOf(m *ledgerpb.Snapshot) (vault.SnapshotInfo, error) {
 	manifest, err := record.ParseID(m.Manifest)
-	return graven.SnapshotInfo{
+	return vault.SnapshotInfo{
 		Number: m.Number, Position: m.Position, Size: m.Position + 1, Seq: m.Seq, Time: m.Time.AsTime(), Manifest: manifest, Pages: m.Pages,
 	}, err
 }
 
 // Snapshots implements [Ledger].
-func (r *Remote) Snapshots() (list []graven.SnapshotInfo, err error) {
+func (r *Remote) Snapshots() (list []vault.SnapshotInfo, err error) {
 	a, err := r.api.ListSnapshots(r.ctx, connect.NewRequest(&ledgerpb.ListSnapshotsRequest{Vault: r.Name()}))
 	if err != nil {
 		return nil, Answered(err)
@@ -272,10 +274,10 @@ func (r *Remote) Snapshots() (list []graven.SnapshotInfo, err error) {
 }
 
 // Snapshot implements [Ledger].
-func (r *Remote) Snapshot(ctx context.Context) (graven.SnapshotInfo, error) {
+func (r *Remote) Snapshot(ctx context.Context) (vault.SnapshotInfo, error) {
 	a, err := r.desk.CreateSnapshot(ctx, connect.NewRequest(&ledgerpb.CreateSnapshotRequest{Vault: r.Name()}))
 	if err != nil {
-		return graven.SnapshotInfo{}, Answered(err)
+		return vault.SnapshotInfo{}, Answered(err)
 	}
 	info, err := snapshotOf(a.Msg.Snapshot)
 	if err != nil {
@@ -291,7 +293,7 @@ func (r *Remote) DropSnapshot(ctx context.Context, number uint64) error {
 }
 
 // VerifySnapshot implements [Ledger]. The server reads its own files.
-func (r *Remote) VerifySnapshot(ctx context.Context, number uint64, o graven.SnapshotOptions) (*graven.SnapshotReport, error) {
+func (r *Remote) VerifySnapshot(ctx context.Context, number uint64, o check.SnapshotOptions) (*check.SnapshotReport, error) {
 	said, err := r.Client.Maintenance().VerifySnapshot(ctx, r.Name(), number, o.Replay)
 	if err != nil {
 		return nil, Answered(err)

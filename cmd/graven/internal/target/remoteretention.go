@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/placecount"
 	"graven/internal/format/record/anchoring"
@@ -29,9 +29,9 @@ func answeredResult[T any](result T, err error) (T, error) { return result, Answ
 func retentionMeaning(err error) error {
 	var meaning []error
 	if errors.Is(err, client.ErrRule) {
-		meaning = append(meaning, graven.ErrDenied)
+		meaning = append(meaning, base.ErrDenied)
 	}
-	for _, kind := range []error{graven.ErrRetained, graven.ErrClock, graven.ErrNoKey, graven.ErrErased, graven.ErrWrittenOff, stamping.ErrNoAuthority, stamping.ErrUnavailable, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrUnavailable, anchoring.ErrNotAnchored} {
+	for _, kind := range []error{retention.ErrRetained, retention.ErrClock, retention.ErrNoKey, retention.ErrErased, retention.ErrWrittenOff, stamping.ErrNoAuthority, stamping.ErrUnavailable, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrUnavailable, anchoring.ErrNotAnchored} {
 		if errors.Is(err, kind) {
 			meaning = append(meaning, kind)
 		}

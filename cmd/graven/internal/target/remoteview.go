@@ -11,10 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
 	"graven/internal/client/logwindow"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -82,7 +83,7 @@ func (w *remoteView) at() record.Moment { return record.Moment{At: w.pos} }
 // At implements [View].
 func (w *remoteView) At(seq uint64) (View, error) {
 	if seq > w.pos {
-		return nil, fmt.Errorf("seq %d: %w: the newest record is %d", seq, graven.ErrFuture, w.pos)
+		return nil, fmt.Errorf("seq %d: %w: the newest record is %d", seq, base.ErrFuture, w.pos)
 	}
 	past := *w
 	past.pos = seq
@@ -92,7 +93,7 @@ func (w *remoteView) At(seq uint64) (View, error) {
 // AtTime implements [View].
 func (w *remoteView) AtTime(t time.Time) (View, error) {
 	seq, err := w.Client.SeqAt(w.ctx, t)
-	if err = Answered(err); errors.Is(err, graven.ErrDenied) {
+	if err = Answered(err); errors.Is(err, base.ErrDenied) {
 		return nil, cli.WithHint(err, "A grant that is limited to a key prefix cannot look up a position by time. Pass a seq to --at instead.")
 	}
 	if err != nil {
@@ -127,55 +128,55 @@ func (w *remoteView) Prove(subject string) ([]byte, error) {
 }
 
 // entryOf also remembers how the value is encrypted, for [remoteView.Value].
-func (r *Remote) entryOf(key []byte, v *proof.Version) graven.Entry {
+func (r *Remote) entryOf(key []byte, v *proof.Version) ledger.Entry {
 	if v.Enc != "" {
 		r.encrypted.Store(v.Value, v.Enc)
 	}
 	return entryOf(key, v)
 }
 
-func entryOf(key []byte, v *proof.Version) graven.Entry {
-	return graven.Entry{Key: key, Seq: v.Seq, N: v.N, Live: v.Live, Value: v.Value, Size: v.Size, Type: v.Type}
+func entryOf(key []byte, v *proof.Version) ledger.Entry {
+	return ledger.Entry{Key: key, Seq: v.Seq, N: v.N, Live: v.Live, Value: v.Value, Size: v.Size, Type: v.Type}
 }
 
 // Get implements [View].
-func (w *remoteView) Get(key []byte) (graven.Entry, error) {
+func (w *remoteView) Get(key []byte) (ledger.Entry, error) {
 	if w.pos == 0 {
-		return graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
+		return ledger.Entry{}, fmt.Errorf("key %q: %w", key, base.ErrNotFound)
 	}
 	f, err := w.Client.Lookup(w.notes.Collecting(w.ctx), key, w.at())
-	if w.pos == w.head.Size-1 && errors.Is(Answered(err), graven.ErrDenied) {
+	if w.pos == w.head.Size-1 && errors.Is(Answered(err), base.ErrDenied) {
 		// Who may see some keys only may see them as they are now; something was written since.
 		f, err = w.Client.Lookup(w.notes.Collecting(w.ctx), key, record.Moment{})
 	}
 	if err != nil {
-		return graven.Entry{}, Answered(err)
+		return ledger.Entry{}, Answered(err)
 	}
 	return w.entryOf(key, &f.Version), nil
 }
 
 // History implements [View].
-func (w *remoteView) History(key []byte) iter.Seq2[graven.Entry, error] { return w.history(key, 0) }
+func (w *remoteView) History(key []byte) iter.Seq2[ledger.Entry, error] { return w.history(key, 0) }
 
 // NewestVersions is [View.History] for a caller that stops after limit versions, so that a server sends no more. 0 is
 // no limit.
-func NewestVersions(v View, key []byte, limit int) iter.Seq2[graven.Entry, error] {
+func NewestVersions(v View, key []byte, limit int) iter.Seq2[ledger.Entry, error] {
 	if w, remote := v.(*remoteView); remote {
 		return w.history(key, uint64(limit))
 	}
 	return v.History(key)
 }
 
-func (w *remoteView) history(key []byte, limit uint64) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (w *remoteView) history(key []byte, limit uint64) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		if w.pos == 0 {
-			yield(graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound))
+			yield(ledger.Entry{}, fmt.Errorf("key %q: %w", key, base.ErrNotFound))
 			return
 		}
 		o := client.VersionsOptions{At: w.at(), Limit: limit, Prefetch: w.window.Values}
 		for v, err := range w.Client.Versions(w.notes.Collecting(w.ctx), key, o) {
 			if err != nil {
-				yield(graven.Entry{}, Answered(err))
+				yield(ledger.Entry{}, Answered(err))
 				return
 			}
 			w.window.version = v
@@ -187,15 +188,15 @@ func (w *remoteView) history(key []byte, limit uint64) iter.Seq2[graven.Entry, e
 }
 
 // List implements [View].
-func (w *remoteView) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (w *remoteView) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		if w.pos == 0 {
 			return
 		}
 		s := record.RangeSubject{Prefix: q.Prefix, From: q.From, To: q.To, Reverse: q.Reverse, At: w.pos, Limit: uint64(q.Limit)}
 		for it, err := range w.Client.List(w.notes.Collecting(w.ctx), s, client.ListOptions{Deleted: q.Deleted}) {
 			if err != nil {
-				yield(graven.Entry{}, Answered(err))
+				yield(ledger.Entry{}, Answered(err))
 				return
 			}
 			v := client.VersionOf(it.Present)
@@ -211,7 +212,7 @@ func (w *remoteView) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 // together with them.
 func (w *remoteView) Record(seq uint64) ([]byte, error) {
 	if seq >= w.head.Size {
-		return nil, fmt.Errorf("record %d: %w: the newest is %d", seq, graven.ErrNotFound, w.head.Size-1)
+		return nil, fmt.Errorf("record %d: %w: the newest is %d", seq, base.ErrNotFound, w.head.Size-1)
 	}
 	f := w.window
 	last := f.last
@@ -244,16 +245,16 @@ func (w *remoteView) Ops(seq uint64) ([]record.Op, error) {
 	}
 	tx, ok := rec.Body.(*record.Tx)
 	if !ok {
-		return nil, fmt.Errorf("%w: record %d is a %s, not a transaction", graven.ErrNotFound, seq, rec.Kind)
+		return nil, fmt.Errorf("%w: record %d is a %s, not a transaction", base.ErrNotFound, seq, rec.Kind)
 	}
 	ops, err := w.Client.Ops(w.ctx, seq, tx)
 	return ops, Answered(err)
 }
 
 // Value implements [View].
-func (w *remoteView) Value(e graven.Entry) (Value, error) {
+func (w *remoteView) Value(e ledger.Entry) (Value, error) {
 	if !e.Live {
-		return nil, fmt.Errorf("key %q: %w: record %d deletes it", e.Key, graven.ErrNotFound, e.Seq)
+		return nil, fmt.Errorf("key %q: %w: record %d deletes it", e.Key, base.ErrNotFound, e.Seq)
 	}
 	v := proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size, Type: e.Type}
 	if enc, ok := w.encrypted.Load(e.Value); ok {
@@ -262,7 +263,7 @@ func (w *remoteView) Value(e graven.Entry) (Value, error) {
 		return value, nil
 	}
 	value, err := fetch(w.ctx, w.Client.Value(w.ctx, e.Key, v))
-	if errors.Is(err, graven.ErrErased) {
+	if errors.Is(err, retention.ErrErased) {
 		err = fmt.Errorf("key %q: %w", e.Key, err)
 	}
 	return value, err
@@ -271,7 +272,7 @@ func (w *remoteView) Value(e graven.Entry) (Value, error) {
 // ValueOf implements [View].
 func (w *remoteView) ValueOf(seq uint64, number int, op *record.Op) (Value, error) {
 	if !op.HasValue() {
-		return nil, fmt.Errorf("op %s: %w: it carries no value", op.Kind, graven.ErrNotFound)
+		return nil, fmt.Errorf("op %s: %w: it carries no value", op.Kind, base.ErrNotFound)
 	}
 	if value, ahead := w.window.value(seq, op.Value); ahead && op.Enc == "" {
 		return value, nil
@@ -279,15 +280,15 @@ func (w *remoteView) ValueOf(seq uint64, number int, op *record.Op) (Value, erro
 	return fetch(w.ctx, w.Client.ValueOf(w.ctx, seq, number, op))
 }
 
-// Locate implements [View].
-func (w *remoteView) Locate(e graven.Entry) (retention.Whereabouts, error) {
+// LocateEntry implements [View].
+func (w *remoteView) LocateEntry(e ledger.Entry) (retention.Whereabouts, error) {
 	where, _ := w.notes.Of(e.Seq, e.Value)
 	return where, nil
 }
 
 // LocateOp implements [View].
 func (w *remoteView) LocateOp(seq uint64, op *record.Op) (retention.Whereabouts, error) {
-	return w.Locate(graven.Entry{Seq: seq, Value: op.Value})
+	return w.LocateEntry(ledger.Entry{Seq: seq, Value: op.Value})
 }
 
 // fetched is a value that has come as a whole.

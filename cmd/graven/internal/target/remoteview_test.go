@@ -11,8 +11,10 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server"
 )
@@ -22,7 +24,7 @@ import (
 func TestPositions(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
-	store, err := local.Create(t.Context(), filepath.Join(dir, "store"), graven.CreateOptions{}, graven.Options{})
+	store, err := local.Create(t.Context(), filepath.Join(dir, "store"), base.CreateOptions{}, base.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,8 +33,8 @@ func TestPositions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	write := func(change func(*graven.Tx)) {
-		tx := &graven.Tx{}
+	write := func(change func(*vault.Tx)) {
+		tx := &vault.Tx{}
 		change(tx)
 		if _, err := v.Commit(context.Background(), tx); err != nil {
 			t.Error(err)
@@ -44,10 +46,10 @@ func TestPositions(t *testing.T) {
 			all.Go(func() {
 				key := fmt.Appendf(nil, "k/%d", i)
 				if round%2 == 1 && i%2 == 1 {
-					write(func(tx *graven.Tx) { tx.Delete(key, graven.DeleteOptions{}) })
+					write(func(tx *vault.Tx) { tx.Delete(key, vault.DeleteOptions{}) })
 					return
 				}
-				write(func(tx *graven.Tx) { tx.Put(key, graven.Bytes(fmt.Append(nil, round)), graven.PutOptions{}) })
+				write(func(tx *vault.Tx) { tx.Put(key, vault.Bytes(fmt.Append(nil, round)), vault.PutOptions{}) })
 			})
 		}
 		all.Wait()
@@ -65,7 +67,7 @@ func TestPositions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := func(list iter.Seq2[graven.Entry, error]) (out string) {
+	text := func(list iter.Seq2[ledger.Entry, error]) (out string) {
 		for e, err := range list {
 			out += fmt.Sprintln(string(e.Key), e.Seq, e.N, e.Live, e.Value, e.Size, err)
 		}
@@ -78,7 +80,7 @@ func TestPositions(t *testing.T) {
 		if err1 != nil || err2 != nil {
 			t.Fatal(err1, err2)
 		}
-		for _, q := range []graven.Query{{}, {Reverse: true}, {Limit: 2}, {Limit: 3, Reverse: true}, {Prefix: []byte("k/"), From: []byte("k/3"), To: []byte("k/6")}} {
+		for _, q := range []ledger.Query{{}, {Reverse: true}, {Limit: 2}, {Limit: 3, Reverse: true}, {Prefix: []byte("k/"), From: []byte("k/3"), To: []byte("k/6")}} {
 			if want, got := text(there.List(q)), text(here.List(q)); got != want {
 				t.Errorf("at record %d, %+v:\n%s\nwanted:\n%s", seq, q, got, want)
 			}

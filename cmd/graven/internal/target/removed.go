@@ -10,9 +10,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/keybackup"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 )
 
@@ -23,7 +23,7 @@ func RemovedVaults(store string) (names []string, _ error) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		if graven.CheckName(e.Name()) == nil {
+		if base.CheckName(e.Name()) == nil {
 			names = append(names, e.Name())
 		}
 	}
@@ -33,7 +33,7 @@ func RemovedVaults(store string) (names []string, _ error) {
 // Tombstone returns what is left of a removed vault in the store or on the server, unverified, or nil.
 func Tombstone(ctx context.Context, a *cli.App, name string) (end *retention.End, err error) {
 	if a.Conf.Server == "" {
-		s, err := OpenWith(ctx, a, graven.Options{ReadOnly: true})
+		s, err := OpenWith(ctx, a, base.Options{ReadOnly: true})
 		if err != nil {
 			return nil, err
 		}

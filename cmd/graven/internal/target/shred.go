@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
@@ -19,7 +21,7 @@ func WithOtherVaults(ctx context.Context, a *cli.App, readOnly bool, fn func(v L
 	if Served(a) {
 		return WithLedger(ctx, a, readOnly, func(v Ledger) error { return fn(v, nil) })
 	}
-	return withVaultAndStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
+	return withVaultAndStore(ctx, a, readOnly, func(s *store.Store, v *vault.Vault) error {
 		return fn(Stored{v, a}, &othervaults.Search{Vaults: s.Vaults, Open: s.Vault})
 	})
 }
@@ -51,18 +53,18 @@ func RefuseElsewhere(a *cli.App, subject string, plan *retention.Report) error {
 			hint += fmt.Sprintf("\nVault %q has the subject.", warning.Vault)
 		}
 	}
-	return cli.WithHint(fmt.Errorf("%w: other vaults than %q may have the data subject %q too", graven.ErrDenied, a.Conf.Vault, subject), hint)
+	return cli.WithHint(fmt.Errorf("%w: other vaults than %q may have the data subject %q too", base.ErrDenied, a.Conf.Vault, subject), hint)
 }
 
 // KnowsNoSubject reports whether an error says that a vault has nothing of a subject or a matter.
 func KnowsNoSubject(err error) bool {
-	return errors.Is(err, graven.ErrNotFound) && !errors.Is(err, errreason.StaysReadable)
+	return errors.Is(err, base.ErrNotFound) && !errors.Is(err, errreason.StaysReadable)
 }
 
 // AcceptUnreached lets a partial shred or export of all vaults leave out one whose data of the subject are all beyond its reach.
 func AcceptUnreached(err error, partial bool) error {
-	if !partial || !errors.Is(err, graven.ErrNotFound) || KnowsNoSubject(err) {
+	if !partial || !errors.Is(err, base.ErrNotFound) || KnowsNoSubject(err) {
 		return err
 	}
-	return &AnsweredError{Text: err.Error(), Kind: graven.ErrNotFound}
+	return &AnsweredError{Text: err.Error(), Kind: base.ErrNotFound}
 }

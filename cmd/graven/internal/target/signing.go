@@ -4,14 +4,15 @@ import (
 	"context"
 	"errors"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 )
 
 // WithSigningReader is [WithVault] for a reader that signs with the log's key. It opens the store read-only, so it
 // works while a server writes. Unlike other readers, it may ask for the passphrase of the signing keys.
-func WithSigningReader(ctx context.Context, a *cli.App, fn func(*graven.Vault) error) (err error) {
-	o, err := WithKeys(ctx, a, graven.Options{ReadOnly: true, LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
+func WithSigningReader(ctx context.Context, a *cli.App, fn func(*vault.Vault) error) (err error) {
+	o, err := WithKeys(ctx, a, base.Options{ReadOnly: true, LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
 	if err != nil {
 		return err
 	}

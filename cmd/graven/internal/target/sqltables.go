@@ -11,10 +11,11 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
 	"graven/internal/client/sqlview"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/ingest"
@@ -49,7 +50,7 @@ func (r *Remote) SQLTables(ctx context.Context) (*ingest.DB, error) {
 // SQLOptions is [Options] for SQL that writes. The server builds those transactions, so the caller cannot sign them.
 func SQLOptions(a *cli.App) (client.Options, error) {
 	if overSocket(a) && a.Conf.Sign != "" {
-		return client.Options{}, cli.WithHint(fmt.Errorf("store %s: %w: its server cannot sign SQL with --sign", a.Conf.Store, graven.ErrLocked),
+		return client.Options{}, cli.WithHint(fmt.Errorf("store %s: %w: its server cannot sign SQL with --sign", a.Conf.Store, base.ErrLocked),
 			"Stop the server, and run the command again.")
 	}
 	if !overSocket(a) && (a.Conf.Actor != "" || a.Conf.Sign != "") {
@@ -59,7 +60,7 @@ func SQLOptions(a *cli.App) (client.Options, error) {
 }
 
 // SignedTables returns a vault for SQL, whose transactions are signed with the key of --sign if there is one.
-func SignedTables(a *cli.App, v *graven.Vault) sql.Ledger {
+func SignedTables(a *cli.App, v *vault.Vault) sql.Ledger {
 	if a.Conf.Sign == "" {
 		return sql.Vault{Vault: v}
 	}
@@ -72,7 +73,7 @@ type signedTables struct {
 }
 
 // Commit implements [sql.Ledger].
-func (t signedTables) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error) {
+func (t signedTables) Commit(ctx context.Context, tx *vault.Tx) (*vault.Receipt, error) {
 	if err := t.a.Author(tx); err != nil {
 		return nil, err
 	}
@@ -80,7 +81,7 @@ func (t signedTables) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receip
 }
 
 // maxScript keeps a request below what a server accepts. A server may close the connection on a longer one without an answer.
-const maxScript = graven.MaxInline * 5 / 4
+const maxScript = vault.MaxInline * 5 / 4
 
 // postSQL is [ingest.Server.Send].
 func postSQL(ctx context.Context, o client.Options, script string) (warnings []string, err error) {
@@ -89,7 +90,7 @@ func postSQL(ctx context.Context, o client.Options, script string) (warnings []s
 		return nil, err
 	}
 	if len(body) > maxScript {
-		return nil, fmt.Errorf("%w: a request to the server can have %d bytes, and this one has %d", graven.ErrLimit, maxScript, len(body))
+		return nil, fmt.Errorf("%w: a request to the server can have %d bytes, and this one has %d", base.ErrLimit, maxScript, len(body))
 	}
 	text, err := client.Call(ctx, o, http.MethodPost, "/sql/"+url.PathEscape(o.Vault), body)
 	var done struct {
@@ -103,16 +104,16 @@ func postSQL(ctx context.Context, o client.Options, script string) (warnings []s
 	if err = Answered(err); !refused {
 		return done.Warnings, err
 	}
-	if errors.Is(err, graven.ErrDenied) && !errors.Is(err, errreason.AppendOnly) { // only the advice differs
-		return nil, ingest.Errorf(graven.ErrDenied, notice.Of("Use a token with the roles append and read, and no prefix. An administrator makes one with: ", notice.Run("graven grant ACTOR --role append,read")), "the server refuses the write: %v", err)
+	if errors.Is(err, base.ErrDenied) && !errors.Is(err, errreason.AppendOnly) { // only the advice differs
+		return nil, ingest.Errorf(base.ErrDenied, notice.Of("Use a token with the roles append and read, and no prefix. An administrator makes one with: ", notice.Run("graven grant ACTOR --role append,read")), "the server refuses the write: %v", err)
 	}
 	state := said.Meta().Get("Sqlstate")
 	if state == "" {
 		return nil, err
 	}
 	kind := errkind.Named(said.Meta().Get(errkind.Header))
-	if errors.Is(err, graven.ErrBusy) { // also after a timeout, or when the server lacks memory or disk space
-		kind = graven.ErrBusy
+	if errors.Is(err, base.ErrBusy) { // also after a timeout, or when the server lacks memory or disk space
+		kind = base.ErrBusy
 	}
 	failure := &sqlstate.Error{Code: state, Message: strings.TrimSuffix(said.Message(), " ("+state+")"), Constraint: said.Meta().Get("Constraint"), Cause: kind}
 	return nil, errreason.With(failure, errreason.Of(err)...)

@@ -7,10 +7,11 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/stamping"
@@ -34,13 +35,13 @@ type Lack struct {
 // Report is everything that graven status shows. Of a server's vault, Closed and Predecessors are verified, and the rest
 // is one answer of one node.
 type Report struct {
-	graven.Status
+	vault.Status
 	Node         string         // empty without a cluster
 	Closed       *record.Policy // nil while the vault is open
 	Predecessors []record.Predecessor
 	Warnings     []notice.Notice
 	Point        *recovery.Point // nil if no server has backed the vault up
-	Evicted      graven.Eviction
+	Evicted      vault.Eviction
 	Stamp        *stamping.Stamp // the newest; nil if there is none, or if it cannot be read
 	Safeguards   []*ledgerpb.Safeguard
 	Lacks        []Lack
@@ -50,7 +51,7 @@ type Report struct {
 
 // WithReport calls fn with the report on the chosen vault. writable says whether a local vault with a status would accept
 // writes.
-func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bool, fn func(*Report) error) error {
+func WithReport(ctx context.Context, a *cli.App, writable func(vault.Status) bool, fn func(*Report) error) error {
 	finish := func(v Ledger, r *Report, others func() []Problem) (err error) {
 		a.Unverified("this status")
 		if a.Conf.VaultGiven {
@@ -78,7 +79,7 @@ func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bo
 		}
 		return finish(remote, r, func() []Problem { return remote.otherProblems(ctx) })
 	}
-	return withVaultAndStore(ctx, a, true, func(s *graven.Store, v *graven.Vault) error {
+	return withVaultAndStore(ctx, a, true, func(s *store.Store, v *vault.Vault) error {
 		stored := Stored{v, a}
 		r, err := stored.report(ctx, writable)
 		if err != nil {
@@ -91,7 +92,7 @@ func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bo
 	})
 }
 
-func (v Stored) report(ctx context.Context, writable func(graven.Status) bool) (r *Report, err error) {
+func (v Stored) report(ctx context.Context, writable func(vault.Status) bool) (r *Report, err error) {
 	r = &Report{Point: recovery.PointOf(v.Vault)}
 	if r.Status, err = v.Status(); err != nil {
 		return nil, err
@@ -117,7 +118,7 @@ func (r *Remote) report(ctx context.Context) (*Report, error) {
 	m, e := answer.Msg, answer.Msg.GetEviction()
 	report := &Report{
 		Node: m.Node, Warnings: notice.Plain(m.Warnings), Point: recovery.FromMessage(m.RecoveryPoint), Stamp: safeguards.StampOf(m.NewestStamp),
-		Evicted:    graven.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
+		Evicted:    vault.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
 		Safeguards: m.GetSafeguards().GetChecks(), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
 	}
 	report.Status, err = statusOf(m)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -42,7 +42,7 @@ func (c OpChoice) Find(w View) (int, *record.Op, error) {
 	case err != nil:
 		return 0, nil, err
 	case c.number >= len(ops):
-		return 0, nil, fmt.Errorf("op %d of record %d: %w: the record has %d ops", c.number, c.Seq, graven.ErrNotFound, len(ops))
+		return 0, nil, fmt.Errorf("op %d of record %d: %w: the record has %d ops", c.number, c.Seq, base.ErrNotFound, len(ops))
 	case c.number >= 0:
 		return c.number, &ops[c.number], nil
 	}
@@ -63,7 +63,7 @@ type StoredValue struct {
 	Seq       uint64 // the record that wrote it
 	ID        record.ID
 	Encrypted bool
-	// Open fails with [graven.ErrErased] if the value was disposed of.
+	// Open fails with [retention.ErrErased] if the value was disposed of.
 	Open func() (Value, error)
 }
 
@@ -94,7 +94,7 @@ func (c OpChoice) StoredValue(w View) (*StoredValue, error) {
 	}
 	if !op.HasValue() {
 		return nil, cli.WithHint(
-			fmt.Errorf("op %d of record %d: %w: it carries no value", number, c.Seq, graven.ErrNotFound),
+			fmt.Errorf("op %d of record %d: %w: it carries no value", number, c.Seq, base.ErrNotFound),
 			notice.Sprintf("See the record's ops with: %s", notice.Run("graven show %d", c.Seq)),
 		)
 	}

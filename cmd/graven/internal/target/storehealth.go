@@ -11,7 +11,9 @@ import (
 	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/server/safeguards"
 	"graven/internal/wire/ledgerpb"
@@ -54,11 +56,11 @@ func warningsOf(m *ledgerpb.GetStatusResponse) []notice.Notice {
 
 // withoutReport returns nothing for a mirror in the making, or a vault that has just been removed.
 func withoutReport(vault string, err error) []Problem {
-	if errors.Is(err, graven.ErrUnfinished) || errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrUnfinished) || errors.Is(err, base.ErrNoVault) {
 		return nil
 	}
-	unknown := errors.Is(err, graven.ErrDenied) || errors.Is(err, graven.ErrBusy)
-	return []Problem{{Vault: vault, Kind: "vault", Text: notice.Safeguard.Of(err), Unknown: unknown, Damage: errors.Is(err, graven.ErrDamaged)}}
+	unknown := errors.Is(err, base.ErrDenied) || errors.Is(err, base.ErrBusy)
+	return []Problem{{Vault: vault, Kind: "vault", Text: notice.Safeguard.Of(err), Unknown: unknown, Damage: errors.Is(err, base.ErrDamaged)}}
 }
 
 // judge adds the problems of the chosen vault, and then those of the others that are not the same fault of their machine.
@@ -72,7 +74,7 @@ func (r *Report) judge(others []Problem) {
 	}
 }
 
-func (v Stored) otherProblems(ctx context.Context, s *graven.Store, server *ownChecks, writable func(graven.Status) bool) (problems []Problem) {
+func (v Stored) otherProblems(ctx context.Context, s *store.Store, server *ownChecks, writable func(vault.Status) bool) (problems []Problem) {
 	names, err := s.Vaults(ctx)
 	if err != nil {
 		return withoutReport("", err)

@@ -4,37 +4,38 @@ import (
 	"bytes"
 	"iter"
 
-	"graven"
 	"graven/internal/client"
 	"graven/internal/client/sqlview"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/sql"
 	"graven/internal/sql/changes"
 )
 
 // storedTables is the space of SQL in a vault of the store.
-type storedTables struct{ view *graven.View }
+type storedTables struct{ view *ledger.View }
 
 // Tables implements [View].
 func (w StoredView) Tables() changes.Source { return storedTables{w.In(record.SpaceSQL)} }
 
-func (t storedTables) Get(at uint64, key []byte) (graven.Entry, error) {
+func (t storedTables) Get(at uint64, key []byte) (ledger.Entry, error) {
 	w, err := t.view.At(at)
 	if err != nil {
-		return graven.Entry{}, err
+		return ledger.Entry{}, err
 	}
 	return w.Get(key)
 }
 
-func (t storedTables) List(at uint64, prefix []byte) iter.Seq2[graven.Entry, error] {
+func (t storedTables) List(at uint64, prefix []byte) iter.Seq2[ledger.Entry, error] {
 	w, err := t.view.At(at)
 	if err != nil {
-		return func(yield func(graven.Entry, error) bool) { yield(graven.Entry{}, err) }
+		return func(yield func(ledger.Entry, error) bool) { yield(ledger.Entry{}, err) }
 	}
-	return w.List(graven.Query{Prefix: prefix})
+	return w.List(ledger.Query{Prefix: prefix})
 }
 
-func (t storedTables) Bytes(e graven.Entry) ([]byte, error) {
+func (t storedTables) Bytes(e ledger.Entry) ([]byte, error) {
 	v, err := t.view.Value(e)
 	if err != nil {
 		return nil, err
@@ -58,18 +59,18 @@ func (t remoteTables) at(seq uint64) sql.View {
 	return t.ledger.View().In(record.SpaceSQL)
 }
 
-func (t remoteTables) Get(at uint64, key []byte) (graven.Entry, error) {
+func (t remoteTables) Get(at uint64, key []byte) (ledger.Entry, error) {
 	if at == 0 {
-		return graven.Entry{}, graven.ErrNotFound
+		return ledger.Entry{}, base.ErrNotFound
 	}
 	e, err := t.at(at).Get(key)
 	return e, Answered(err)
 }
 
-func (t remoteTables) List(at uint64, prefix []byte) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (t remoteTables) List(at uint64, prefix []byte) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		if bytes.HasPrefix(prefix, []byte("/")) { // all definitions will be read, so fetch them with the list
-			for e, err := range t.at(at).List(graven.Query{Prefix: prefix}) {
+			for e, err := range t.at(at).List(ledger.Query{Prefix: prefix}) {
 				if !yield(e, Answered(err)) {
 					return
 				}
@@ -86,7 +87,7 @@ func (t remoteTables) List(at uint64, prefix []byte) iter.Seq2[graven.Entry, err
 	}
 }
 
-func (t remoteTables) Bytes(e graven.Entry) ([]byte, error) {
+func (t remoteTables) Bytes(e ledger.Entry) ([]byte, error) {
 	b, err := t.at(e.Seq).Bytes(e)
 	return b, Answered(err)
 }

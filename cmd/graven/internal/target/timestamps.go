@@ -7,11 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/keybackup/recovery"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/check"
 	"graven/internal/oversight/timestamps"
 )
 
@@ -42,10 +43,10 @@ func (s storedStamps) Renew(ctx context.Context, r stamping.RenewRequest, progre
 	return timestamps.New(s.v.Vault, o).Renew(ctx, r, progress)
 }
 
-// Warnings returns what the vault's operator must attend to; see [graven.Vault.Warnings].
+// Warnings returns what the vault's operator must attend to; see [check.Warnings].
 func (v Stored) Warnings() ([]notice.Notice, error) {
 	status, err := timestamps.NewReader(v.Vault.View()).Status(time.Now())
-	others := slices.Concat(v.Vault.Warnings(), v.anchorWarnings(), recovery.Warnings(v.Vault))
+	others := slices.Concat(check.Warnings(v.Vault), v.anchorWarnings(), recovery.Warnings(v.Vault))
 	if err != nil {
 		return append(others, notice.TimeStamps.Of("the time stamps cannot be read: "+err.Error())), nil
 	}
@@ -87,5 +88,5 @@ func Stamp(ctx context.Context, a *cli.App, timeout time.Duration) (*stamping.Re
 		return nil, err
 	}
 	open := reopener(ctx, a, options)
-	return timestamps.StampUnlocked(ctx, func(fn func(*graven.Vault) error) error { return open(false, fn) }, o)
+	return timestamps.StampUnlocked(ctx, func(fn func(*vault.Vault) error) error { return open(false, fn) }, o)
 }

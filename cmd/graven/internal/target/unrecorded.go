@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/store"
 	"graven/internal/server/reads"
 	"graven/internal/server/unrecorded"
 )
@@ -22,7 +22,7 @@ func UnrecordedPeriods(ctx context.Context, a *cli.App, name string) (periods []
 		}
 		return said.Unrecorded, err
 	}
-	err = WithStore(ctx, a, true, func(s *graven.Store) error {
+	err = WithStore(ctx, a, true, func(s *store.Store) error {
 		of, err := s.Vault(ctx, strings.TrimSuffix(name, reads.Suffix))
 		if err != nil {
 			return err

@@ -7,8 +7,9 @@ import (
 	"net/http"
 	"net/url"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/oversight/cosign"
 )
@@ -21,7 +22,7 @@ func Witnesses(ctx context.Context, a *cli.App) (st cosign.Status, err error) {
 		err = AskNode(ctx, a, http.MethodGet, witnessesPath(a), nil, &st)
 		return st, err
 	}
-	err = WithVault(ctx, a, true, func(v *graven.Vault) error {
+	err = WithVault(ctx, a, true, func(v *vault.Vault) error {
 		st = cosign.StatusOf(v)
 		return nil
 	})
@@ -33,7 +34,7 @@ func SetWitnesses(ctx context.Context, a *cli.App, change cosign.Change) (st cos
 	if Served(a) {
 		return setServedWitnesses(ctx, a, change)
 	}
-	err = WithVault(ctx, a, false, func(v *graven.Vault) error {
+	err = WithVault(ctx, a, false, func(v *vault.Vault) error {
 		p, err := change.Propose(v)
 		if err != nil {
 			return err
@@ -59,7 +60,7 @@ func setServedWitnesses(ctx context.Context, a *cli.App, change cosign.Change) (
 		return st, err
 	}
 	switch err = AskNode(ctx, a, http.MethodPut, witnessesPath(a), body, &st); {
-	case !errors.Is(err, graven.ErrDenied):
+	case !errors.Is(err, base.ErrDenied):
 		return st, err
 	case errors.Is(err, errreason.NeedsSignatures):
 		return st, cli.SignedBy(err)

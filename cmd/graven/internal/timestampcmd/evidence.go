@@ -12,12 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof/evidence"
 	"graven/internal/format/proof/tsa"
+	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 )
 
@@ -144,7 +145,7 @@ func (p *proven) verify(a *cli.App, status *stamping.Status, value *target.Store
 		return nil
 	}
 	data, err := p.data()
-	if errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, retention.ErrErased) || errors.Is(err, base.ErrDenied) {
 		a.Talk("note: the record's hash renewal cannot be checked without the value, so the output describes only the stamps before it: %s", cli.OneLine(err.Error()))
 		return nil
 	}

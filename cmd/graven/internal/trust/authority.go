@@ -11,9 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/rules"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/saved"
@@ -150,7 +151,7 @@ func authorityCommand(a *cli.App) *cobra.Command {
 }
 
 func authorityProposeCommand(a *cli.App) *cobra.Command {
-	var c graven.AuthorityChange
+	var c rules.AuthorityChange
 	var out string
 	var keys []string
 	cmd := &cobra.Command{
@@ -255,7 +256,7 @@ func applyProposal(ctx context.Context, a *cli.App, names []string) error {
 			return err
 		}
 		r, err := v.Enact(ctx, p)
-		if errors.Is(err, graven.ErrRefused) && p.Kind == record.KindAuthority {
+		if errors.Is(err, base.ErrRefused) && p.Kind == record.KindAuthority {
 			return cli.WithHint(err, "A change of the authority must be signed with each old and new log key that the signer holds.")
 		}
 		if err != nil {
@@ -286,7 +287,7 @@ func showAuthority(ctx context.Context, a *cli.App, argv []string) error {
 		}
 		text, err := doc.Append(nil)
 		if err != nil {
-			return fmt.Errorf("authority %d: %w: a newer version of Graven wrote it", number, graven.ErrUnsupported)
+			return fmt.Errorf("authority %d: %w: a newer version of Graven wrote it", number, base.ErrUnsupported)
 		}
 		earlier, err := v.Predecessors(ctx)
 		if err != nil {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/duration"
 	"graven/internal/format/notice"
 	"graven/internal/server"
@@ -106,7 +106,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 				} else {
 					g.Seq, err = v.Grant(cmd.Context(), g)
 				}
-				if len(roles)+len(tables) == 0 && errors.Is(err, graven.ErrInvalid) {
+				if len(roles)+len(tables) == 0 && errors.Is(err, base.ErrInvalid) {
 					return cli.WithHint(err, "Choose what the actor may do with --role, for example: ", notice.Run("graven grant %s --role read", cli.Quote(cli.OneLine(argv[0]))))
 				}
 				if err != nil {

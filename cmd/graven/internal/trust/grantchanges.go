@@ -11,9 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/people"
 	"graven/internal/server"
@@ -21,7 +22,7 @@ import (
 )
 
 func warnOfMissingTables(a *cli.App, v target.Ledger, tables []server.TableGrant) {
-	catalog := ruleadvice.Catalog(func(prefix []byte) iter.Seq2[graven.Entry, error] {
+	catalog := ruleadvice.Catalog(func(prefix []byte) iter.Seq2[ledger.Entry, error] {
 		w := v.View()
 		return w.Tables().List(w.Seq(), prefix)
 	})
@@ -43,7 +44,7 @@ func credentialsOf(v target.Ledger, name string) (list []string, err error) {
 		}
 	}
 	if err == nil && len(list) == 0 { // the argument is not repeated, because it may be a token
-		err = cli.WithHint(fmt.Errorf("%w: no grant has this actor or credential", graven.ErrNotFound), "See the grants with: ", notice.Run("graven grant list"))
+		err = cli.WithHint(fmt.Errorf("%w: no grant has this actor or credential", base.ErrNotFound), "See the grants with: ", notice.Run("graven grant list"))
 	}
 	return list, err
 }
@@ -70,7 +71,7 @@ func revokeGrants(ctx context.Context, a *cli.App, v target.Ledger, name string)
 
 func revokeGrant(ctx context.Context, a *cli.App, v target.Ledger, credential string) error {
 	seq, err := v.Revoke(ctx, credential)
-	if errors.Is(err, graven.ErrNotFound) && strings.HasPrefix(credential, people.Subject) {
+	if errors.Is(err, base.ErrNotFound) && strings.HasPrefix(credential, people.Subject) {
 		return cli.WithHint(err, shutOutAdvice)
 	}
 	if err != nil {

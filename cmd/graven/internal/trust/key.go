@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/local"
 )
 
@@ -37,7 +37,7 @@ func keyEncryptCommand(a *cli.App) *cobra.Command {
 			if err := cli.RefuseEmpty(cmd, "new-passphrase-file", "new-passphrase-command"); err != nil {
 				return err
 			}
-			o, err := target.WithKeys(cmd.Context(), a, graven.Options{})
+			o, err := target.WithKeys(cmd.Context(), a, base.Options{})
 			if err != nil {
 				return err
 			}
@@ -102,7 +102,7 @@ func keyDecryptCommand(a *cli.App) *cobra.Command {
 		Example: "  graven key decrypt --passphrase-file passphrase",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := target.WithKeys(cmd.Context(), a, graven.Options{})
+			o, err := target.WithKeys(cmd.Context(), a, base.Options{})
 			if err != nil {
 				return err
 			}
@@ -112,7 +112,7 @@ func keyDecryptCommand(a *cli.App) *cobra.Command {
 	}
 }
 
-func rewriteKeys(ctx context.Context, a *cli.App, o graven.Options, become string) error {
+func rewriteKeys(ctx context.Context, a *cli.App, o base.Options, become string) error {
 	if a.Conf.Server != "" {
 		return cli.Usage("a server's signing keys are in its store: run this command on the server's machine, with --store DIR")
 	}

@@ -11,14 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/rules"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/format/spelling"
+	"graven/internal/format/stampkeys"
 )
 
 func policyCommand(a *cli.App) *cobra.Command {
@@ -153,20 +154,20 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 			for _, name := range tables {
 				fmt.Fprintf(w, "table      %s  append-only\n", cli.OneLine(name))
 			}
-			if len(tables) == 0 && slices.Contains(doc.Features, graven.FeatureAppendOnly) {
+			if len(tables) == 0 && slices.Contains(doc.Features, rules.FeatureAppendOnly) {
 				fmt.Fprintln(w, "tables     may be append-only; none is yet")
 			}
 			if doc.Closed() {
 				fmt.Fprintf(w, "closed     no new data is accepted; successor: %s\n", cli.OneLine(cmp.Or(doc.Successor, "none")))
 			}
-			if slices.Contains(doc.Features, graven.FeatureRetention) {
-				cli.Fprintf(w, "retention  enforced (feature %s); see %s\n", graven.FeatureRetention, notice.Run("graven retention list"))
+			if slices.Contains(doc.Features, retain.Feature) {
+				cli.Fprintf(w, "retention  enforced (feature %s); see %s\n", retain.Feature, notice.Run("graven retention list"))
 			}
-			if slices.Contains(doc.Features, graven.FeatureProtection) {
-				cli.Fprintf(w, "protection enforced (feature %s); see %s\n", graven.FeatureProtection, notice.Run("graven retention list"))
+			if slices.Contains(doc.Features, retain.ProtectionFeature) {
+				cli.Fprintf(w, "protection enforced (feature %s); see %s\n", retain.ProtectionFeature, notice.Run("graven retention list"))
 			}
-			if slices.Contains(doc.Features, graven.FeatureTimestamps) {
-				cli.Fprintf(w, "stamps     allowed (feature %s); see %s\n", graven.FeatureTimestamps, notice.Run("graven timestamp status"))
+			if slices.Contains(doc.Features, stampkeys.Feature) {
+				cli.Fprintf(w, "stamps     allowed (feature %s); see %s\n", stampkeys.Feature, notice.Run("graven timestamp status"))
 			}
 			for _, url := range authorities {
 				fmt.Fprintf(w, "tsa        %s\n", cli.OneLine(url))
@@ -323,11 +324,11 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 			doc.AddOnce(other)
 		}
 	}
-	if i, there := slices.BinarySearch(doc.Features, graven.FeatureAppendOnly); c.appendOnly && !there {
-		doc.Features = slices.Insert(doc.Features, i, graven.FeatureAppendOnly)
+	if i, there := slices.BinarySearch(doc.Features, rules.FeatureAppendOnly); c.appendOnly && !there {
+		doc.Features = slices.Insert(doc.Features, i, rules.FeatureAppendOnly)
 	}
-	for _, feature := range []string{graven.FeatureRetention, graven.FeatureLocks, graven.FeatureProtection, graven.FeatureWriteOff, graven.FeaturePrune} {
-		asked := c.moves || c.pruning || c.protection && feature != graven.FeaturePrune || c.retention && (feature == graven.FeatureRetention || feature == graven.FeatureLocks)
+	for _, feature := range []string{retain.Feature, retain.LocksFeature, retain.ProtectionFeature, retain.WriteOffFeature, retain.PruneFeature} {
+		asked := c.moves || c.pruning || c.protection && feature != retain.PruneFeature || c.retention && (feature == retain.Feature || feature == retain.LocksFeature)
 		if i, there := slices.BinarySearch(doc.Features, feature); asked && !there {
 			doc.Features = slices.Insert(doc.Features, i, feature)
 		}
@@ -338,8 +339,8 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 	if c.records {
 		doc.Features = slices.Compact(slices.Sorted(slices.Values(slices.Concat(doc.Features, retain.FeaturesUpTo(retain.MetadataFeature)))))
 	}
-	if i, there := slices.BinarySearch(doc.Features, graven.FeatureTimestamps); c.timestamps && !there {
-		doc.Features = slices.Insert(doc.Features, i, graven.FeatureTimestamps)
+	if i, there := slices.BinarySearch(doc.Features, stampkeys.Feature); c.timestamps && !there {
+		doc.Features = slices.Insert(doc.Features, i, stampkeys.Feature)
 	}
 	if c.others != "" {
 		doc.Refuse = c.others == "refuse"

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/saved"
@@ -276,7 +276,7 @@ func subject(a *cli.App, cmd *cobra.Command, w target.View, argv []string, o pro
 	case w.Seq() == w.Size()-1:
 		at = record.Moment{} // now
 	case w.Seq() == 0:
-		return "", fmt.Errorf("position %s: %w: no key exists before record 1", o.at, graven.ErrNotFound)
+		return "", fmt.Errorf("position %s: %w: no key exists before record 1", o.at, base.ErrNotFound)
 	case !cli.AllDigits(o.at):
 		t, err := cli.ParseTime(o.at, a.Now)
 		if err != nil {
@@ -351,7 +351,7 @@ func groupOf(w target.View, seq uint64) (uint64, error) {
 
 // noTransaction says what to do about a record without what was to be proven of it.
 func noTransaction(err error, seq string) error {
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return cli.WithHint(err, notice.Sprintf("Inspect the record with: %s; find transactions with: %s. To prove the record itself, omit --op and --signed.", notice.Run("graven show %s", cli.Quote(seq)), notice.Run("graven log")))
 	}
 	return err

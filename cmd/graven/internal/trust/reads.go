@@ -13,9 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -148,11 +150,11 @@ func withReads(ctx context.Context, a *cli.App, fn func(readView) error) error {
 		return fn(readView{w})
 	}
 	err := target.WithView(ctx, a.InVault(ledger), "", read)
-	otherKey := errors.Is(err, proof.ErrOrigin) || errors.Is(err, graven.ErrOtherKey)
+	otherKey := errors.Is(err, proof.ErrOrigin) || errors.Is(err, base.ErrOtherKey)
 	if otherKey && vault != ledger && isKeyOf(ctx, a, vault) { // the read ledger has its own key
 		err = target.WithView(ctx, a.InAnyVault(ledger), "", read)
 	}
-	if errors.Is(err, graven.ErrNoVault) {
+	if errors.Is(err, base.ErrNoVault) {
 		return cli.WithHint(fmt.Errorf("vault %q has no read ledger: %w", vault, err), noLedgerAdvice(ctx, a, strings.TrimSuffix(vault, reads.Suffix)))
 	}
 	return err
@@ -175,7 +177,7 @@ func noLedgerAdvice(ctx context.Context, a *cli.App, vault string) notice.Notice
 		return notice.Of(enable, "\nIf reads were recorded before, run: ", notice.Run("graven restore BACKUP --vault %s", cli.Quote(vault+reads.Suffix)))
 	}
 	lost := false
-	err := target.WithStore(ctx, a, true, func(s *graven.Store) error {
+	err := target.WithStore(ctx, a, true, func(s *store.Store) error {
 		v, err := s.Vault(ctx, vault)
 		lost = err == nil && reads.Known(v.View())
 		return err
@@ -211,7 +213,7 @@ func runReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) error
 		}
 		n, sums := 0, readSums{}
 		for r, err := range list {
-			if err = errors.Join(err, ctx.Err()); errors.Is(err, graven.ErrDamaged) {
+			if err = errors.Join(err, ctx.Err()); errors.Is(err, base.ErrDamaged) {
 				a.Talk("%v", err)
 				continue
 			}
@@ -293,7 +295,7 @@ func keptRead(ctx context.Context, a *cli.App, file string) error {
 	if err1 != nil || err2 != nil || len(note) == 0 {
 		return cli.Usage("%s: expected the response headers Graven-Read and Graven-Read-Checkpoint", file)
 	}
-	return target.WithVault(ctx, a.InVault(readLedgerName(a)), true, func(v *graven.Vault) error {
+	return target.WithVault(ctx, a.InVault(readLedgerName(a)), true, func(v *vault.Vault) error {
 		r, err := reads.Kept(v, seq, note)
 		if err != nil {
 			return err

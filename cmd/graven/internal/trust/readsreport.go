@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -127,7 +127,7 @@ func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error 
 		return err
 	}
 	periods, err := target.UnrecordedPeriods(ctx, a, readLedgerName(a))
-	if err != nil && !errors.Is(err, graven.ErrNoVault) { // withReads explains that
+	if err != nil && !errors.Is(err, base.ErrNoVault) { // withReads explains that
 		return err
 	}
 	var keys [][]byte
@@ -160,7 +160,7 @@ func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error 
 			if err == nil || named[string(key)] {
 				continue
 			}
-			if !errors.Is(err, graven.ErrNotFound) {
+			if !errors.Is(err, base.ErrNotFound) {
 				return err
 			}
 			if never++; limit > 0 && never > limit {
@@ -205,7 +205,7 @@ func proveReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) err
 				return err
 			}
 			for e, err := range w.History(key) {
-				if errors.Is(err, graven.ErrNotFound) || err == nil && !e.Live {
+				if errors.Is(err, base.ErrNotFound) || err == nil && !e.Live {
 					continue
 				}
 				if err != nil {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"iter"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/base"
 	"graven/internal/server/reads"
 )
 
@@ -16,7 +16,7 @@ import (
 func selectReads(ctx context.Context, w readView, key, prefix []byte, o readsOptions, during cli.Period) (iter.Seq2[reads.Read, error], error) {
 	if during.Until != nil {
 		then, err := w.AtTime(*during.Until)
-		if errors.Is(err, graven.ErrNotFound) { // the ledger is younger
+		if errors.Is(err, base.ErrNotFound) { // the ledger is younger
 			return func(func(reads.Read, error) bool) {}, nil
 		}
 		if err != nil {

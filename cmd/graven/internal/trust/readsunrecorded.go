@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/engine/ledger"
 	"graven/internal/server/unrecorded"
 )
 
@@ -34,7 +34,7 @@ func warnUnrecorded(ctx context.Context, a *cli.App, during cli.Period, claimsNo
 }
 
 // endsBeforeKeys reports whether a period ended before the first key of a range was written.
-func endsBeforeKeys(w target.View, q graven.Query, p unrecorded.Period) bool {
+func endsBeforeKeys(w target.View, q ledger.Query, p unrecorded.Period) bool {
 	if p.To.IsZero() {
 		return false
 	}

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/timed"
 )
@@ -32,7 +32,7 @@ func checkSurvival(ctx context.Context, a *cli.App, h proof.Handover, handover [
 	}
 	if held.Size > loss.Size { // its key may be lost too
 		return "", cli.WithHint(
-			fmt.Errorf("%s: %w: records %d to %d of its checkpoint were LOST: %v", name, graven.ErrLost, loss.Size, held.Size-1, loss),
+			fmt.Errorf("%s: %w: records %d to %d of its checkpoint were LOST: %v", name, base.ErrLost, loss.Size, held.Size-1, loss),
 			fmt.Sprintf("The statement is valid. A write with a record number below %d survived; repeat any other. Keep both files as evidence.", loss.Size),
 		)
 	}

@@ -38,7 +38,7 @@ func run(ctx context.Context, folder, origin string) error {
 	if err != nil {
 		return err
 	}
-	services, err := guestbuild.BuildLibrary(ctx, ".", "./sel4/internal/services/wasm")
+	services, err := guestbuild.BuildLibrary(ctx, ".", "./deploy/sel4/internal/services/wasm")
 	if err != nil {
 		return err
 	}

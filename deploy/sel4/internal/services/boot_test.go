@@ -8,9 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/image"
 	"graven/internal/local"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/simdevice"
 )
@@ -20,9 +21,9 @@ func (m *machine) checkExport() {
 	t, folder := m.t, m.t.TempDir()
 	t.Helper()
 	must(0, image.Export(must(image.Open(m.store.Cut(simdevice.LoseAll), image.Options{ReadOnly: true})), folder))
-	store := must(local.Open(t.Context(), folder, graven.Options{ReadOnly: true}))
+	store := must(local.Open(t.Context(), folder, base.Options{ReadOnly: true}))
 	defer store.Close()
-	report := must(store.Check(t.Context(), "main", graven.CheckOptions{}))
+	report := must(check.Run(t.Context(), store, "main", check.Options{}))
 	if len(report.Findings)+len(report.Notes) > 0 {
 		t.Errorf("the export has the findings %v and the notes %q", report.Findings, report.Notes)
 	}
@@ -63,7 +64,7 @@ func TestPrivateKeysReachOnlyTheKeyDisk(t *testing.T) {
 	}
 	m.boot().session(10, 5000)
 	m.boot().session(10)
-	skeys := must(new(graven.Options).ReadKeys(fsx.NewDir(m.signer.folder(keysFolder), nil)))
+	skeys := must(new(base.Options).ReadKeys(fsx.NewDir(m.signer.folder(keysFolder), nil)))
 	if len(skeys) != 2 {
 		t.Fatalf("the key disk has %d keys, expected those of the log and its cosigner", len(skeys))
 	}
@@ -96,13 +97,13 @@ func TestWrongDisksAreRefused(t *testing.T) {
 		is          error
 		says        string
 	}{
-		{"swapped", used.keys, used.store, graven.ErrInvalid, "the disks may be swapped"},
-		{"swapped at the first boot", empty.keys, empty.store, graven.ErrInvalid, "the disks may be swapped"},
-		{"two stores", used.store, other.store, graven.ErrInvalid, "the disks may be swapped"},
-		{"empty key disk", used.store, empty.keys, graven.ErrNotFound, "attach the keys.img of that vault"},
-		{"empty store", empty.store, used.keys, graven.ErrRefused, "attach the store.img of that log"},
-		{"key disk of another appliance", used.store, other.keys, graven.ErrReadOnly, "the signer does not have the key " + used.vkey()},
-		{"older store", olderStore, used.keys, graven.ErrRefused, "has signed 6 records, but the store has only 4"},
+		{"swapped", used.keys, used.store, base.ErrInvalid, "the disks may be swapped"},
+		{"swapped at the first boot", empty.keys, empty.store, base.ErrInvalid, "the disks may be swapped"},
+		{"two stores", used.store, other.store, base.ErrInvalid, "the disks may be swapped"},
+		{"empty key disk", used.store, empty.keys, base.ErrNotFound, "attach the keys.img of that vault"},
+		{"empty store", empty.store, used.keys, base.ErrRefused, "attach the store.img of that log"},
+		{"key disk of another appliance", used.store, other.keys, base.ErrReadOnly, "the signer does not have the key " + used.vkey()},
+		{"older store", olderStore, used.keys, base.ErrRefused, "has signed 6 records, but the store has only 4"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := boot(t, clone(c.store), clone(c.keys))
@@ -131,7 +132,7 @@ func TestOlderKeyDiskCatchesUp(t *testing.T) {
 	restored := boot(t, m.store, olderKeys)
 	e := restored.run()
 	e.expect(written)
-	if _, err := boot(t, olderStore, clone(restored.keys)).start(); !errors.Is(err, graven.ErrRefused) {
+	if _, err := boot(t, olderStore, clone(restored.keys)).start(); !errors.Is(err, base.ErrRefused) {
 		t.Errorf("the older store then got %v", err)
 	}
 	e.expect(e.write(10))

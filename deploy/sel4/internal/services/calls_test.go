@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/port"
 	"graven/internal/envelope/wire"
 	"graven/internal/format/merkle"
@@ -55,7 +55,7 @@ func TestRulesOutlastTheRun(t *testing.T) {
 	e := m.afterCut().run()
 	fork := proof.Checkpoint{Origin: origin, Size: 4, Root: merkle.LeafHash([]byte("fork"))}
 	_, err := decode(e.ask(PeerSigner, Message{Label: LabelSign, In: wire.Append(nil, 0, &wire.Sign{Head: fork, Old: 4})}))
-	if !errors.Is(err, graven.ErrRefused) {
+	if !errors.Is(err, base.ErrRefused) {
 		t.Errorf("a second root for size 4: got %v", err)
 	}
 	// Without its top folder, the store would count as empty.

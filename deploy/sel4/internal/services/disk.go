@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/image"
 	"graven/internal/envelope/port"
 	"graven/internal/storage/fsx"
@@ -90,9 +90,9 @@ func (d Domain) openDisk(driver Peer) (disk, error) {
 	opened, err := image.Open(dev, image.Options{})
 	switch {
 	case errors.Is(err, image.ErrNotImage):
-		err = fmt.Errorf("%w: %w; graven-envelope init --appliance creates the disks of a new appliance", graven.ErrInvalid, err)
+		err = fmt.Errorf("%w: %w; graven-envelope init --appliance creates the disks of a new appliance", base.ErrInvalid, err)
 	case errors.Is(err, image.ErrDamaged):
-		err = fmt.Errorf("%w: %w", graven.ErrDamaged, err)
+		err = fmt.Errorf("%w: %w", base.ErrDamaged, err)
 	}
 	return disk{opened, dev}, err
 }
@@ -105,7 +105,7 @@ func (d disk) has(folder string) (bool, error) {
 	}
 	entries, err := top.ReadDir(".") // it leaves out temporary names
 	if len(entries) > 0 {
-		return false, fmt.Errorf("%w: it holds %q but no %q; the disks may be swapped", graven.ErrInvalid, entries[0].Name, folder)
+		return false, fmt.Errorf("%w: it holds %q but no %q; the disks may be swapped", base.ErrInvalid, entries[0].Name, folder)
 	}
 	return false, err
 }

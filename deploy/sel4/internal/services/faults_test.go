@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/wire"
 	"graven/internal/format/merkle"
 	"graven/internal/testkit/simdevice"
@@ -173,7 +173,7 @@ func TestFullDiskLosesNothingAndCanBeEnlarged(t *testing.T) {
 		}
 		written = append(written, op)
 	}
-	if !errors.Is(err, graven.ErrFull) {
+	if !errors.Is(err, base.ErrFull) {
 		t.Fatalf("after %d values: got %v, expected a full disk", len(written), err)
 	}
 	e.expect(written[len(written)-1:])
@@ -193,7 +193,7 @@ func TestFailureOfTheKeyDiskAlone(t *testing.T) {
 	written := e.write(10)
 	m.keys.Watch(func(simdevice.Op) error { return errors.New("the device has failed") })
 	// The server starts a new run after this error.
-	if err := e.put(newPut(10)); !errors.Is(err, graven.ErrPoisoned) {
+	if err := e.put(newPut(10)); !errors.Is(err, base.ErrPoisoned) {
 		t.Errorf("got %#v, expected a poisoned vault", err)
 	}
 	m.keys.Watch(nil)

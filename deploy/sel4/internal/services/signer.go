@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/envelope/host"
@@ -23,7 +22,7 @@ const (
 // foundedSize is the size of a new log: its genesis record and a commit line.
 const foundedSize = 2
 
-var errNoKey = fmt.Errorf("%w: it has no key, but the store's disk has a vault; attach the keys.img of that vault", graven.ErrNotFound)
+var errNoKey = fmt.Errorf("%w: it has no key, but the store's disk has a vault; attach the keys.img of that vault", base.ErrNotFound)
 
 // Signer is the signer's domain. It makes the keys, and signs only checkpoints that extend the log.
 type Signer struct {
@@ -90,7 +89,7 @@ func (s *Signer) open() (err error) {
 	if err != nil {
 		return err
 	}
-	if s.signer, err = logsigner.Open(graven.Host{Disk: s.folder(keysFolder)}); err != nil {
+	if s.signer, err = logsigner.Open(base.Host{Disk: s.folder(keysFolder)}); err != nil {
 		return err
 	}
 	s.domain.Print("verifier key " + vkey)
@@ -110,7 +109,7 @@ func (s *Signer) found() error {
 		return err
 	}
 	if last := s.signer.Last(); last.Size != foundedSize {
-		return fmt.Errorf("%w: its key has signed %d records of the log %s; attach the store.img of that log", graven.ErrRefused, last.Size, last.Origin)
+		return fmt.Errorf("%w: its key has signed %d records of the log %s; attach the store.img of that log", base.ErrRefused, last.Size, last.Origin)
 	}
 	s.first = host.New(s.folder(firstFolder), host.Options{})
 	return nil
@@ -118,7 +117,7 @@ func (s *Signer) found() error {
 
 func (s *Signer) fill(to fsx.Disk) error {
 	if size := s.disk.device.size; size > logsigner.KeyDiskBytes { // or the key would be in a file that is not kept secret
-		return fmt.Errorf("%w: it has %d bytes, expected %d; the disks may be swapped", graven.ErrInvalid, size, logsigner.KeyDiskBytes)
+		return fmt.Errorf("%w: it has %d bytes, expected %d; the disks may be swapped", base.ErrInvalid, size, logsigner.KeyDiskBytes)
 	}
 	founded := base.Host{Disk: fsx.NewMem(), Now: s.domain.Now, Rand: s.domain.Rand}
 	if err := store.Found(founded, base.CreateOptions{Vault: logsigner.Vault, Origin: s.origin}); err != nil {

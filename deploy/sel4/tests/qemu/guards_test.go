@@ -13,7 +13,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/envelope/port"
 	"graven/internal/envelope/wire"
 	"graven/internal/format/proof"
@@ -134,7 +134,7 @@ func checkForks(t *testing.T, m *machine) {
 		for _, size := range []int64{signed - 1, signed, signed + 2} {
 			for _, old := range []int64{signed, shared} {
 				reply := sign(key, fork, old, size)
-				if err, _ := reply.(error); !errors.Is(err, graven.ErrRefused) {
+				if err, _ := reply.(error); !errors.Is(err, base.ErrRefused) {
 					t.Errorf("key %d, a fork of size %d with a proof from %d: got %.100v, expected a refusal", key, size, old, reply)
 				}
 			}

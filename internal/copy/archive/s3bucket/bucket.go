@@ -14,8 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 )
 
@@ -86,7 +86,7 @@ func (d *download) open() error {
 		return d.bucket.failure(d.ctx, reading, d.object.Key, err)
 	}
 	if d.offset > 0 && !strings.HasPrefix(aws.ToString(out.ContentRange), fmt.Sprintf("bytes %d-", d.offset)) {
-		return errors.Join(fmt.Errorf("%w: the server of bucket %q ignores ranges", graven.ErrUnsupported, d.bucket.name), out.Body.Close())
+		return errors.Join(fmt.Errorf("%w: the server of bucket %q ignores ranges", base.ErrUnsupported, d.bucket.name), out.Body.Close())
 	}
 	if d.object.Version == "" {
 		d.object.Version = versionOf(out.VersionId)

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 func settings(endpoint string, more ...string) func(string) string {
@@ -49,7 +49,7 @@ func TestBadSettings(t *testing.T) {
 		{classVariable, "DEEP_ARCHIVE"},
 		{"AWS_CA_BUNDLE", t.TempDir()},
 	} {
-		if _, err := FromEnv(settings("http://127.0.0.1:9", pair[:]...)); !errors.Is(err, graven.ErrInvalid) {
+		if _, err := FromEnv(settings("http://127.0.0.1:9", pair[:]...)); !errors.Is(err, base.ErrInvalid) {
 			t.Errorf("%s=%s: %v", pair[0], pair[1], err)
 		}
 	}
@@ -63,15 +63,15 @@ func TestErrors(t *testing.T) {
 	}{
 		{404, "NoSuchKey", archive.ErrNoObject},
 		{404, "NoSuchVersion", archive.ErrNoObject},
-		{404, "NoSuchBucket", graven.ErrNotFound},
+		{404, "NoSuchBucket", base.ErrNotFound},
 		{404, "", archive.ErrUnavailable}, // from a proxy, for example
-		{403, "AccessDenied", graven.ErrDenied},
+		{403, "AccessDenied", base.ErrDenied},
 		{403, "InvalidObjectState", archive.ErrUnavailable},
 		{400, "KMS.ThrottlingException", archive.ErrUnavailable},
-		{400, "ExpiredToken", graven.ErrDenied},
+		{400, "ExpiredToken", base.ErrDenied},
 		{503, "SlowDown", archive.ErrUnavailable},
 		{502, "", archive.ErrUnavailable},
-		{307, "TemporaryRedirect", graven.ErrInvalid},
+		{307, "TemporaryRedirect", base.ErrInvalid},
 		{0, "", archive.ErrUnavailable},
 	} {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -90,7 +90,7 @@ func TestErrors(t *testing.T) {
 		if errors.Is(err, archive.ErrCold) != (c.code == "InvalidObjectState") {
 			t.Errorf("%s and cold storage: %v", c.code, err)
 		}
-		for _, kind := range []error{c.want, archive.ErrNoObject, graven.ErrDamaged, io.EOF, syscall.EPIPE} {
+		for _, kind := range []error{c.want, archive.ErrNoObject, base.ErrDamaged, io.EOF, syscall.EPIPE} {
 			if errors.Is(err, kind) != errors.Is(kind, c.want) {
 				t.Errorf("status %d, %s: %v, expected %v", c.status, c.code, err, c.want)
 			}

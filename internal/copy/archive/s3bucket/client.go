@@ -22,8 +22,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/logging"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 // Client reaches the buckets of one endpoint. It is safe for concurrent use.
@@ -35,14 +35,14 @@ type Client struct {
 const defaultRegion = "us-east-1"
 
 // FromEnv builds the client of an archive. getenv is [os.Getenv] or a stand-in; if it has no keys, the SDK also reads the
-// variables of the process. FromEnv makes no request. The error is [graven.ErrInvalid].
+// variables of the process. FromEnv makes no request. The error is [base.ErrInvalid].
 func FromEnv(getenv func(string) string) (*Client, error) {
 	c, err := newClient(getenv, "")
 	if err == nil {
 		c.uploads, err = uploadsOf(getenv)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	return c, nil
 }
@@ -58,7 +58,7 @@ func FromEnvForKeys(getenv func(string) string) (*Client, error) {
 	if getenv(variable) != "" {
 		err = fmt.Errorf("%s=%s: %w", variable, getenv(variable), err)
 	}
-	return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+	return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 }
 
 func newClient(getenv func(string) string, profile string) (*Client, error) {

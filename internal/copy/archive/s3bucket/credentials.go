@@ -20,8 +20,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/logging"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 const (
@@ -157,7 +157,7 @@ func (r *renewing) fetch(ctx context.Context) (aws.Credentials, error) {
 		failed.text = "the output of credential_process is not the expected JSON"
 	}
 	if status, code, _ := answer(err); status >= http.StatusBadRequest && status <= http.StatusForbidden && !throttled(err) && code != "IDPCommunicationError" {
-		failed.kind = graven.ErrDenied
+		failed.kind = base.ErrDenied
 	}
 	return keys, failed
 }

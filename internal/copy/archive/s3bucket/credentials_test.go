@@ -16,8 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 // account is a home folder, and one mock of S3, STS and a container's credentials. The SDK reads the variables of the
@@ -227,7 +227,7 @@ func TestCredentialsAreRenewed(t *testing.T) {
 }
 
 func TestCredentialErrors(t *testing.T) {
-	for profile, want := range map[string]error{"forbidden": graven.ErrDenied, "garbled": archive.ErrUnavailable} {
+	for profile, want := range map[string]error{"forbidden": base.ErrDenied, "garbled": archive.ErrUnavailable} {
 		_, err := newAccount(t, "AWS_PROFILE="+profile).client(FromEnv).Bucket("abc").Locking(t.Context())
 		if !errors.Is(err, want) || !strings.Contains(err.Error(), "cannot get credentials") || strings.Contains(err.Error(), "dummy") {
 			t.Errorf("%s: %v", profile, err)
@@ -238,7 +238,7 @@ func TestCredentialErrors(t *testing.T) {
 		"AWS_PROFILE=missing": "missing", "AWS_PROFILE=broken": "broken",
 	} {
 		newAccount(t, variables)
-		if _, err := FromEnv(os.Getenv); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), want) {
+		if _, err := FromEnv(os.Getenv); !errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", variables, err)
 		}
 	}

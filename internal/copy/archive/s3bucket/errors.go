@@ -11,8 +11,8 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 var errPlainListing = errors.New("the answer is a listing without versions")
@@ -61,39 +61,39 @@ func (b *bucket) failure(ctx context.Context, doing, key string, err error) erro
 	case errors.Is(err, errPlainListing),
 		doing == listingVersions && (status == http.StatusNotImplemented || status == http.StatusMethodNotAllowed || code == "NotImplemented"):
 		return fmt.Errorf("%w: %s: this server does not list versions (ListObjectVersions), which an archive requires even without versioning; "+
-			"use another object store, or back up to a folder and copy that folder with another tool", graven.ErrUnsupported, what)
+			"use another object store, or back up to a folder and copy that folder with another tool", base.ErrUnsupported, what)
 	case doing == listingVersions && code == "AccessDenied":
 		said += "; this requires s3:ListBucketVersions"
 	case code == "InvalidObjectState":
 		return fmt.Errorf("%w: %s: InvalidObjectState; it is in a Glacier class or an archive tier, so request its version with aws s3api restore-object, "+
 			"wait until that has finished, and try again", archive.ErrCold, what)
 	case code == "InvalidStorageClass":
-		return fmt.Errorf("%w: %s: %s; check %s", graven.ErrInvalid, what, said, classVariable)
+		return fmt.Errorf("%w: %s: %s; check %s", base.ErrInvalid, what, said, classVariable)
 	case code == "ExpiredToken":
 		said += "; renew the credentials, or use a profile or a role, which Graven renews itself"
 	case code == "NoSuchUpload", code == conditionalConflict && methodOf(err) == http.MethodPost:
 		return fmt.Errorf("%w: %s: %s", archive.ErrUploadAgain, what, said)
 	case code == "NoSuchBucket":
-		return fmt.Errorf("%w: the bucket %q does not exist; create it with Object Lock enabled", graven.ErrNotFound, b.name)
+		return fmt.Errorf("%w: the bucket %q does not exist; create it with Object Lock enabled", base.ErrNotFound, b.name)
 	case status == http.StatusNotFound && (code == "NoSuchKey" || code == "NoSuchVersion" || doing == inspecting),
 		doing == reading && code == "MethodNotAllowed" && isDeleteMarker(err):
 		return fmt.Errorf("%s: %w", what, archive.ErrNoObject)
 	case status == http.StatusPreconditionFailed, code == "PreconditionFailed":
 		return fmt.Errorf("%s: %w", what, archive.ErrExists)
 	case status == http.StatusRequestedRangeNotSatisfiable && code == "InvalidRange":
-		return fmt.Errorf("%w: %s: the object is too short", graven.ErrDamaged, what)
+		return fmt.Errorf("%w: %s: the object is too short", base.ErrDamaged, what)
 	case status < 300:
 		if request := (*url.Error)(nil); errors.As(err, &request) {
 			err = request.Err
 		}
 		return fmt.Errorf("%w: %s: %s", archive.ErrUnavailable, what, err.Error())
 	case status < 400, code == "AuthorizationHeaderMalformed":
-		return fmt.Errorf("%w: %s: %s; check AWS_REGION and AWS_ENDPOINT_URL", graven.ErrInvalid, what, said)
+		return fmt.Errorf("%w: %s: %s; check AWS_REGION and AWS_ENDPOINT_URL", base.ErrInvalid, what, said)
 	case status == http.StatusNotImplemented:
-		return fmt.Errorf("%w: %s: %s", graven.ErrUnsupported, what, said)
+		return fmt.Errorf("%w: %s: %s", base.ErrUnsupported, what, said)
 	case status >= 500, status == http.StatusNotFound, status == http.StatusRequestTimeout, status == http.StatusConflict,
 		code == "RequestTimeout", throttled(err):
 		return fmt.Errorf("%w: %s: %s", archive.ErrUnavailable, what, said)
 	}
-	return fmt.Errorf("%w: %s: %s", graven.ErrDenied, what, said)
+	return fmt.Errorf("%w: %s: %s", base.ErrDenied, what, said)
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 // readFrom reads ten bytes of an object's version from a server with one answer.
@@ -35,10 +35,10 @@ func TestARefusalIsNoMissingObject(t *testing.T) {
 		{404, "NoSuchVersion", "gone", false, archive.ErrNoObject},
 		{400, "InvalidArgument", "Invalid version id specified", false, archive.ErrNoObject},
 		{405, "MethodNotAllowed", "a delete marker", true, archive.ErrNoObject},
-		{416, "InvalidRange", "too short", false, graven.ErrDamaged},
-		{400, "InvalidArgument", "a KMS key requires Signature Version 4", false, graven.ErrDenied},
-		{405, "MethodNotAllowed", "the gateway allows no downloads", false, graven.ErrDenied},
-		{416, "Refused", "the gateway allows no ranges", false, graven.ErrDenied},
+		{416, "InvalidRange", "too short", false, base.ErrDamaged},
+		{400, "InvalidArgument", "a KMS key requires Signature Version 4", false, base.ErrDenied},
+		{405, "MethodNotAllowed", "the gateway allows no downloads", false, base.ErrDenied},
+		{416, "Refused", "the gateway allows no ranges", false, base.ErrDenied},
 	} {
 		err := readFrom(t, func(w http.ResponseWriter, r *http.Request) {
 			if !r.URL.Query().Has("versionId") { // the client falls back to the key's current version
@@ -51,7 +51,7 @@ func TestARefusalIsNoMissingObject(t *testing.T) {
 			w.WriteHeader(c.status)
 			fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", c.code, c.message)
 		})
-		if !errors.Is(err, c.want) || c.want == graven.ErrDenied && !strings.Contains(err.Error(), c.message) {
+		if !errors.Is(err, c.want) || c.want == base.ErrDenied && !strings.Contains(err.Error(), c.message) {
 			t.Errorf("%d %s (%s) gives %v, expected %v", c.status, c.code, c.message, err, c.want)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // Files are small objects that are replaced, and whose earlier content must not survive.
@@ -22,7 +22,7 @@ func (c *Client) Files(name string) Files {
 
 func (f Files) failure(ctx context.Context, doing, key string, err error) error {
 	if _, code, _ := answer(err); code == "NoSuchBucket" {
-		return fmt.Errorf("%w: the bucket %q does not exist; create it without Object Lock", graven.ErrInvalid, f.b.name)
+		return fmt.Errorf("%w: the bucket %q does not exist; create it without Object Lock", base.ErrInvalid, f.b.name)
 	}
 	return f.b.failure(ctx, doing, key, err)
 }
@@ -35,7 +35,7 @@ func (f Files) Read(ctx context.Context, key string, limit int64) (content []byt
 	}
 	defer out.Body.Close()
 	if aws.ToString(out.ETag) == "" {
-		return nil, "", fmt.Errorf("%w: the server of bucket %q sends no ETag", graven.ErrUnsupported, f.b.name)
+		return nil, "", fmt.Errorf("%w: the server of bucket %q sends no ETag", base.ErrUnsupported, f.b.name)
 	}
 	content, err = io.ReadAll(io.LimitReader(out.Body, limit))
 	return content, *out.ETag, f.failure(ctx, reading, key, err)

@@ -10,8 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 	"graven/internal/format/record/retention"
 )
 
@@ -58,7 +58,7 @@ func (b *bucket) unread(ctx context.Context, o archive.Object, err error) (bool,
 		return false, nil
 	}
 	err = b.failure(ctx, "asking for the lock of", o.Key, err)
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		return true, nil
 	}
 	return false, err

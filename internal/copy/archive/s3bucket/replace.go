@@ -12,8 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 // Replace stores an object if it has the ETag, or, for an empty ETag, if it does not exist. It reports whether it did.
@@ -108,12 +108,12 @@ func (f Files) TryReplace(ctx context.Context, prefix string) error {
 		if stored, err := f.Replace(ctx, key, []byte(content), etag); err != nil {
 			return err
 		} else if !stored {
-			return fmt.Errorf("%w: the server of bucket %q refuses a write whose condition holds", graven.ErrUnsupported, f.b.name)
+			return fmt.Errorf("%w: the server of bucket %q refuses a write whose condition holds", base.ErrUnsupported, f.b.name)
 		}
 		stale = etag
 	}
 	if stored, err := f.Replace(ctx, key, nil, stale); err != nil || !stored {
 		return err
 	}
-	return fmt.Errorf("%w: the server of bucket %q ignores If-Match, so one writer could undo the shred of another", graven.ErrUnsupported, f.b.name)
+	return fmt.Errorf("%w: the server of bucket %q ignores If-Match, so one writer could undo the shred of another", base.ErrUnsupported, f.b.name)
 }

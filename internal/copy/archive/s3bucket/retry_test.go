@@ -16,8 +16,8 @@ import (
 	"github.com/aws/smithy-go"
 	"golang.org/x/sync/semaphore"
 
-	"graven"
 	"graven/internal/copy/archive"
+	"graven/internal/engine/base"
 )
 
 func answerError(w http.ResponseWriter, status int, code string) {
@@ -57,8 +57,8 @@ func TestRetries(t *testing.T) {
 		{whole, 503, "SlowDown", 1, 2, nil},
 		{whole, 400, "RequestTimeout", 1, 2, nil},
 		{whole, 500, "InternalError", 9, 5, archive.ErrUnavailable},
-		{whole, 400, "ExpiredToken", 9, 1, graven.ErrDenied},
-		{whole, 400, "InvalidStorageClass", 9, 1, graven.ErrInvalid},
+		{whole, 400, "ExpiredToken", 9, 1, base.ErrDenied},
+		{whole, 400, "InvalidStorageClass", 9, 1, base.ErrInvalid},
 		{parts, 200, "InternalError", 1, 2, nil},
 		{parts, 409, "OperationAborted", 1, 2, nil},
 		{parts, 200, "PreconditionFailed", 1, 1, archive.ErrExists},
@@ -196,7 +196,7 @@ func TestAFailedPartEndsTheUpload(t *testing.T) {
 		}
 		answerUpload(w, r)
 	}), "0123456789")
-	if !errors.Is(err, graven.ErrDenied) || !aborted.Load() {
+	if !errors.Is(err, base.ErrDenied) || !aborted.Load() {
 		t.Errorf("%v; aborted: %v", err, aborted.Load())
 	}
 }
@@ -211,7 +211,7 @@ func TestNoVersionListings(t *testing.T) {
 			w.WriteHeader(status)
 			_, _ = io.WriteString(w, body)
 		}).Bucket("abc").Folders(t.Context(), "")
-		if !errors.Is(err, graven.ErrUnsupported) || !strings.Contains(err.Error(), "does not list versions") {
+		if !errors.Is(err, base.ErrUnsupported) || !strings.Contains(err.Error(), "does not list versions") {
 			t.Errorf("status %d: %v", status, err)
 		}
 	}

@@ -3,7 +3,6 @@ package recovery
 import (
 	"time"
 
-	"graven"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx"
@@ -26,12 +25,12 @@ type Backup struct {
 }
 
 // NoteBackup records that a backup has a vault's first size records.
-func NoteBackup(v *graven.Vault, kind string, size uint64) error {
+func NoteBackup(v *vault.Vault, kind string, size uint64) error {
 	return noteBackup(dirOf(v), Backup{kind, size, (*vault.Vault)(v).Ledger().Host.Now().UTC()})
 }
 
 // NoteCopy is [NoteBackup] for a command that has not opened the vault.
-func NoteCopy(s *graven.Store, name string, size uint64, now time.Time) error {
+func NoteCopy(s *store.Store, name string, size uint64, now time.Time) error {
 	return noteBackup((*store.Store)(s).VaultDir(name), Backup{Copied, size, now.UTC()})
 }
 
@@ -56,7 +55,7 @@ func noteBackup(dir fsx.Dir, b Backup) error {
 }
 
 // LastBackup returns the backup with the most records that this machine knows of, or nil.
-func LastBackup(v *graven.Vault) *Backup {
+func LastBackup(v *vault.Vault) *Backup {
 	dir := dirOf(v)
 	b := read[Backup](dir, backupFile)
 	if point := read[Note](dir, pointFile); point.Size > b.Size { // another node or an earlier release has archived it
@@ -74,10 +73,10 @@ func LastBackup(v *graven.Vault) *Backup {
 
 // SigningKeys reports whether the vault's files have signing keys that this process can read, and whether a backup is
 // known to have those that are in force.
-func SigningKeys(v *graven.Vault) (here, saved bool) {
+func SigningKeys(v *vault.Vault) (here, saved bool) {
 	note, files := read[savedKeys](dirOf(v), keysFile), hashOfFiles(dirOf(v))
 	return files != "", files != "" && (note.Files == files || note.VKeys == hashOf((*vault.Vault)(v).View().Authority().Vkeys))
 }
 
 // HadKeyBackup reports whether a vault's keys were ever saved to a recovery key from this machine.
-func HadKeyBackup(v *graven.Vault) bool { return read[savedKeys](dirOf(v), keysFile).VKeys != "" }
+func HadKeyBackup(v *vault.Vault) bool { return read[savedKeys](dirOf(v), keysFile).VKeys != "" }

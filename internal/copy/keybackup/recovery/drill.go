@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 )
 
 const drillFile = "meta/host/last-drill"
@@ -75,7 +75,7 @@ func (d *Drills) add(last Drill, found bool) {
 }
 
 // NoteDrill records a drill. found says that its source has a backup of the vault. It does not open the vault.
-func NoteDrill(s *graven.Store, name string, last Drill, found bool) error {
+func NoteDrill(s *store.Store, name string, last Drill, found bool) error {
 	dir := (*store.Store)(s).VaultDir(name)
 	if keeps, err := keepsNotes(dir); !keeps {
 		return err
@@ -88,4 +88,4 @@ func NoteDrill(s *graven.Store, name string, last Drill, found bool) error {
 
 // LastDrills returns the zero value if no drill is recorded. A note that is not understood may be that of a failed
 // drill, so that is an error too.
-func LastDrills(v *graven.Vault) (Drills, error) { return load[Drills](dirOf(v), drillFile) }
+func LastDrills(v *vault.Vault) (Drills, error) { return load[Drills](dirOf(v), drillFile) }

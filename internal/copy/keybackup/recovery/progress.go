@@ -3,7 +3,7 @@ package recovery
 import (
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 )
 
 // Rounds is the outcome so far of a backup that a server repeats.
@@ -31,11 +31,11 @@ type Progress struct {
 }
 
 // ProgressOf returns what a server has last stored for a vault.
-func ProgressOf(v *graven.Vault) Progress { return read[Progress](dirOf(v), pointFile) }
+func ProgressOf(v *vault.Vault) Progress { return read[Progress](dirOf(v), pointFile) }
 
 // Store keeps the progress in the vault's folder, where other processes and the next run find it. It does not replace a
 // note that cannot be read, which may be all that tells an unmounted disk from a new one.
-func (p Progress) Store(v *graven.Vault) error {
+func (p Progress) Store(v *vault.Vault) error {
 	stored, err := load[Progress](dirOf(v), pointFile)
 	if err := exceptGarbled(err); err != nil {
 		return err

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
@@ -53,7 +52,7 @@ type Point struct {
 	AgeSeconds float64 `json:"ageSeconds"`
 }
 
-func dirOf(v *graven.Vault) fsx.Dir { return (*vault.Vault)(v).Ledger().Dir }
+func dirOf(v *vault.Vault) fsx.Dir { return (*vault.Vault)(v).Ledger().Dir }
 
 var errGarbled = errors.New("the note is garbled")
 
@@ -86,13 +85,13 @@ func write[T any](dir fsx.Dir, name string, value T) error {
 }
 
 // Filled returns [Note.Filled] for a vault and an archive. It is true if the note cannot be read.
-func Filled(v *graven.Vault, archive string) bool {
+func Filled(v *vault.Vault, archive string) bool {
 	n, err := load[Note](dirOf(v), pointFile)
 	return exceptGarbled(err) != nil || n.Filled && n.Archive == archive
 }
 
 // PointOf returns the recovery point of a vault, or nil if no server has backed it up.
-func PointOf(v *graven.Vault) *Point {
+func PointOf(v *vault.Vault) *Point {
 	if n := read[Note](dirOf(v), pointFile); n != (Note{}) {
 		return n.Point(v)
 	}
@@ -100,7 +99,7 @@ func PointOf(v *graven.Vault) *Point {
 }
 
 // Point compares the note with the vault's log.
-func (n Note) Point(v *graven.Vault) *Point {
+func (n Note) Point(v *vault.Vault) *Point {
 	e := (*vault.Vault)(v)
 	w := e.View()
 	size := min(n.Size, w.Size()) // the server may be ahead of this reader
@@ -154,24 +153,24 @@ func hashOfFiles(dir fsx.Dir) string {
 }
 
 // NoteKeyBackup records that a key backup has some signing keys.
-func NoteKeyBackup(v *graven.Vault, vkeys []string) error {
+func NoteKeyBackup(v *vault.Vault, vkeys []string) error {
 	saved := read[savedKeys](dirOf(v), keysFile)
 	saved.VKeys = hashOf(vkeys)
 	return write(dirOf(v), keysFile, saved)
 }
 
 // NoteKeysSaved records that a command has completed a key backup.
-func NoteKeysSaved(v *graven.Vault) error {
+func NoteKeysSaved(v *vault.Vault) error {
 	saved := read[savedKeys](dirOf(v), keysFile)
 	saved.Time = (*vault.Vault)(v).Ledger().Host.Now().UTC()
 	return write(dirOf(v), keysFile, saved)
 }
 
 // KeysSaved returns when a command last saved a vault's signing keys, or the zero time.
-func KeysSaved(v *graven.Vault) time.Time { return read[savedKeys](dirOf(v), keysFile).Time }
+func KeysSaved(v *vault.Vault) time.Time { return read[savedKeys](dirOf(v), keysFile).Time }
 
 // MissesRotation reports whether a vault's authority has changed, and no key backup is known to have the keys in force.
-func MissesRotation(v *graven.Vault) bool {
+func MissesRotation(v *vault.Vault) bool {
 	now := (*vault.Vault)(v).View().Authority()
 	return now.Before != nil && read[savedKeys](dirOf(v), keysFile).VKeys != hashOf(now.Vkeys)
 }
@@ -189,7 +188,7 @@ const ArchiveSameDiskWarning = "the archive is on the same file system as the st
 const MirrorKeysWarning = "this mirror has no data keys, so its recovery point cannot make encrypted values readable; back up the keys at its source"
 
 // Warnings says why a vault's keys or its archive may not survive the loss of its disk.
-func Warnings(v *graven.Vault) []notice.Notice {
+func Warnings(v *vault.Vault) []notice.Notice {
 	warnings, note := outdated(v), read[Note](dirOf(v), pointFile)
 	for _, place := range Unfinished(v) {
 		warnings = append(warnings, notice.KeyBackup.Of(UnfinishedWarning(place)))
@@ -207,7 +206,7 @@ func Warnings(v *graven.Vault) []notice.Notice {
 }
 
 // lacksDataKeys reports whether a vault is a mirror whose source has a keyring, and that has none itself.
-func lacksDataKeys(v *graven.Vault) bool {
+func lacksDataKeys(v *vault.Vault) bool {
 	e := (*vault.Vault)(v)
 	if e.Mirror() == "" {
 		return false
@@ -221,7 +220,7 @@ func lacksDataKeys(v *graven.Vault) bool {
 }
 
 // outdated says if a vault's signing keys or their passphrase have changed, and were not saved since.
-func outdated(v *graven.Vault) []notice.Notice {
+func outdated(v *vault.Vault) []notice.Notice {
 	if here, saved := SigningKeys(v); !here || saved {
 		return nil
 	}

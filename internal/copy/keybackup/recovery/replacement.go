@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"graven"
 	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx"
 )
@@ -31,12 +30,12 @@ type Recipients struct {
 }
 
 // RecipientsAt returns the zero value if nothing is known.
-func RecipientsAt(v *graven.Vault, place string) Recipients {
+func RecipientsAt(v *vault.Vault, place string) Recipients {
 	return read[recipientsNote](dirOf(v), recipientsFile).Places[place]
 }
 
 // Places returns the names of the key backups that a vault was saved to or restored from.
-func Places(v *graven.Vault) []string {
+func Places(v *vault.Vault) []string {
 	return slices.Collect(maps.Keys(read[recipientsNote](dirOf(v), recipientsFile).Places))
 }
 
@@ -47,7 +46,7 @@ func (r Recipients) With(publicKeys []string) Recipients {
 }
 
 // NoteRecipients changes what [RecipientsAt] returns.
-func NoteRecipients(v *graven.Vault, place string, r Recipients) error {
+func NoteRecipients(v *vault.Vault, place string, r Recipients) error {
 	n := read[recipientsNote](dirOf(v), recipientsFile)
 	if old := n.Places[place]; old.Replacing == r.Replacing && slices.Equal(old.PublicKeys, r.PublicKeys) {
 		return nil
@@ -64,7 +63,7 @@ func NoteRecipients(v *graven.Vault, place string, r Recipients) error {
 }
 
 // Unfinished returns the places in which a replacement is unfinished, except those that the keyring has forgotten.
-func Unfinished(v *graven.Vault) (places []string) {
+func Unfinished(v *vault.Vault) (places []string) {
 	keys := (*vault.Vault)(v).Ledger().DataKeys
 	for place, r := range read[recipientsNote](dirOf(v), recipientsFile).Places {
 		if r.Replacing == "" {
@@ -80,7 +79,7 @@ func Unfinished(v *graven.Vault) (places []string) {
 
 // LacksStoreKey returns a folder that "graven backup" has saved a vault's keys to, if no place has them under all of
 // the store's recovery keys. Otherwise it returns "". Other key backups may have recovery keys of their own.
-func LacksStoreKey(v *graven.Vault) (folder string) {
+func LacksStoreKey(v *vault.Vault) (folder string) {
 	l := (*vault.Vault)(v).Ledger()
 	known, _ := readKeyNote(topOf(l.Host.Disk)) // the report on the store names a note that cannot be read
 	_, noKeyring := l.DataKeys.PseudonymKey()
@@ -103,7 +102,7 @@ func UnfinishedWarning(place string) string {
 }
 
 // VaultsWithRecipients returns the ids of those vaults in the store of v that have [Recipients].
-func VaultsWithRecipients(v *graven.Vault) (ids []string, _ error) {
+func VaultsWithRecipients(v *vault.Vault) (ids []string, _ error) {
 	vaults := fsx.NewDir((*vault.Vault)(v).Ledger().Host.Disk, nil).Sub("vaults")
 	entries, err := vaults.ReadDir(".")
 	for _, e := range entries {

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -29,7 +29,7 @@ func topOf(disk fsx.Disk) fsx.Dir {
 	return fsx.NewDir(disk, fsx.Rules{{Pattern: KeyFile, Verbs: fsx.Replace | fsx.Discard}, {Pattern: BackedUpFile, Verbs: fsx.Replace}})
 }
 
-func storeTop(s *graven.Store) fsx.Dir { return topOf((*store.Store)(s).Host().Disk) }
+func storeTop(s *store.Store) fsx.Dir { return topOf((*store.Store)(s).Host().Disk) }
 
 func readKeyNote(top fsx.Dir) ([]string, error) {
 	text, err := top.ReadFile(KeyFile, 1<<20)
@@ -40,18 +40,18 @@ func readKeyNote(top fsx.Dir) ([]string, error) {
 	case err != nil:
 		return nil, fmt.Errorf("the store's recovery key cannot be read: %w", err)
 	case json.Unmarshal(text, &note) != nil, note.Version < 1, note.Version == 1 && len(note.PublicKeys) == 0:
-		return nil, fmt.Errorf("%w: the store's file %s does not hold its recovery key", graven.ErrDamaged, KeyFile)
+		return nil, fmt.Errorf("%w: the store's file %s does not hold its recovery key", base.ErrDamaged, KeyFile)
 	case note.Version > 1:
-		return nil, fmt.Errorf("%w: the store's file %s has version %d; use a newer release", graven.ErrUnsupported, KeyFile, note.Version)
+		return nil, fmt.Errorf("%w: the store's file %s has version %d; use a newer release", base.ErrUnsupported, KeyFile, note.Version)
 	}
 	return note.PublicKeys, nil
 }
 
 // PublicKeys returns the recovery keys that a store knows, or nil.
-func PublicKeys(s *graven.Store) ([]string, error) { return readKeyNote(storeTop(s)) }
+func PublicKeys(s *store.Store) ([]string, error) { return readKeyNote(storeTop(s)) }
 
 // SetPublicKeys replaces them durably. Without keys, the store forgets them.
-func SetPublicKeys(s *graven.Store, keys []string) error {
+func SetPublicKeys(s *store.Store, keys []string) error {
 	if len(keys) == 0 {
 		if err := storeTop(s).Discard(KeyFile); err != nil {
 			return err
@@ -66,19 +66,19 @@ func SetPublicKeys(s *graven.Store, keys []string) error {
 }
 
 // KnowsKey reports whether a vault's store knows a recovery key.
-func KnowsKey(v *graven.Vault) (bool, error) {
+func KnowsKey(v *vault.Vault) (bool, error) {
 	keys, err := readKeyNote(topOf((*vault.Vault)(v).Ledger().Host.Disk))
 	return len(keys) > 0, err
 }
 
 // SaveCommand returns the command that saves a vault's keys with its ledger.
-func SaveCommand(v *graven.Vault) notice.Notice {
+func SaveCommand(v *vault.Vault) notice.Notice {
 	knows, _ := KnowsKey(v) // the command for an unknown key also replaces a damaged note
 	return datakeys.SaveCommand((*vault.Vault)(v).Ledger().DataKeys.Copies(), knows)
 }
 
 // TakeOverCommands returns a command for each backup of the ledger whose keys belong to another copy of the vault.
-func TakeOverCommands(v *graven.Vault) (commands []notice.Notice) {
+func TakeOverCommands(v *vault.Vault) (commands []notice.Notice) {
 	for _, c := range (*vault.Vault)(v).Ledger().DataKeys.Copies() {
 		if c.InBackup && c.Foreign {
 			commands = notice.Add(commands, c.TakeOverCommand())

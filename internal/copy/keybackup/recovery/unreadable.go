@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
@@ -21,7 +21,7 @@ type Unreadable struct {
 }
 
 // UnreadableNotes says which of the other answers about a vault have taken a file for absent because it cannot be read.
-func UnreadableNotes(v *graven.Vault) Unreadable {
+func UnreadableNotes(v *vault.Vault) Unreadable {
 	dir := dirOf(v)
 	point := tryReading(dir, pointFile)
 	_, listing := dir.ReadDir(hostFolder)

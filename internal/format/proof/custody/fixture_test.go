@@ -5,12 +5,15 @@ import (
 	"slices"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/custody"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/local"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 const plaintext = "result: negative\n"
@@ -24,20 +27,20 @@ func must[T any](v T, err error) T {
 
 // party is a vault that signs whatever a test asks for, as a dishonest one would.
 type party struct {
-	*graven.Vault
+	*vault.Vault
 	t     *testing.T
 	class string
 }
 
 func newParty(t *testing.T, origin string) *party {
-	s := must(local.Create(t.Context(), t.TempDir(), graven.CreateOptions{Origin: origin}, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1}))
+	s := must(local.Create(t.Context(), t.TempDir(), base.CreateOptions{Origin: origin}, base.Options{SnapshotCommits: -1, SnapshotEvery: -1}))
 	t.Cleanup(func() { must(0, s.Close()) })
 	return &party{Vault: must(s.Vault(t.Context(), "main")), t: t}
 }
 
 func (p *party) encrypts() *party {
 	p.class = "people"
-	must(p.Retention().SetClass(p.t.Context(), retention.Class{Name: p.class, Mode: retention.Governance, Encrypt: true}, retention.Change{}))
+	must(retentionadmin.New(p.Vault).SetClass(p.t.Context(), retention.Class{Name: p.class, Mode: retention.Governance, Encrypt: true}, retention.Change{}))
 	return p
 }
 
@@ -45,19 +48,19 @@ func (p *party) verifier() *proof.Verifier { return must(proof.NewVerifier(p.VKe
 
 // write puts a value. It also appends the custody record earlier, unless that is nil, with the media type for recordOf.
 func (p *party) write(key, value, mediaType string, earlier custody.Chain, recordOf string) custody.Chain {
-	tx := &graven.Tx{Class: p.class}
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{Type: mediaType})
+	tx := &vault.Tx{Class: p.class}
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{Type: mediaType})
 	if earlier != nil {
-		tx.Append(graven.Bytes(earlier.Encode()), custody.RecordType([]byte(recordOf)))
+		tx.Append(vault.Bytes(earlier.Encode()), custody.RecordType([]byte(recordOf)))
 	}
 	seq := must(p.Commit(p.t.Context(), tx)).Seq
 	w := p.View()
-	l := custody.Link{VKey: w.LogKey(), Proof: must(w.ProveKey([]byte(key))), ValueKey: must(w.Value(must(w.Get([]byte(key))))).Key()}
+	l := custody.Link{VKey: w.LogKey(), Proof: must(prove.Key(w, []byte(key))), ValueKey: must(w.Value(must(w.Get([]byte(key))))).Key()}
 	if _, number := p.Authority(); number > 0 {
-		l.Handover = must(w.ProveHandover())
+		l.Handover = must(prove.Handover(w))
 	}
 	if earlier != nil {
-		l.Record, l.RecordKey = must(w.ProveOp(seq, 1)), must(w.ValueOf(&must(w.Ops(seq))[1])).Key()
+		l.Record, l.RecordKey = must(prove.Op(w, seq, 1)), must(w.ValueOf(&must(w.Ops(seq))[1])).Key()
 	}
 	return append(slices.Clone(earlier), l)
 }
@@ -77,7 +80,7 @@ func (p *party) refer(key string, earlier custody.Chain) custody.Chain {
 // listed replaces the proof of the last link, which must be this party's, with a list of the keys that have a prefix.
 func (p *party) listed(prefix string, c custody.Chain) custody.Chain {
 	subject := record.RangeSubject{Space: record.SpaceUser, Prefix: []byte(prefix)}
-	return edit(c, len(c)-1, func(l *custody.Link) { l.Proof = must(p.View().Prove("list:" + subject.Format())) })
+	return edit(c, len(c)-1, func(l *custody.Link) { l.Proof = must(prove.Subject(p.View(), "list:"+subject.Format())) })
 }
 
 func edit(c custody.Chain, i int, change func(*custody.Link)) custody.Chain {

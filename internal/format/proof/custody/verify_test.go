@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/engine/prove"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/custody"
 )
@@ -61,7 +62,7 @@ func TestTamperedChains(t *testing.T) {
 		"no record":                  slices.Concat(origin, b.create("n")),
 		"a key proof as the record":  edit(held, 1, func(l *custody.Link) { l.Record = l.Proof }),
 		"an op proof as the key's":   edit(held, 1, func(l *custody.Link) { l.Proof = l.Record }),
-		"an absent key":              edit(origin, 0, func(l *custody.Link) { l.Proof = must(a.View().ProveKey([]byte("none"))) }),
+		"an absent key":              edit(origin, 0, func(l *custody.Link) { l.Proof = must(prove.Key(a.View(), []byte("none"))) }),
 		"a list of two keys":         a.listed("x", origin),
 		"another origin":             slices.Concat(other, held[1:]),
 		"a link removed":             {chain[0], chain[2]},
@@ -69,7 +70,7 @@ func TestTamperedChains(t *testing.T) {
 		"a link repeated":            {chain[0], chain[1], chain[1]},
 		"another verifier key":       edit(chain, 2, func(l *custody.Link) { l.VKey = chain[1].VKey }),
 		"another log's record":       edit(chain, 2, borrowed),
-		"another log's handover":     edit(chain, 2, func(l *custody.Link) { l.Handover = must(b.View().ProveHandover()) }),
+		"another log's handover":     edit(chain, 2, func(l *custody.Link) { l.Handover = must(prove.Handover(b.View())) }),
 		"a reference to another":     slices.Concat(other, reference[1:]),
 		"a value after a reference":  c.copy("q", reference),
 		"a reference without a type": slices.Concat(origin, b.write("u", string(origin.Encode()), "", nil, "")),

@@ -8,7 +8,7 @@ import (
 	"graven/internal/format/notice"
 )
 
-// Disposer frees the disk space of values that are shredded, expired or pruned. A vault's [graven.Retention] and a client's both
+// Disposer frees the disk space of values that are shredded, expired or pruned. A vault's [disposal.Retention] and a client's both
 // implement it.
 type Disposer interface {
 	// Dispose shreds what has expired, and then replaces each block that holds nothing else with a stub. What must be

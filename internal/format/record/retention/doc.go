@@ -1,4 +1,4 @@
-// Package retention has the types of retention classes, legal holds and erasure. A vault's [graven.Retention] and a
+// Package retention has the types of retention classes, legal holds and erasure. A vault's [disposal.Retention] and a
 // client's both implement [Manager] with them. docs/prove/retention.md is the manual, and docs/format.md §26 has the format.
 //
 // # Model

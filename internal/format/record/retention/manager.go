@@ -39,7 +39,7 @@ type Manager interface {
 	ConfirmClock(ctx context.Context, by Change) (uint64, error)
 }
 
-// Reopener undoes an event for later values. A vault's [graven.Retention] and a client's both implement it.
+// Reopener undoes an event for later values. A vault's [disposal.Retention] and a client's both implement it.
 type Reopener interface {
 	// Reopen makes the values of a scope that were written since its last event, and those that follow, wait for the next
 	// event. The periods of earlier values keep running.
@@ -59,7 +59,7 @@ type Change struct {
 	// OneVault keeps a server from repeating a hold or an extension on a data subject in its other vaults that have the
 	// subject. An embedded vault never does that.
 	OneVault bool `json:"-"`
-	// Sign signs the change for Actor in an embedded vault, as [graven.Tx.Sign] does. It may be nil.
+	// Sign signs the change for Actor in an embedded vault, as [vault.Tx.Sign] does. It may be nil.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error) `json:"-"`
 	// ID is an idempotency id, and may be empty. A signed change without one gets a random id. Shreds and disposals
 	// ignore it, because they can take several transactions and are safe to repeat.

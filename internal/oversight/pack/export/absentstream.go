@@ -1,7 +1,7 @@
 package export
 
 import (
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/events"
 	"graven/internal/oversight/pack/layout"
 )
@@ -12,7 +12,7 @@ func (w *writer) noteAbsentStream() error {
 	if q == nil {
 		return nil
 	}
-	for _, err := range w.then.List(graven.Query{Prefix: []byte(events.KeyPrefix(q.Stream)), Limit: 1}) {
+	for _, err := range w.then.List(ledger.Query{Prefix: []byte(events.KeyPrefix(q.Stream)), Limit: 1}) {
 		return err
 	}
 	w.report.Notes = append(w.report.Notes, layout.AbsentStreamNote(q.Stream))

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
@@ -17,7 +17,7 @@ import (
 type attacher struct {
 	*writer
 	scopes    *layout.Plan // of version 2
-	relations *graven.Relations
+	relations *ledger.Relations
 	records   *seqSet                  // that it decides; the package discloses only those with an attached op
 	subjects  bool                     // some hold is on a data subject
 	found     map[layout.Digest]uint64 // with their records
@@ -138,7 +138,7 @@ func (a *attacher) decideFile(r *layout.Record, op *record.Op, s layout.Selected
 // findRespelled finds the keys that look like those of a hold, and adds their records to those that are decided.
 func (a *attacher) findRespelled() error {
 	begins := func(prefix string) (bool, error) {
-		for _, err := range a.then.List(graven.Query{Prefix: []byte(prefix), Deleted: true, Limit: 1}) {
+		for _, err := range a.then.List(ledger.Query{Prefix: []byte(prefix), Deleted: true, Limit: 1}) {
 			return true, err
 		}
 		return false, nil
@@ -156,7 +156,7 @@ func (a *attacher) findRespelled() error {
 }
 
 func (a *attacher) addRespelled(prefix string) error {
-	for e, err := range a.then.List(graven.Query{Prefix: []byte(prefix), Deleted: true}) {
+	for e, err := range a.then.List(ledger.Query{Prefix: []byte(prefix), Deleted: true}) {
 		if err = cmp.Or(err, a.ctx.Err()); err == nil {
 			err = a.records.addHistory(a.then, e.Key)
 		}
@@ -176,7 +176,7 @@ func (a *attacher) findStreams() error {
 			continue
 		}
 		a.streams[stream] = true
-		for e, err := range a.then.List(graven.Query{Prefix: []byte(events.KeyPrefix(stream))}) {
+		for e, err := range a.then.List(ledger.Query{Prefix: []byte(events.KeyPrefix(stream))}) {
 			if err = cmp.Or(err, a.ctx.Err()); err != nil {
 				return err
 			}

@@ -6,10 +6,11 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
@@ -22,7 +23,7 @@ func wholeRecords(t *testing.T) *fixture {
 	f.Class("people", "none", retention.Governance, true)
 	for _, who := range []string{"ann", "bob"} {
 		f.put("p/"+who+"/file", who)
-		f.commit(func(tx *graven.Tx) {
+		f.commit(func(tx *vault.Tx) {
 			putIn(tx, record.SpaceUser, "p/"+who+"/.graven-meta.00000001", `{"name":"file","type":"file"}`, "application/vnd.graven.tree+jsonl")
 			putIn(tx, record.SpaceTags, "p/"+who+"/file@1", `{"v":1}`, "application/json")
 		})
@@ -30,7 +31,7 @@ func wholeRecords(t *testing.T) *fixture {
 	f.sql(`CREATE TABLE t (id int PRIMARY KEY, who text); INSERT INTO t VALUES (1, 'ann'), (2, 'bob')`)
 	f.sql(`ALTER TABLE t SET (class = 'people', data_subject = 'who')`)
 	b := retention.Binding{Class: "people", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "p/"}, SubjectSegment: 2}
-	_, err := f.Vault.Retention().Bind(ctx, b, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).Bind(ctx, b, retentiontest.By)
 	f.Must(err)
 	f.hold("file", retention.OfKey, "p/bob/file")
 	f.hold("person", retention.OfDataSubject, "ann")

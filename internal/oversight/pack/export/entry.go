@@ -7,7 +7,8 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -42,8 +43,8 @@ func heldBytes(op *record.Op) int64 {
 type entry struct {
 	*layout.Entry
 	erased *retention.ErasedError
-	value  *graven.Value // nil if the entry has no file
-	stored *graven.Value // nil unless the value is encrypted
+	value  *ledger.Value // nil if the entry has no file
+	stored *ledger.Value // nil unless the value is encrypted
 	ext    string
 }
 
@@ -59,7 +60,7 @@ func (e *entry) explain(err error) error {
 func (t *trail) readEntry(r *layout.Record, op *layout.Op, s layout.Selected, remarks layout.Remarks) (e *entry, err error) {
 	e = &entry{Entry: layout.NewEntry(t.plan.Version, 0, r, op, s)}
 	e.Op, e.Remarks = new(op.Op), remarks // the other ops need not stay in memory
-	var newest graven.Entry
+	var newest ledger.Entry
 	if s.Tracked && !t.plan.Retired(op.Space, op.Key) {
 		if newest, err = t.newestVersion(e.Op); err != nil {
 			return e, err
@@ -87,19 +88,19 @@ func (t *trail) readEntry(r *layout.Record, op *layout.Op, s layout.Selected, re
 	return e, err
 }
 
-func (t *trail) newestVersion(op *record.Op) (graven.Entry, error) {
+func (t *trail) newestVersion(op *record.Op) (ledger.Entry, error) {
 	view := t.then.In(op.Space)
-	if newest, err := view.Get(op.Key); !errors.Is(err, graven.ErrNotFound) { // it is faster, but hides a delete
+	if newest, err := view.Get(op.Key); !errors.Is(err, base.ErrNotFound) { // it is faster, but hides a delete
 		return newest, err
 	}
 	for newest, err := range view.History(op.Key) {
 		return newest, err
 	}
-	return graven.Entry{}, nil
+	return ledger.Entry{}, nil
 }
 
 // openValue saves the search for a value in clear text if the key's newest version, which knows its place, is the same.
-func (t *trail) openValue(seq uint64, op *record.Op, newest graven.Entry) (*graven.Value, error) {
+func (t *trail) openValue(seq uint64, op *record.Op, newest ledger.Entry) (*ledger.Value, error) {
 	same := newest.Live && newest.Seq == seq && newest.Value == op.Value && newest.Size == op.Size
 	if same && op.Enc == "" && op.Chunks == nil && newest.Chunks == nil {
 		return t.view.StoredValue(newest)
@@ -107,7 +108,7 @@ func (t *trail) openValue(seq uint64, op *record.Op, newest graven.Entry) (*grav
 	return t.view.ValueAt(seq, op)
 }
 
-func extensionOf(e *layout.Entry, value *graven.Value) string {
+func extensionOf(e *layout.Entry, value *ledger.Value) string {
 	if isCompressedBatch(e.Op) {
 		return "gz"
 	}
@@ -131,7 +132,7 @@ func isCompressedBatch(op *record.Op) bool {
 
 // beginsLikeText reports whether a value begins with UTF-8 that has no unusual control characters. It only chooses an
 // extension, so a value that cannot be read fails later.
-func beginsLikeText(value *graven.Value) bool {
+func beginsLikeText(value *ledger.Value) bool {
 	var buffer [512]byte
 	n, err := value.ReadAt(buffer[:], 0)
 	if err != nil && err != io.EOF {
@@ -223,7 +224,7 @@ func (t *trail) addFiles(e *entry) (err error) {
 }
 
 // writeValue writes the plaintext or the ciphertext of an entry.
-func (t *trail) writeValue(s *step, sums io.Writer, e *entry, name string, value *graven.Value) error {
+func (t *trail) writeValue(s *step, sums io.Writer, e *entry, name string, value *ledger.Value) error {
 	if e.Op.Chunks != nil {
 		return t.streamValue(s, sums, e, name, value)
 	}
@@ -238,7 +239,7 @@ func (t *trail) writeValue(s *step, sums io.Writer, e *entry, name string, value
 	return t.putIn(s, sums, name, content, id)
 }
 
-func (t *trail) streamValue(s *step, sums io.Writer, e *entry, name string, value *graven.Value) error {
+func (t *trail) streamValue(s *step, sums io.Writer, e *entry, name string, value *ledger.Value) error {
 	var id record.ID
 	write := func() (err error) {
 		id, err = copyFile(s.Ctx, t.sink, name, value)

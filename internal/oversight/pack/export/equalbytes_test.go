@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -16,7 +18,7 @@ func TestEqualBytesHaveTheirOwnDisposals(t *testing.T) {
 	t.Parallel()
 	f, value := newFixture(t), bytes.Repeat([]byte("equal"), 60<<10)
 	for _, name := range []string{"inbox", "done"} {
-		_, err := f.Vault.Retention().SetClass(ctx, retention.Class{Name: name, Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
+		_, err := retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: name, Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
 		f.Must(err)
 	}
 	var want strings.Builder
@@ -24,7 +26,7 @@ func TestEqualBytesHaveTheirOwnDisposals(t *testing.T) {
 		f.Put("k", value, class, "")
 		f.delete("k")
 		f.Clock.Pass(time.Hour)
-		r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+		r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
 		f.Must(err)
 		fmt.Fprintf(&want, "k %d\nk\n", r.Disposed[0].Seq)
 	}

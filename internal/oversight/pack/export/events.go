@@ -3,7 +3,7 @@ package export
 import (
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -28,7 +28,7 @@ func (w *writer) checkEventDates() error {
 	s := w.report.Selection
 	x := eventlog.KeyExport{Prefix: s.Prefix, Dates: s.Dates}
 	if !w.attaches() {
-		x.Timely = func(e *graven.Entry) (bool, error) {
+		x.Timely = func(e *ledger.Entry) (bool, error) {
 			r, err := w.log.record(e.Seq)
 			return err == nil && s.Dates.Contains(r.Parsed.Time), err
 		}
@@ -61,7 +61,7 @@ func (w *writer) planSearch(basis layout.Basis) (_ layout.Basis, err error) {
 	return basis, err
 }
 
-func (w *writer) appendPointers(basis layout.Basis, pointers []graven.Entry, found map[string]bool) (layout.Basis, error) {
+func (w *writer) appendPointers(basis layout.Basis, pointers []ledger.Entry, found map[string]bool) (layout.Basis, error) {
 	for _, e := range pointers {
 		if err := events.CheckVersion(e.Key, e.N, e.Live); err != nil {
 			return nil, err

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
@@ -29,11 +31,11 @@ func batchKey(hour int, suffix string) []byte {
 
 // putBatch writes to a stream that is not declared, so the vault checks nothing.
 func (f *fixture) putBatch(hour int, suffix, subject, lines string) {
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		if tx.DataSubject = subject; subject != "" {
 			tx.Class = "people"
 		}
-		tx.Put(batchKey(hour, suffix), graven.Bytes([]byte(lines)), graven.PutOptions{Type: events.MediaType})
+		tx.Put(batchKey(hour, suffix), vault.Bytes([]byte(lines)), vault.PutOptions{Type: events.MediaType})
 	})
 }
 
@@ -145,7 +147,7 @@ func TestAMatterHasTheEventsThatItsHoldKeeps(t *testing.T) {
 		f.putBatch(23, "zoneless", "", "2027-03-01T23:00:00 x\n")
 		f.putBatch(24, "within", "", eventAt(24, "ann"))
 		f.putBatch(48, "after", "", eventAt(48, "ann"))
-		_, err := f.Vault.Retention().PlaceHold(t.Context(), "m", scope, retentiontest.By)
+		_, err := retentionadmin.New(f.Vault).PlaceHold(t.Context(), "m", scope, retentiontest.By)
 		f.Must(err)
 		for _, selection := range []pack.Selection{{Hold: "m"}, {Hold: "m", Dates: day}, {Prefix: []byte("events/"), Dates: day, OwnDates: true}} {
 			m, _ := f.export(selection, 0)
@@ -186,7 +188,7 @@ func TestAPrefixOfHoursHasTheirEventsOrIsRefused(t *testing.T) {
 		{pack.Selection{Prefix: []byte("events/app/"), Dates: retention.Dates{From: march}}, 2, ""},
 	} {
 		report, err := Write(ctx, f.Vault, c.selection, memory{}, Options{})
-		if c.instead != "" && (!errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), c.instead)) {
+		if c.instead != "" && (!errors.Is(err, base.ErrInvalid) || !strings.Contains(err.Error(), c.instead)) {
 			t.Errorf("%v gives %v, expected a refusal with %q", c.selection, err, c.instead)
 		} else if c.instead == "" && (err != nil || report.Values != c.values) {
 			t.Errorf("%v gives %+v and %v, expected %d values", c.selection, report, err, c.values)

@@ -29,7 +29,9 @@ import (
 	"io"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/proof/tsa"
 	"graven/internal/format/record"
@@ -46,7 +48,7 @@ var readme []byte
 const GzipNote = "Batches of events in files/ that end with .gz are compressed with gzip. Each has one event on each line. " +
 	"Read them with zcat, or unpack copies outside the exported folder."
 
-// ErrNoSigningKey means that the report cannot be signed, as in a mirror. It also matches [graven.ErrReadOnly].
+// ErrNoSigningKey means that the report cannot be signed, as in a mirror. It also matches [base.ErrReadOnly].
 var ErrNoSigningKey = errreason.NoSigningKey.Errorf("the report cannot be signed")
 
 // Options are the settings of [Write]. The zero value writes a signed package of the newest position.
@@ -54,8 +56,8 @@ type Options struct {
 	// At is the position of the package. The zero value is the newest record.
 	At record.Moment
 	// View replaces the vault's newest view, for example with one whose checkpoint has more cosignatures. It must not
-	// come from [graven.View.At].
-	View *graven.View
+	// come from [ledger.View.At].
+	View *ledger.View
 	// Unsigned leaves the report without a signature. The checkpoint is signed all the same.
 	Unsigned bool
 	// Now is the time of creation in the report. The zero value is the present.
@@ -65,7 +67,7 @@ type Options struct {
 	// Share is called often with an estimate of how much of the work is done, from 0 to 1. It may be nil.
 	Share func(done float64)
 	// PreferVersion4 is for a recipient that does not know version 5 of the format. A package that needs a shared batch of
-	// events then fails with [graven.ErrUnsupported]. It does not apply to a search, which always has version 5.
+	// events then fails with [base.ErrUnsupported]. It does not apply to a search, which always has version 5.
 	PreferVersion4 bool
 }
 
@@ -78,8 +80,8 @@ type writer struct {
 	ctx     context.Context
 	sink    Sink
 	options Options
-	view    *graven.View // at the checkpoint
-	then    *graven.View // at the position
+	view    *ledger.View // at the checkpoint
+	then    *ledger.View // at the position
 	log     *logReader
 	stamps  *timestamps.Reader
 	basis   layout.Basis
@@ -100,11 +102,11 @@ type writer struct {
 // Write writes the audit package of a selection to a sink, and returns its report. After an error the caller must
 // discard what the sink has.
 //
-// These errors come before the first file: [graven.ErrInvalid] for a malformed selection, or for a prefix such as
-// events/app/2027-03 if batches of other hours may have events of those dates, [graven.ErrNotFound] for a
-// table that never existed or a matter without holds, [graven.ErrFuture] for a position, and [ErrNoSigningKey]. A value
+// These errors come before the first file: [base.ErrInvalid] for a malformed selection, or for a prefix such as
+// events/app/2027-03 if batches of other hours may have events of those dates, [base.ErrNotFound] for a
+// table that never existed or a matter without holds, [base.ErrFuture] for a position, and [ErrNoSigningKey]. A value
 // that is damaged, or whose data key is missing, ends the package with its error. Erased and written-off values do not.
-func Write(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o Options) (*pack.Report, error) {
+func Write(ctx context.Context, v *vault.Vault, s pack.Selection, sink Sink, o Options) (*pack.Report, error) {
 	w, err := newWriter(ctx, v, s, sink, o)
 	if err != nil {
 		return nil, err
@@ -119,10 +121,10 @@ func Write(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o 
 	return &w.report, nil
 }
 
-func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o Options) (*writer, error) {
+func newWriter(ctx context.Context, v *vault.Vault, s pack.Selection, sink Sink, o Options) (*writer, error) {
 	s, err := asSearched(s)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	if o.View == nil {
 		o.View = v.View()
@@ -163,7 +165,7 @@ func (w *writer) signer() (func([]byte) ([]byte, error), error) {
 		return func(text []byte) ([]byte, error) { return text, nil }, nil
 	}
 	sign, err := w.view.ReportSigner()
-	if errors.Is(err, graven.ErrReadOnly) {
+	if errors.Is(err, base.ErrReadOnly) {
 		err = fmt.Errorf("%w: %w", ErrNoSigningKey, err)
 	}
 	return sign, err
@@ -232,7 +234,7 @@ func (w *writer) writeContents(wanted *seqSet) error {
 	if w.hasGzip {
 		w.report.Notes = append(w.report.Notes, GzipNote)
 	}
-	for _, p := range w.view.Predecessors() {
+	for _, p := range w.view.Authority().Predecessors() {
 		w.report.Notes = append(w.report.Notes, layout.NewOriginNote+p.String()+".")
 	}
 	if err := w.put(w.sums, layout.PageIndex, layout.IndexScript(&w.report, entries)); err != nil {

@@ -13,12 +13,15 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
@@ -76,11 +79,11 @@ func TestEveryPositionMatchesTheHistory(t *testing.T) {
 		writers.Go(func() {
 			random := rand.New(rand.NewPCG(1, uint64(w)))
 			for i := range 4 {
-				tx, key := &graven.Tx{}, fmt.Appendf(nil, "%c/%d", 'a'+random.IntN(2), random.IntN(2))
+				tx, key := &vault.Tx{}, fmt.Appendf(nil, "%c/%d", 'a'+random.IntN(2), random.IntN(2))
 				if random.IntN(4) == 0 {
-					tx.Delete(key, graven.DeleteOptions{AllowAbsent: true})
+					tx.Delete(key, vault.DeleteOptions{AllowAbsent: true})
 				} else {
-					tx.Put(key, graven.Bytes(fmt.Append(nil, w, i)), graven.PutOptions{})
+					tx.Put(key, vault.Bytes(fmt.Append(nil, w, i)), vault.PutOptions{})
 				}
 				if _, err := f.Vault.Commit(ctx, tx); err != nil {
 					t.Error(err)
@@ -93,7 +96,7 @@ func TestEveryPositionMatchesTheHistory(t *testing.T) {
 		view, err := f.Vault.View().At(at)
 		f.Must(err)
 		var expected []string
-		for newest, err := range view.List(graven.Query{Prefix: []byte("a/"), Deleted: true}) {
+		for newest, err := range view.List(ledger.Query{Prefix: []byte("a/"), Deleted: true}) {
 			f.Must(err)
 			for e, err := range view.History(newest.Key) {
 				f.Must(err)
@@ -141,11 +144,11 @@ func TestAwkwardKeys(t *testing.T) {
 		{"</script>\u2028\"", "s"},
 		{strings.Repeat("é", 511) + "z", "long"},
 	} {
-		f.commit(func(tx *graven.Tx) {
+		f.commit(func(tx *vault.Tx) {
 			content, err := f.Vault.StageBytes(ctx, []byte(put[1]), "")
 			f.Must(err)
 			tx.Actor = "\t@evil,\n\"x"
-			tx.Put([]byte(put[0]), content, graven.PutOptions{Type: "-type"})
+			tx.Put([]byte(put[0]), content, vault.PutOptions{Type: "-type"})
 		})
 	}
 	m, _ := f.export(pack.Selection{}, 0)
@@ -306,9 +309,9 @@ func TestHolds(t *testing.T) {
 		t.Errorf("a hold on everything has %+v, the vault %+v", r.Counts, whole.Counts)
 	}
 
-	released, err := f.Vault.Retention().ReleaseHold(ctx, "keys", nil, retentiontest.By)
+	released, err := retentionadmin.New(f.Vault).ReleaseHold(ctx, "keys", nil, retentiontest.By)
 	f.Must(err)
-	if _, err := Write(ctx, f.Vault, pack.Selection{Hold: "keys"}, memory{}, Options{}); !errors.Is(err, graven.ErrNotFound) {
+	if _, err := Write(ctx, f.Vault, pack.Selection{Hold: "keys"}, memory{}, Options{}); !errors.Is(err, base.ErrNotFound) {
 		t.Errorf("a released matter gives %v", err)
 	}
 	f.export(pack.Selection{Hold: "keys"}, released-1)
@@ -357,12 +360,12 @@ func TestErrorsComeBeforeFiles(t *testing.T) {
 		at        uint64
 		expected  error
 	}{
-		{pack.Selection{Tables: []string{"none"}}, 0, graven.ErrNotFound},
-		{pack.Selection{Hold: "none"}, 0, graven.ErrNotFound},
-		{pack.Selection{Hold: "a/b"}, 0, graven.ErrInvalid},
-		{pack.Selection{Tables: []string{""}}, 0, graven.ErrInvalid},
-		{prefix(strings.Repeat("a", record.MaxKey+1)), 0, graven.ErrInvalid},
-		{pack.Selection{}, 99, graven.ErrFuture},
+		{pack.Selection{Tables: []string{"none"}}, 0, base.ErrNotFound},
+		{pack.Selection{Hold: "none"}, 0, base.ErrNotFound},
+		{pack.Selection{Hold: "a/b"}, 0, base.ErrInvalid},
+		{pack.Selection{Tables: []string{""}}, 0, base.ErrInvalid},
+		{prefix(strings.Repeat("a", record.MaxKey+1)), 0, base.ErrInvalid},
+		{pack.Selection{}, 99, base.ErrFuture},
 	} {
 		m := memory{}
 		if _, err := Write(ctx, f.Vault, c.selection, m, Options{At: record.Moment{At: c.at}}); !errors.Is(err, c.expected) || len(m) > 0 {
@@ -381,7 +384,7 @@ func TestShredDuringTheExport(t *testing.T) {
 	f.Class("people", "none", retention.Governance, true)
 	f.Put("ann", []byte("secret"), "people", "ann")
 	shred := sync.OnceFunc(func() { f.shred("ann") })
-	if _, err := Write(ctx, f.Vault, pack.Selection{}, memory{}, Options{Progress: func(int, int64) { shred() }}); !errors.Is(err, graven.ErrBusy) {
+	if _, err := Write(ctx, f.Vault, pack.Selection{}, memory{}, Options{Progress: func(int, int64) { shred() }}); !errors.Is(err, base.ErrBusy) {
 		t.Errorf("the error is %v, expected one that asks to start again", err)
 	}
 }
@@ -410,7 +413,7 @@ func TestSignatures(t *testing.T) {
 	}
 	sign, err := f.Vault.View().ReportSigner()
 	f.Must(err)
-	if _, err := sign(f.Vault.View().Head().Text()); !errors.Is(err, graven.ErrInvalid) {
+	if _, err := sign(f.Vault.View().Head().Text()); !errors.Is(err, base.ErrInvalid) {
 		t.Errorf("signing a checkpoint as a report gives %v", err)
 	}
 }

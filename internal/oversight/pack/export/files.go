@@ -8,7 +8,7 @@ import (
 	"io"
 	"path"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/oversight/pack/batch"
 	"graven/internal/util/iox"
@@ -123,7 +123,7 @@ func putFile(sink Sink, name string, content []byte) error {
 }
 
 // copyFile writes a value that is not in memory, and returns its hash.
-func copyFile(ctx context.Context, sink Sink, name string, value *graven.Value) (id record.ID, err error) {
+func copyFile(ctx context.Context, sink Sink, name string, value *ledger.Value) (id record.ID, err error) {
 	out, err := sink.Create(name, int64(value.Size()))
 	if err != nil {
 		return id, err

@@ -14,12 +14,15 @@ import (
 	"testing/fstest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
@@ -100,14 +103,14 @@ type fixture struct {
 }
 
 func newFixture(t testing.TB) *fixture {
-	f := &fixture{Fixture: retentiontest.New(t, graven.Options{}), page: newPageCheck(t)}
+	f := &fixture{Fixture: retentiontest.New(t, base.Options{}), page: newPageCheck(t)}
 	f.authority = tsatest.New(f.Clock.Real)
 	return f
 }
 
-func (f *fixture) commit(build func(tx *graven.Tx)) uint64 {
+func (f *fixture) commit(build func(tx *vault.Tx)) uint64 {
 	f.T.Helper()
-	tx := &graven.Tx{}
+	tx := &vault.Tx{}
 	build(tx)
 	r, err := f.Vault.Commit(ctx, tx)
 	f.Must(err)
@@ -117,22 +120,22 @@ func (f *fixture) commit(build func(tx *graven.Tx)) uint64 {
 func (f *fixture) put(key, value string) uint64 { return f.Put(key, []byte(value), "", "") }
 
 func (f *fixture) delete(key string) uint64 {
-	return f.commit(func(tx *graven.Tx) { tx.Delete([]byte(key), graven.DeleteOptions{}) })
+	return f.commit(func(tx *vault.Tx) { tx.Delete([]byte(key), vault.DeleteOptions{}) })
 }
 
 func (f *fixture) append(class, value string) uint64 {
-	return f.commit(func(tx *graven.Tx) {
+	return f.commit(func(tx *vault.Tx) {
 		tx.Class = class
-		tx.Append(graven.Bytes([]byte(value)), "")
+		tx.Append(vault.Bytes([]byte(value)), "")
 	})
 }
 
 // putMany puts n keys with a prefix, and as many without it between them, in one wide transaction.
 func (f *fixture) putMany(prefix string, n int) uint64 {
-	return f.commit(func(tx *graven.Tx) {
+	return f.commit(func(tx *vault.Tx) {
 		for i := range n {
-			tx.Put(fmt.Appendf(nil, "%s%04d", prefix, i), graven.Bytes(fmt.Append(nil, i)), graven.PutOptions{})
-			tx.Put(fmt.Appendf(nil, "zz-secret/%04d", i), graven.Bytes(nil), graven.PutOptions{})
+			tx.Put(fmt.Appendf(nil, "%s%04d", prefix, i), vault.Bytes(fmt.Append(nil, i)), vault.PutOptions{})
+			tx.Put(fmt.Appendf(nil, "zz-secret/%04d", i), vault.Bytes(nil), vault.PutOptions{})
 		}
 	})
 }
@@ -157,13 +160,13 @@ func (f *fixture) sql(script string) {
 
 func (f *fixture) hold(matter string, kind retention.ScopeKind, value string) {
 	f.T.Helper()
-	_, err := f.Vault.Retention().PlaceHold(ctx, matter, retention.Scope{Kind: kind, Value: value}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).PlaceHold(ctx, matter, retention.Scope{Kind: kind, Value: value}, retentiontest.By)
 	f.Must(err)
 }
 
 func (f *fixture) shred(subject string) uint64 {
 	f.T.Helper()
-	r, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, Partial: true, Change: retentiontest.By})
+	r, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{DataSubject: subject, Partial: true, Change: retentiontest.By})
 	f.Must(err)
 	return r.Shredded[0].Seq
 }
@@ -171,10 +174,10 @@ func (f *fixture) shred(subject string) uint64 {
 // expire closes a class whose period is a day, and disposes of its blocks.
 func (f *fixture) expire(class string) uint64 {
 	f.T.Helper()
-	_, err := f.Vault.Retention().SetClass(ctx, retention.Class{Name: class, Keep: retention.Period{Seconds: 86400}, Mode: retention.Governance, Closed: true}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: class, Keep: retention.Period{Seconds: 86400}, Mode: retention.Governance, Closed: true}, retentiontest.By)
 	f.Must(err)
 	f.Clock.Pass(48 * time.Hour)
-	r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Class: class, Change: retentiontest.By})
+	r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Class: class, Change: retentiontest.By})
 	f.Must(err)
 	if len(r.Disposed) == 0 {
 		f.T.Fatalf("nothing was disposed of: %+v", r)

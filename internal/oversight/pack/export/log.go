@@ -8,7 +8,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/merkle"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -28,7 +29,7 @@ type loaded struct {
 // logReader reads records. It keeps the wide transactions that were used last, because many entries and parts can
 // refer to the same one.
 type logReader struct {
-	view         *graven.View
+	view         *ledger.View
 	defaultClass string
 	wide         []*loaded // the one used last is the last
 	wideOps      int
@@ -41,7 +42,7 @@ const (
 	keptOps     = 100_000
 )
 
-func newLogReader(view *graven.View) (*logReader, error) {
+func newLogReader(view *ledger.View) (*logReader, error) {
 	l := &logReader{view: view, dataKeys: map[encryption.KeyID]retain.DataKey{}}
 	first, err := l.record(0)
 	if err != nil {
@@ -49,7 +50,7 @@ func newLogReader(view *graven.View) (*logReader, error) {
 	}
 	genesis, is := first.Parsed.Body.(*record.Genesis)
 	if !is {
-		return nil, fmt.Errorf("%w: record 0 is not a genesis", graven.ErrDamaged)
+		return nil, fmt.Errorf("%w: record 0 is not a genesis", base.ErrDamaged)
 	}
 	l.defaultClass = genesis.Class
 	return l, nil
@@ -97,7 +98,7 @@ func (l *logReader) parse(seq uint64, line []byte) (*loaded, error) {
 	return &loaded{Record: r}, err
 }
 
-// readOpLines is like [graven.View.Ops], but hashes the lines only as a whole.
+// readOpLines is like [ledger.View.Ops], but hashes the lines only as a whole.
 func (l *logReader) readOpLines(wide *record.Wide) (ops []record.Op, lines [][]byte, err error) {
 	artifact, err := l.bytes(&record.Op{Kind: record.OpPut, Value: wide.Lines, Size: wide.Size})
 	if err == nil {
@@ -131,7 +132,7 @@ func (l *logReader) open(seq uint64, line []byte) (*loaded, error) {
 	r.tree = newOpTree(r.Ops)
 	if uint64(len(r.Ops)) != r.Wide().Count || r.tree.root() != r.Wide().Root {
 		_, err := l.view.Ops(seq) // it names the difference
-		return nil, cmp.Or(err, graven.ErrDamaged)
+		return nil, cmp.Or(err, base.ErrDamaged)
 	}
 	return r, nil
 }
@@ -205,7 +206,7 @@ func (l *logReader) opOf(seq uint64, space byte, key []byte) (*layout.Op, error)
 	}
 	i, found := r.byKey[string(append([]byte{space}, key...))]
 	if !found {
-		return nil, fmt.Errorf("%w: the index says that record %d wrote the key %q, but it did not", graven.ErrDamaged, seq, key)
+		return nil, fmt.Errorf("%w: the index says that record %d wrote the key %q, but it did not", base.ErrDamaged, seq, key)
 	}
 	return &r.Ops[i], nil
 }

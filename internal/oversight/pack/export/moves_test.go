@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
 	"graven/internal/testkit/retentiontest"
@@ -18,11 +20,11 @@ import (
 func TestMovesExplainOnlyWhatTheyTook(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	_, err := f.Vault.Retention().SetClass(ctx, retention.Class{Name: "plans", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "plans", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
 	f.Must(err)
 	dispose := func() uint64 {
 		f.Clock.Pass(time.Hour)
-		r, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+		r, err := disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
 		f.Must(err)
 		return r.Disposed[0].Seq
 	}

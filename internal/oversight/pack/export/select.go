@@ -8,7 +8,9 @@ import (
 	"math/bits"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/prove"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -22,13 +24,13 @@ const listKeys = 1000
 
 // pages yields a range in pieces of at most listKeys keys, each with its newest versions. It yields at least one, and
 // an error last.
-func (w *writer) pages(view *graven.View, r layout.Range) iter.Seq2[keyPage, error] {
+func (w *writer) pages(view *ledger.View, r layout.Range) iter.Seq2[keyPage, error] {
 	return func(yield func(keyPage, error) bool) {
 		for from, expected := r.From, 0; ; expected = listKeys + 1 {
 			p := keyPage{Range: layout.Range{Space: r.Space, From: from, To: r.To}}
-			p.entries = make([]graven.Entry, 0, expected)
+			p.entries = make([]ledger.Entry, 0, expected)
 			err := w.ctx.Err()
-			for e, listErr := range view.In(r.Space).List(graven.Query{From: from, To: r.To, Deleted: true, Limit: listKeys + 1}) {
+			for e, listErr := range view.In(r.Space).List(ledger.Query{From: from, To: r.To, Deleted: true, Limit: listKeys + 1}) {
 				p.entries, err = append(p.entries, e), cmp.Or(err, listErr)
 			}
 			more := err == nil && len(p.entries) > listKeys
@@ -45,7 +47,7 @@ func (w *writer) pages(view *graven.View, r layout.Range) iter.Seq2[keyPage, err
 
 type keyPage struct {
 	layout.Range
-	entries []graven.Entry
+	entries []ledger.Entry
 }
 
 // makePlan reads the holds, then the bindings, and the definitions of the tables that they and the selection name.
@@ -83,15 +85,15 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 
 func noHolds(matter string, position uint64, earlier layout.Basis) error {
 	if len(earlier) == 0 {
-		return fmt.Errorf("matter %q: %w: it has had no hold up to record %d", matter, graven.ErrNotFound, position)
+		return fmt.Errorf("matter %q: %w: it has had no hold up to record %d", matter, base.ErrNotFound, position)
 	}
 	released := earlier[len(earlier)-1].Seq
-	return fmt.Errorf("matter %q: %w: record %d released its last hold; select the position %d or an earlier one (--at)", matter, graven.ErrNotFound, released, released-1)
+	return fmt.Errorf("matter %q: %w: record %d released its last hold; select the position %d or an earlier one (--at)", matter, base.ErrNotFound, released, released-1)
 }
 
 func noTable(name string, position uint64, err error) error {
-	if errors.Is(err, graven.ErrNotFound) {
-		return fmt.Errorf("table %q: %w: no table has had that name up to record %d", name, graven.ErrNotFound, position)
+	if errors.Is(err, base.ErrNotFound) {
+		return fmt.Errorf("table %q: %w: no table has had that name up to record %d", name, base.ErrNotFound, position)
 	}
 	return err
 }
@@ -120,7 +122,7 @@ func (w *writer) appendVersions(basis layout.Basis, r layout.Range) (layout.Basi
 	return basis, nil
 }
 
-func (w *writer) version(space byte, e graven.Entry) (v layout.Version, err error) {
+func (w *writer) version(space byte, e ledger.Entry) (v layout.Version, err error) {
 	op, err := w.log.opOf(e.Seq, space, e.Key)
 	if err != nil {
 		return v, err
@@ -188,13 +190,13 @@ func (w *writer) candidates() (*seqSet, error) {
 	}
 	facts := w.then.In(record.SpaceSystem)
 	for _, scope := range w.plan.Filters {
-		for listing, err := range facts.List(graven.Query{Prefix: []byte(retain.SubjectPrefix + scope.Value + "/"), Deleted: true}) {
+		for listing, err := range facts.List(ledger.Query{Prefix: []byte(retain.SubjectPrefix + scope.Value + "/"), Deleted: true}) {
 			if err != nil {
 				return nil, err
 			}
 			binding, _, err := retain.ParseListing(string(listing.Key))
 			if err != nil {
-				return nil, fmt.Errorf("%w: the fact %q: %w", graven.ErrDamaged, listing.Key, err)
+				return nil, fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, listing.Key, err)
 			}
 			for marker, err := range facts.History([]byte(binding.Marker())) {
 				if err != nil {
@@ -210,7 +212,7 @@ func (w *writer) candidates() (*seqSet, error) {
 }
 
 // addHistory adds the records that wrote a key.
-func (s *seqSet) addHistory(view *graven.View, key []byte) error {
+func (s *seqSet) addHistory(view *ledger.View, key []byte) error {
 	if s.all {
 		return nil
 	}
@@ -271,16 +273,16 @@ func (w *writer) writeLists() error {
 	})
 }
 
-func (w *writer) addList(q *queue, view *graven.View, page keyPage) error {
+func (w *writer) addList(q *queue, view *ledger.View, page keyPage) error {
 	w.report.Lists++
-	name, query := layout.ListFile(w.report.Lists), graven.Query{From: page.From, To: page.To}
+	name, query := layout.ListFile(w.report.Lists), ledger.Query{From: page.From, To: page.To}
 	size := entryBytes + len(view.Checkpoint())
 	for i := range page.entries {
 		size += entryBytes + 8*len(page.entries[i].Key) // in its leaf, its op line and the file
 	}
 	w.effort.spend(keyCost * uint64(len(page.entries)))
 	return q.Add(int64(2*size), func(s *step) error {
-		file, err := view.ProveList(query)
+		file, err := prove.List(view, query)
 		if err != nil {
 			return err
 		}

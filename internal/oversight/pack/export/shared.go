@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -43,7 +43,7 @@ func (m *markers) Shares(seq uint64, op *record.Op) (keys []retain.DataKey, err 
 		return nil, err
 	}
 	if s.lines, err = layout.ParseLineKeys(text, "\n"); err != nil {
-		return nil, fmt.Errorf("%w: the fact %q: %w", graven.ErrDamaged, s.key, err)
+		return nil, fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, s.key, err)
 	}
 	for _, id := range s.lines {
 		key, err := m.log.dataKey(seq, id)
@@ -107,7 +107,7 @@ func (s *support) addGone(seq uint64, id encryption.KeyID) (retention.Loss, erro
 	for _, loss := range retain.Losses {
 		key := retain.GoneKey(loss, id.String())
 		fact, err := s.log.view.In(record.SpaceSystem).Get([]byte(key))
-		if errors.Is(err, graven.ErrNotFound) {
+		if errors.Is(err, base.ErrNotFound) {
 			continue
 		}
 		if err != nil {
@@ -117,7 +117,7 @@ func (s *support) addGone(seq uint64, id encryption.KeyID) (retention.Loss, erro
 		return loss, s.addFact(fact.Seq, key)
 	}
 	return "", fmt.Errorf("%w: the events of record %d under data key %v are erased, but no record of this checkpoint says so; start again; "+
-		`if that fails too, let this copy catch up, or record the loss with "%w"`, graven.ErrNoKey, seq, id, notice.Run("graven keyring write-off"))
+		`if that fails too, let this copy catch up, or record the loss with "%w"`, retention.ErrNoKey, seq, id, notice.Run("graven keyring write-off"))
 }
 
 // disclosure is the plaintext and the full key of a shared batch, as far as a package has them.
@@ -170,7 +170,7 @@ func (t *trail) writeDisclosure(s *step, sums *bytes.Buffer, e *entry, d *disclo
 func (s *survey) noteShared(seq uint64) error {
 	if s.shared = true; s.report.Selection.Events == nil && s.options.PreferVersion4 {
 		return fmt.Errorf("%w: only Graven 0.6.0 or later can verify the shared batch of events in record %d; upgrade this program, "+
-			"or over HTTP send the preference graven-package-5", graven.ErrUnsupported, seq)
+			"or over HTTP send the preference graven-package-5", base.ErrUnsupported, seq)
 	}
 	return nil
 }

@@ -14,7 +14,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventlog"
 	"graven/internal/events/eventsearch"
@@ -22,6 +23,8 @@ import (
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
@@ -45,7 +48,7 @@ func newSharing(t *testing.T) *sharing {
 	f := &sharing{fixture: newFixture(t)}
 	f.page.off = false
 	f.Class("audit", "none", retention.Governance, true)
-	_, err := f.Vault.Retention().Bind(ctx, retention.Binding{Class: "audit", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).Bind(ctx, retention.Binding{Class: "audit", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "events/app/"}}, retentiontest.By)
 	f.Must(err)
 	f.subjectField("user")
 	return f
@@ -71,8 +74,8 @@ func (f *sharing) share(hour int, users ...string) uint64 {
 	if len(batches) != 1 || !events.IsShared(batches[0].Type) {
 		f.T.Fatalf("the events have %d batches, expected a shared one", len(batches))
 	}
-	return f.commit(func(tx *graven.Tx) {
-		tx.Put(batches[0].Key, graven.Bytes(batches[0].Value), graven.PutOptions{Type: batches[0].Type})
+	return f.commit(func(tx *vault.Tx) {
+		tx.Put(batches[0].Key, vault.Bytes(batches[0].Value), vault.PutOptions{Type: batches[0].Type})
 	})
 }
 
@@ -97,7 +100,7 @@ func (f *sharing) person(subject string) pack.Selection {
 
 func (f *sharing) holdDuring(matter string, kind retention.ScopeKind, value string, d retention.Dates) {
 	f.T.Helper()
-	_, err := f.Vault.Retention().PlaceHold(ctx, matter, retention.Scope{Kind: kind, Value: value}.During(d), retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).PlaceHold(ctx, matter, retention.Scope{Kind: kind, Value: value}.During(d), retentiontest.By)
 	f.Must(err)
 }
 
@@ -249,9 +252,9 @@ func TestAPersonsPackageOutlivesItsSharedBatches(t *testing.T) {
 	f.Class("audit", "1d", retention.Governance, true)
 	f.Clock.Pass(72 * time.Hour)
 	f.stamp()
-	_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By})
+	_, err := retentionadmin.New(f.Vault).Shred(ctx, retention.ShredRequest{Expired: true, Change: retentiontest.By})
 	f.Must(err)
-	_, err = f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+	_, err = disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
 	f.Must(err)
 	for _, ann.WithLog = range []bool{false, true} {
 		if _, report := f.export(ann, 0); report.Entries != 2 || report.Erased != 2 || report.Values != 0 {
@@ -284,7 +287,7 @@ func TestAnEarlierRecipientOfASharedBatchMustUpgrade(t *testing.T) {
 	for _, o := range []Options{{PreferVersion4: true}} {
 		for _, s := range []pack.Selection{{}, f.person("ann"), {Pseudonym: zoe.Pseudonym, WithLog: true}} {
 			m := memory{}
-			if _, err := Write(ctx, f.Vault, s, m, o); !errors.Is(err, graven.ErrUnsupported) || !strings.Contains(err.Error(), "upgrade") || len(m) > 0 {
+			if _, err := Write(ctx, f.Vault, s, m, o); !errors.Is(err, base.ErrUnsupported) || !strings.Contains(err.Error(), "upgrade") || len(m) > 0 {
 				t.Errorf("%v with %+v gives %d files and %v", s, o, len(m), err)
 			}
 		}

@@ -6,7 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -105,23 +106,23 @@ func (l *logReader) marker(seq uint64, id encryption.KeyID) (marker, error) {
 	if err != nil {
 		return marker{}, err
 	}
-	for e, err := range view.In(record.SpaceSystem).List(graven.Query{Prefix: []byte(retain.MarkerPrefix + id.String() + "/"), Limit: 1}) {
+	for e, err := range view.In(record.SpaceSystem).List(ledger.Query{Prefix: []byte(retain.MarkerPrefix + id.String() + "/"), Limit: 1}) {
 		if err != nil {
 			return marker{}, err
 		}
 		b, err := retain.ParseMarker(string(e.Key))
 		return marker{b, e.Seq}, err
 	}
-	return marker{}, fmt.Errorf("%w: record %d uses the data key %v, which has no marker", graven.ErrDamaged, seq, id)
+	return marker{}, fmt.Errorf("%w: record %d uses the data key %v, which has no marker", base.ErrDamaged, seq, id)
 }
 
 // erasures finds the records that erased values.
 type erasures struct {
 	log       *logReader
-	disposals map[uint64][]*disposal // by their records; read when the first is needed
+	disposals map[uint64][]*disposalRecord // by their records; read when the first is needed
 }
 
-type disposal struct {
+type disposalRecord struct {
 	retain.Target
 	key   string
 	seq   uint64
@@ -132,10 +133,10 @@ type disposal struct {
 // covers returns an error unless the checkpoint covers the record that erased a value.
 func (l *logReader) covers(erased *retention.ErasedError) error {
 	if erased.Unrecorded {
-		return fmt.Errorf(`%w: %s; let this copy catch up, or record the loss with "%w"`, graven.ErrNoKey, erased.Error(), notice.Run("graven keyring write-off"))
+		return fmt.Errorf(`%w: %s; let this copy catch up, or record the loss with "%w"`, retention.ErrNoKey, erased.Error(), notice.Run("graven keyring write-off"))
 	}
 	if erased.Seq >= l.view.Size() {
-		return fmt.Errorf("%w: a value was erased while the package was being written; start again", graven.ErrBusy)
+		return fmt.Errorf("%w: a value was erased while the package was being written; start again", base.ErrBusy)
 	}
 	return nil
 }
@@ -146,7 +147,7 @@ func (e *erasures) prove(s *support, use retain.Use, erased *retention.ErasedErr
 		return 0, err
 	}
 	if erased.Seq <= use.Seq {
-		return 0, fmt.Errorf("%w: the value is missing, and record %d accounts only for earlier ones", graven.ErrDamaged, erased.Seq)
+		return 0, fmt.Errorf("%w: the value is missing, and record %d accounts only for earlier ones", base.ErrDamaged, erased.Seq)
 	}
 	if erased.DataKey != "" {
 		return erased.Seq, s.addFact(erased.Seq, retain.GoneKey(erased.Lost, erased.DataKey))
@@ -167,7 +168,7 @@ func (e *erasures) prove(s *support, use retain.Use, erased *retention.ErasedErr
 
 // find returns the disposal in record by that names a value. If it names only another put of the same bytes in the
 // class, which the block held once for both, find adds that put to s. These are the two cases that a verifier accepts.
-func (e *erasures) find(s *support, use retain.Use, by uint64) (*disposal, error) {
+func (e *erasures) find(s *support, use retain.Use, by uint64) (*disposalRecord, error) {
 	if err := e.readDisposals(); err != nil {
 		return nil, err
 	}
@@ -189,25 +190,25 @@ func (e *erasures) find(s *support, use retain.Use, by uint64) (*disposal, error
 			return d, s.add(at[0], at[1])
 		}
 	}
-	return nil, fmt.Errorf("%w: the value is gone, but no disposal of record %d names it", graven.ErrDamaged, by)
+	return nil, fmt.Errorf("%w: the value is gone, but no disposal of record %d names it", base.ErrDamaged, by)
 }
 
 func (e *erasures) readDisposals() error {
 	if e.disposals != nil {
 		return nil
 	}
-	e.disposals = map[uint64][]*disposal{}
+	e.disposals = map[uint64][]*disposalRecord{}
 	facts := e.log.view.In(record.SpaceSystem)
-	for fact, err := range facts.List(graven.Query{Prefix: []byte(retain.DisposePrefix)}) {
+	for fact, err := range facts.List(ledger.Query{Prefix: []byte(retain.DisposePrefix)}) {
 		if err != nil {
 			return err
 		}
-		d := &disposal{key: string(fact.Key), seq: fact.Seq}
+		d := &disposalRecord{key: string(fact.Key), seq: fact.Seq}
 		if d.value, err = e.log.bytes(&record.Op{Kind: record.OpPut, Value: fact.Value, Size: fact.Size, Chunks: fact.Chunks}); err != nil {
 			return err
 		}
 		if d.Disposal, err = retain.ParseDisposal(d.value); err != nil {
-			return fmt.Errorf("%w: the fact %q: %w", graven.ErrDamaged, d.key, err)
+			return fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, d.key, err)
 		}
 		r, err := e.log.record(d.Record)
 		if err != nil {
@@ -220,7 +221,7 @@ func (e *erasures) readDisposals() error {
 	return nil
 }
 
-func (e *erasures) readNamed(d *disposal) error {
+func (e *erasures) readNamed(d *disposalRecord) error {
 	if d.named != nil {
 		return nil
 	}

@@ -5,30 +5,32 @@ import (
 	"fmt"
 	"maps"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/oversight/pack/layout"
 )
 
-// PseudonymOf returns what selects a data subject; see [graven/internal/oversight/pack.Selection]. The error is [graven.ErrNotFound] if
+// PseudonymOf returns what selects a data subject; see [graven/internal/oversight/pack.Selection]. The error is [base.ErrNotFound] if
 // nothing was written for the subject. No error has the subject's name, because a server records errors.
-func PseudonymOf(v *graven.Vault, subject string) (string, error) {
+func PseudonymOf(v *vault.Vault, subject string) (string, error) {
 	if (retention.Scope{Kind: retention.OfDataSubject, Value: subject}).Check() != nil {
-		return "", fmt.Errorf("%w: the data subject must be 1 to %d bytes of UTF-8", graven.ErrInvalid, retention.MaxScope)
+		return "", fmt.Errorf("%w: the data subject must be 1 to %d bytes of UTF-8", base.ErrInvalid, retention.MaxScope)
 	}
 	pseudonym, err := v.Keyring().Pseudonym(subject)
 	if err != nil {
 		return "", err
 	}
-	for _, err := range v.View().In(record.SpaceSystem).List(graven.Query{Prefix: []byte(retain.SubjectPrefix + pseudonym + "/"), Deleted: true, Limit: 1}) {
+	for _, err := range v.View().In(record.SpaceSystem).List(ledger.Query{Prefix: []byte(retain.SubjectPrefix + pseudonym + "/"), Deleted: true, Limit: 1}) {
 		return pseudonym, err
 	}
 	if key, _ := v.View().In(record.SpaceSystem).Get([]byte(retain.PseudonymKey)); key.N > 1 {
-		return "", fmt.Errorf("the data subject: %w: it has no encrypted value since record %d replaced the lost key for pseudonyms; select earlier ones by prefix or table", graven.ErrNotFound, key.Seq)
+		return "", fmt.Errorf("the data subject: %w: it has no encrypted value since record %d replaced the lost key for pseudonyms; select earlier ones by prefix or table", base.ErrNotFound, key.Seq)
 	}
-	return "", fmt.Errorf("the data subject: %w: no encrypted value was written for it", graven.ErrNotFound)
+	return "", fmt.Errorf("the data subject: %w: no encrypted value was written for it", base.ErrNotFound)
 }
 
 // survey finds the records of the package, and reads no values but rows. It then chooses the version of the format.
@@ -121,7 +123,7 @@ func (s *survey) follow(op *record.Op, selected *layout.Selected) error {
 		keys, s.named[layout.DigestOf(receipt)] = append(keys, receipt), true
 	}
 	for _, key := range keys {
-		if err := s.wanted.addHistory(s.then.In(key[0]), key[1:]); err != nil && !errors.Is(err, graven.ErrNotFound) {
+		if err := s.wanted.addHistory(s.then.In(key[0]), key[1:]); err != nil && !errors.Is(err, base.ErrNotFound) {
 			return err
 		}
 	}

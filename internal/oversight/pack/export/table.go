@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/oversight/pack/batch"
@@ -21,7 +21,7 @@ func (w *writer) writeTable(t *layout.Table) error {
 	if _, err := f.Write(t.Header(w.plan.Version)); err != nil {
 		return err
 	}
-	write := func(s *step, view *graven.View, e graven.Entry) error { return w.writeRow(s, f, view, t, e) }
+	write := func(s *step, view *ledger.View, e ledger.Entry) error { return w.writeRow(s, f, view, t, e) }
 	listed := func(keys int) { w.effort.spend(keyCost * uint64(keys)) }
 	if err := batch.Run(w.ctx, readMemory, func(q *queue) error { return w.addRows(q, t, write, listed) }); err != nil {
 		return err
@@ -31,7 +31,7 @@ func (w *writer) writeTable(t *layout.Table) error {
 }
 
 // addRows adds a task for each row of a table, and calls listed after each page of keys.
-func (w *writer) addRows(q *queue, t *layout.Table, task func(*step, *graven.View, graven.Entry) error, listed func(keys int)) error {
+func (w *writer) addRows(q *queue, t *layout.Table, task func(*step, *ledger.View, ledger.Entry) error, listed func(keys int)) error {
 	view, prefix := w.then.In(record.SpaceSQL), proven.RowPrefix(t.Number)
 	for page, err := range w.pages(view, layout.Range{Space: record.SpaceSQL, From: prefix, To: proven.After(prefix)}) {
 		if err != nil {
@@ -50,7 +50,7 @@ func (w *writer) addRows(q *queue, t *layout.Table, task func(*step, *graven.Vie
 	return nil
 }
 
-func (w *writer) writeRow(s *step, f *file, view *graven.View, t *layout.Table, e graven.Entry) error {
+func (w *writer) writeRow(s *step, f *file, view *ledger.View, t *layout.Table, e ledger.Entry) error {
 	doc, err := rowDocument(view, e)
 	if erased, is := errors.AsType[*retention.ErasedError](err); is {
 		return w.log.covers(erased) // the trail lists it as erased
@@ -70,7 +70,7 @@ func (w *writer) writeRow(s *step, f *file, view *graven.View, t *layout.Table, 
 	return nil
 }
 
-func rowDocument(view *graven.View, e graven.Entry) ([]byte, error) {
+func rowDocument(view *ledger.View, e ledger.Entry) ([]byte, error) {
 	value, err := view.Value(e)
 	if err != nil {
 		return nil, err

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
 	"graven/internal/events/eventlog"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/oversight/pack/batch"
 	"graven/internal/oversight/pack/layout"
 )
@@ -135,7 +135,7 @@ func (t *trail) choose(r *layout.Record) (choices []choice, remarks layout.Remar
 		}
 		if err == nil {
 			t.plan.Explain(&remarks, op, &c.Selected, text)
-		} else if !errors.Is(err, graven.ErrErased) {
+		} else if !errors.Is(err, retention.ErrErased) {
 			return nil, remarks, fmt.Errorf("record %d, op %d: %w", r.Seq, i, err)
 		}
 	}

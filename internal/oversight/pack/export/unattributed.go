@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
@@ -19,7 +19,7 @@ func RefuseUnattributed(subject string, plan *retention.Report, searched error) 
 	const most = 10
 	found := Unattributed(plan)
 	return errreason.LeftOut.Errorf("%w: data subject %q also has data that was stored without that subject, which this export would leave out: %s",
-		graven.ErrDenied, subject, strings.Join(found[:min(len(found), most)], "; "))
+		base.ErrDenied, subject, strings.Join(found[:min(len(found), most)], "; "))
 }
 
 // Unattributed describes that data, or returns nil. A server of 0.5.0 does not say which of its warnings are about

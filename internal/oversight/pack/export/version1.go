@@ -7,7 +7,8 @@ import (
 	"errors"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
@@ -60,7 +61,7 @@ func (s *survey) opFitsVersion1(r *layout.Record, op *record.Op, facts *markers,
 func (s *survey) erasureFitsVersion1(seq uint64, op *record.Op) bool {
 	id, _ := encryption.ParseName(op.Enc) // another name has no write-off
 	for _, loss := range []retention.Loss{retention.LostKey, retention.LostShred} {
-		if _, err := s.view.In(record.SpaceSystem).Get([]byte(retain.GoneKey(loss, id.String()))); !errors.Is(err, graven.ErrNotFound) {
+		if _, err := s.view.In(record.SpaceSystem).Get([]byte(retain.GoneKey(loss, id.String()))); !errors.Is(err, base.ErrNotFound) {
 			return false
 		}
 	}
@@ -70,7 +71,7 @@ func (s *survey) erasureFitsVersion1(seq uint64, op *record.Op) bool {
 	}
 	_, err := s.view.ValueAt(seq, op)
 	by, erased := errors.AsType[*retention.ErasedError](err)
-	return !erased || !slices.ContainsFunc(s.erasures.disposals[by.Seq], func(d *disposal) bool { return d.Version() > 1 })
+	return !erased || !slices.ContainsFunc(s.erasures.disposals[by.Seq], func(d *disposalRecord) bool { return d.Version() > 1 })
 }
 
 // keptExtension returns the extension that the file of an op has from version 4 on, or "".
@@ -91,7 +92,7 @@ func (s *survey) tablesFitVersion1() (bool, error) {
 	}
 	err := batch.Run(s.ctx, readMemory, func(q *queue) error {
 		for _, t := range s.plan.Tables {
-			look := func(_ *step, view *graven.View, e graven.Entry) error {
+			look := func(_ *step, view *ledger.View, e ledger.Entry) error {
 				if doc, err := rowDocument(view, e); err == nil && t.IsMisread(doc) { // writeTable reports errors
 					return errMisread
 				}

@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/testkit/retentiontest"
 )
@@ -27,13 +29,13 @@ func TestPackageWithholdsBindingsThatItDoesNotNeed(t *testing.T) {
 	f.put("letters/ü", "v")
 	f.put("extension/a.eml", "v")
 	f.put("007", "v")
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		tx.Actor = "4711"
 		putIn(tx, record.SpaceUser, "actor", "v", "")
 	})
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		putIn(tx, record.SpaceUser, "reason", "v", "")
-		tx.Append(graven.Bytes([]byte("why")), record.TypeReason)
+		tx.Append(vault.Bytes([]byte("why")), record.TypeReason)
 	})
 	f.sql(`CREATE TABLE plain (id int PRIMARY KEY, n numeric); INSERT INTO plain VALUES (1, 0);
 		CREATE TABLE refund (id int PRIMARY KEY, n numeric); INSERT INTO refund VALUES (1, 1), (2, -1);
@@ -59,7 +61,7 @@ func TestErasuresInVersion1(t *testing.T) {
 	f := newFixture(t)
 	f.bindAnother()
 	f.Class("people", "none", retention.Governance, true)
-	_, err := f.Vault.Retention().SetClass(ctx, retention.Class{Name: "plans", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).SetClass(ctx, retention.Class{Name: "plans", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
 	f.Must(err)
 	f.Put("shredded", []byte("v"), "people", "ann")
 	f.shred("ann")
@@ -67,7 +69,7 @@ func TestErasuresInVersion1(t *testing.T) {
 	f.Put("moved/roof", []byte("the final roof"), "plans", "")
 	f.delete("moved/draft")
 	f.Clock.Pass(time.Hour)
-	_, err = f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
+	_, err = disposal.RetentionOf(f.Vault).Dispose(ctx, retention.DisposeRequest{Change: retentiontest.By})
 	f.Must(err)
 	f.Lose(func() { f.Put("lost", []byte("v"), "people", "bob") })
 	f.WriteOff()

@@ -12,12 +12,15 @@ import (
 	"testing/fstest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/prove"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/custody"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
@@ -25,20 +28,20 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-func putIn(tx *graven.Tx, space byte, key, value, mediaType string) {
+func putIn(tx *vault.Tx, space byte, key, value, mediaType string) {
 	tx.In(space)
-	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{Type: mediaType})
+	tx.Put([]byte(key), vault.Bytes([]byte(value)), vault.PutOptions{Type: mediaType})
 	tx.In(record.SpaceUser)
 }
 
 func (f *fixture) hide(key string, n uint64) {
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		putIn(tx, record.SpaceHidden, retention.VersionScope([]byte(key), n).Value, "", "")
 	})
 }
 
 func (f *fixture) bind(class string, kind retention.ScopeKind, value string) {
-	_, err := f.Vault.Retention().Bind(ctx, retention.Binding{Class: class, Scope: retention.Scope{Kind: kind, Value: value}}, retentiontest.By)
+	_, err := retentionadmin.New(f.Vault).Bind(ctx, retention.Binding{Class: class, Scope: retention.Scope{Kind: kind, Value: value}}, retentiontest.By)
 	f.Must(err)
 }
 
@@ -69,46 +72,46 @@ func accompanied(t testing.TB) (f *fixture, ann pack.Selection, since time.Time)
 	f.Class("people", "none", retention.Governance, true)
 	f.Class("mail", "1y", retention.Governance, false)
 	f.bind("mail", retention.OfPrefix, "a/object")
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		for _, key := range []string{"a/object", "b/object"} {
 			putIn(tx, record.SpaceUser, key, "v", "")
 			putIn(tx, record.SpaceObject, key, "{}", record.TypeObjectMeta)
-			tx.Append(graven.Bytes([]byte(key)), custody.RecordType([]byte(key)))
+			tx.Append(vault.Bytes([]byte(key)), custody.RecordType([]byte(key)))
 		}
 		putIn(tx, 'x', "new", "v", "")
 	})
 	f.put("p/1", "nobody's")
 	f.Put("p/1", []byte("hers"), "people", "ann-4711")
 	since = f.later()
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		tx.Class, tx.DataSubject, tx.Reason = "people", "bob", "bob's reason"
-		tx.Append(graven.Bytes([]byte("loose")).Encrypted("people", "ann-4711"), "")
+		tx.Append(vault.Bytes([]byte("loose")).Encrypted("people", "ann-4711"), "")
 		putIn(tx, record.SpaceUser, "p/1", "bob's value", "")
 	})
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		version := retention.VersionScope([]byte("a/object"), 1)
-		f.Must(tx.Lock(version, retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(time.Hour)}))
-		f.Must(tx.Hold(version, true))
+		f.Must(retentionadmin.Lock(tx, version, retention.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(time.Hour)}))
+		f.Must(retentionadmin.Hold(tx, version, true))
 	})
 	f.hide("a/object", 1)
 	f.hide("p/1", 2)
 
 	// The vault stands in for the lane.
-	seq := f.commit(func(tx *graven.Tx) {
+	seq := f.commit(func(tx *vault.Tx) {
 		tx.Actor = "nurse"
 		putIn(tx, record.SpaceUser, "lane", "v", "")
 	})
-	signed, err := f.Vault.View().ProveRecord(seq)
+	signed, err := prove.Record(f.Vault.View(), seq)
 	f.Must(err)
 	receipt := fmt.Sprintf(`{"name":"tablet","key":%q,"proof":%q}`, f.Vault.VKeys()[0], signed)
 	f.put(retain.LaneReceipts+"1", receipt)
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		putIn(tx, record.SpaceUser, "a/visit", "v", "")
 		putIn(tx, record.SpaceUser, retain.LaneResolutions+"1", "{}", "")
 	})
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		tx.Reason = "duplicate"
-		tx.Delete([]byte("a/visit"), graven.DeleteOptions{})
+		tx.Delete([]byte("a/visit"), vault.DeleteOptions{})
 		putIn(tx, record.SpaceUser, retain.LaneReceipts+"2", receipt, "")
 	})
 	ann.Pseudonym, err = PseudonymOf(f.Vault, "ann-4711")
@@ -156,12 +159,12 @@ func TestCompanionsThatOnlyTheLogProves(t *testing.T) {
 	f := newFixture(t)
 	f.put("h/\xff", "v")
 	f.hide("h/\xff", 1)
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		tx.Reason = "import"
 		for i := range 80 {
 			putIn(tx, record.SpaceUser, fmt.Sprintf("w/%02d", i), "", "")
 		}
-		tx.Append(graven.Bytes([]byte("survey")), record.TypeReason)
+		tx.Append(vault.Bytes([]byte("survey")), record.TypeReason)
 	})
 	for start, trail := range map[string]string{"h/": "key\ns3-delete\n", "w/07": "key survey; import\n" + strings.Repeat("reason survey; import\n", 2)} {
 		for _, withLog := range []bool{false, true} {
@@ -191,7 +194,7 @@ func TestAccessRequest(t *testing.T) {
 	if _, r := f.export(ann, 0); r.Erased != 2 {
 		t.Errorf("after the erasure: %+v", r.Counts)
 	}
-	if _, err := PseudonymOf(f.Vault, "cy-17"); !errors.Is(err, graven.ErrNotFound) || strings.Contains(err.Error(), "cy-17") {
+	if _, err := PseudonymOf(f.Vault, "cy-17"); !errors.Is(err, base.ErrNotFound) || strings.Contains(err.Error(), "cy-17") {
 		t.Errorf("an unknown subject gives %v", err)
 	}
 }
@@ -223,10 +226,10 @@ func TestHoldsOnTablesAndDates(t *testing.T) {
 			t.Errorf("the report is\n%s", r.Text())
 		}
 	}
-	f.commit(func(tx *graven.Tx) {
+	f.commit(func(tx *vault.Tx) {
 		tx.Reason = "typo"
 		tx.In(record.SpaceSQL)
-		tx.Delete([]byte("a2 a0 a9 "), graven.DeleteOptions{})
+		tx.Delete([]byte("a2 a0 a9 "), vault.DeleteOptions{})
 	})
 	m, _ := f.export(pack.Selection{Tables: []string{"other"}, Dates: dates}, 0)
 	expect(t, "a row's reason", m.outline("action", "kind", "row", "reason"), "put table\ndelete row id=9 typo\nappend reason typo\n")

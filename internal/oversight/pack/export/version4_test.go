@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/oversight/pack"
@@ -24,7 +24,7 @@ import (
 )
 
 func (f *fixture) putTyped(key, mediaType string) {
-	f.commit(func(tx *graven.Tx) { putIn(tx, record.SpaceUser, key, "text", mediaType) })
+	f.commit(func(tx *vault.Tx) { putIn(tx, record.SpaceUser, key, "text", mediaType) })
 }
 
 // fileNames returns the names of the values' files without their numbers.
@@ -155,7 +155,7 @@ func TestBothVerifiersSpellAlike(t *testing.T) {
 			return s
 		}
 		var rows []string
-		f.commit(func(tx *graven.Tx) {
+		f.commit(func(tx *vault.Tx) {
 			for i := range 600 {
 				putIn(tx, record.SpaceUser, fmt.Sprintf("%d/%s", i, text(40)), "v", "")
 				rows = append(rows, fmt.Sprintf("('%s', '%s')", strings.ReplaceAll(text(3), "'", "''"), strings.ReplaceAll(text(5), "'", "''")))

@@ -12,7 +12,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/events/eventlog"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/proof"
@@ -37,7 +38,7 @@ func (f *fixture) putSpan(name string, hour int, pointed bool, others ...retenti
 	b := events.Batch{Stream: "app", Hour: hourOf(hour), Arrived: march, Rules: events.Rules{Version: events.StoredTimes}}
 	b.Stored = append(events.Span{hours(hour, hour+1)}, others...).Rounded(time.Hour)
 	value := events.AppendStored(nil, []byte("user=ann name="+name), b.Hour, others)
-	return f.commit(func(tx *graven.Tx) {
+	return f.commit(func(tx *vault.Tx) {
 		if pointed && b.Doubtful() {
 			p := events.Pointer{Stream: "app", Hour: b.Hour, Arrived: march, Span: b.Stored}
 			putIn(tx, record.SpaceUser, string(p.Key(name)), "", events.PointerType)
@@ -103,7 +104,7 @@ func (f *fixture) agrees(q events.Query) (matches int, _ error) {
 	f.T.Helper()
 	sure, possible, failure := f.searched(&q)
 	if failure != nil {
-		if _, err := Write(ctx, f.Vault, pack.Selection{Events: &q}, memory{}, Options{}); !errors.Is(err, graven.ErrInvalid) {
+		if _, err := Write(ctx, f.Vault, pack.Selection{Events: &q}, memory{}, Options{}); !errors.Is(err, base.ErrInvalid) {
 			f.T.Errorf("%v: the search gives %v, but the package %v", &q, failure, err)
 		}
 		return 0, failure
@@ -229,12 +230,12 @@ func TestAKeyAmongPointersMustBeOne(t *testing.T) {
 	} {
 		f := newFixture(t)
 		for _, key := range keys { // before the declaration, after which the vault would refuse them
-			f.commit(func(tx *graven.Tx) { putIn(tx, record.SpaceUser, key, "", events.PointerType) })
+			f.commit(func(tx *vault.Tx) { putIn(tx, record.SpaceUser, key, "", events.PointerType) })
 		}
 		declaration := (&events.Stream{Pointers: true}).DeclaredType()
-		f.commit(func(tx *graven.Tx) { putIn(tx, record.SpaceSystem, "events/app", "", declaration) })
+		f.commit(func(tx *vault.Tx) { putIn(tx, record.SpaceSystem, "events/app", "", declaration) })
 		_, err := Write(ctx, f.Vault, pack.Selection{Events: &events.Query{Stream: "app", From: hourOf(9)}}, memory{}, Options{})
-		if (err == nil) != (words == "") || err != nil && !(errors.Is(err, graven.ErrDamaged) && strings.Contains(err.Error(), words)) {
+		if (err == nil) != (words == "") || err != nil && !(errors.Is(err, base.ErrDamaged) && strings.Contains(err.Error(), words)) {
 			t.Errorf("the writer gives %v, expected %q", err, words)
 		}
 	}

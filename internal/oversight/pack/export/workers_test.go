@@ -17,7 +17,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/verify"
@@ -33,10 +34,10 @@ var workerCounts = []int{1, 2, 16}
 func varied(t *testing.T, random *rand.Rand) *fixture {
 	f := rich(t)
 	for n := range 6 {
-		f.commit(func(tx *graven.Tx) {
+		f.commit(func(tx *vault.Tx) {
 			for _, key := range random.Perm(4000)[:[]int{3, 400}[n%2]] {
 				value := fmt.Appendf(nil, "<value %d %d>%*s", n, key, random.IntN(600), "")
-				tx.Put(fmt.Appendf(nil, "a/%d", key), graven.Bytes(value), graven.PutOptions{})
+				tx.Put(fmt.Appendf(nil, "a/%d", key), vault.Bytes(value), vault.PutOptions{})
 			}
 		})
 	}
@@ -119,7 +120,7 @@ func TestWorkersStopAtTheSameDamage(t *testing.T) {
 			}
 		}
 	}
-	for refused, kind := range map[string]error{"nothing": graven.ErrDamaged, "evidence/": fs.ErrPermission} {
+	for refused, kind := range map[string]error{"nothing": base.ErrDamaged, "evidence/": fs.ErrPermission} {
 		var first string
 		for _, workers := range workerCounts {
 			sink := failingSink{memory{}, refused}

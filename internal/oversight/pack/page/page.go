@@ -30,8 +30,8 @@ var Modules = verifier.Files
 
 // The folders of the two sets of sources in the repository. Imports are relative to these.
 const (
-	pageFolder     = "audit/pack/page/"
-	verifierFolder = "console/verifier/"
+	pageFolder     = "internal/oversight/pack/page/"
+	verifierFolder = "internal/console/verifier/"
 )
 
 // policy allows the page's own script and style by their hashes, and 'self' for pages/*.js and their frame.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/s3/sigv4"
 	"graven/internal/util/syncx"
 )
@@ -31,7 +31,7 @@ type Plan struct {
 
 // Assembled is a staged value with the checksum that its plan asked for.
 type Assembled struct {
-	graven.Content
+	vault.Content
 	Sum []byte
 }
 

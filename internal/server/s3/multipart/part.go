@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"time"
 
-	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/server/s3/sigv4"
 	"graven/internal/util/spool"
 )
@@ -61,7 +61,7 @@ func (m *measured) Write(b []byte) (int, error) {
 
 // spooledPart is a part that ends with the process. Its key is only in memory.
 type spooledPart struct {
-	file *graven.Spool
+	file *vault.Spool
 	key  spool.Key
 }
 
@@ -74,7 +74,7 @@ func (p *spooledPart) discard() { p.file.Discard() }
 
 // Receive spools a part in a vault's folder, for an upload that ends with the process. Pass the result to [Uploads.Add].
 // [Uploads.Receive] is for uploads that survive a restart.
-func Receive(v *graven.Vault, number int, body Source) (p *Part, err error) {
+func Receive(v *vault.Vault, number int, body Source) (p *Part, err error) {
 	file := &spooledPart{key: spool.NewKey()}
 	p = &Part{Number: number, file: file}
 	if file.file, err = v.Spool(file.key.Reader(io.TeeReader(body, &p.written))); err != nil {

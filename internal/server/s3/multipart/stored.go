@@ -17,7 +17,8 @@ import (
 	"strconv"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/server/s3/object"
 	"graven/internal/server/s3/sigv4"
@@ -73,7 +74,7 @@ func encodeDescription(description any) []byte {
 var errDescription = errors.New("its description is damaged, or of a later version")
 
 // readDescription reads that of a file, and returns the number of bytes before it.
-func readDescription(d *graven.Draft, name string, description any) (size int64, err error) {
+func readDescription(d *vault.Draft, name string, description any) (size int64, err error) {
 	f, err := d.Open(name)
 	if err != nil {
 		return 0, err
@@ -104,7 +105,7 @@ func (u *Upload) save(ctx context.Context) error {
 }
 
 // readUpload reads an upload and its parts. A part that cannot be read is left out, so its client learns that it is missing.
-func readUpload(v *graven.Vault, id string, d *graven.Draft) (*Upload, error) {
+func readUpload(v *vault.Vault, id string, d *vault.Draft) (*Upload, error) {
 	var s storedUpload
 	if _, err := readDescription(d, uploadFile, &s); err != nil {
 		return nil, err
@@ -132,7 +133,7 @@ func readUpload(v *graven.Vault, id string, d *graven.Draft) (*Upload, error) {
 	return u, err
 }
 
-func (s *storedPart) part(d *graven.Draft, name string, size int64) *Part {
+func (s *storedPart) part(d *vault.Draft, name string, size int64) *Part {
 	return &Part{
 		Number: s.Number, Size: size, MD5: [md5.Size]byte(s.MD5), Checksum: sigv4.Checksum{Algorithm: s.Algorithm, Sum: s.Checksum},
 		Modified: s.Modified, serial: s.Serial, file: draftPart{d, name, size}, written: measured{size, s.CRC},
@@ -160,7 +161,7 @@ func (s *Uploads) Receive(ctx context.Context, u *Upload, number int, body Sourc
 	}
 	switch {
 	case closed:
-		return nil, graven.ErrClosed
+		return nil, base.ErrClosed
 	case ended:
 		if files, _ := u.draft.Files(); len(files) == 0 {
 			_ = u.draft.Discard() // this write has made its folder again
@@ -188,14 +189,14 @@ func (r *lazyReader) Read(p []byte) (int, error) {
 
 // draftPart is the file of a part in a draft.
 type draftPart struct {
-	draft *graven.Draft
+	draft *vault.Draft
 	name  string
 	size  int64
 }
 
 func (p draftPart) open() (io.ReadCloser, error) {
 	f, err := p.draft.Open(p.name)
-	if errors.Is(err, graven.ErrDamaged) {
+	if errors.Is(err, base.ErrDamaged) {
 		err = fs.ErrNotExist
 	}
 	if err != nil {
@@ -208,7 +209,7 @@ func (p draftPart) discard() { p.draft.Remove(p.name) }
 
 // Load makes the uploads known that a vault's folder has from before. It returns at once if it has done so already. An
 // upload that cannot be read stays on the disk for [Idle], in case its data key is only unavailable.
-func (s *Uploads) Load(v *graven.Vault) error {
+func (s *Uploads) Load(v *vault.Vault) error {
 	if loaded, _ := s.loaded.Load(v.ID()); loaded == v {
 		return nil
 	}
@@ -230,7 +231,7 @@ func (s *Uploads) Load(v *graven.Vault) error {
 		}
 		if u, err := readUpload(v, id, d); err == nil {
 			found = append(found, u)
-		} else if errors.Is(err, fs.ErrNotExist) || errors.Is(err, graven.ErrErased) || s.now().Sub(time.Unix(0, began)) >= Idle {
+		} else if errors.Is(err, fs.ErrNotExist) || errors.Is(err, retention.ErrErased) || s.now().Sub(time.Unix(0, began)) >= Idle {
 			_ = d.Discard() // the next startup tries again
 		}
 	}

@@ -3,7 +3,7 @@
 // # Model
 //
 // Parts arrive in any order and size, and may be replaced, whereas a vault stores a value once and for good. So each part
-// is first a durable file of a [graven.Draft], and an upload survives a restart. While the parts arrive, an assembly
+// is first a durable file of a [vault.Draft], and an upload survives a restart. While the parts arrive, an assembly
 // stages them as one value. If the client then names other parts, the completion stages those.
 //
 // # Invariants
@@ -25,7 +25,8 @@ import (
 	"sync"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/server/s3/object"
 	"graven/internal/server/s3/sigv4"
@@ -64,7 +65,7 @@ type Upload struct {
 	// AbortAt, unless it is zero, is when the upload ends. It then does not end for being idle.
 	AbortAt time.Time
 
-	draft  *graven.Draft // nil if the upload ends with the process
+	draft  *vault.Draft  // nil if the upload ends with the process
 	turn   chan struct{} // held while the upload is being completed or aborted
 	result *Result       // guarded by turn
 
@@ -98,7 +99,7 @@ type Uploads struct {
 	removing sync.RWMutex // held for reading while the parts of a completed upload are removed
 
 	loading sync.Mutex // held while the uploads of a vault are read
-	loaded  sync.Map   // record.VaultID → the *graven.Vault from which they were read
+	loaded  sync.Map   // record.VaultID → the *vault.Vault from which they were read
 
 	mu        sync.Mutex // guards the fields below; it is not held while files are written or removed
 	byID      map[string]*Upload
@@ -123,7 +124,7 @@ func (s *Uploads) count(u *Upload, uploads, parts int) error {
 	total := usage{s.total.uploads + uploads, s.total.parts + parts}
 	if uploads+parts > 0 && (total.uploads > maxUploads || total.parts > maxParts || own.uploads > maxUploads/4 || own.parts > maxParts/4) {
 		return fmt.Errorf("%w: too many multipart uploads are in progress, and you have %d with %d parts; complete or abort some",
-			graven.ErrBusy, s.owned[who].uploads, s.owned[who].parts)
+			base.ErrBusy, s.owned[who].uploads, s.owned[who].parts)
 	}
 	if s.total, s.owned[who] = total, own; own.uploads == 0 {
 		delete(s.owned, who)
@@ -136,12 +137,12 @@ func (s *Uploads) nextSerial() int64 {
 	return s.serial
 }
 
-// Begin registers an upload that ends with the process, and sets its ID and its start. The error is [graven.ErrBusy] if
+// Begin registers an upload that ends with the process, and sets its ID and its start. The error is [base.ErrBusy] if
 // there are too many.
 func (s *Uploads) Begin(u *Upload) error { return s.begin(u, nil) }
 
 // BeginIn is [Uploads.Begin] for an upload that survives a restart, in the folder of a vault.
-func (s *Uploads) BeginIn(ctx context.Context, v *graven.Vault, u *Upload) error {
+func (s *Uploads) BeginIn(ctx context.Context, v *vault.Vault, u *Upload) error {
 	if err := s.Load(v); err != nil {
 		return err
 	}
@@ -155,11 +156,11 @@ func (s *Uploads) BeginIn(ctx context.Context, v *graven.Vault, u *Upload) error
 	return err
 }
 
-func (s *Uploads) begin(u *Upload, v *graven.Vault) (err error) {
+func (s *Uploads) begin(u *Upload, v *vault.Vault) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return graven.ErrClosed
+		return base.ErrClosed
 	}
 	u.Started, u.parts = s.now(), map[int]*Part{}
 	if u.ID = fmt.Sprintf("%0*x%s%s", serialDigits, s.nextSerial(), rand.Text(), u.IDSuffix); v != nil {
@@ -360,7 +361,7 @@ func (s *Uploads) Abort(ctx context.Context, u *Upload) error {
 // remains is what an upload leaves when it ends.
 type remains struct {
 	assembly *assembly
-	draft    *graven.Draft
+	draft    *vault.Draft
 	parts    []*Part
 }
 

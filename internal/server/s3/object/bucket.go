@@ -9,19 +9,22 @@ import (
 	"time"
 	"unicode"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
+	"graven/internal/format/retain"
 )
 
 // Bucket is a vault at one position, as S3 shows it. It is for one goroutine.
 type Bucket struct {
-	vault *graven.Vault
-	view  *graven.View
+	vault *vault.Vault
+	view  *ledger.View
 	// encrypted says of records that other APIs wrote which of their values are encrypted.
 	encrypted map[uint64]encryptedKeys
-	pruned    func(graven.Entry) (bool, error) // nil until [Bucket.isPruned] needs it
+	pruned    func(ledger.Entry) (bool, error) // nil until [Bucket.isPruned] needs it
 }
 
 // encryptedKeys describes the puts of a record. Unless bindings give them several classes, there are no exceptions.
@@ -33,7 +36,7 @@ type encryptedKeys struct {
 func (k encryptedKeys) has(key []byte) bool { return k.some && !k.except[string(key)] }
 
 // Open returns the bucket at the vault's newest position.
-func Open(v *graven.Vault) *Bucket { return &Bucket{vault: v, view: v.View()} }
+func Open(v *vault.Vault) *Bucket { return &Bucket{vault: v, view: v.View()} }
 
 // At returns the bucket as it was right after a record.
 func (b *Bucket) At(seq uint64) (*Bucket, error) {
@@ -42,34 +45,34 @@ func (b *Bucket) At(seq uint64) (*Bucket, error) {
 }
 
 // Vault returns the bucket's vault.
-func (b *Bucket) Vault() *graven.Vault { return b.vault }
+func (b *Bucket) Vault() *vault.Vault { return b.vault }
 
 // Seq returns the bucket's position.
 func (b *Bucket) Seq() uint64 { return b.view.Seq() }
 
-func scopeOf(e graven.Entry) retention.Scope { return retention.VersionScope(e.Key, e.N) }
+func scopeOf(e ledger.Entry) retention.Scope { return retention.VersionScope(e.Key, e.N) }
 
 // hiddenKey is the key in [record.SpaceHidden] that hides a version.
-func hiddenKey(e graven.Entry) []byte { return []byte(scopeOf(e).Value) }
+func hiddenKey(e ledger.Entry) []byte { return []byte(scopeOf(e).Value) }
 
-func (b *Bucket) hidden(e graven.Entry) (bool, error) {
+func (b *Bucket) hidden(e ledger.Entry) (bool, error) {
 	_, err := b.view.In(record.SpaceHidden).Get(hiddenKey(e))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
 // history yields the versions of a key up to a record, from the newest to the oldest. It includes hidden ones.
-func (b *Bucket) history(key []byte, seq uint64) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (b *Bucket) history(key []byte, seq uint64) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		then, err := b.view.At(min(seq, b.Seq()))
 		if err != nil {
-			yield(graven.Entry{}, err)
+			yield(ledger.Entry{}, err)
 			return
 		}
 		for e, err := range then.History(key) {
-			if errors.Is(err, graven.ErrNotFound) || !yield(e, err) {
+			if errors.Is(err, base.ErrNotFound) || !yield(e, err) {
 				return
 			}
 		}
@@ -77,8 +80,8 @@ func (b *Bucket) history(key []byte, seq uint64) iter.Seq2[graven.Entry, error] 
 }
 
 // versions is history without the hidden versions.
-func (b *Bucket) versions(key []byte, seq uint64) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (b *Bucket) versions(key []byte, seq uint64) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		for e, err := range b.history(key, seq) {
 			var hidden bool
 			if err == nil {
@@ -91,31 +94,31 @@ func (b *Bucket) versions(key []byte, seq uint64) iter.Seq2[graven.Entry, error]
 	}
 }
 
-func first(entries iter.Seq2[graven.Entry, error]) (graven.Entry, error) {
+func first(entries iter.Seq2[ledger.Entry, error]) (ledger.Entry, error) {
 	for e, err := range entries {
 		return e, err
 	}
-	return graven.Entry{}, nil
+	return ledger.Entry{}, nil
 }
 
 // Current returns the current version of an object, which may be a delete marker. Its Seq is 0 if there is none.
-func (b *Bucket) Current(key []byte) (graven.Entry, error) { return first(b.versions(key, b.Seq())) }
+func (b *Bucket) Current(key []byte) (ledger.Entry, error) { return first(b.versions(key, b.Seq())) }
 
 // Version returns the version that a record wrote. Its Seq is 0 if there is none, or if it is hidden.
-func (b *Bucket) Version(key []byte, seq uint64) (graven.Entry, error) {
+func (b *Bucket) Version(key []byte, seq uint64) (ledger.Entry, error) {
 	e, err := first(b.history(key, seq))
 	if err != nil || e.Seq != seq {
-		return graven.Entry{}, err
+		return ledger.Entry{}, err
 	}
 	if hidden, err := b.hidden(e); err != nil || hidden {
-		return graven.Entry{}, err
+		return ledger.Entry{}, err
 	}
 	return e, nil
 }
 
 // Info describes a version. Of a delete marker it has only the entry and the time.
 type Info struct {
-	Entry    graven.Entry
+	Entry    ledger.Entry
 	Modified time.Time
 	Meta
 	// Encrypted is set if the value is stored encrypted.
@@ -123,7 +126,7 @@ type Info struct {
 }
 
 // Describe returns the time and the metadata of a version. Metadata that was erased is derived, as for a value of another API.
-func (b *Bucket) Describe(e graven.Entry) (*Info, error) {
+func (b *Bucket) Describe(e ledger.Entry) (*Info, error) {
 	then, err := b.view.At(e.Seq)
 	if err != nil {
 		return nil, err
@@ -133,14 +136,14 @@ func (b *Bucket) Describe(e graven.Entry) (*Info, error) {
 		return info, err
 	}
 	stored, err := then.In(record.SpaceObject).Get(e.Key)
-	if errors.Is(err, graven.ErrNotFound) || err == nil && (stored.Seq != e.Seq || stored.Type != record.TypeObjectMeta) {
+	if errors.Is(err, base.ErrNotFound) || err == nil && (stored.Seq != e.Seq || stored.Type != record.TypeObjectMeta) {
 		return info, b.derive(info)
 	}
 	var text []byte
 	if err == nil {
 		text, err = b.read(stored)
 	}
-	if errors.Is(err, graven.ErrErased) {
+	if errors.Is(err, retention.ErrErased) {
 		return info, b.derive(info)
 	}
 	if err == nil {
@@ -153,7 +156,7 @@ func (b *Bucket) Describe(e graven.Entry) (*Info, error) {
 	return info, nil
 }
 
-func (b *Bucket) read(e graven.Entry) ([]byte, error) {
+func (b *Bucket) read(e ledger.Entry) ([]byte, error) {
 	value, err := b.view.Value(e)
 	if err != nil {
 		return nil, err
@@ -180,7 +183,7 @@ func (b *Bucket) encrypts(seq uint64, key []byte) (bool, error) {
 	if keys, known := b.encrypted[seq]; known {
 		return keys.has(key), nil
 	}
-	if policy, _ := b.vault.Policy(); !slices.Contains(policy.Features, graven.FeatureRetention) {
+	if policy, _ := b.vault.Policy(); !slices.Contains(policy.Features, retain.Feature) {
 		return false, nil
 	}
 	ops, err := b.view.Ops(seq)
@@ -203,11 +206,11 @@ func (b *Bucket) encrypts(seq uint64, key []byte) (bool, error) {
 // Prunes reports whether the vault has ever had a rule of pruning.
 func (b *Bucket) Prunes() bool {
 	policy, _ := b.vault.Policy()
-	return slices.Contains(policy.Features, graven.FeaturePrune)
+	return slices.Contains(policy.Features, retain.PruneFeature)
 }
 
 // Writer returns the actor who wrote a version.
-func (b *Bucket) Writer(e graven.Entry) (string, error) {
+func (b *Bucket) Writer(e ledger.Entry) (string, error) {
 	line, err := b.view.Record(e.Seq)
 	if err != nil {
 		return "", err
@@ -217,5 +220,5 @@ func (b *Bucket) Writer(e graven.Entry) (string, error) {
 			return tx.Actor, nil
 		}
 	}
-	return "", fmt.Errorf("%w: record %d is not a transaction", graven.ErrDamaged, e.Seq)
+	return "", fmt.Errorf("%w: record %d is not a transaction", base.ErrDamaged, e.Seq)
 }

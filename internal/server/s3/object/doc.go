@@ -12,7 +12,7 @@
 //
 // Tags that are set later are in [record.SpaceTags], under the same names.
 //
-// Object Lock uses the vault's own locks and holds; see [graven.Tx.Lock].
+// Object Lock uses the vault's own locks and holds; see [retentionadmin.Lock].
 //
 // # Invariants
 //

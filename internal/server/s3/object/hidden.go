@@ -5,7 +5,7 @@ import (
 	"iter"
 	"unicode/utf8"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
@@ -17,7 +17,7 @@ const maxSteps = 32
 type hiddenCursor struct {
 	bucket *Bucket
 	prefix []byte
-	next   func() (graven.Entry, error, bool) // nil before the first seek
+	next   func() (ledger.Entry, error, bool) // nil before the first seek
 	stop   func()
 	name   []byte // the first that is not passed; nil at the end
 }
@@ -39,7 +39,7 @@ func (c *hiddenCursor) reach(key []byte) error {
 	for steps := 0; c.next == nil || c.name != nil && bytes.Compare(c.name, key) < 0; steps++ {
 		if c.next == nil || steps == maxSteps {
 			c.close()
-			c.next, c.stop = iter.Pull2(c.bucket.view.In(record.SpaceHidden).List(graven.Query{Prefix: c.prefix, From: key}))
+			c.next, c.stop = iter.Pull2(c.bucket.view.In(record.SpaceHidden).List(ledger.Query{Prefix: c.prefix, From: key}))
 		}
 		if err := c.step(); err != nil {
 			return err
@@ -49,7 +49,7 @@ func (c *hiddenCursor) reach(key []byte) error {
 }
 
 // hides reports whether a version is hidden. The keys of the calls must ascend.
-func (c *hiddenCursor) hides(e graven.Entry) (bool, error) {
+func (c *hiddenCursor) hides(e ledger.Entry) (bool, error) {
 	if len(e.Key) > maxNamedKey || !utf8.Valid(e.Key) {
 		return c.bucket.hidden(e)
 	}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"iter"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
@@ -35,7 +35,7 @@ func (q *Query) CommonPrefix(key []byte) string {
 // Item is a version or a common prefix.
 type Item struct {
 	Name   string       // the key or the prefix
-	Entry  graven.Entry // zero for a prefix
+	Entry  ledger.Entry // zero for a prefix
 	Latest bool         // it is the current version
 }
 
@@ -60,7 +60,7 @@ func (b *Bucket) List(q Query) (page []Item, more bool, err error) {
 // items yields the whole listing. After a common prefix it seeks, so the keys under the prefix cost nothing.
 func (b *Bucket) items(q *Query) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
-		hidden, err := first(b.view.In(record.SpaceHidden).List(graven.Query{Limit: 1}))
+		hidden, err := first(b.view.In(record.SpaceHidden).List(ledger.Query{Limit: 1}))
 		if err != nil {
 			yield(Item{}, err)
 			return
@@ -69,7 +69,7 @@ func (b *Bucket) items(q *Query) iter.Seq2[Item, error] {
 		cursor := &hiddenCursor{bucket: b, prefix: []byte(q.Prefix)}
 		defer cursor.close()
 		for from := []byte(q.After); from != nil; {
-			keys := b.view.List(graven.Query{Prefix: []byte(q.Prefix), From: from, Deleted: q.Versions || hides})
+			keys := b.view.List(ledger.Query{Prefix: []byte(q.Prefix), From: from, Deleted: q.Versions || hides})
 			from = nil
 			for e, err := range keys {
 				var hidden bool
@@ -103,7 +103,7 @@ func (b *Bucket) items(q *Query) iter.Seq2[Item, error] {
 }
 
 // yieldKey yields what a listing shows of the key whose current version is given.
-func (b *Bucket) yieldKey(q *Query, current graven.Entry, yield func(Item, error) bool) bool {
+func (b *Bucket) yieldKey(q *Query, current ledger.Entry, yield func(Item, error) bool) bool {
 	name, newest := string(current.Key), current.Seq
 	switch {
 	case name == q.After && q.AfterVersion == 0:

@@ -8,10 +8,13 @@ import (
 	"slices"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // bypassReason is recorded with each override.
@@ -56,7 +59,7 @@ type Protection struct {
 	HasSubject bool
 
 	bucket *Bucket
-	entry  graven.Entry
+	entry  ledger.Entry
 	rules  []retention.Rule
 	now    time.Time
 
@@ -64,8 +67,8 @@ type Protection struct {
 }
 
 // Protection returns what keeps a live version.
-func (b *Bucket) Protection(e graven.Entry) (*Protection, error) {
-	v, now, err := b.vault.Retention().Explain(b.view, e)
+func (b *Bucket) Protection(e ledger.Entry) (*Protection, error) {
+	v, now, err := retentionadmin.New(b.vault).Explain(b.view, e)
 	p := &Protection{Erased: v.Erased, Lost: v.Lost, HasSubject: v.Pseudonym != "", bucket: b, entry: e, rules: v.Rules, now: now}
 	if v.DataKey != "" {
 		p.encryptedIn = v.Class
@@ -119,14 +122,14 @@ func (p *Protection) allowsDeletion(bypass bool) (unlock bool, err error) {
 }
 
 // depend makes a transaction fail if the version is hidden, or its rules change, first.
-func (p *Protection) depend(tx *graven.Tx) {
+func (p *Protection) depend(tx *vault.Tx) {
 	p.bucket.requireVisible(tx, p.entry)
-	tx.RequireRules(p.bucket.Seq(), scopeOf(p.entry))
+	retentionadmin.RequireRules(tx, p.bucket.Seq(), scopeOf(p.entry))
 }
 
 // SetLock adds a new lock to a transaction, or the removal of the lock if next is zero. As in S3, changing the mode of a
 // lock in governance mode requires bypass. It adds nothing if nothing changes.
-func (p *Protection) SetLock(tx *graven.Tx, next retention.Lock, bypass bool) error {
+func (p *Protection) SetLock(tx *vault.Tx, next retention.Lock, bypass bool) error {
 	own := p.own()
 	extends := own.Mode != "" && !next.Until.Before(own.Until) // the vault's own rules go on beside the lock
 	var override bool
@@ -148,22 +151,22 @@ func (p *Protection) SetLock(tx *graven.Tx, next retention.Lock, bypass bool) er
 	}
 	p.depend(tx)
 	if override {
-		if err := tx.Override(bypassReason); err != nil {
+		if err := retentionadmin.Override(tx, bypassReason); err != nil {
 			return err
 		}
 	}
-	return tx.Lock(scopeOf(p.entry), next)
+	return retentionadmin.Lock(tx, scopeOf(p.entry), next)
 }
 
 // SetHold adds the placing or the release of the version's own hold to a transaction, unless nothing changes. Holds of
 // other matters and scopes stay.
-func (p *Protection) SetHold(tx *graven.Tx, on bool) error {
+func (p *Protection) SetHold(tx *vault.Tx, on bool) error {
 	version := scopeOf(p.entry)
 	if on == slices.ContainsFunc(p.rules, func(r retention.Rule) bool { return r.Matter == retention.ObjectLockMatter && r.Scope == version }) {
 		return nil
 	}
 	p.depend(tx)
-	return tx.Hold(version, on)
+	return retentionadmin.Hold(tx, version, on)
 }
 
 // Default is the lock of new objects whose request names none. Without a mode there is none. At most one of Days and
@@ -181,7 +184,7 @@ func (d Default) Lock(now time.Time) retention.Lock { return retain.Default(d).L
 // Default returns the bucket's default retention.
 func (b *Bucket) Default() (d Default, err error) {
 	e, err := b.view.In(record.SpaceSystem).Get([]byte(retain.DefaultKey))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return d, nil
 	}
 	var text []byte
@@ -190,13 +193,13 @@ func (b *Bucket) Default() (d Default, err error) {
 	}
 	stored, known := retain.ParseDefault(text)
 	if err == nil && !known {
-		err = fmt.Errorf("%w: the default retention in record %d is not of version 1; upgrade Graven", graven.ErrUnsupported, e.Seq)
+		err = fmt.Errorf("%w: the default retention in record %d is not of version 1; upgrade Graven", base.ErrUnsupported, e.Seq)
 	}
 	return Default(stored), err
 }
 
 // SetDefault adds a new default retention to a transaction.
-func SetDefault(tx *graven.Tx, d Default) {
+func SetDefault(tx *vault.Tx, d Default) {
 	d.V = 1
 	text, _ := json.Marshal(d) // it has only strings and numbers
 	Setting(retain.DefaultKey).put(tx, text)

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
 )
 
 // Meta is what S3 knows about a value. It is stored as JSON, and is encrypted if the value is.
@@ -84,11 +84,11 @@ func (m Meta) Encode() []byte {
 	return text
 }
 
-// ParseMeta reads what [Meta.Encode] writes. A later version is [graven.ErrUnsupported].
+// ParseMeta reads what [Meta.Encode] writes. A later version is [base.ErrUnsupported].
 func ParseMeta(text []byte) (m Meta, err error) {
 	err = json.Unmarshal(text, &m)
 	if m.V > 1 {
-		return Meta{}, fmt.Errorf("%w: the object's metadata has version %d; upgrade Graven", graven.ErrUnsupported, m.V)
+		return Meta{}, fmt.Errorf("%w: the object's metadata has version %d; upgrade Graven", base.ErrUnsupported, m.V)
 	}
 	left := m.Size
 	valid := err == nil && m.V == 1 && m.Size >= 0 && m.ETag != ""
@@ -97,7 +97,7 @@ func ParseMeta(text []byte) (m Meta, err error) {
 		left -= run.Size * int64(run.Count)
 	}
 	if !valid || len(m.Parts) > 0 && left != 0 {
-		return Meta{}, fmt.Errorf("%w: the object's metadata is not valid", graven.ErrDamaged)
+		return Meta{}, fmt.Errorf("%w: the object's metadata is not valid", base.ErrDamaged)
 	}
 	return m, nil
 }

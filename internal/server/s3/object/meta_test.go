@@ -6,7 +6,9 @@ import (
 	"os"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -41,16 +43,16 @@ func TestVectors(t *testing.T) {
 			t.Errorf("%s is written again as %s, %v", text, m.Encode(), err)
 		}
 	}
-	if _, err := ParseMeta([]byte(v.Unknown)); !errors.Is(err, graven.ErrUnsupported) {
+	if _, err := ParseMeta([]byte(v.Unknown)); !errors.Is(err, base.ErrUnsupported) {
 		t.Errorf("a later version: %v", err)
 	}
 	for _, text := range v.Invalid {
-		if _, err := ParseMeta([]byte(text)); !errors.Is(err, graven.ErrDamaged) {
+		if _, err := ParseMeta([]byte(text)); !errors.Is(err, base.ErrDamaged) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
 	for _, n := range v.Names {
-		e := graven.Entry{Key: n.Key, N: n.N}
+		e := ledger.Entry{Key: n.Key, N: n.N}
 		key, named := scopeOf(e).VersionKey()
 		if string(hiddenKey(e)) != n.Name || scopeOf(e).Check() != nil || named && key != string(n.Key) {
 			t.Errorf("version %d of %.20q is named %.80q, expected %.80q", n.N, n.Key, hiddenKey(e), n.Name)
@@ -59,20 +61,20 @@ func TestVectors(t *testing.T) {
 }
 
 func TestDefaultVectors(t *testing.T) {
-	v, f := readVectors(t), retentiontest.New(t, graven.Options{})
-	tx := &graven.Tx{}
+	v, f := readVectors(t), retentiontest.New(t, base.Options{})
+	tx := &vault.Tx{}
 	SetDefault(tx, Default{Mode: retention.Compliance, Days: 30})
 	_, err := f.Vault.Commit(t.Context(), tx)
 	f.Must(err)
 	if text, err := retentiontest.Get(f.Vault.View().In(record.SpaceSystem), "s3/default-retention"); string(text) != v.Default {
 		t.Errorf("the default retention is stored as %s, %v", text, err)
 	}
-	tx = &graven.Tx{}
+	tx = &vault.Tx{}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(retain.DefaultKey), graven.Bytes([]byte(v.DefaultUnknown)), graven.PutOptions{})
+	tx.Put([]byte(retain.DefaultKey), vault.Bytes([]byte(v.DefaultUnknown)), vault.PutOptions{})
 	_, err = f.Vault.Commit(t.Context(), tx)
 	f.Must(err)
-	if _, err := Open(f.Vault).Default(); !errors.Is(err, graven.ErrUnsupported) {
+	if _, err := Open(f.Vault).Default(); !errors.Is(err, base.ErrUnsupported) {
 		t.Errorf("a later version: %v", err)
 	}
 }

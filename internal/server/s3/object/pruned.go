@@ -7,8 +7,9 @@ package object
 import (
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // maxUncovered bounds the pruned versions that one deletion hides. Any further one becomes current, and can be deleted in turn.
@@ -16,9 +17,9 @@ const maxUncovered = 10_000
 
 // isPruned reports whether pruning has removed the bytes of a version. If damage prevents an answer, the version stays
 // listed, and a read of it reports the damage.
-func (b *Bucket) isPruned(e graven.Entry) bool {
+func (b *Bucket) isPruned(e ledger.Entry) bool {
 	if b.pruned == nil {
-		b.pruned = b.vault.Retention().Pruned(b.view)
+		b.pruned = retentionadmin.New(b.vault).Explainer(b.view).Pruned
 	}
 	pruned, err := b.pruned(e)
 	return err == nil && pruned

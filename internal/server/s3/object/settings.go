@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 )
 
@@ -28,7 +29,7 @@ type storedSetting[T any] struct {
 // Rules returns the rules of a setting, or nil if it has none.
 func Rules[T any](b *Bucket, s Setting) ([]T, error) {
 	e, err := b.view.In(record.SpaceSystem).Get([]byte(s))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return nil, nil
 	}
 	var text []byte
@@ -37,13 +38,13 @@ func Rules[T any](b *Bucket, s Setting) ([]T, error) {
 	}
 	var stored storedSetting[T]
 	if err == nil && (json.Unmarshal(text, &stored) != nil || stored.V != 1) {
-		err = fmt.Errorf("%w: the setting %s in record %d is not of version 1; upgrade Graven", graven.ErrUnsupported, s, e.Seq)
+		err = fmt.Errorf("%w: the setting %s in record %d is not of version 1; upgrade Graven", base.ErrUnsupported, s, e.Seq)
 	}
 	return stored.Rules, err
 }
 
 // SetRules adds new rules of a setting to a transaction. If there are none, it removes the setting, unless that is absent.
-func SetRules[T any](b *Bucket, tx *graven.Tx, s Setting, rules []T) error {
+func SetRules[T any](b *Bucket, tx *vault.Tx, s Setting, rules []T) error {
 	if len(rules) == 0 {
 		return b.unset(tx, s)
 	}
@@ -52,25 +53,25 @@ func SetRules[T any](b *Bucket, tx *graven.Tx, s Setting, rules []T) error {
 	return err
 }
 
-func (s Setting) put(tx *graven.Tx, text []byte) {
+func (s Setting) put(tx *vault.Tx, text []byte) {
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(s), graven.Bytes(text), graven.PutOptions{Type: "application/json"})
+	tx.Put([]byte(s), vault.Bytes(text), vault.PutOptions{Type: "application/json"})
 	tx.In(record.SpaceUser)
 }
 
 func (b *Bucket) has(s Setting) (bool, error) {
 	_, err := b.view.In(record.SpaceSystem).Get([]byte(s))
-	if errors.Is(err, graven.ErrNotFound) {
+	if errors.Is(err, base.ErrNotFound) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-func (b *Bucket) unset(tx *graven.Tx, s Setting) error {
+func (b *Bucket) unset(tx *vault.Tx, s Setting) error {
 	has, err := b.has(s)
 	if has {
 		tx.In(record.SpaceSystem)
-		tx.Delete([]byte(s), graven.DeleteOptions{AllowAbsent: true})
+		tx.Delete([]byte(s), vault.DeleteOptions{AllowAbsent: true})
 		tx.In(record.SpaceUser)
 	}
 	return err
@@ -92,7 +93,7 @@ func (b *Bucket) Deleted() (bool, error) {
 }
 
 // SetDeleted adds the deletion of an empty bucket to a transaction, or its creation after that. The vault stays as it is.
-func (b *Bucket) SetDeleted(tx *graven.Tx, deleted bool) error {
+func (b *Bucket) SetDeleted(tx *vault.Tx, deleted bool) error {
 	if !deleted {
 		return b.unset(tx, deletedSetting)
 	}

@@ -9,7 +9,8 @@ package object
 import (
 	"context"
 
-	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 )
@@ -17,7 +18,7 @@ import (
 // StandIn is the next version that a key needs.
 type StandIn struct {
 	bucket          *Bucket
-	newest, current graven.Entry
+	newest, current ledger.Entry
 	// Repeats is set if S3 shows an object whose value can be read.
 	Repeats bool
 }
@@ -54,25 +55,25 @@ func (b *Bucket) StandIn(key []byte) (*StandIn, error) {
 }
 
 // Put adds the current object's value to an empty transaction. Discard the result after the commit.
-func (s *StandIn) Put(ctx context.Context, tx *graven.Tx) (value graven.Content, err error) {
+func (s *StandIn) Put(ctx context.Context, tx *vault.Tx) (value vault.Content, err error) {
 	if value, tx.Class, err = s.bucket.vault.StageAgain(ctx, s.current); err == nil {
-		tx.Put(s.newest.Key, value, graven.PutOptions{Type: s.current.Type, If: s.hide(tx)})
+		tx.Put(s.newest.Key, value, vault.PutOptions{Type: s.current.Type, If: s.hide(tx)})
 	}
 	return value, err
 }
 
 // Delete makes the key absent, unless it is.
-func (s *StandIn) Delete(tx *graven.Tx) {
+func (s *StandIn) Delete(tx *vault.Tx) {
 	if s.newest.Live {
-		tx.Delete(s.newest.Key, graven.DeleteOptions{If: s.hide(tx)})
+		tx.Delete(s.newest.Key, vault.DeleteOptions{If: s.hide(tx)})
 	}
 }
 
 // hide hides the key's next version, and returns the condition under which that is the stand-in.
-func (s *StandIn) hide(tx *graven.Tx) *record.Cond {
+func (s *StandIn) hide(tx *vault.Tx) *record.Cond {
 	s.bucket.requireVisible(tx, s.current)
 	tx.In(record.SpaceHidden)
-	tx.Put([]byte(retention.VersionScope(s.newest.Key, s.newest.N+1).Value), graven.Bytes(nil), graven.PutOptions{})
+	tx.Put([]byte(retention.VersionScope(s.newest.Key, s.newest.N+1).Value), vault.Bytes(nil), vault.PutOptions{})
 	tx.In(record.SpaceUser)
 	return &record.Cond{Kind: record.AtSeq, Seq: s.newest.Seq}
 }

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/retentionadmin"
 )
 
 // maxType is the longest media type that an op can have, in bytes.
@@ -19,7 +22,7 @@ type Precondition func(current *Info) error
 // Put is a new version of an object.
 type Put struct {
 	Key     []byte
-	Content graven.Content
+	Content vault.Content
 	Meta    Meta
 	Lock    retention.Lock
 	Hold    bool
@@ -30,12 +33,12 @@ type Put struct {
 }
 
 // Put adds a new version to a transaction. Without a precondition, a lock and a hold it reads nothing, and cannot conflict.
-func (b *Bucket) Put(tx *graven.Tx, p *Put) (err error) {
-	var o graven.PutOptions
+func (b *Bucket) Put(tx *vault.Tx, p *Put) (err error) {
+	var o vault.PutOptions
 	if mediaType := p.Meta.Headers["content-type"]; len(mediaType) <= maxType {
 		o.Type = mediaType
 	}
-	var newest graven.Entry
+	var newest ledger.Entry
 	if p.If != nil || p.Lock.Mode != "" || p.Hold { // a lock names the version by its number
 		if newest, err = b.check(tx, p.Key, p.If); err != nil {
 			return err
@@ -45,19 +48,19 @@ func (b *Bucket) Put(tx *graven.Tx, p *Put) (err error) {
 	tx.DataSubject, tx.Reason = cmp.Or(p.DataSubject, tx.DataSubject), cmp.Or(p.Reason, tx.Reason)
 	tx.Put(p.Key, p.Content, o)
 	tx.In(record.SpaceObject)
-	tx.Put(p.Key, graven.Bytes(p.Meta.Encode()), graven.PutOptions{Type: record.TypeObjectMeta})
+	tx.Put(p.Key, vault.Bytes(p.Meta.Encode()), vault.PutOptions{Type: record.TypeObjectMeta})
 	tx.In(record.SpaceUser)
 	if p.Lock.Mode != "" {
-		err = tx.Lock(retention.VersionScope(p.Key, newest.N+1), p.Lock)
+		err = retentionadmin.Lock(tx, retention.VersionScope(p.Key, newest.N+1), p.Lock)
 	}
 	if p.Hold && err == nil {
-		err = tx.Hold(retention.VersionScope(p.Key, newest.N+1), true)
+		err = retentionadmin.Hold(tx, retention.VersionScope(p.Key, newest.N+1), true)
 	}
 	return err
 }
 
 // Test evaluates a precondition, and returns the current version.
-func (b *Bucket) Test(key []byte, cond Precondition) (graven.Entry, error) {
+func (b *Bucket) Test(key []byte, cond Precondition) (ledger.Entry, error) {
 	current, err := b.Current(key)
 	if err != nil {
 		return current, err
@@ -65,7 +68,7 @@ func (b *Bucket) Test(key []byte, cond Precondition) (graven.Entry, error) {
 	return current, b.judge(current, cond)
 }
 
-func (b *Bucket) judge(e graven.Entry, cond Precondition) error {
+func (b *Bucket) judge(e ledger.Entry, cond Precondition) error {
 	if !e.Live {
 		return cond(nil)
 	}
@@ -81,7 +84,7 @@ func (b *Bucket) judge(e graven.Entry, cond Precondition) error {
 
 // check evaluates a precondition, if there is one, and returns the key's newest version, which may be hidden. The result
 // holds as long as that version is the newest.
-func (b *Bucket) check(tx *graven.Tx, key []byte, cond Precondition) (newest graven.Entry, err error) {
+func (b *Bucket) check(tx *vault.Tx, key []byte, cond Precondition) (newest ledger.Entry, err error) {
 	if cond != nil {
 		current, err := b.Test(key, cond)
 		if err != nil {
@@ -93,7 +96,7 @@ func (b *Bucket) check(tx *graven.Tx, key []byte, cond Precondition) (newest gra
 }
 
 // requireVisible makes a transaction fail if a version is hidden first. A range may include a key that the transaction writes.
-func (b *Bucket) requireVisible(tx *graven.Tx, e graven.Entry) {
+func (b *Bucket) requireVisible(tx *vault.Tx, e ledger.Entry) {
 	if e.Seq != 0 {
 		tx.In(record.SpaceHidden)
 		tx.RequireUnchanged(hiddenKey(e), append(hiddenKey(e), 0), b.Seq())
@@ -104,7 +107,7 @@ func (b *Bucket) requireVisible(tx *graven.Tx, e graven.Entry) {
 // Deletion collects deletes for one transaction. One that is refused leaves the others unaffected.
 type Deletion struct {
 	bucket   *Bucket
-	tx       *graven.Tx
+	tx       *vault.Tx
 	policy   record.Policy
 	marked   map[string]bool
 	hidden   []retention.Scope
@@ -113,14 +116,14 @@ type Deletion struct {
 }
 
 // Deletion begins the deletes of a transaction.
-func (b *Bucket) Deletion(tx *graven.Tx) *Deletion {
+func (b *Bucket) Deletion(tx *vault.Tx) *Deletion {
 	policy, _ := b.vault.Policy()
 	return &Deletion{bucket: b, tx: tx, policy: policy, marked: map[string]bool{}}
 }
 
 func (d *Deletion) allows(key []byte) error {
 	if prefix, once := d.policy.WritesOnce(append([]byte{record.SpaceUser}, key...)); once {
-		return errreason.WriteOnce.Errorf("%w: the vault policy makes keys with the prefix %q write-once", graven.ErrDenied, prefix)
+		return errreason.WriteOnce.Errorf("%w: the vault policy makes keys with the prefix %q write-once", base.ErrDenied, prefix)
 	}
 	return nil
 }
@@ -130,7 +133,7 @@ func (d *Deletion) Mark(key []byte, cond Precondition) error {
 	if err := d.allows(key); err != nil {
 		return err
 	}
-	o := graven.DeleteOptions{AllowAbsent: true}
+	o := vault.DeleteOptions{AllowAbsent: true}
 	if cond != nil {
 		newest, err := d.bucket.check(d.tx, key, cond)
 		if err != nil {
@@ -148,9 +151,9 @@ func (d *Deletion) Mark(key []byte, cond Precondition) error {
 // Hide deletes the version that a record wrote, and returns it. A version that does not exist is no error, and its Seq
 // is 0. cond may be nil. If the version must be kept, the error is a [*LockedError]. With bypass, a lock in governance
 // mode is removed instead.
-func (d *Deletion) Hide(key []byte, seq uint64, cond Precondition, bypass bool) (graven.Entry, error) {
+func (d *Deletion) Hide(key []byte, seq uint64, cond Precondition, bypass bool) (ledger.Entry, error) {
 	if err := d.allows(key); err != nil {
-		return graven.Entry{}, err
+		return ledger.Entry{}, err
 	}
 	e, err := d.bucket.Version(key, seq)
 	if err != nil || e.Seq == 0 || slices.Contains(d.hidden, scopeOf(e)) {
@@ -186,19 +189,19 @@ func (d *Deletion) Finish() error {
 	if err := d.hideUncovered(); err != nil {
 		return err
 	}
-	d.tx.RequireRules(d.bucket.Seq(), d.hidden...)
+	retentionadmin.RequireRules(d.tx, d.bucket.Seq(), d.hidden...)
 	d.tx.In(record.SpaceHidden)
 	for _, version := range d.hidden {
-		d.tx.Put([]byte(version.Value), graven.Bytes(nil), graven.PutOptions{})
+		d.tx.Put([]byte(version.Value), vault.Bytes(nil), vault.PutOptions{})
 	}
 	d.tx.In(record.SpaceUser)
 	for _, version := range d.unlocked {
-		if err := d.tx.Lock(version, retention.Lock{}); err != nil {
+		if err := retentionadmin.Lock(d.tx, version, retention.Lock{}); err != nil {
 			return err
 		}
 	}
 	if len(d.unlocked) > 0 {
-		return d.tx.Override(bypassReason)
+		return retentionadmin.Override(d.tx, bypassReason)
 	}
 	return nil
 }

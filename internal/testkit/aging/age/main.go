@@ -18,6 +18,7 @@ import (
 	"os"
 	"time"
 
+	"graven/internal/engine/prove"
 	"graven/internal/local"
 	"graven/internal/oversight/pack"
 	"graven/internal/oversight/pack/export"
@@ -92,7 +93,7 @@ func (l life) years(ctx context.Context, s *aging.Store) error {
 }
 
 func saveEvidence(ctx context.Context, s *aging.Store) error {
-	proof, err := s.Main.View().ProveKey([]byte("docs/client-0/0"))
+	proof, err := prove.Key(s.Main.View(), []byte("docs/client-0/0"))
 	if err != nil {
 		return err
 	}

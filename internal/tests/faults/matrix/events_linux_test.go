@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/storage/keeper"
 	"graven/internal/testkit/proctest"
@@ -283,7 +283,7 @@ func shipToStore(c *cell, _ login, stream string, events ...event) error {
 // awaitExpiry waits for the end of all batches' periods. It returns the last stored bytes of each, by its key and person.
 func (r *trial) awaitExpiry(batches int) map[string][]byte {
 	w, tails := r.onDisk(), map[string][]byte{}
-	for e, err := range w.List(graven.Query{Prefix: []byte("events/")}) {
+	for e, err := range w.List(ledger.Query{Prefix: []byte("events/")}) {
 		must(r.t, err)
 		ops, err := w.Ops(e.Seq)
 		must(r.t, err)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 )
@@ -121,7 +121,7 @@ func promiseLocked(r *trial) {
 
 // restore makes a store from the archive, and from a backup of the keyring that it brings up to date. code is the exit code
 // of restoring the keys.
-func (r *trial) restore(name string, code int) *graven.View {
+func (r *trial) restore(name string, code int) *ledger.View {
 	store := r.path(r.file(name))
 	r.local(r.t, "--store", store, "--vault", r.vault, "restore", "--ledger-only", r.archiveURL(), "--vkey", r.vkey)
 	if r.encrypted {
@@ -137,7 +137,7 @@ func promiseRestored(r *trial) {
 }
 
 // heldScope selects as little beyond the sample's value as a hold can.
-func (s *sample) heldScope(w *graven.View) retention.Scope {
+func (s *sample) heldScope(w *ledger.View) retention.Scope {
 	switch s.way.kind {
 	case retain.Row:
 		return s.binding().Scope
@@ -270,7 +270,7 @@ func promiseErased(r *trial) {
 		s.served(false)
 		s.erasedIn(live)
 		for _, p := range s.parts {
-			if _, err := contents(restored.ValueOf(&p.op)); !errors.Is(err, graven.ErrErased) && !errors.Is(err, graven.ErrNoKey) {
+			if _, err := contents(restored.ValueOf(&p.op)); !errors.Is(err, retention.ErrErased) && !errors.Is(err, retention.ErrNoKey) {
 				s.t.Errorf("reading %v from the archive: %v", p, err)
 			}
 		}

@@ -9,8 +9,9 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"graven"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -151,8 +152,8 @@ func (s *sample) submit() {
 }
 
 // open reads the vault in a store's files.
-func (r *trial) open(dir string) *graven.View {
-	store, err := local.Open(r.t.Context(), dir, graven.Options{ReadOnly: true})
+func (r *trial) open(dir string) *ledger.View {
+	store, err := local.Open(r.t.Context(), dir, base.Options{ReadOnly: true})
 	must(r.t, err)
 	r.t.Cleanup(func() { _ = store.Close() }) // it was only read
 	v, err := store.Vault(r.t.Context(), r.vault)
@@ -161,7 +162,7 @@ func (r *trial) open(dir string) *graven.View {
 }
 
 // onDisk waits until the entry node has published all records, and reads its files.
-func (r *trial) onDisk() *graven.View {
+func (r *trial) onDisk() *ledger.View {
 	must(r.t, r.officer.Update(r.t.Context()))
 	head, _ := r.officer.Checkpoint()
 	eventually(r.t, func() error {

@@ -16,8 +16,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"graven"
+	"graven/internal/copy/delta"
 	"graven/internal/copy/transport"
+	"graven/internal/engine/base"
+	"graven/internal/engine/vault"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/proctest"
@@ -69,9 +71,9 @@ func (e edge) line() string {
 }
 
 func (s *site) newEdge(t *testing.T, name string) edge {
-	store, err := local.OpenForSync(t.Context(), s.path(name), graven.Options{})
+	store, err := local.OpenForSync(t.Context(), s.path(name), base.Options{})
 	must(t, err)
-	v, err := store.CreateVault(t.Context(), graven.CreateOptions{})
+	v, err := store.CreateVault(t.Context(), base.CreateOptions{})
 	must(t, err)
 	e := edge{name, rand.Text(), v.VKeys()[0]}
 	must(t, store.Close())
@@ -119,7 +121,7 @@ func (s *site) pushAll(t *testing.T, edges []edge) {
 	values := map[string]string{"small": rand.Text(), "large": randomText(largeBytes)}
 	push := func(e edge) (err error) {
 		// A snapshot by time could follow the sync, and the device's log would be longer than the report says.
-		store, err := local.OpenForSync(t.Context(), s.path(e.name), graven.Options{SnapshotEvery: -1})
+		store, err := local.OpenForSync(t.Context(), s.path(e.name), base.Options{SnapshotEvery: -1})
 		if err != nil {
 			return err
 		}
@@ -128,19 +130,19 @@ func (s *site) pushAll(t *testing.T, edges []edge) {
 		if err != nil {
 			return err
 		}
-		tx := &graven.Tx{Actor: e.name}
+		tx := &vault.Tx{Actor: e.name}
 		for key, value := range values {
 			content, err := v.Stage(t.Context(), strings.NewReader(e.name+value))
 			if err != nil {
 				return err
 			}
-			tx.Put([]byte(key), content, graven.PutOptions{})
+			tx.Put([]byte(key), content, vault.PutOptions{})
 		}
 		if _, err := v.Commit(t.Context(), tx); err != nil {
 			return err
 		}
 		to := &transport.Remote{URL: s.nodes[0].url, Vault: e.name, Token: e.token, Transport: lines}
-		report, err := transport.Sync(t.Context(), v, to, transport.Options{Patience: longEnough})
+		report, err := transport.Sync(t.Context(), delta.SourceOf(v), to, transport.Options{Patience: longEnough})
 		if err == nil && (report.Breaks < largeBytes/lineBytes || report.Size != v.View().Size()) {
 			err = fmt.Errorf("the report is %+v, expected breaks and size %d", report, v.View().Size())
 		}

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -198,7 +198,7 @@ func reveals(text []byte, secret string) bool {
 	return bytes.Contains(text, b) || bytes.Contains(text, base64.StdEncoding.AppendEncode(nil, b[:len(b)/3*3])) || bytes.Contains(text, hex.AppendEncode(nil, b))
 }
 
-func contents(v *graven.Value, err error) ([]byte, error) {
+func contents(v *ledger.Value, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func contents(v *graven.Value, err error) ([]byte, error) {
 }
 
 // intactIn checks that a copy of the vault has all parts.
-func (s *sample) intactIn(w *graven.View) {
+func (s *sample) intactIn(w *ledger.View) {
 	s.t.Helper()
 	for _, p := range s.parts {
 		if got, err := contents(w.ValueOf(&p.op)); err != nil || !bytes.Equal(got, p.plain) {
@@ -215,10 +215,10 @@ func (s *sample) intactIn(w *graven.View) {
 	}
 }
 
-func (s *sample) erasedIn(w *graven.View) {
+func (s *sample) erasedIn(w *ledger.View) {
 	s.t.Helper()
 	for _, p := range s.parts {
-		if _, err := contents(w.ValueOf(&p.op)); !errors.Is(err, graven.ErrErased) {
+		if _, err := contents(w.ValueOf(&p.op)); !errors.Is(err, retention.ErrErased) {
 			s.t.Errorf("%v is not erased: %v", p, err)
 		}
 	}

@@ -673,7 +673,7 @@ var LedgerService_ServiceDesc = grpc.ServiceDesc{
 			ServerStreams: true,
 		},
 	},
-	Metadata: "server/ledgerpb/ledger.proto",
+	Metadata: "internal/wire/ledgerpb/ledger.proto",
 }
 
 const (
@@ -981,7 +981,7 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
-	Metadata: "server/ledgerpb/ledger.proto",
+	Metadata: "internal/wire/ledgerpb/ledger.proto",
 }
 
 const (
@@ -1495,5 +1495,5 @@ var RetentionService_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
-	Metadata: "server/ledgerpb/ledger.proto",
+	Metadata: "internal/wire/ledgerpb/ledger.proto",
 }

@@ -183,7 +183,7 @@ type LedgerServiceClient interface {
 // http://api.acme.com or https://acme.com/grpc).
 func NewLedgerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) LedgerServiceClient {
 	baseURL = strings.TrimRight(baseURL, "/")
-	ledgerServiceMethods := ledgerpb.File_server_ledgerpb_ledger_proto.Services().ByName("LedgerService").Methods()
+	ledgerServiceMethods := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services().ByName("LedgerService").Methods()
 	return &ledgerServiceClient{
 		listVaults: connect.NewClient[ledgerpb.ListVaultsRequest, ledgerpb.ListVaultsResponse](
 			httpClient,
@@ -415,7 +415,7 @@ type LedgerServiceHandler interface {
 // By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
 // and JSON codecs. They also support gzip compression.
 func NewLedgerServiceHandler(svc LedgerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	ledgerServiceMethods := ledgerpb.File_server_ledgerpb_ledger_proto.Services().ByName("LedgerService").Methods()
+	ledgerServiceMethods := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services().ByName("LedgerService").Methods()
 	ledgerServiceListVaultsHandler := connect.NewUnaryHandler(
 		LedgerServiceListVaultsProcedure,
 		svc.ListVaults,
@@ -630,7 +630,7 @@ type AdminServiceClient interface {
 // http://api.acme.com or https://acme.com/grpc).
 func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AdminServiceClient {
 	baseURL = strings.TrimRight(baseURL, "/")
-	adminServiceMethods := ledgerpb.File_server_ledgerpb_ledger_proto.Services().ByName("AdminService").Methods()
+	adminServiceMethods := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services().ByName("AdminService").Methods()
 	return &adminServiceClient{
 		createVault: connect.NewClient[ledgerpb.CreateVaultRequest, ledgerpb.CreateVaultResponse](
 			httpClient,
@@ -734,7 +734,7 @@ type AdminServiceHandler interface {
 // By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
 // and JSON codecs. They also support gzip compression.
 func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	adminServiceMethods := ledgerpb.File_server_ledgerpb_ledger_proto.Services().ByName("AdminService").Methods()
+	adminServiceMethods := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services().ByName("AdminService").Methods()
 	adminServiceCreateVaultHandler := connect.NewUnaryHandler(
 		AdminServiceCreateVaultProcedure,
 		svc.CreateVault,
@@ -855,7 +855,7 @@ type RetentionServiceClient interface {
 // http://api.acme.com or https://acme.com/grpc).
 func NewRetentionServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) RetentionServiceClient {
 	baseURL = strings.TrimRight(baseURL, "/")
-	retentionServiceMethods := ledgerpb.File_server_ledgerpb_ledger_proto.Services().ByName("RetentionService").Methods()
+	retentionServiceMethods := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services().ByName("RetentionService").Methods()
 	return &retentionServiceClient{
 		getRetention: connect.NewClient[ledgerpb.GetRetentionRequest, ledgerpb.GetRetentionResponse](
 			httpClient,
@@ -1032,7 +1032,7 @@ type RetentionServiceHandler interface {
 // By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
 // and JSON codecs. They also support gzip compression.
 func NewRetentionServiceHandler(svc RetentionServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	retentionServiceMethods := ledgerpb.File_server_ledgerpb_ledger_proto.Services().ByName("RetentionService").Methods()
+	retentionServiceMethods := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services().ByName("RetentionService").Methods()
 	retentionServiceGetRetentionHandler := connect.NewUnaryHandler(
 		RetentionServiceGetRetentionProcedure,
 		svc.GetRetention,

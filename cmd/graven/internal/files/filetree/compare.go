@@ -10,8 +10,8 @@ import (
 	"io"
 	"os"
 
-	"graven"
 	"graven/cmd/graven/internal/files/steady"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
@@ -27,8 +27,8 @@ func (im *importer) lookup(key string) (_ *version, denied bool) {
 	}
 	e, err := im.vault.Get([]byte(key))
 	switch {
-	case errors.Is(err, graven.ErrNotFound), errors.Is(err, graven.ErrDenied):
-		return nil, errors.Is(err, graven.ErrDenied)
+	case errors.Is(err, base.ErrNotFound), errors.Is(err, base.ErrDenied):
+		return nil, errors.Is(err, base.ErrDenied)
 	case err != nil:
 		im.warnOfRepeat("their keys cannot be looked up", key, err)
 		return nil, false
@@ -107,7 +107,7 @@ func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, erro
 		return false, nil
 	}
 	kept, err := im.vault.Keeps(old.entry())
-	if errors.Is(err, graven.ErrDamaged) {
+	if errors.Is(err, base.ErrDamaged) {
 		im.result.Damaged++
 	}
 	return kept, err
@@ -137,7 +137,7 @@ func (im *importer) plainID(old *version) (id record.ID, ok bool) {
 	if err == nil {
 		err = im.vault.WriteValue(iox.ContextWriter(im.ctx, h), e)
 	}
-	if err != nil && !errors.Is(err, graven.ErrErased) { // the vault reports an erasure
+	if err != nil && !errors.Is(err, retention.ErrErased) { // the vault reports an erasure
 		im.warnOfRepeat("their encrypted values cannot be read for a comparison", old.key, err)
 	}
 	return record.ID(h.Sum(nil)), err == nil

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 
-	"graven"
 	"graven/cmd/graven/internal/files/steady"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -76,7 +76,7 @@ func (n *node) holdErasedFolders() (erased bool) {
 }
 
 func (im *importer) prefixIsUsed() bool {
-	for range im.vault.List(graven.Query{Prefix: []byte(im.o.Prefix), Deleted: true, Limit: 1}) {
+	for range im.vault.List(ledger.Query{Prefix: []byte(im.o.Prefix), Deleted: true, Limit: 1}) {
 		return true // after an error too
 	}
 	return false

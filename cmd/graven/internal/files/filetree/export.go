@@ -11,10 +11,12 @@ import (
 	"strings"
 	"syscall"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record/events"
+	"graven/internal/format/record/retention"
 	"graven/internal/util/filename"
 	"graven/internal/util/iox"
 	"graven/internal/util/oserr"
@@ -62,7 +64,7 @@ type exporter struct {
 	ctx    context.Context
 	source Source
 	o      ExportOptions
-	parts  map[string][]graven.Entry // by the key prefix of their folder, up to its last slash
+	parts  map[string][]ledger.Entry // by the key prefix of their folder, up to its last slash
 	// open holds the folders from the top down to the current key. The keys of a folder are adjacent
 	// in key order, so each folder is entered once and is complete when it is left.
 	open   []*folder
@@ -73,7 +75,7 @@ type exporter struct {
 
 // Export writes the keys that begin with the prefix as files in dir, which is created if necessary.
 func Export(ctx context.Context, source Source, dir string, o ExportOptions) (ExportResult, error) {
-	ex := &exporter{ctx: ctx, source: source, o: o, parts: map[string][]graven.Entry{}, meter: meter{show: o.Progress}, result: o.Earlier}
+	ex := &exporter{ctx: ctx, source: source, o: o, parts: map[string][]ledger.Entry{}, meter: meter{show: o.Progress}, result: o.Earlier}
 	err := ex.survey()
 	if err == nil {
 		err = ex.enterTop(dir)
@@ -87,7 +89,7 @@ func Export(ctx context.Context, source Source, dir string, o ExportOptions) (Ex
 	return ex.result, err
 }
 
-func (ex *exporter) isPart(e graven.Entry) bool {
+func (ex *exporter) isPart(e ledger.Entry) bool {
 	return !ex.o.NoMetadata && e.Type == treemeta.MediaType && treemeta.IsPart(string(e.Key), e.Type)
 }
 
@@ -96,15 +98,15 @@ func folderOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1
 
 // survey finds the total size and the parts.
 func (ex *exporter) survey() error {
-	keep := func(e graven.Entry) {
+	keep := func(e ledger.Entry) {
 		e.Key = bytes.Clone(e.Key)
 		folder := folderOf(string(e.Key))
 		ex.parts[folder] = append(ex.parts[folder], e)
 	}
 	// A prefix that ends within a name, such as "t/rep", does not cover the parts of its folder.
 	if outer := folderOf(ex.o.Prefix) + treemeta.Marker; !ex.o.NoMetadata && !strings.HasPrefix(outer, ex.o.Prefix) {
-		for e, err := range ex.source.List(graven.Query{Prefix: []byte(outer)}) {
-			if errors.Is(err, graven.ErrDenied) {
+		for e, err := range ex.source.List(ledger.Query{Prefix: []byte(outer)}) {
+			if errors.Is(err, base.ErrDenied) {
 				break // the grant covers the prefix only
 			}
 			if err != nil {
@@ -115,7 +117,7 @@ func (ex *exporter) survey() error {
 			}
 		}
 	}
-	for e, err := range ex.source.List(graven.Query{Prefix: []byte(ex.o.Prefix)}) {
+	for e, err := range ex.source.List(ledger.Query{Prefix: []byte(ex.o.Prefix)}) {
 		if err = cmp.Or(err, ex.ctx.Err()); err != nil {
 			return err
 		}
@@ -129,7 +131,7 @@ func (ex *exporter) survey() error {
 }
 
 func (ex *exporter) keys() error {
-	for e, err := range ex.source.List(graven.Query{Prefix: []byte(ex.o.Prefix)}) {
+	for e, err := range ex.source.List(ledger.Query{Prefix: []byte(ex.o.Prefix)}) {
 		if err = cmp.Or(err, ex.ctx.Err()); err == nil {
 			err = ex.key(e)
 		}
@@ -141,7 +143,7 @@ func (ex *exporter) keys() error {
 }
 
 // key exports one key. A part only causes its folder to be created.
-func (ex *exporter) key(e graven.Entry) error {
+func (ex *exporter) key(e ledger.Entry) error {
 	key, isPart := string(e.Key), ex.isPart(e)
 	if !isPart {
 		ex.meter.begin(int64(e.Size))
@@ -174,7 +176,7 @@ func (ex *exporter) key(e graven.Entry) error {
 }
 
 // file writes one value.
-func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
+func (ex *exporter) file(f *folder, name string, e ledger.Entry) error {
 	key := f.stem + name
 	r, described := f.entries[name]
 	if r.seq > e.Seq && (r.Kind == treemeta.Link || r.Kind == treemeta.Dir && len(ex.parts[key+"/"]) > 0) {
@@ -208,10 +210,10 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 		return err
 	})
 	switch {
-	case errors.Is(readErr, graven.ErrDamaged):
+	case errors.Is(readErr, base.ErrDamaged):
 		ex.damaged(key, readErr)
 		return nil
-	case errors.Is(readErr, graven.ErrErased), errors.Is(readErr, graven.ErrNoKey), errors.Is(readErr, client.ErrUnproven):
+	case errors.Is(readErr, retention.ErrErased), errors.Is(readErr, retention.ErrNoKey), errors.Is(readErr, client.ErrUnproven):
 		ex.skip(key, readErr)
 		return nil
 	case readErr != nil:
@@ -274,11 +276,11 @@ func (ex *exporter) skipOrStop(key string, err error) error {
 
 func (ex *exporter) skip(key string, why error) {
 	ex.result.Skipped++
-	if errors.Is(why, graven.ErrWrittenOff) {
+	if errors.Is(why, retention.ErrWrittenOff) {
 		ex.result.Lost++
-	} else if errors.Is(why, graven.ErrErased) {
+	} else if errors.Is(why, retention.ErrErased) {
 		ex.result.Erased++
-	} else if errors.Is(why, graven.ErrNoKey) {
+	} else if errors.Is(why, retention.ErrNoKey) {
 		ex.result.Keyless++
 	} else if errors.Is(why, client.ErrUnproven) {
 		ex.result.Unproven++

@@ -11,9 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/client"
+	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/util/platform"
 	"graven/internal/util/private"
 	"graven/internal/util/replace"
@@ -78,9 +79,9 @@ func (ex *exporter) load(f *folder) error {
 	for _, part := range ex.parts[folderOf(f.stem)] {
 		key := string(part.Key)
 		entries, err := readPart(ex.source, part)
-		if _, bad := errors.AsType[*partError](err); bad || errors.Is(err, graven.ErrNoKey) || errors.Is(err, client.ErrUnproven) {
+		if _, bad := errors.AsType[*partError](err); bad || errors.Is(err, retention.ErrNoKey) || errors.Is(err, client.ErrUnproven) {
 			ex.skip(key, err)
-		} else if errors.Is(err, graven.ErrDamaged) {
+		} else if errors.Is(err, base.ErrDamaged) {
 			ex.damaged(key, err)
 		} else if err != nil {
 			return err

@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
@@ -116,7 +117,7 @@ func TestAMailHasTheLaterOfItsDates(t *testing.T) {
 // writeOnlyVault is one that the caller may not read.
 type writeOnlyVault struct{ memoryVault }
 
-func (*writeOnlyVault) Get([]byte) (graven.Entry, error) { return graven.Entry{}, graven.ErrDenied }
+func (*writeOnlyVault) Get([]byte) (ledger.Entry, error) { return ledger.Entry{}, base.ErrDenied }
 
 func TestAWriteOnlyImportRemembersWhatItSent(t *testing.T) {
 	v, dir := &writeOnlyVault{memoryVault{values: map[string][]byte{}}}, treeOf(t, map[string]string{"a": "1", "b": "1"})
@@ -145,24 +146,24 @@ func TestAWriteOnlyImportRemembersWhatItSent(t *testing.T) {
 // erasedVault has only erased values. Those in untouched were written after the last change of their files.
 type erasedVault struct {
 	memoryVault
-	untouched []graven.Entry
+	untouched []ledger.Entry
 }
 
-func (*erasedVault) Keeps(graven.Entry) (bool, error)         { return false, nil }
-func (*erasedVault) StateOf(graven.Entry) retention.State     { return retention.Erased }
-func (*erasedVault) WriteValue(io.Writer, graven.Entry) error { return graven.ErrErased }
+func (*erasedVault) Keeps(ledger.Entry) (bool, error)         { return false, nil }
+func (*erasedVault) StateOf(ledger.Entry) retention.State     { return retention.Erased }
+func (*erasedVault) WriteValue(io.Writer, ledger.Entry) error { return retention.ErrErased }
 
-func (v *erasedVault) ErasedSince([]byte, time.Time) []graven.Entry { return v.untouched }
+func (v *erasedVault) ErasedSince([]byte, time.Time) []ledger.Entry { return v.untouched }
 
 func TestAnErasedFileIsSkippedUntilItChanges(t *testing.T) {
 	const text = "secret"
 	ciphertext := strings.Repeat("x", len(text)+encryption.Overhead)
-	version := func(value string) []graven.Entry {
-		return []graven.Entry{{Size: uint64(len(value)), Value: record.IDOf([]byte(value))}}
+	version := func(value string) []ledger.Entry {
+		return []ledger.Entry{{Size: uint64(len(value)), Value: record.IDOf([]byte(value))}}
 	}
 	for name, c := range map[string]struct {
 		newest     string
-		untouched  []graven.Entry
+		untouched  []ledger.Entry
 		remembered string // the plaintext of the newest version
 		want       error
 	}{

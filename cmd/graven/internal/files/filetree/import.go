@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/files/steady"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 )
@@ -85,7 +85,7 @@ type ImportResult struct {
 var ErrUnrelated = errors.New("none of the vault's keys is a file of this folder, so all of them would be deleted")
 
 // errWriteOnce is the reason for a change that is not even sent to the vault.
-var errWriteOnce = fmt.Errorf("%w: the vault policy makes its key write-once, so it cannot be changed or deleted", graven.ErrDenied)
+var errWriteOnce = fmt.Errorf("%w: the vault policy makes its key write-once, so it cannot be changed or deleted", base.ErrDenied)
 
 // importer is one import in progress.
 type importer struct {
@@ -282,7 +282,7 @@ func faultOfFile(err error, in *os.File, size int64) error {
 		return err
 	}
 	read, isPath := errors.AsType[*fs.PathError](err)
-	if errors.Is(err, steady.ErrChanged) || errors.Is(err, graven.ErrLimit) || isPath && read.Path == in.Name() {
+	if errors.Is(err, steady.ErrChanged) || errors.Is(err, base.ErrLimit) || isPath && read.Path == in.Name() {
 		return readFailure(err)
 	}
 	if now, err := in.Stat(); err == nil && now.Size() < size {

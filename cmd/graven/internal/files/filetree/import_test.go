@@ -14,7 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"graven"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 )
@@ -33,16 +34,16 @@ func (c memoryContent) ID() record.ID { return record.IDOf(c) }
 func (c memoryContent) Size() uint64  { return uint64(len(c)) }
 func (c memoryContent) Discard()      {}
 
-func (v *memoryVault) Get(key []byte) (graven.Entry, error) {
+func (v *memoryVault) Get(key []byte) (ledger.Entry, error) {
 	value, ok := v.values[string(key)]
 	if !ok {
-		return graven.Entry{}, graven.ErrNotFound
+		return ledger.Entry{}, base.ErrNotFound
 	}
-	return graven.Entry{Key: key, Seq: 1, Size: uint64(len(value)), Value: record.IDOf(value)}, nil
+	return ledger.Entry{Key: key, Seq: 1, Size: uint64(len(value)), Value: record.IDOf(value)}, nil
 }
 
-func (v *memoryVault) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return func(yield func(graven.Entry, error) bool) {
+func (v *memoryVault) List(q ledger.Query) iter.Seq2[ledger.Entry, error] {
+	return func(yield func(ledger.Entry, error) bool) {
 		for _, key := range slices.Sorted(maps.Keys(v.values)) {
 			if strings.HasPrefix(key, string(q.Prefix)) && !yield(v.Get([]byte(key))) {
 				return
@@ -51,12 +52,12 @@ func (v *memoryVault) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 	}
 }
 
-func (v *memoryVault) WriteValue(w io.Writer, e graven.Entry) error {
+func (v *memoryVault) WriteValue(w io.Writer, e ledger.Entry) error {
 	_, err := w.Write(v.values[string(e.Key)])
 	return err
 }
 
-func (v *memoryVault) Keeps(graven.Entry) (bool, error) { return true, nil }
+func (v *memoryVault) Keeps(ledger.Entry) (bool, error) { return true, nil }
 
 func (v *memoryVault) Admits(context.Context, []Change) error { return nil }
 
@@ -72,16 +73,16 @@ func (v *memoryVault) Stage(_ context.Context, _ []byte, r io.Reader, progress f
 	return memoryContent(append(first, rest...)), errors.Join(err, err2)
 }
 
-func (*memoryVault) ErasedSince([]byte, time.Time) []graven.Entry { return nil }
+func (*memoryVault) ErasedSince([]byte, time.Time) []ledger.Entry { return nil }
 
-func (*memoryVault) StateOf(graven.Entry) retention.State { return retention.Readable }
+func (*memoryVault) StateOf(ledger.Entry) retention.State { return retention.Readable }
 
 func (*memoryVault) Committed(uint64) bool { return false }
 
 func (v *memoryVault) Commit(_ context.Context, changes []Change) error {
 	v.commits++
 	if slices.ContainsFunc(changes, func(c Change) bool { return v.refuses[string(c.Key)] }) {
-		return &RefusedError{graven.ErrLimit}
+		return &RefusedError{base.ErrLimit}
 	}
 	for _, c := range changes {
 		if delete(v.values, string(c.Key)); c.Value != nil {

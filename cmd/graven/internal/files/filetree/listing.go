@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unique"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 )
 
@@ -24,12 +24,12 @@ type version struct {
 	deleted      bool // by this import
 }
 
-func versionOf(e graven.Entry) version {
+func versionOf(e ledger.Entry) version {
 	return version{key: string(e.Key), mediaType: unique.Make(e.Type).Value(), seq: e.Seq, n: e.N, size: e.Size, value: e.Value, chunks: e.Chunks}
 }
 
-func (v *version) entry() graven.Entry {
-	return graven.Entry{Key: []byte(v.key), Seq: v.seq, N: v.n, Live: true, Value: v.value, Size: v.size, Type: v.mediaType, Chunks: v.chunks}
+func (v *version) entry() ledger.Entry {
+	return ledger.Entry{Key: []byte(v.key), Seq: v.seq, N: v.n, Live: true, Value: v.value, Size: v.size, Type: v.mediaType, Chunks: v.chunks}
 }
 
 func (v *version) isPart() bool { return treemeta.IsPart(v.key, v.mediaType) }
@@ -37,12 +37,12 @@ func (v *version) isPart() bool { return treemeta.IsPart(v.key, v.mediaType) }
 // listing holds the keys under a prefix as they were when an import began.
 type listing struct {
 	versions []version                 // in key order
-	parts    map[string][]graven.Entry // by stem, in the order of their numbers
+	parts    map[string][]ledger.Entry // by stem, in the order of their numbers
 }
 
 func list(ctx context.Context, r Reader, prefix string) (*listing, error) {
-	l := &listing{parts: map[string][]graven.Entry{}}
-	for e, err := range r.List(graven.Query{Prefix: []byte(prefix)}) {
+	l := &listing{parts: map[string][]ledger.Entry{}}
+	for e, err := range r.List(ledger.Query{Prefix: []byte(prefix)}) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}

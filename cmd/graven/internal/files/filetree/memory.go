@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"graven"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
@@ -103,7 +103,7 @@ func (im *importer) metadataEquality(l *listing) equality {
 }
 
 // isPresent reports whether a version can be read, from the vault's disk or from its archive.
-func (im *importer) isPresent(e graven.Entry) bool {
+func (im *importer) isPresent(e ledger.Entry) bool {
 	state := im.vault.StateOf(e)
 	return state == retention.Readable || state == retention.Evicted
 }

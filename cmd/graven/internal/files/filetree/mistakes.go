@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/engine/ledger"
 )
 
 // EmptyError is the error of an import with Delete that finds a folder without files, although the vault has keys in it. That is
@@ -93,7 +93,7 @@ func (im *importer) metadataIsStale() bool {
 func (im *importer) recordedIn(base string) (entries map[string]recorded, has bool) {
 	entries = map[string]recorded{}
 	stem := im.o.Prefix + base
-	var parts []graven.Entry
+	var parts []ledger.Entry
 	if im.known != nil {
 		parts = im.known.parts[stem]
 	} else if l, err := list(im.ctx, im.vault, stem+treemeta.Marker); err == nil {

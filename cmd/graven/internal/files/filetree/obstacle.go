@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/util/iox"
 	"graven/internal/util/platform"
@@ -110,7 +110,7 @@ func (ex *exporter) removeFolder(f *folder, name string, described bool) error {
 // obsolete reports whether a file holds a version of key that does not belong in this export: the key
 // is absent, or was replaced by record replacedAt.
 func (ex *exporter) obsolete(dir *os.Root, name, key string, replacedAt uint64) bool {
-	if e, err := ex.source.Get([]byte(key)); err == nil && e.Seq >= replacedAt || err != nil && !errors.Is(err, graven.ErrNotFound) {
+	if e, err := ex.source.Get([]byte(key)); err == nil && e.Seq >= replacedAt || err != nil && !errors.Is(err, base.ErrNotFound) {
 		return false
 	}
 	in, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)

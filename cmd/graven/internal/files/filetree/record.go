@@ -9,8 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/util/slicex"
 )
@@ -23,7 +24,7 @@ type folderUpdate struct {
 	base    string // the folder's path with a trailing slash; "" for the top
 	stem    string // the prefix and base
 	node    *node  // nil if the folder is gone
-	parts   []graven.Entry
+	parts   []ledger.Entry
 	entries map[string]recorded // what the parts say
 	changes []treemeta.Entry
 	actions []Action // the changes that no stored or deleted file explains
@@ -59,9 +60,9 @@ func (im *importer) recordMetadata() error {
 	return im.batch.flush(im.ctx)
 }
 
-func (im *importer) recordFolder(base string) error {
-	u := &folderUpdate{base: base, stem: im.o.Prefix + base, node: im.find(base), entries: map[string]recorded{}}
-	if base != "" && im.gone(strings.TrimSuffix(base, "/"), treemeta.Dir) {
+func (im *importer) recordFolder(baseURL string) error {
+	u := &folderUpdate{base: baseURL, stem: im.o.Prefix + baseURL, node: im.find(baseURL), entries: map[string]recorded{}}
+	if baseURL != "" && im.gone(strings.TrimSuffix(baseURL, "/"), treemeta.Dir) {
 		u.node = nil
 	} else if u.node == nil || u.node.held || u.node.Kind != treemeta.Dir {
 		return nil
@@ -69,8 +70,8 @@ func (im *importer) recordFolder(base string) error {
 	u.parts = im.known.parts[u.stem]
 	for _, part := range u.parts {
 		entries, err := readPart(im.vault, part)
-		if _, bad := errors.AsType[*partError](err); bad || errors.Is(err, graven.ErrDamaged) {
-			im.fail(nil, base, fmt.Errorf("key %q: %w", part.Key, err))
+		if _, bad := errors.AsType[*partError](err); bad || errors.Is(err, base.ErrDamaged) {
+			im.fail(nil, baseURL, fmt.Errorf("key %q: %w", part.Key, err))
 			return nil
 		}
 		if err != nil {
@@ -124,7 +125,7 @@ func (im *importer) findChanges(u *folderUpdate) {
 			continue
 		}
 		if key := im.writeOnceRival(u.stem+n.Name, n.Kind); key != "" {
-			im.fail(n, u.base+n.Name, fmt.Errorf("%w: its type changed, but the vault policy makes the key %q write-once", graven.ErrDenied, key))
+			im.fail(n, u.base+n.Name, fmt.Errorf("%w: its type changed, but the vault policy makes the key %q write-once", base.ErrDenied, key))
 			continue
 		}
 		if n.Kind == treemeta.File && !n.stored && !u.entries[n.Name].Time.Equal(e.Time) {
@@ -200,8 +201,8 @@ func (im *importer) removeFolder(u *folderUpdate) error {
 	return im.batch.add(im.ctx, job{changes: deletions(u.parts), refused: refused, done: func() error { return im.count(u) }})
 }
 
-func deletions(parts []graven.Entry) []Change {
-	return slicex.Map(parts, func(part graven.Entry) Change { return deletion(string(part.Key), part.Seq) })
+func deletions(parts []ledger.Entry) []Change {
+	return slicex.Map(parts, func(part ledger.Entry) Change { return deletion(string(part.Key), part.Seq) })
 }
 
 // writeParts adds the folder's changes to the batch as new parts.
@@ -260,7 +261,7 @@ func (im *importer) merged(u *folderUpdate) []byte {
 	if len(u.parts) < mergeAt || im.vault.WriteOnce(u.parts[0].Key) {
 		return nil
 	}
-	if im.o.Filed != nil && slices.ContainsFunc(u.parts, func(p graven.Entry) bool { return !im.o.Filed(string(p.Key), p.Seq) }) {
+	if im.o.Filed != nil && slices.ContainsFunc(u.parts, func(p ledger.Entry) bool { return !im.o.Filed(string(p.Key), p.Seq) }) {
 		return nil // the entries of one data subject must not move into the part of another
 	}
 	var all []treemeta.Entry

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/engine/base"
 	"graven/internal/format/record"
 )
 
@@ -274,7 +274,7 @@ func (t *Tree) fail(n *node, path string, err error) {
 	if t.o.Failed != nil {
 		t.o.Failed(err)
 	}
-	if errors.Is(err, graven.ErrDenied) {
+	if errors.Is(err, base.ErrDenied) {
 		t.result.Denied++
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok {

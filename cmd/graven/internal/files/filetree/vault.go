@@ -10,19 +10,19 @@ import (
 	"strings"
 	"time"
 
-	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
 	"graven/internal/format/record/retention"
 )
 
-// Reader reads a vault, local or remote. Its methods are those of [graven.View].
+// Reader reads a vault, local or remote. Its methods are those of [ledger.View].
 type Reader interface {
-	Get(key []byte) (graven.Entry, error)
-	List(q graven.Query) iter.Seq2[graven.Entry, error]
+	Get(key []byte) (ledger.Entry, error)
+	List(q ledger.Query) iter.Seq2[ledger.Entry, error]
 	// WriteValue writes the verified value of e to w.
-	WriteValue(w io.Writer, e graven.Entry) error
+	WriteValue(w io.Writer, e ledger.Entry) error
 }
 
 // Source is a vault to export from, at one position.
@@ -37,11 +37,11 @@ type Source interface {
 type Vault interface {
 	Reader
 	// Keeps reports whether a version is neither erased nor deleted through S3. A missing value is an error.
-	Keeps(e graven.Entry) (bool, error)
+	Keeps(e ledger.Entry) (bool, error)
 	// StateOf says where a version is, or returns "" if that is unknown. It reads no value.
-	StateOf(e graven.Entry) retention.State
+	StateOf(e ledger.Entry) retention.State
 	// ErasedSince returns the erased versions of a key that were written after a time, as far as the caller may know them.
-	ErasedSince(key []byte, since time.Time) []graven.Entry
+	ErasedSince(key []byte, since time.Time) []ledger.Entry
 	// Committed reports whether Commit has written a record.
 	Committed(seq uint64) bool
 	// Stage reads a value for a later commit. It may call progress with each number of bytes read.
@@ -92,12 +92,12 @@ type recorded struct {
 }
 
 // readPart returns the entries of a part. An erased part has none.
-func readPart(r Reader, part graven.Entry) ([]treemeta.Entry, error) {
+func readPart(r Reader, part ledger.Entry) ([]treemeta.Entry, error) {
 	if part.Size > treemeta.MaxSize+encryption.Overhead {
 		return nil, &partError{fmt.Errorf("it has %d bytes, the limit is %d", part.Size, treemeta.MaxSize)}
 	}
 	var text bytes.Buffer
-	if err := r.WriteValue(&text, part); errors.Is(err, graven.ErrErased) {
+	if err := r.WriteValue(&text, part); errors.Is(err, retention.ErrErased) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err

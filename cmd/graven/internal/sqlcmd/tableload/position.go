@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"graven"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
+	"graven/internal/engine/base"
 	"graven/internal/sql/sqlstate"
 )
 
@@ -154,7 +154,7 @@ func (l *Load) savePosition(ctx context.Context, h *rowHash, complete bool) erro
 		table_oid = excluded.table_oid WHERE graven_loads.row_count = $8`,
 		l.position.table, l.position.number, l.opts.Source, h.rows, h.sum(), complete, l.Table(), l.position.rows)
 	if l.position.rows = h.rows; err == nil && tag != "INSERT 0 1" {
-		return fmt.Errorf("%w: another load has written to %s since this one began", graven.ErrConflict, l.Table())
+		return fmt.Errorf("%w: another load has written to %s since this one began", base.ErrConflict, l.Table())
 	}
 	return err
 }
