@@ -134,6 +134,11 @@ func usesFlag(cmd *cobra.Command, name string, remote bool) bool {
 	return listsFlag(use.always+" "+mode, name) || name == "config" && use.always != "" && !cli.IsStoreless(cmd)
 }
 
+// opensStore reports whether this run of cmd works on a local store.
+func opensStore(a *cli.App, cmd *cobra.Command) bool {
+	return a.Conf.Server == "" && usesFlag(cmd, "store", false)
+}
+
 // checkUnusedFlags names the global flags on the command line that cmd will not use. It refuses a protection for new keys.
 func checkUnusedFlags(a *cli.App, cmd *cobra.Command) (err error) {
 	use, _ := flagUseOf(cmd)

@@ -28,7 +28,7 @@ const (
 func defaultActor(a *cli.App, cmd *cobra.Command) string {
 	use, _ := flagUseOf(cmd)
 	switch {
-	case !a.ForPerson(), a.Conf.ActorGiven, a.Conf.Server != "", a.Conf.Sign != "":
+	case !a.ForPerson(), a.Conf.ActorGiven, !opensStore(a, cmd), a.Conf.Sign != "":
 	case !listsFlag(use.always+" "+use.local, "actor"), cmd.Name() == "log": // there it is a filter
 	case slices.Contains(strings.Split(actorCommands, ", "), commandName(cmd)):
 	case slices.ContainsFunc(strings.Fields(actorFlags), cmd.Flags().Changed):

@@ -35,7 +35,7 @@ var foreignNames = sync.OnceValue(func() *regexp.Regexp {
 
 // checkUnusedSettings refuses a variable that asks for a protection which cmd would not apply, and warns of the others.
 func checkUnusedSettings(a *cli.App, cmd *cobra.Command) error {
-	if a.Conf.Server == "" && usesFlag(cmd, "store", false) {
+	if opensStore(a, cmd) {
 		if name := a.Conf.UnreadProtection(cmd.Context()); name != "" {
 			return cli.Usage("%s sets %s, but is not read, because the settings file is %s; move that line there",
 				cli.OneLine(a.Conf.UnreadFile()), name, cli.OneLine(a.Conf.File))

@@ -166,7 +166,7 @@ func checkValues(a *cli.App, cmd *cobra.Command, argv []string) error {
 
 func flagValues(a *cli.App, cmd *cobra.Command, f *pflag.Flag) (given []givenValue) {
 	texts := []string{f.Value.String()}
-	if f.Name == "store" && a.Conf.Server == "" {
+	if f.Name == "store" && opensStore(a, cmd) {
 		texts[0] = a.Conf.Store
 	}
 	isDefault := !f.Changed && texts[0] == f.DefValue

@@ -32,7 +32,7 @@ func chooseTargets(a *cli.App, cmd *cobra.Command) {
 	}
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
 		if !slices.Contains(strings.Split(writers, ", "), name) || onlyLooks(cmd) {
-			if a.Conf.Server != "" || !usesFlag(cmd, "store", false) {
+			if !opensStore(a, cmd) {
 				return run(cmd, argv)
 			}
 			// A backup of a failing server is still worth having, so the command runs before it fails.

@@ -72,14 +72,9 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 	if m.GetSeq() != 0 {
 		return nil, invalid("grant.seq is %d, but the server assigns it; leave it out", m.GetSeq())
 	}
-	g := Grant{Credential: m.GetCredential(), Actor: m.GetActor(), Roles: slices.Clone(m.GetRoles()), Prefix: m.GetPrefix()}
-	for _, t := range m.GetTables() {
-		g.Tables = append(g.Tables, TableGrant{Table: t.GetTable(), Actions: t.GetActions()})
-	}
-	if t := m.GetExpires(); t != nil {
-		if g.Expires = t.AsTime(); t.CheckValid() != nil || !g.Expires.After(l.s.now()) {
-			return nil, invalid("grant.expires: expected a time in the future")
-		}
+	g := GrantFrom(m)
+	if t := m.GetExpires(); t != nil && (t.CheckValid() != nil || !g.Expires.After(l.s.now())) {
+		return nil, invalid("grant.expires: expected a time in the future")
 	}
 	if err := mayGrant(v, by.Actor, g); err != nil {
 		return nil, err
@@ -94,19 +89,41 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 			return nil, err
 		}
 	}
-	old, noOld := GrantTo(v, g.Credential)
-	if g.Seq, err = control(ctx, l.s, v, func() (uint64, error) { return g.PutAs(ctx, v, by) }); err != nil {
+	warnings, err := control(ctx, l.s, v, func() ([]string, error) { return g.Issue(ctx, v, by) })
+	if err != nil {
 		return nil, err
 	}
-	if noOld == nil {
-		warnCaller(ctx, ruleadvice.Replaced(old.Seq, old.Actor, old.Roles, old.Prefix))
-	}
-	warnCaller(ctx, grantWarnings(v, g)...)
-	out.Grant = grantOf(g)
+	warnCaller(ctx, warnings...)
+	out.Grant = g.Message()
 	return connect.NewResponse(out), nil
 }
 
-func grantOf(g Grant) *ledgerpb.Grant {
+// Issue is [Grant.PutAs] for a person's request. It sets g.Seq, and warns if the grant replaces another or probably
+// covers something else than was meant.
+func (g *Grant) Issue(ctx context.Context, v *vault.Vault, by retention.Change) (warnings []string, err error) {
+	if old, err := GrantTo(v, g.Credential); err == nil {
+		warnings = []string{ruleadvice.Replaced(old.Seq, old.Actor, old.Roles, old.Prefix)}
+	}
+	if g.Seq, err = g.PutAs(ctx, v, by); err != nil {
+		return nil, err
+	}
+	return append(warnings, grantWarnings(v, *g)...), nil
+}
+
+// GrantFrom is the reverse of [Grant.Message].
+func GrantFrom(m *ledgerpb.Grant) Grant {
+	g := Grant{Credential: m.GetCredential(), Actor: m.GetActor(), Roles: slices.Clone(m.GetRoles()), Prefix: m.GetPrefix(), Seq: m.GetSeq()}
+	for _, t := range m.GetTables() {
+		g.Tables = append(g.Tables, TableGrant{Table: t.GetTable(), Actions: t.GetActions()})
+	}
+	if t := m.GetExpires(); t != nil {
+		g.Expires = t.AsTime()
+	}
+	return g
+}
+
+// Message returns the grant as the API sends it.
+func (g Grant) Message() *ledgerpb.Grant {
 	m := &ledgerpb.Grant{Credential: g.Credential, Actor: g.Actor, Roles: g.Roles, Prefix: g.Prefix, Expires: timeOf(g.Expires), Seq: g.Seq}
 	for _, t := range canonicalTables(g.Tables) {
 		m.Tables = append(m.Tables, &ledgerpb.TableGrant{Table: t.Table, Actions: t.Actions})
@@ -122,7 +139,7 @@ func (l *administration) ListGrants(ctx context.Context, r *connect.Request[ledg
 	list, err := Grants(v)
 	out := &ledgerpb.ListGrantsResponse{}
 	for _, g := range list {
-		out.Grants = append(out.Grants, grantOf(g))
+		out.Grants = append(out.Grants, g.Message())
 	}
 	return connect.NewResponse(out), err
 }

@@ -73,7 +73,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 			return cobra.ExactArgs(1)(cmd, argv)
 		}),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			if err := f.check(a, strings.Join(argv, "")); err != nil {
+			if err := f.check(strings.Join(argv, "")); err != nil {
 				return err
 			}
 			if len(argv) == 0 {

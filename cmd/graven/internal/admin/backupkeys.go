@@ -31,15 +31,11 @@ type keyFlags struct {
 }
 
 // check refuses the flags where no keys can be saved.
-func (f *keyFlags) check(a *cli.App, where string) error {
+func (f *keyFlags) check(where string) error {
 	switch saves := len(f.files) > 0; {
 	case saves && f.ledgerOnly:
 		return cli.Usage("--ledger-only and --recovery-key cannot be used together")
-	case a.Conf.Server != "" && f.forget:
-		return cli.Usage("--forget-recovery-key changes a store on this machine, so it cannot be used with --server")
-	case a.Conf.Server != "" && saves:
-		return cli.WithHint(cli.Usage("--recovery-key cannot be used with --server, because a server never sends its keys"), onServersMachine)
-	case f.takeOver && (where == "-" || s3archive.IsURL(where) && a.Conf.Server != ""):
+	case f.takeOver && where == "-":
 		return cli.Usage("--take-over has no effect on a stream, or on a bucket with --server")
 	case (saves || f.forget) && (where == "-" || s3archive.IsURL(where)):
 		return cli.WithHint(cli.Usage("--recovery-key and --forget-recovery-key require a directory as TARGET, because a later erasure could not remove keys from a stream or a locked bucket"),
@@ -47,8 +43,6 @@ func (f *keyFlags) check(a *cli.App, where string) error {
 	}
 	return nil
 }
-
-const onServersMachine = "To save them, back up on the server's machine with --store, or start the server with --key-backup. See \"graven manual backup\"."
 
 // recipients returns the recovery keys that the local store is to know. It changes nothing.
 func (f *keyFlags) recipients(ctx context.Context, a *cli.App) (to keybackup.Recipients, err error) {
@@ -247,7 +241,7 @@ func (b *backupRun) missingKeys(ctx context.Context, where string) error {
 	advice := notice.Of(target.NewRecoveryKey(cli.Quote(cli.OneLine(where))))
 	switch store, _ := b.source.(*storeSource); {
 	case store == nil:
-		advice = notice.Of(onServersMachine)
+		advice = notice.Of(cli.SaveKeysOnServer)
 	case len(store.lacking) > 0:
 		place := cli.OneLine(slices.Min(store.lacking))
 		advice = notice.Sprintf("The key backup %s is behind, damaged or not mounted. Once it is mounted, repair it with: %s", place, notice.Run("graven keyring backup %s", cli.Quote(place)))

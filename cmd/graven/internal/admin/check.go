@@ -124,7 +124,9 @@ func checkStore(ctx context.Context, a *cli.App, o check.Options) (err error) {
 	if o.Quick && len(c.items) > 0 {
 		a.Talk("note: the contents of values were not read; to verify them, leave out --quick")
 	}
-	noteRescued(a)
+	if _, local := c.source.(*storeSource); local {
+		noteRescued(a)
+	}
 	keyErr := c.concludeKey()
 	if failedOneOfSeveral := c.several && len(c.errs) > 0; failedOneOfSeveral || c.gap != nil {
 		c.withholdOK()
@@ -242,7 +244,7 @@ func (c *checkRun) conclude(ctx context.Context, v *vaultCheck) error {
 		}
 		newer := errors.Is(r.Err, base.ErrUnsupported)
 		if r.Report != nil && (r.Err == nil || c.several || newer) {
-			if r.Report.Damaged() && !nameDamaged(ctx, c.a, r.Vault) {
+			if _, local := c.source.(*storeSource); r.Report.Damaged() && !nameDamaged(ctx, c.a, r.Vault) && local {
 				hintAtDamaged(c.a, r.Report)
 			}
 			if err := c.report(r.Report, newer); err != nil {
@@ -332,12 +334,12 @@ func (c *checkRun) report(r *check.Report, newer bool) error {
 		has := func(kind notice.Kind) bool {
 			return slices.ContainsFunc(r.Findings, func(f base.Finding) bool { return f.Kind == kind })
 		}
-		advice := onServer(c.a, checkAdvice(c.in(r.Vault), r.Findings, c.options.Rebuild))
+		advice := c.source.advise(checkAdvice(c.in(r.Vault), r.Findings, c.options.Rebuild))
 		switch {
 		case has(notice.NoReadLedger):
 			advice = c.a.RestoreLedgerAdvice(r.Vault)
 		case has(notice.ReadLedger): // only an otherwise intact vault is compared with it
-			advice = onServer(c.a, ledgerAdvice)
+			advice = c.source.advise(ledgerAdvice)
 		case has(notice.TimeStamps):
 			advice = stampsAdvice
 		}

@@ -34,7 +34,7 @@ var (
 
 // hintAtDamaged names the keys in the damaged lines of a local vault, which may not open any more.
 func hintAtDamaged(a *cli.App, r *check.Report) {
-	if !a.ForPerson() || a.Conf.Server != "" {
+	if !a.ForPerson() {
 		return
 	}
 	var hints []string

@@ -13,7 +13,6 @@ import (
 // keyCoverage is what the key has shown so far.
 type keyCoverage struct {
 	key       *target.TrustedKey // nil if none was given
-	covers    func(ctx context.Context, vault string) (bool, error)
 	covered   []string
 	uncovered []string // intact vaults of other logs
 }
@@ -23,10 +22,6 @@ func (c *checkRun) readKey(ctx context.Context) (err error) {
 		return err
 	}
 	c.key.WarnIfFromStore()
-	c.covers = c.key.VouchesFor
-	if c.a.Conf.Server != "" {
-		c.covers = c.key.CoversServed
-	}
 	return nil
 }
 
@@ -35,7 +30,7 @@ func (c *checkRun) compareWithKey(ctx context.Context, vault string) {
 	if c.key == nil {
 		return
 	}
-	covered, err := c.covers(ctx, vault)
+	covered, err := c.source.vouches(ctx, c.key, vault)
 	last := len(c.items) - 1
 	c.items[last]["key_verified"] = covered
 	switch {

@@ -120,9 +120,6 @@ func warnOfDamage(a *cli.App, selected func(name string) bool) {
 }
 
 func damagedVaults(a *cli.App, selected func(name string) bool) (names []string) {
-	if a.Conf.Server != "" {
-		return nil
-	}
 	disk, err := osfs.Open(filepath.Join(a.Conf.Store, "vaults"))
 	if err != nil {
 		return nil

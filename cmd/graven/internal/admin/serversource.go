@@ -194,9 +194,12 @@ func (b answeredBody) Read(p []byte) (int, error) {
 	return n, target.Answered(err)
 }
 
-// onServer completes advice that names commands which work on the files of a store.
-func onServer(a *cli.App, advice notice.Notice) notice.Notice {
-	if a.Conf.Server == "" || advice.Text == "" {
+func (*serverSource) vouches(ctx context.Context, key *target.TrustedKey, name string) (bool, error) {
+	return key.CoversServed(ctx, name)
+}
+
+func (*serverSource) advise(advice notice.Notice) notice.Notice {
+	if advice.Text == "" {
 		return advice
 	}
 	return notice.Of(advice, "\nStop the server, and do that on its machine with --store DIR instead of --server. ", replicaAdvice)

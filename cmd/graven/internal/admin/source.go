@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/format/notice"
 	"graven/internal/local"
 	"graven/internal/server/inspect"
 )
@@ -25,6 +26,10 @@ type source interface {
 	beginChecks(ctx context.Context, rebuild bool) (limits checkLimits, end func() error, err error)
 	// check may call found for the first findings of a vault, before it returns them in the report.
 	check(ctx context.Context, name string, o inspect.Options, found func(base.Finding)) ([]inspect.Result, error)
+	// vouches reports whether the user's key covers a vault.
+	vouches(ctx context.Context, key *target.TrustedKey, name string) (bool, error)
+	// advise completes advice that names commands which work on the files of a store.
+	advise(advice notice.Notice) notice.Notice
 	// beginSet is [backupset.Begin].
 	beginSet(dir string, names, all []string) (*backupset.Writer, error)
 	backup(ctx context.Context, name, dir string, o backup.Options) (*backup.Report, error)
@@ -39,7 +44,7 @@ type source interface {
 
 // openSource looks at the vaults of the store or the server, without opening any.
 func openSource(ctx context.Context, a *cli.App) (source, coverage, error) {
-	if a.Conf.Server != "" {
+	if target.Served(a) {
 		return openServer(ctx, a)
 	}
 	c, err := cover(ctx, a)
@@ -96,6 +101,12 @@ func (l *storeSource) check(ctx context.Context, name string, o inspect.Options,
 	results[0].Err = errors.Join(results[0].Err, checked.release(name))
 	return results, nil
 }
+
+func (*storeSource) vouches(ctx context.Context, key *target.TrustedKey, name string) (bool, error) {
+	return key.VouchesFor(ctx, name)
+}
+
+func (*storeSource) advise(advice notice.Notice) notice.Notice { return advice }
 
 func (l *storeSource) beginSet(dir string, names, all []string) (*backupset.Writer, error) {
 	s, err := l.open(true)

@@ -43,8 +43,10 @@ func statusCommand(a *cli.App) *cobra.Command {
 					}
 				}
 				s := &vaultStatus{r, a.ForPerson()}
-				noteOtherDamage(a)
-				a.NoteOpenStore()
+				if r.Local {
+					noteOtherDamage(a)
+					a.NoteOpenStore()
+				}
 				if err := a.PrintReport(s.json(), s.print); err != nil || !check {
 					return err
 				}

@@ -158,7 +158,7 @@ func vaultCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				a.Unverified("the new vault's key")
-				return welcome(a, cmp.Or(a.Conf.Server, a.Conf.Store), v)
+				return welcome(a, a.Conf.Place().Name, v)
 			}
 			if err := target.CheckSigner(cmd.Context(), a, origin, cmd.Flags().Changed("signer-socket")); err != nil {
 				return err

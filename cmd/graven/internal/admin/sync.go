@@ -161,7 +161,7 @@ func awaitVaults(ctx context.Context, a *cli.App, patience time.Duration) (targe
 		if settled := list.Gap == nil || time.Until(end) <= 0; err == nil && settled {
 			return list, nil
 		}
-		err = a.Own(fmt.Errorf("asking %s for its vaults: %w", a.Conf.Server, cmp.Or(err, list.Gap)))
+		err = a.Own(fmt.Errorf("asking %s for its vaults: %w", a.Conf.Place().Name, cmp.Or(err, list.Gap)))
 		if !errors.Is(err, base.ErrBusy) {
 			return list, err
 		}

@@ -336,34 +336,6 @@ func Must(err error) {
 	}
 }
 
-// onFiles are commands that work on the files of a store, and so on its machine alone.
-var onFiles = []string{
-	"init", "rebuild", "repair", "restore", "adopt", "serve",
-	"keyring backup", "keyring restore", "keyring forget", "keyring rotate",
-}
-
-// CheckServer refuses what cannot be done over a network.
-func (c *Config) CheckServer(cmd *cobra.Command) error {
-	if c.Server == "" {
-		return nil
-	}
-	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
-	if name == "sync" {
-		return Usage("sync takes a server as FROM or TO, not from --server or GRAVEN_SERVER: pass %s as an argument instead, or unset the setting", c.Server)
-	}
-	for _, local := range onFiles {
-		if name == local || strings.HasPrefix(name, local+" ") {
-			return Usage("%s works on the files of a store: run it on the machine of %s, with --store DIR", name, c.Server)
-		}
-	}
-	if s := c.sourceOf("server"); s.inStore && !cmd.Flags().Changed("server") {
-		return WithHint(Usage("the store's own file %s would send this command, and your token, to %s", OneLine(s.file), OneLine(withoutPassword(c.Server))),
-			"If you mean that, name the file: export GRAVEN_CONFIG="+Quote(OneLine(s.file))+"\nTo use the store's files instead, pass --store.")
-	}
-	c.Store = "" // there is none
-	return CheckTLSFlags(cmd, c.Server)
-}
-
 // CheckTLSFlags refuses the flags on the command line that would protect nothing, because address is http://.
 func CheckTLSFlags(cmd *cobra.Command, address string) error {
 	for _, name := range []string{"server-ca", "client-cert", "client-key"} {

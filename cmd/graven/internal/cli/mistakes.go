@@ -84,7 +84,7 @@ func ShowsAbsence(claim proof.Claim) bool {
 
 // addressHint returns advice for a wrong --server URL or a busy port, or "".
 func (a *App) addressHint(cmd *cobra.Command, err error) string {
-	if u, bad := url.Parse(a.Conf.Server); bad == nil && errkind.Has(err, errreason.WrongMethod) {
+	if u, bad := url.Parse(a.Conf.Place().Name); bad == nil && u.Host != "" && errkind.Has(err, errreason.WrongMethod) {
 		if base, _, isConsole := strings.Cut(u.Path+"/", "/console/"); isConsole {
 			server := url.URL{Scheme: u.Scheme, Host: u.Host, Path: base}
 			return "That is the URL of the web console. Use the server's own URL: --server " + Quote(server.String())

@@ -37,7 +37,7 @@ func contentsOf(dir string) string {
 
 // NoteOpenStore says if every user of this machine can read the chosen local store.
 func (a *App) NoteOpenStore() {
-	if a.Conf.Server == "" && isReachable(contentsOf(a.Conf.Store)) {
+	if isReachable(contentsOf(a.Conf.Store)) {
 		a.Talk("note: other users of this machine can read the store; to stop that, run: chmod o= %s", Quote(OneLine(a.Conf.Store)))
 	}
 }

@@ -16,3 +16,11 @@ func (a *App) NoteUnverified(parts ...any) {
 		a.Talk("note: %s", text)
 	}
 }
+
+// IfUnverified returns the words that mark an answer without a proof, or "" if answers come from the store's files.
+func (a *App) IfUnverified(mark string) string {
+	if a.Conf.Server == "" {
+		return ""
+	}
+	return mark
+}

@@ -84,9 +84,6 @@ func exportCommand(a *cli.App) *cobra.Command {
 			if tlog && noMetadata {
 				return cli.Usage("--tlog writes the log, not files of a tree, and cannot be used with --no-metadata")
 			}
-			if tlog && a.Conf.Server != "" {
-				return cli.Usage("--tlog cannot be used with --server; the server already publishes these files at %s/log/%s/", a.Conf.Server, a.Conf.Vault)
-			}
 			if tlog {
 				return target.WithVault(cmd.Context(), a, true, func(v *vault.Vault) error {
 					return (&logExporter{a: a, ctx: cmd.Context(), v: v, w: v.View()}).run(argv[0])

@@ -292,10 +292,10 @@ func warnOfStamps(ctx context.Context, a *cli.App, m stamping.Manager) {
 
 // writePackage fills the folder, which the caller then commits.
 func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *export.Folder) (report *pack.Report, err error) {
-	if a.Conf.Server != "" {
-		return downloadPackage(ctx, a, r, folder)
-	}
-	err = target.WithSigningReader(ctx, a, func(v *vault.Vault) (err error) {
+	err = target.WithSigningReader(ctx, a, func(v *target.Remote) (err error) {
+		report, err = downloadPackage(ctx, a, v, r, folder)
+		return err
+	}, func(v *vault.Vault) (err error) {
 		r.options.View = v.View()
 		if err := r.resolve(a, target.StoredView{View: r.options.View}); err != nil {
 			return err
@@ -327,7 +327,7 @@ func refuseIncomplete(ctx context.Context, a *cli.App, p *packageFlags) (leftOut
 	switch {
 	case errors.Is(err, base.ErrNotFound):
 		return nil, cli.WithHint(err, "Data from before a binding has no subject. ", cli.ReadLeftOut)
-	case errors.Is(err, base.ErrDenied) && a.Conf.Server != "": // the server searches this vault by itself
+	case target.Refused(err): // the server searches this vault by itself
 		plan, err = &retention.Report{Elsewhere: true}, nil
 		if p.partial {
 			leftOut = []string{"any data that was stored without the subject, for which this token may not search"}

@@ -16,32 +16,25 @@ import (
 )
 
 // downloadPackage fills the folder from a server, and verifies it.
-func downloadPackage(ctx context.Context, a *cli.App, r *packageRequest, folder *export.Folder) (report *pack.Report, err error) {
-	err = target.WithLedger(ctx, a, true, func(v target.Ledger) error {
-		if err := r.resolve(a, v.View()); err != nil {
-			return err
-		}
-		arrives := sync.OnceFunc(a.NewProgress("").AwaitServer("selecting the records"))
-		defer arrives()
-		bar := a.NewFilesProgress("verified")
-		defer bar.End()
-		request := client.PackageRequest{Selection: r.selection, At: r.options.At.At, Unsigned: r.options.Unsigned, DataSubject: r.subject, Partial: r.partial}
-		request.Verified, request.VerifiedShare = bar.Files, bar.Share
-		result, err := v.(*target.Remote).Client.AuditPackage(ctx, request, func(archive io.Reader) (fs.FS, error) {
-			arrives()
-			return folder.FS(), folder.Unpack(ctx, archive, r.options.Progress)
-		})
-		if err == nil {
-			report = result.Report
-			warnOfStamps(ctx, a, v.Timestamps())
-		}
-		return target.Answered(err)
-	})
-	switch {
-	case errors.Is(err, base.ErrReadOnly):
-		err = cli.WithHint(err, "If the server has only a mirror, add --unsigned; the proofs are the same, and the recipient verifies\nthe package with --allow-unsigned.")
-	case errors.Is(err, base.ErrNotFound):
-		err = cli.WithHint(err, "") // the usual advice is about keys
+func downloadPackage(ctx context.Context, a *cli.App, v *target.Remote, r *packageRequest, folder *export.Folder) (*pack.Report, error) {
+	if err := r.resolve(a, v.View()); err != nil {
+		return nil, err
 	}
-	return report, err
+	arrives := sync.OnceFunc(a.NewProgress("").AwaitServer("selecting the records"))
+	defer arrives()
+	bar := a.NewFilesProgress("verified")
+	defer bar.End()
+	request := client.PackageRequest{Selection: r.selection, At: r.options.At.At, Unsigned: r.options.Unsigned, DataSubject: r.subject, Partial: r.partial}
+	request.Verified, request.VerifiedShare = bar.Files, bar.Share
+	result, err := v.Client.AuditPackage(ctx, request, func(archive io.Reader) (fs.FS, error) {
+		arrives()
+		return folder.FS(), folder.Unpack(ctx, archive, r.options.Progress)
+	})
+	if err = target.Answered(err); errors.Is(err, base.ErrReadOnly) {
+		return nil, cli.WithHint(err, "If the server has only a mirror, add --unsigned; the proofs are the same, and the recipient verifies\nthe package with --allow-unsigned.")
+	} else if err != nil {
+		return nil, err
+	}
+	warnOfStamps(ctx, a, v.Timestamps())
+	return result.Report, nil
 }

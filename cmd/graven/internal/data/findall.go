@@ -58,7 +58,7 @@ func findInAll(ctx context.Context, a *cli.App, arg string, scan bool) error {
 			searched++
 		case ctx.Err() != nil, oserr.Is(err, syscall.EPIPE):
 			return l.End(err)
-		case errors.Is(err, base.ErrDenied) && a.Conf.Server != "":
+		case target.Refused(err):
 			a.Talk("note: vault %q was not searched: %s", name, cli.OneLine(err.Error()))
 		default:
 			failures = append(failures, fmt.Errorf("vault %q was not searched: %w", name, err))

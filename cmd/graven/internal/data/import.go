@@ -1,7 +1,6 @@
 package data
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -214,11 +213,14 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 func importMemory(a *cli.App, dir, prefix string) string {
 	home, err := target.StateHome(a)
 	dir, _ = filepath.Abs(dir) // equal names only share a file
-	store, _ := filepath.Abs(a.Conf.Store)
 	if err != nil {
 		return ""
 	}
-	name := record.IDOf(fmt.Appendf(nil, "%q %q %q %q", cmp.Or(a.Conf.Server, store), a.Conf.Vault, dir, prefix))
+	place := a.Conf.Place().Name
+	if !target.IsURL(place) {
+		place, _ = filepath.Abs(place)
+	}
+	name := record.IDOf(fmt.Appendf(nil, "%q %q %q %q", place, a.Conf.Vault, dir, prefix))
 	return filepath.Join(home, "imports", name.Hex()[:32])
 }
 

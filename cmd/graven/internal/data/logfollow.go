@@ -6,8 +6,6 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/engine/base"
-	"graven/internal/local"
 )
 
 // logFollower prints records in ascending order as they arrive. Its output is not buffered.
@@ -22,40 +20,17 @@ func followLog(ctx context.Context, a *cli.App, p *logPrinter) error {
 	ctx, stop := cli.UntilReaderLeaves(ctx, a.Out)
 	defer stop()
 	f := &logFollower{logPrinter: p}
-	follow := followStore
-	if a.Conf.Server != "" {
-		follow = followServer
-	}
-	err := follow(ctx, a, f)
+	step := f.begin
+	err := target.Follow(ctx, a, func() error { return followServer(ctx, a, f) }, func(w target.View) (bool, error) {
+		f.tables.use(w)
+		err := step(ctx, w)
+		step = f.catchUp
+		return f.done, err
+	})
 	if err != nil && ctx.Err() != nil {
 		return errors.Join(context.Cause(ctx), ctx.Err())
 	}
 	return err
-}
-
-func followStore(ctx context.Context, a *cli.App, f *logFollower) error {
-	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
-		return err
-	}
-	if err := target.CompareStore(ctx, a); err != nil {
-		return err
-	}
-	o, err := target.WithKeys(ctx, a, base.Options{ReadOnly: true})
-	if err != nil {
-		return err
-	}
-	step := f.begin
-	for w, err := range local.Follow(ctx, a.Conf.Store, a.Conf.Vault, o) {
-		if err == nil {
-			f.tables.use(target.StoredView{View: w})
-			err = step(ctx, target.StoredView{View: w})
-		}
-		if err != nil || f.done {
-			return err
-		}
-		step = f.catchUp
-	}
-	return nil
 }
 
 func followServer(ctx context.Context, a *cli.App, f *logFollower) error {

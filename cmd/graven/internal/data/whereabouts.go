@@ -60,10 +60,7 @@ func (g *goneNotes) state(where *retention.Whereabouts) string {
 	if where.By != nil {
 		text = strings.TrimPrefix(fateOf(*where), "was ")
 	}
-	if g.a.Conf.Server != "" {
-		text += " (unverified)"
-	}
-	return text
+	return text + g.a.IfUnverified(" (unverified)")
 }
 
 // hashAndState is state for a table with sizes, which also marks what is encrypted. Such a version gets no hash,
@@ -102,12 +99,7 @@ func (g *goneNotes) end() {
 }
 
 // source marks a server's claim, which only a read verifies.
-func (g *goneNotes) source() string {
-	if g.a.Conf.Server != "" {
-		return "the server says that "
-	}
-	return ""
-}
+func (g *goneNotes) source() string { return g.a.IfUnverified("the server says that ") }
 
 // fateOf ends a sentence about a value that is gone.
 func fateOf(where retention.Whereabouts) string {

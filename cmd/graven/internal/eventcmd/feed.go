@@ -15,7 +15,6 @@ import (
 	"graven/internal/events/eventlog"
 	"graven/internal/events/eventsearch"
 	"graven/internal/format/record/events"
-	"graven/internal/local"
 	"graven/internal/util/timex"
 )
 
@@ -243,28 +242,7 @@ func (f *feed) eachView(ctx context.Context, step func(target.View) error) error
 	if !f.follows {
 		return target.WithLedger(ctx, a, true, func(v target.Ledger) error { return step(v.View()) })
 	}
-	if a.Conf.Server != "" {
-		return f.eachRemoteView(ctx, step)
-	}
-	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
-		return err
-	}
-	if err := target.CompareStore(ctx, a); err != nil {
-		return err
-	}
-	o, err := target.WithKeys(ctx, a, base.Options{ReadOnly: true})
-	if err != nil {
-		return err
-	}
-	for w, err := range local.Follow(ctx, a.Conf.Store, a.Conf.Vault, o) {
-		if err == nil {
-			err = step(target.StoredView{View: w})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return target.Follow(ctx, a, func() error { return f.eachRemoteView(ctx, step) }, func(w target.View) (bool, error) { return false, step(w) })
 }
 
 func (f *feed) eachRemoteView(ctx context.Context, step func(target.View) error) error {

@@ -9,7 +9,6 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/engine/vault"
 	"graven/internal/lanes"
 )
 
@@ -37,11 +36,12 @@ func Commands(a *cli.App) []*cobra.Command {
 
 // withHomeView runs fn with home, or on a device with its copy of home. lane is nil at home.
 func withHomeView(ctx context.Context, a *cli.App, fn func(w lanes.Reader, lane *lanes.Lane) error) error {
-	if a.Conf.Server != "" {
-		return target.WithView(ctx, a, "", func(w target.View) error { return fn(target.LaneReader{View: w}, nil) })
-	}
-	return target.WithLaneOrVault(ctx, a, true,
-		func(l *lanes.Lane) error { return fn(lanes.Stored{View: l.Mirror.View()}, l) },
-		func(v *vault.Vault) error { return fn(lanes.Stored{View: v.View()}, nil) },
-	)
+	return target.With(ctx, a, true, func(r *target.Remote) error {
+		return a.Buffered(func() error { return fn(target.LaneReader{View: r.View()}, nil) })
+	}, target.LaneOrVault(ctx, func(v target.Stored, l *lanes.Lane) error {
+		if l != nil {
+			return fn(lanes.Stored{View: l.Mirror.View()}, l)
+		}
+		return fn(lanes.Stored{View: v.Vault.View()}, nil)
+	}))
 }

@@ -51,7 +51,7 @@ func initCommand(a *cli.App) *cobra.Command {
 			if from == "" {
 				return cli.Usage("--home is required: a store, a server's URL, or a carried folder")
 			}
-			if err := cmp.Or(onDevice(a), cli.RefuseEmpty(cmd, "name", "vkey")); err != nil {
+			if err := cli.RefuseEmpty(cmd, "name", "vkey"); err != nil {
 				return err
 			}
 			return advise(initLane(cmd.Context(), a, from, cmp.Or(name, nameAfter(a.Conf.Store))))
@@ -60,13 +60,6 @@ func initCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&from, "home", "", "home's store, URL or carried folder")
 	cmd.Flags().StringVar(&name, "name", "", "what home calls this lane (default: the name of the store's directory)")
 	return cmd
-}
-
-func onDevice(a *cli.App) error {
-	if a.Conf.Server != "" {
-		return cli.Usage("a lane is a store on this device: name it with --store DIR, and a server with --home %s", a.Conf.Server)
-	}
-	return nil
 }
 
 // nameAfter derives a lane's name from its directory.
@@ -179,18 +172,15 @@ func notALane(v *vault.Vault, store string) error {
 
 // withIdentity runs fn in the store of a lane, whose copy of home may be missing.
 func withIdentity(ctx context.Context, a *cli.App, fn func(*store.Store, *vault.Vault, *lanes.Identity) error) error {
-	if err := onDevice(a); err != nil {
-		return err
-	}
-	return target.WithVaultInStore(ctx, a, false, func(s *store.Store, v *vault.Vault) error {
-		if !lanes.IsLane(v) {
-			return notALane(v, a.Conf.Store)
+	return target.WithVaultInStore(ctx, a, false, func(v target.Stored) error {
+		if !lanes.IsLane(v.Vault) {
+			return notALane(v.Vault, a.Conf.Store)
 		}
-		id, err := lanes.Identify(v.View())
+		id, err := lanes.Identify(v.Vault.View())
 		if err != nil {
 			return err
 		}
-		return fn(s, v, id)
+		return fn(v.Store, v.Vault, id)
 	})
 }
 

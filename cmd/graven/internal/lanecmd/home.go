@@ -42,25 +42,20 @@ func withHome(ctx context.Context, a *cli.App, fn func(*home) error) error {
 		}
 		return fn(h)
 	}
-	if a.Conf.Server != "" {
-		remote, err := target.Dial(ctx, a)
-		if err != nil {
-			return err
-		}
-		source, err := target.Reach(a, a.Conf.Server, a.Conf.Vault)
+	return target.With(ctx, a, false, func(remote *target.Remote) error {
+		source, err := remote.Source()
 		if err != nil {
 			return err
 		}
 		return run(&home{a: a, ledger: remote, source: source})
-	}
-	return target.WithVaultInStore(ctx, a, false, func(s *store.Store, v *vault.Vault) error {
-		if lanes.IsLane(v) {
+	}, func(v target.Stored) error {
+		if lanes.IsLane(v.Vault) {
 			return cli.Usage("vault %q of %s is a lane; run this command at its home, with --store or --server", v.Name(), a.Conf.Store)
 		}
-		if st := v.Status(); !st.Writable {
+		if st := v.Vault.Status(); !st.Writable {
 			return fmt.Errorf("vault %q: %w: %w", v.Name(), base.ErrReadOnly, st.Why)
 		}
-		return run(&home{a: a, ledger: target.Stored{Vault: v, App: a}, source: delta.SourceOf(v), store: s})
+		return run(&home{a: a, ledger: v, source: delta.SourceOf(v.Vault), store: v.Store})
 	})
 }
 

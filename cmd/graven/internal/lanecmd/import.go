@@ -11,7 +11,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/engine/base"
-	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/lanes"
 )
@@ -29,16 +28,15 @@ func importCommand(a *cli.App) *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			ctx, dir := cmd.Context(), argv[0]
-			if err := onDevice(a); err != nil {
-				return err
-			}
 			if cli.Same(dir, a.Conf.Store) {
 				return cli.Usage("OLD and --store are the same directory; --store must name a new lane")
 			}
-			return target.WithLaneOrVault(ctx, a, false,
-				func(l *lanes.Lane) error { return importLane(ctx, a, l, dir) },
-				func(v *vault.Vault) error { return notALane(v, a.Conf.Store) },
-			)
+			return target.WithVaultInStore(ctx, a, false, target.LaneOrVault(ctx, func(v target.Stored, l *lanes.Lane) error {
+				if l == nil {
+					return notALane(v.Vault, a.Conf.Store)
+				}
+				return importLane(ctx, a, l, dir)
+			}))
 		},
 	}
 }

@@ -49,7 +49,7 @@ func mergeCommand(a *cli.App) *cobra.Command {
 			switch {
 			case m.from.server != "":
 				return cli.Usage("LANE is a store or a carried folder; to merge into a server, use --server %s", m.from.server)
-			case a.Conf.Server == "" && m.from.store != "" && cli.Same(m.from.store, a.Conf.Store):
+			case a.Conf.Store != "" && m.from.store != "" && cli.Same(m.from.store, a.Conf.Store):
 				return cli.Usage("LANE and --store are the same directory; --store must name home")
 			case !cli.IsDirectory(m.evidence):
 				return cli.Usage("--evidence %s is not a directory", m.evidence)

@@ -259,18 +259,15 @@ func askApprover(a *cli.App, err error) error {
 		return cli.WithHint(err, "Nothing was written. A mirror takes no approval; that command must be run at its source.")
 	}
 	// The approver is someone else, so the command names its place, and gets none of this user's other flags.
-	place, identity := "--server "+cli.Quote(a.Conf.Server), "token or certificate"
-	if a.Conf.Server == "" {
-		place, identity = "--store "+cli.Quote(a.Conf.Store), "--actor and --sign"
-	}
-	place = " " + place + " --vault " + cli.Quote(a.Conf.Vault)
+	place := a.Conf.Place()
+	flags := " " + place.Flag + " --vault " + cli.Quote(a.Conf.Vault)
 	if refusal := notice.Of(err); refusal.Commands != nil {
-		err = notice.Reword(err, refusal.Extend(func(notice.Command) string { return place }))
+		err = notice.Reword(err, refusal.Extend(func(notice.Command) string { return flags }))
 	} else { // from a server of 0.5.0, whose message ends with the command
-		err = fmt.Errorf("%w%s", err, place)
+		err = fmt.Errorf("%w%s", err, flags)
 	}
-	if a.Conf.Server == "" && a.Conf.Actor == "" {
+	if place.Anonymous {
 		return cli.WithHint(err, "Nothing was written. Once that is approved, repeat your command with --actor NAME.")
 	}
-	return cli.WithHint(err, "Nothing was written. The approver runs that with their own "+identity+". Then repeat your command.")
+	return cli.WithHint(err, "Nothing was written. The approver runs that with their own "+place.Login+". Then repeat your command.")
 }

@@ -78,6 +78,7 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 		}
 		a.Unverified("the keyring's status")
 		k := o.Keyring
+		_, local := v.(target.Stored)
 		out := struct {
 			Vault string `json:"vault"`
 			retention.Keyring
@@ -87,12 +88,12 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 		if k.Files == 0 && encrypts(o) {
 			out.Warnings = append(out.Warnings, notice.Keyring.Of(`the vault has encrypted classes, but no keyring here; run "`, notice.Run("graven keyring restore DIR --recovery-key PRIVATE_KEY_FILE"), `"`))
 		}
-		if k.Master != "" && k.Master != byExternal && a.Conf.MasterKey().Given() && a.Conf.Server == "" {
+		if k.Master != "" && k.Master != byExternal && a.Conf.MasterKey().Given() && local {
 			out.Warnings = append(out.Warnings, notice.Keyring.Sprintf("--%s does not protect this keyring yet; run %q", a.Conf.MasterKey().Flag(), target.RotateToMasterKey(a)))
 		}
 		if encrypts(o) {
 			inv, advice := inventoryOf(ctx, v)
-			if inv != nil && len(advice) > 0 && a.Conf.Server == "" && target.OfNoCluster(a.Conf.Store) != nil {
+			if inv != nil && len(advice) > 0 && local && target.OfNoCluster(a.Conf.Store) != nil {
 				advice = []notice.Notice{notice.Keyring.Of("this node may not have received the newest keys yet; ask its cluster with --server")}
 			}
 			out.Inventory, out.Warnings = inv, append(out.Warnings, advice...)

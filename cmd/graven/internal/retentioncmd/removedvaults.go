@@ -9,7 +9,7 @@ import (
 
 // noteRemovedVaults says that the erasure of a data subject does not reach the backups of a local store's removed vaults.
 func noteRemovedVaults(a *cli.App, subject string) {
-	if subject == "" || a.Conf.Server != "" {
+	if subject == "" {
 		return
 	}
 	switch names, err := target.RemovedVaults(a.Conf.Store); {

@@ -14,7 +14,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
-	"graven/internal/server/othervaults"
 )
 
 func shredCommand(a *cli.App) *cobra.Command {
@@ -97,7 +96,7 @@ func shredCommand(a *cli.App) *cobra.Command {
 
 // shredVault shreds in the chosen vault, and prints the report. isOneOfAll is set if the other vaults get their turn too.
 func shredVault(ctx context.Context, a *cli.App, r retention.ShredRequest, isOneOfAll bool) error {
-	return target.WithOtherVaults(ctx, a, r.DryRun, func(v target.Ledger, others *othervaults.Search) (err error) {
+	return target.WithLedger(ctx, a, r.DryRun, func(v target.Ledger) (err error) {
 		if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 			return err
 		}
@@ -105,7 +104,8 @@ func shredVault(ctx context.Context, a *cli.App, r retention.ShredRequest, isOne
 			stampFirst(ctx, a, v)
 		}
 		report, err := shred(ctx, v, r)
-		if err = askApprover(a, err); others != nil && !isOneOfAll {
+		err = askApprover(a, err)
+		if others := target.OtherVaults(v); others != nil && !isOneOfAll {
 			err = others.Annotate(ctx, v.Name(), r.DataSubject, report, err)
 		}
 		err = notFound(err, "Check the spelling, --class and --vault. Only values that were written with a data subject can be shredded by one.")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/format/record/retention"
 	"graven/internal/util/progress"
 )
@@ -36,8 +37,8 @@ func coverageCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			return read(cmd.Context(), a, func(m retention.Manager) error {
-				c, err := countCoverage(cmd.Context(), a, m, string(key))
+			return target.WithLedgerAt(cmd.Context(), a, "", func(v target.Ledger, _ target.View) error {
+				c, err := countCoverage(cmd.Context(), a, v, string(key))
 				if err != nil {
 					return err
 				}
@@ -51,13 +52,13 @@ func coverageCommand(a *cli.App) *cobra.Command {
 }
 
 // countCoverage shows its progress, because without a prefix it reads the whole log.
-func countCoverage(ctx context.Context, a *cli.App, m retention.Manager, prefix string) (*retention.Coverage, error) {
+func countCoverage(ctx context.Context, a *cli.App, v target.Ledger, prefix string) (*retention.Coverage, error) {
 	bar := a.NewProgress("counted the values of")
 	defer bar.End()
-	if a.Conf.Server != "" {
+	if _, remote := v.(*target.Remote); remote {
 		defer bar.AwaitServer("counting the values")()
 	}
-	return m.(retention.Surveyor).Coverage(progress.With(ctx, bar.ShowRecords), prefix)
+	return v.Retention().(retention.Surveyor).Coverage(progress.With(ctx, bar.ShowRecords), prefix)
 }
 
 func printCoverage(w io.Writer, c *retention.Coverage) {

@@ -39,7 +39,7 @@ func askMembers(ctx context.Context, a *cli.App, ca *authority) (v membersView, 
 		return v, err
 	}
 	if m := v.Membership; m.Cluster != ca.cluster || !slices.ContainsFunc(m.Authorities, func(key ed25519.PublicKey) bool { return key.Equal(ca.public()) }) {
-		return v, cli.Usage("--authority %s: this is the authority of cluster %s, and %s, a node of cluster %s, does not trust it", ca.dir, ca.cluster, a.Conf.Server, m.Cluster)
+		return v, cli.Usage("--authority %s: this is the authority of cluster %s, and %s, a node of cluster %s, does not trust it", ca.dir, ca.cluster, a.Conf.Place().Name, m.Cluster)
 	}
 	return v, nil
 }

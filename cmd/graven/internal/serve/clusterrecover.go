@@ -32,9 +32,6 @@ func clusterRecoverCommand(a *cli.App) *cobra.Command {
 }
 
 func clusterRecover(ctx context.Context, a *cli.App) error {
-	if a.Conf.Server != "" {
-		return cli.Usage("cluster recover works on the store of a stopped node: use --store, not --server")
-	}
 	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
 		return err
 	}

@@ -13,6 +13,9 @@
 // Before a command writes to a local store, [Choose] looks for that store's server. [Served] then says whether the
 // command works through a server, while the setting Server says only what the user has named.
 //
+// A command does not ask the settings which kind it has. It calls [WithLedger], or [With] if the two kinds need
+// different work, and names the place with [cli.Config.Place]. Package cli lists the calls that a server cannot serve.
+//
 // Commands that read or write keys use [WithKeyValues], which shows a lane together with its copy of home.
 // Commands that need the store's files use [WithStore] or [WithVault], which refuse --server.
 //

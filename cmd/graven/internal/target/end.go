@@ -107,7 +107,7 @@ func RemoveVault(ctx context.Context, a *cli.App, q retention.RemoveRequest, pre
 	}
 	if !Served(a) {
 		err = WithStore(ctx, a, q.DryRun, func(s *store.Store) error {
-			err := inVault(ctx, a, q.DryRun, func(v *vault.Vault) error { return begin(Stored{v, a}) })(s)
+			err := inVault(ctx, a, q.DryRun, func(v *vault.Vault) error { return begin(Stored{v, a, s}) })(s)
 			if err == nil || errors.Is(err, base.ErrRemoved) {
 				report, err = removal.Remove(ctx, s, a.Conf.Vault, q)
 			}

@@ -94,8 +94,8 @@ func TestFindThroughAServer(t *testing.T) {
 		t.Errorf("got %q, %v, after %d reads of the log; expected %q", got, err, follows.Load(), wanted)
 	}
 	for _, value := range []string{"0", "7", "absent"} {
-		want, _ := find(Stored{v, a}.View(), true, value)
-		for _, w := range []View{Stored{v, a}.View(), r.View()} {
+		want, _ := find(Stored{Vault: v, App: a}.View(), true, value)
+		for _, w := range []View{Stored{Vault: v, App: a}.View(), r.View()} {
 			if got, err := find(w, false, value); got != want || err != nil {
 				t.Errorf("%T: got %q, %v; expected %q", w, got, err, want)
 			}

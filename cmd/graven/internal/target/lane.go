@@ -14,7 +14,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
@@ -34,10 +33,10 @@ func limitToOwnLog(a *cli.App, v *vault.Vault, readOnly bool) error {
 
 // WithKeyValues is [WithLedger] for commands that read and write keys. In a lane they see home and the lane's writes.
 func WithKeyValues(ctx context.Context, a *cli.App, readOnly bool, fn func(Ledger) error) error {
-	if Served(a) {
-		return WithLedger(ctx, a, readOnly, fn)
-	}
-	return WithLaneOrVault(ctx, a, readOnly, func(l *lanes.Lane) error {
+	return With(ctx, a, readOnly, func(r *Remote) error { return fn(r) }, LaneOrVault(ctx, func(v Stored, l *lanes.Lane) error {
+		if l == nil {
+			return fn(v)
+		}
 		w, err := l.View()
 		if err != nil {
 			return err
@@ -48,8 +47,8 @@ func WithKeyValues(ctx context.Context, a *cli.App, readOnly bool, fn func(Ledge
 		if readOnly {
 			a.Talk("provisional: home up to record %d, with the unmerged writes of lane %s", w.Home().Seq(), l.Name)
 		}
-		return fn(&laneLedger{Stored{l.Vault, a}, ctx, l, w})
-	}, func(v *vault.Vault) error { return fn(Stored{v, a}) })
+		return fn(&laneLedger{v, ctx, l, w})
+	}))
 }
 
 // WithKeyValuesAt is [WithLedgerAt] for the same commands.
@@ -57,20 +56,20 @@ func WithKeyValuesAt(ctx context.Context, a *cli.App, at string, fn func(Ledger,
 	return WithKeyValues(ctx, a, true, atPosition(a, at, fn))
 }
 
-// WithLaneOrVault opens the chosen vault of the store, and runs the function that fits it.
-func WithLaneOrVault(ctx context.Context, a *cli.App, readOnly bool, lane func(*lanes.Lane) error, opened func(*vault.Vault) error) error {
-	return WithVaultInStore(ctx, a, readOnly, func(s *store.Store, v *vault.Vault) error {
-		if !lanes.IsLane(v) {
-			return opened(v)
+// LaneOrVault makes fn get a stored vault together with its lane, which is nil if the vault is none.
+func LaneOrVault(ctx context.Context, fn func(Stored, *lanes.Lane) error) func(Stored) error {
+	return func(v Stored) error {
+		if !lanes.IsLane(v.Vault) {
+			return fn(v, nil)
 		}
-		l, err := lanes.Open(ctx, s, v)
+		l, err := lanes.Open(ctx, v.Store, v.Vault)
 		if errors.Is(err, base.ErrNoVault) || errors.Is(err, base.ErrUnfinished) {
 			return cli.WithHint(err, "Fetch it with: ", notice.Run("graven lane refresh"))
 		} else if err != nil {
 			return err
 		}
-		return lane(l)
-	})
+		return fn(v, l)
+	}
 }
 
 // laneLedger is a lane as a [Ledger].

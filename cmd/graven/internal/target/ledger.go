@@ -10,6 +10,7 @@ import (
 	"graven/internal/client"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
@@ -55,7 +56,9 @@ type Ledger interface {
 	DropSnapshot(ctx context.Context, number uint64) error
 	VerifySnapshot(ctx context.Context, number uint64, o check.SnapshotOptions) (*check.SnapshotReport, error)
 	Grants() ([]server.Grant, error)
-	Grant(ctx context.Context, g server.Grant) (seq uint64, err error)
+	// Grant stores g, sets its Seq, and prints the warnings. If its credential is only [server.S3Credential], Grant
+	// completes that with a new access key, and returns the key's secret.
+	Grant(ctx context.Context, g *server.Grant) (secret string, err error)
 	Revoke(ctx context.Context, credential string) (seq uint64, err error)
 
 	// Retention administers classes, holds and erasure. Its errors match those of a local store. After a change,
@@ -131,7 +134,8 @@ type Transaction interface {
 // Stored is a vault of the store.
 type Stored struct {
 	*vault.Vault
-	App *cli.App
+	App   *cli.App
+	Store *store.Store // the open store that has the vault
 }
 
 func (v Stored) View() View                    { return StoredView{v.Vault.View()} }
@@ -182,24 +186,6 @@ func (v Stored) Admits(tx Transaction) (seq uint64, used bool, err error) {
 		return 0, false, err
 	}
 	return v.Used(t.Actor, t.ID)
-}
-
-func (v Stored) Grants() ([]server.Grant, error) { return server.Grants(v.Vault) }
-
-func (v Stored) Grant(ctx context.Context, g server.Grant) (uint64, error) {
-	by, err := v.App.Change("")
-	if err != nil {
-		return 0, err
-	}
-	return g.PutAs(ctx, v.Vault, by)
-}
-
-func (v Stored) Revoke(ctx context.Context, credential string) (uint64, error) {
-	by, err := v.App.Change("")
-	if err != nil {
-		return 0, err
-	}
-	return server.RevokeAs(ctx, v.Vault, by, credential)
 }
 
 // storedTx is a transaction for the store.

@@ -59,10 +59,13 @@ func RequireRecovered(a *cli.App, s *store.Store, name string) {
 	}
 }
 
+// ErrNoFiles is the refusal of [WithStore] in a run that names a server.
+var ErrNoFiles = errors.New("this command needs the store's files")
+
 // WithStore runs fn with the store and closes it.
 func WithStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*store.Store) error) error {
 	if a.Conf.Server != "" {
-		return cli.Usage("this command needs the store's files: run it on the machine that serves %s, with --store DIR", a.Conf.Server)
+		return cli.Usage("%w: run it on the machine that serves %s, with --store DIR", ErrNoFiles, a.Conf.Server)
 	}
 	o, err := commandOptions(ctx, a, readOnly)
 	if err != nil {
@@ -82,27 +85,28 @@ func withOptions(ctx context.Context, a *cli.App, o base.Options, fn func(*store
 
 // WithVault runs fn with the chosen vault and closes the store.
 func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*vault.Vault) error) error {
-	return withVaultAndStore(ctx, a, readOnly, func(_ *store.Store, v *vault.Vault) error { return fn(v) })
+	return WithVaultInStore(ctx, a, readOnly, inOwnLog(readOnly, func(v Stored) error { return fn(v.Vault) }))
 }
 
-func withVaultAndStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*store.Store, *vault.Vault) error) error {
-	return WithVaultInStore(ctx, a, readOnly, func(s *store.Store, v *vault.Vault) error {
-		if lanes.IsLane(v) {
-			if err := limitToOwnLog(a, v, readOnly); err != nil {
+// inOwnLog is for a command that knows nothing of lanes.
+func inOwnLog(readOnly bool, fn func(Stored) error) func(Stored) error {
+	return func(v Stored) error {
+		if lanes.IsLane(v.Vault) {
+			if err := limitToOwnLog(v.App, v.Vault, readOnly); err != nil {
 				return err
 			}
 		}
-		return fn(s, v)
-	})
+		return fn(v)
+	}
 }
 
 // WithVaultInStore is [WithVault] for a command that handles lanes itself, and may need other vaults of the store.
-func WithVaultInStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*store.Store, *vault.Vault) error) error {
+func WithVaultInStore(ctx context.Context, a *cli.App, readOnly bool, fn func(Stored) error) error {
 	if err := refuseReadLedger(a); err != nil && !readOnly {
 		return err
 	}
 	return WithStore(ctx, a, readOnly, func(s *store.Store) error {
-		return inVault(ctx, a, readOnly, func(v *vault.Vault) error { return fn(s, v) })(s)
+		return inVault(ctx, a, readOnly, func(v *vault.Vault) error { return fn(Stored{v, a, s}) })(s)
 	})
 }
 
@@ -140,19 +144,24 @@ func inVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*vault.Vaul
 	}
 }
 
+// With opens the chosen vault, and calls the function for its kind. Most commands need only [WithLedger].
+func With(ctx context.Context, a *cli.App, readOnly bool, served func(*Remote) error, stored func(Stored) error) error {
+	if !Served(a) {
+		return WithVaultInStore(ctx, a, readOnly, stored)
+	}
+	if err := refuseReadLedger(a); err != nil && overSocket(a) {
+		return err
+	}
+	r, err := Dial(ctx, a)
+	if err != nil {
+		return err
+	}
+	return served(r)
+}
+
 // WithLedger runs fn with the chosen vault, be it of the store or of a server.
 func WithLedger(ctx context.Context, a *cli.App, readOnly bool, fn func(Ledger) error) error {
-	if Served(a) {
-		if err := refuseReadLedger(a); err != nil && overSocket(a) {
-			return err
-		}
-		r, err := Dial(ctx, a)
-		if err != nil {
-			return err
-		}
-		return fn(r)
-	}
-	return WithVault(ctx, a, readOnly, func(v *vault.Vault) error { return fn(Stored{v, a}) })
+	return With(ctx, a, readOnly, func(r *Remote) error { return fn(r) }, inOwnLog(readOnly, func(v Stored) error { return fn(v) }))
 }
 
 // WithView runs fn with the vault as of AT (empty: now). What fn prints is

@@ -314,6 +314,11 @@ type AnsweredError struct {
 func (e *AnsweredError) Error() string { return e.Text }
 func (e *AnsweredError) Unwrap() error { return e.Kind }
 
+// Refused reports whether a server has denied a request. A store's files know no such limits on what a user may read.
+func Refused(err error) bool {
+	return errors.Is(err, base.ErrDenied) && errors.As(err, new(*AnsweredError))
+}
+
 // Answered makes an error of a client what the store's would be, so that it has the same exit
 // code and the same advice.
 func Answered(err error) error {
@@ -465,4 +470,9 @@ func Reach(a *cli.App, server, vault string) (*transport.Remote, error) {
 		return nil, err
 	}
 	return &transport.Remote{URL: server, Vault: vault, Token: o.Token, Transport: o.HTTP.Transport}, nil
+}
+
+// Source returns the vault as the source of a sync.
+func (r *Remote) Source() (*transport.Remote, error) {
+	return Reach(r.App, r.App.Conf.Server, r.Name())
 }

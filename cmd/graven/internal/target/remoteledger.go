@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
@@ -22,12 +21,10 @@ import (
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/check"
-	"graven/internal/server"
 	"graven/internal/server/inspect"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/ledgerpb/ledgerpbconnect"
 	"graven/internal/wire/retentionwire"
-	"graven/internal/wire/signedwire"
 )
 
 // Remote is a vault of a server. It lives as long as a command, whose context it keeps, since
@@ -299,72 +296,4 @@ func (r *Remote) VerifySnapshot(ctx context.Context, number uint64, o check.Snap
 		return nil, Answered(err)
 	}
 	return inspect.DecodeSnapshot(said)
-}
-
-// Grants implements [Ledger].
-func (r *Remote) Grants() ([]server.Grant, error) {
-	list, err := r.claimedGrants()
-	if err != nil {
-		return nil, err
-	}
-	return list, r.checkGrants(list)
-}
-
-func (r *Remote) claimedGrants() (list []server.Grant, err error) {
-	a, err := r.desk.ListGrants(r.ctx, connect.NewRequest(&ledgerpb.ListGrantsRequest{Vault: r.Name()}))
-	if err != nil {
-		return nil, Answered(err)
-	}
-	for _, m := range a.Msg.Grants {
-		list = append(list, server.Grant{Credential: m.Credential, Actor: m.Actor, Roles: slices.Clone(m.Roles), Prefix: m.Prefix, Expires: timeOf(m.Expires), Seq: m.Seq, Tables: tableGrantsOf(m)})
-	}
-	return list, nil
-}
-
-// Grant implements [Ledger].
-func (r *Remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
-	m := &ledgerpb.Grant{Credential: g.Credential, Actor: g.Actor, Roles: g.Roles, Prefix: g.Prefix, Tables: tableMessages(g.Tables)}
-	if !g.Expires.IsZero() {
-		m.Expires = timestamppb.New(g.Expires)
-	}
-	if _, _, err := r.signer(); err != nil {
-		return 0, err
-	}
-	ctx = signedwire.ExpectOnly(ctx, signedwire.Writes(g.Stored()))
-	a, err := r.desk.CreateGrant(ctx, connect.NewRequest(&ledgerpb.CreateGrantRequest{Vault: r.Name(), Grant: m}))
-	if err != nil {
-		return 0, Answered(err)
-	}
-	r.App.Warn(a.Header().Values("Graven-Warning")...)
-	seq := a.Msg.Grant.GetSeq()
-	key, value := g.Stored()
-	return seq, r.checkGrant(ctx, seq, key, value)
-}
-
-// Revoke implements [Ledger].
-func (r *Remote) Revoke(ctx context.Context, credential string) (uint64, error) {
-	if _, _, err := r.signer(); err != nil {
-		return 0, err
-	}
-	key, _ := server.Grant{Credential: credential}.Stored()
-	ctx = signedwire.ExpectOnly(ctx, signedwire.Writes(key, nil))
-	a, err := r.desk.RevokeGrant(ctx, connect.NewRequest(&ledgerpb.RevokeGrantRequest{Vault: r.Name(), Credential: credential}))
-	if err != nil {
-		return 0, Answered(err)
-	}
-	return a.Msg.Seq, r.checkGrant(ctx, a.Msg.Seq, key, nil)
-}
-
-func tableMessages(list []server.TableGrant) (messages []*ledgerpb.TableGrant) {
-	for _, t := range list {
-		messages = append(messages, &ledgerpb.TableGrant{Table: t.Table, Actions: t.Actions})
-	}
-	return messages
-}
-
-func tableGrantsOf(m *ledgerpb.Grant) (list []server.TableGrant) {
-	for _, t := range m.Tables {
-		list = append(list, server.TableGrant{Table: t.Table, Actions: t.Actions})
-	}
-	return list
 }

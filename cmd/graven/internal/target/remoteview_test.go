@@ -75,7 +75,7 @@ func TestPositions(t *testing.T) {
 	}
 	between := 0
 	for seq := range v.View().Size() {
-		there, err1 := Stored{v, a}.View().At(seq)
+		there, err1 := Stored{Vault: v, App: a}.View().At(seq)
 		here, err2 := r.View().At(seq)
 		if err1 != nil || err2 != nil {
 			t.Fatal(err1, err2)

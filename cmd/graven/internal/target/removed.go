@@ -16,8 +16,11 @@ import (
 	"graven/internal/format/record/retention"
 )
 
-// RemovedVaults returns the names of the tombstones in a store's directory.
+// RemovedVaults returns the names of the tombstones in a store's directory. A run with a server has no directory.
 func RemovedVaults(store string) (names []string, _ error) {
+	if store == "" {
+		return nil, nil
+	}
 	entries, err := os.ReadDir(filepath.Join(store, "removed"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -32,7 +35,7 @@ func RemovedVaults(store string) (names []string, _ error) {
 
 // Tombstone returns what is left of a removed vault in the store or on the server, unverified, or nil.
 func Tombstone(ctx context.Context, a *cli.App, name string) (end *retention.End, err error) {
-	if a.Conf.Server == "" {
+	if !Served(a) {
 		s, err := OpenWith(ctx, a, base.Options{ReadOnly: true})
 		if err != nil {
 			return nil, err

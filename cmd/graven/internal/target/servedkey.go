@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
 	"graven/internal/format/proof"
 )
@@ -38,4 +39,13 @@ func (k *TrustedKey) CoversServed(ctx context.Context, name string) (bool, error
 		return false, fmt.Errorf("vault %q was not compared with %s: %w", name, k.Source(), Answered(err))
 	}
 	return true, nil
+}
+
+// IsKeyOf reports whether the log key in the settings belongs to a vault of the server.
+func IsKeyOf(ctx context.Context, a *cli.App, vault string) bool {
+	if !Served(a) || a.Conf.LogKey == "" {
+		return false
+	}
+	_, err := Dial(ctx, a.InVault(vault))
+	return err == nil
 }

@@ -8,29 +8,25 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/engine/base"
-	"graven/internal/engine/store"
-	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/server/othervaults"
 )
 
-// WithOtherVaults is [WithLedger] for a shred. others is nil with a server, which searches its vaults by itself.
-func WithOtherVaults(ctx context.Context, a *cli.App, readOnly bool, fn func(v Ledger, others *othervaults.Search) error) error {
-	if Served(a) {
-		return WithLedger(ctx, a, readOnly, func(v Ledger) error { return fn(v, nil) })
+// OtherVaults returns the search of a store's other vaults, for a shred. It is nil for a server, which searches by itself.
+func OtherVaults(v Ledger) *othervaults.Search {
+	if stored, is := v.(Stored); is {
+		return &othervaults.Search{Vaults: stored.Store.Vaults, Open: stored.Store.Vault}
 	}
-	return withVaultAndStore(ctx, a, readOnly, func(s *store.Store, v *vault.Vault) error {
-		return fn(Stored{v, a}, &othervaults.Search{Vaults: s.Vaults, Open: s.Vault})
-	})
+	return nil
 }
 
 // PlanErasure searches all vaults for the data of a subject, and changes nothing.
 func PlanErasure(ctx context.Context, a *cli.App, subject string) (r *retention.Report, err error) {
-	err = WithOtherVaults(ctx, a, true, func(v Ledger, others *othervaults.Search) (err error) {
+	err = WithLedger(ctx, a, true, func(v Ledger) (err error) {
 		r, err = v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
-		if others != nil {
+		if others := OtherVaults(v); others != nil {
 			err = others.Annotate(ctx, v.Name(), subject, r, err)
 		}
 		return err

@@ -2,16 +2,18 @@ package target
 
 import (
 	"context"
-	"errors"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 )
 
-// WithSigningReader is [WithVault] for a reader that signs with the log's key. It opens the store read-only, so it
+// WithSigningReader is [With] for a reader that signs with the log's key. It opens the store read-only, so it
 // works while a server writes. Unlike other readers, it may ask for the passphrase of the signing keys.
-func WithSigningReader(ctx context.Context, a *cli.App, fn func(*vault.Vault) error) (err error) {
+func WithSigningReader(ctx context.Context, a *cli.App, served func(*Remote) error, fn func(*vault.Vault) error) error {
+	if Served(a) {
+		return With(ctx, a, true, served, nil)
+	}
 	o, err := WithKeys(ctx, a, base.Options{ReadOnly: true, LockWait: a.LockWait(), SnapshotCommits: -1, SnapshotEvery: -1})
 	if err != nil {
 		return err
@@ -19,10 +21,5 @@ func WithSigningReader(ctx context.Context, a *cli.App, fn func(*vault.Vault) er
 	if !a.Conf.Passphrase().Given() {
 		o.OpenKey = (&typedPassphrase{app: a, ctx: ctx}).openKey
 	}
-	s, err := OpenWith(ctx, a, o)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	return inVault(ctx, a, true, fn)(s)
+	return withOptions(ctx, a, o, inVault(ctx, a, true, fn))
 }

@@ -10,7 +10,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/copy/backupset"
 	"graven/internal/copy/keybackup/recovery"
-	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
@@ -36,6 +35,7 @@ type Lack struct {
 // is one answer of one node.
 type Report struct {
 	vault.Status
+	Local        bool           // it was made from the store's files
 	Node         string         // empty without a cluster
 	Closed       *record.Policy // nil while the vault is open
 	Predecessors []record.Predecessor
@@ -68,32 +68,26 @@ func WithReport(ctx context.Context, a *cli.App, writable func(vault.Status) boo
 		}
 		return fn(r)
 	}
-	if a.Conf.Server != "" {
-		remote, err := Dial(ctx, a)
-		if err != nil {
-			return err
-		}
+	return With(ctx, a, true, func(remote *Remote) error {
 		r, err := remote.report(ctx)
 		if err != nil {
 			return err
 		}
 		return finish(remote, r, func() []Problem { return remote.otherProblems(ctx) })
-	}
-	return withVaultAndStore(ctx, a, true, func(s *store.Store, v *vault.Vault) error {
-		stored := Stored{v, a}
+	}, inOwnLog(true, func(stored Stored) error {
 		r, err := stored.report(ctx, writable)
 		if err != nil {
 			return err
 		}
 		server := askOwnServer(ctx, a)
 		defer server.close()
-		r.Safeguards = server.of(ctx, v.Name(), r.Safeguards)
-		return finish(stored, r, func() []Problem { return stored.otherProblems(ctx, s, server, writable) })
-	})
+		r.Safeguards = server.of(ctx, stored.Name(), r.Safeguards)
+		return finish(stored, r, func() []Problem { return stored.otherProblems(ctx, server, writable) })
+	}))
 }
 
 func (v Stored) report(ctx context.Context, writable func(vault.Status) bool) (r *Report, err error) {
-	r = &Report{Point: recovery.PointOf(v.Vault)}
+	r = &Report{Local: true, Point: recovery.PointOf(v.Vault)}
 	if r.Status, err = v.Status(); err != nil {
 		return nil, err
 	}
@@ -119,7 +113,7 @@ func (r *Remote) report(ctx context.Context) (*Report, error) {
 	report := &Report{
 		Node: m.Node, Warnings: notice.Plain(m.Warnings), Point: recovery.FromMessage(m.RecoveryPoint), Stamp: safeguards.StampOf(m.NewestStamp),
 		Evicted:    vault.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
-		Safeguards: m.GetSafeguards().GetChecks(), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
+		Safeguards: m.GetSafeguards().GetChecks(), Lacks: lacksOf(m.Safeguards, r.App.Conf.Place().Flag),
 	}
 	report.Status, err = statusOf(m)
 	return retentionwire.WithNotices(report, m.Notices), err

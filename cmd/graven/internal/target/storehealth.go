@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/server/safeguards"
@@ -74,18 +73,18 @@ func (r *Report) judge(others []Problem) {
 	}
 }
 
-func (v Stored) otherProblems(ctx context.Context, s *store.Store, server *ownChecks, writable func(vault.Status) bool) (problems []Problem) {
-	names, err := s.Vaults(ctx)
+func (v Stored) otherProblems(ctx context.Context, server *ownChecks, writable func(vault.Status) bool) (problems []Problem) {
+	names, err := v.Store.Vaults(ctx)
 	if err != nil {
 		return withoutReport("", err)
 	}
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == v.Name() }) {
-		vault, err := s.Vault(ctx, name)
+		vault, err := v.Store.Vault(ctx, name)
 		if err != nil {
 			problems = append(problems, withoutReport(name, err)...)
 			continue
 		}
-		other, st := Stored{vault, v.App}, vault.Status()
+		other, st := Stored{vault, v.App, v.Store}, vault.Status()
 		warnings, err := other.Warnings()
 		if err != nil {
 			warnings = []notice.Notice{notice.Safeguard.Of(err)}

@@ -177,7 +177,7 @@ func anchorNowCommand(a *cli.App) *cobra.Command {
 		Example: "  graven anchor now\n  graven anchor now --timeout 5m",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("timeout") && (timeout <= 0 || a.Conf.Server != "") {
+			if cmd.Flags().Changed("timeout") && timeout <= 0 {
 				return cli.Usage("--timeout %v: expected more than 0, and a local store; a server waits one minute", timeout)
 			}
 			if timeout > 0 && target.Served(a) {

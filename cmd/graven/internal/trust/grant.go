@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 			case (s3 || accessKey != "") && (cert+oidc != "" || len(tables) > 0):
 				return cli.Usage("an S3 access key cannot be combined with --cert, --oidc or --table")
 			case s3:
+				g.Credential = server.S3Credential
 			case accessKey != "":
 				g.Credential = server.S3Credential + strings.TrimPrefix(accessKey, server.S3Credential)
 				if g.Credential == server.S3Credential {
@@ -100,25 +102,17 @@ func grantCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
-				replaced := target.ReplacedGrant(v, g.Credential)
-				if s3 {
-					g, token, err = target.GrantAccessKey(cmd.Context(), v, g)
-				} else {
-					g.Seq, err = v.Grant(cmd.Context(), g)
-				}
+				secret, err := v.Grant(cmd.Context(), &g)
 				if len(roles)+len(tables) == 0 && errors.Is(err, base.ErrInvalid) {
 					return cli.WithHint(err, "Choose what the actor may do with --role, for example: ", notice.Run("graven grant %s --role read", cli.Quote(cli.OneLine(argv[0]))))
 				}
 				if err != nil {
 					return err
 				}
-				a.Warn(replaced...)
-				a.Warn(target.PrefixWarnings(v, g.Prefix)...)
-				warnOfMissingTables(a, v, g.Tables)
 				explainCredential(a, g.Credential)
 				describeGrant(a, v, g, expires)
 				warnIfUnprovable(a, g, token != "")
-				return printGrant(a, g, token)
+				return printGrant(a, g, cmp.Or(token, secret))
 			})
 		},
 	}

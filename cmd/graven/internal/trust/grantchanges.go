@@ -7,29 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"slices"
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/format/notice"
 	"graven/internal/format/people"
 	"graven/internal/server"
-	"graven/internal/server/ruleadvice"
 )
-
-func warnOfMissingTables(a *cli.App, v target.Ledger, tables []server.TableGrant) {
-	catalog := ruleadvice.Catalog(func(prefix []byte) iter.Seq2[ledger.Entry, error] {
-		w := v.View()
-		return w.Tables().List(w.Seq(), prefix)
-	})
-	for _, t := range tables {
-		a.Warn(catalog.GrantedTable(t.Table)...)
-	}
-}
 
 // credentialsOf returns those that an argument names: itself, or all of an actor.
 func credentialsOf(v target.Ledger, name string) (list []string, err error) {

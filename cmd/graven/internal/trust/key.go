@@ -113,9 +113,6 @@ func keyDecryptCommand(a *cli.App) *cobra.Command {
 }
 
 func rewriteKeys(ctx context.Context, a *cli.App, o base.Options, become string) error {
-	if a.Conf.Server != "" {
-		return cli.Usage("a server's signing keys are in its store: run this command on the server's machine, with --store DIR")
-	}
 	o.LockWait = a.Conf.LockWait
 	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
 		return err

@@ -151,7 +151,7 @@ func withReads(ctx context.Context, a *cli.App, fn func(readView) error) error {
 	}
 	err := target.WithView(ctx, a.InVault(ledger), "", read)
 	otherKey := errors.Is(err, proof.ErrOrigin) || errors.Is(err, base.ErrOtherKey)
-	if otherKey && vault != ledger && isKeyOf(ctx, a, vault) { // the read ledger has its own key
+	if otherKey && vault != ledger && target.IsKeyOf(ctx, a, vault) { // the read ledger has its own key
 		err = target.WithView(ctx, a.InAnyVault(ledger), "", read)
 	}
 	if errors.Is(err, base.ErrNoVault) {
@@ -160,28 +160,19 @@ func withReads(ctx context.Context, a *cli.App, fn func(readView) error) error {
 	return err
 }
 
-// isKeyOf reports whether the log key in the settings belongs to a vault of the server.
-func isKeyOf(ctx context.Context, a *cli.App, vault string) bool {
-	if a.Conf.Server == "" || a.Conf.LogKey == "" {
-		return false
-	}
-	_, err := target.Dial(ctx, a.InVault(vault))
-	return err == nil
-}
-
 // noLedgerAdvice distinguishes a read ledger that was lost from one that was never created.
 func noLedgerAdvice(ctx context.Context, a *cli.App, vault string) notice.Notice {
 	enable := notice.Of("Reads are recorded by a server, and only after the vault policy enables it: ", notice.Run("graven policy set --reads strict"), "\n"+
 		"The read ledger is then created with the first read.")
-	if a.Conf.Server != "" {
-		return notice.Of(enable, "\nIf reads were recorded before, run: ", notice.Run("graven restore BACKUP --vault %s", cli.Quote(vault+reads.Suffix)))
-	}
 	lost := false
 	err := target.WithStore(ctx, a, true, func(s *store.Store) error {
 		v, err := s.Vault(ctx, vault)
 		lost = err == nil && reads.Known(v.View())
 		return err
 	})
+	if errors.Is(err, target.ErrNoFiles) {
+		return notice.Of(enable, "\nIf reads were recorded before, run: ", notice.Run("graven restore BACKUP --vault %s", cli.Quote(vault+reads.Suffix)))
+	}
 	if err == nil && lost {
 		return a.RestoreLedgerAdvice(vault)
 	}
@@ -276,9 +267,6 @@ func printGaps(a *cli.App, l *cli.Listing, w readView, during cli.Period) error 
 
 // keptRead finds the record of an answer whose headers somebody has kept.
 func keptRead(ctx context.Context, a *cli.App, file string) error {
-	if a.Conf.Server != "" {
-		return cli.Usage("--receipt requires --store, because the receipt is checked against the entire read ledger; ask someone who has access to the store, or compare checkpoints")
-	}
 	const maxHeaders = 1 << 20
 	b, err := cli.ReadText(ctx, file, maxHeaders)
 	if err != nil {

@@ -119,9 +119,6 @@ func printSums(l *cli.Listing, sums readSums) error {
 
 // neverRead tells which keys of the vault nobody has asked for.
 func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error {
-	if a.Conf.Server != "" {
-		return cli.Usage("--never requires --store, because it compares two vaults; with a server, request proofs of both key lists as described in \"graven manual reads\"")
-	}
 	q, err := cli.RangeQuery(prefix, "", "")
 	if err != nil {
 		return err
