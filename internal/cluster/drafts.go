@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"sync"
 
 	"graven/internal/engine/vault"
+	"graven/internal/util/syncx"
 )
 
 var _ vault.DraftPeers = (*replica)(nil)
@@ -24,19 +24,14 @@ func (r *replica) DraftsOf(ctx context.Context, pseudonym string) []vault.Subjec
 	nodes := slices.DeleteFunc(p.Nodes, func(m Member) bool { return m.Region != region || m.ID == n.opts.Self.ID })
 	ctx, cancel := context.WithTimeout(ctx, 20*n.opts.Tick)
 	defer cancel()
-	found := make([]vault.SubjectDrafts, len(nodes))
-	var asked sync.WaitGroup
-	for i, m := range nodes {
-		asked.Go(func() {
-			err := n.getJSON(ctx, m.ID, r.at(m.ID).path("drafts"), url.Values{"pseudonym": {pseudonym}}, &found[i])
-			if errors.As(err, new(*url.Error)) {
-				err = errors.New("it does not answer")
-			}
-			found[i].Node, found[i].Err = m.Name, err
-		})
-	}
-	asked.Wait()
-	return found
+	return syncx.Map(nodes, func(_ int, m Member) (found vault.SubjectDrafts) {
+		err := n.getJSON(ctx, m.ID, r.at(m.ID).path("drafts"), url.Values{"pseudonym": {pseudonym}}, &found)
+		if errors.As(err, new(*url.Error)) {
+			err = errors.New("it does not answer")
+		}
+		found.Node, found.Err = m.Name, err
+		return found
+	})
 }
 
 func serveDrafts(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {

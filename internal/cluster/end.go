@@ -21,13 +21,14 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 
+	"graven/internal/cluster/groups"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/removal"
+	"graven/internal/util/syncx"
 )
 
 // RemoveVault is [removal.Remove] for the nodes of this region. It returns when this node has deleted its copy.
@@ -103,14 +104,12 @@ func (n *Node) mayRemove(ctx context.Context, name string) error {
 	nodes := n.regionMembers()
 	limited, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	errs := make([]error, len(nodes))
-	var asked sync.WaitGroup
-	for i, m := range nodes {
-		if m.ID != n.opts.Self.ID {
-			asked.Go(func() { errs[i] = n.getJSON(limited, m.ID, "/ending", url.Values{"vault": {name}}, new(bool)) })
+	errs := syncx.Map(nodes, func(_ int, m Member) error {
+		if m.ID == n.opts.Self.ID {
+			return nil
 		}
-	}
-	asked.Wait()
+		return n.getJSON(limited, m.ID, "/ending", url.Values{"vault": {name}}, new(bool))
+	})
 	for i, m := range nodes {
 		if errors.Is(errs[i], base.ErrDenied) {
 			return fmt.Errorf("on node %q: %w", m.Name, errs[i])
@@ -146,16 +145,11 @@ func (r *replica) removedMeanwhile() bool {
 	ctx, cancel := context.WithTimeout(n.ctx, 10*n.opts.Tick)
 	defer cancel()
 	peers, _ := r.shard.peers() // there are none if the node has ended
-	var asked sync.WaitGroup
-	removed := make([]bool, len(peers))
-	for i, peer := range peers {
-		asked.Go(func() {
-			var end *retention.End
-			err := n.getJSON(ctx, peer, "/tombstone", url.Values{"vault": {r.name}}, &end)
-			removed[i] = err == nil && end != nil && end.ID == r.id.String()
-		})
-	}
-	asked.Wait()
+	removed := syncx.Map(peers, func(_ int, peer groups.NodeID) bool {
+		var end *retention.End
+		err := n.getJSON(ctx, peer, "/tombstone", url.Values{"vault": {r.name}}, &end)
+		return err == nil && end != nil && end.ID == r.id.String()
+	})
 	if slices.Contains(removed, true) {
 		r.gone.Store(true)
 	}

@@ -98,26 +98,9 @@ func (r *replica) FetchKeys(id datakeys.BatchID) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, answerWithin)
-	defer cancel()
-	type answer struct {
-		exported []byte
-		err      error
-	}
-	answers := make(chan answer, len(peers))
-	for _, peer := range peers {
-		n.work.Go(func() {
-			exported, err := r.at(peer).batch(ctx, id)
-			answers <- answer{exported, err}
-		})
-	}
-	var errs []error
-	for range peers {
-		a := <-answers
-		if a.err == nil {
-			return a.exported, nil
-		}
-		errs = append(errs, a.err)
+	exported, errs, found := firstAnswer(n, peers, func(ctx context.Context, peer groups.NodeID) ([]byte, error) { return r.at(peer).batch(ctx, id) })
+	if found {
+		return exported, nil
 	}
 	return nil, errors.Join(append(errs, errors.New("start the nodes that are down, or restore the keyring from its backup"))...)
 }
@@ -126,12 +109,7 @@ func (r *replica) FetchKeys(id datakeys.BatchID) ([]byte, error) {
 func (e *elder) batch(ctx context.Context, id datakeys.BatchID) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	body, _, err := e.node.request(ctx, e.peer, http.MethodGet, e.path("keyring/"+id.String()), nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer body.Close()
-	return io.ReadAll(io.LimitReader(body, maxExported))
+	return e.read(ctx, "keyring/"+id.String(), nil, maxExported)
 }
 
 func batchNamed(r *http.Request) (datakeys.BatchID, error) {

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"graven/internal/cluster/groups"
 	"graven/internal/cluster/mesh"
 	"graven/internal/engine/base"
 	"graven/internal/format/notice"
+	"graven/internal/util/syncx"
 )
 
 // The checks in this file keep a mistyped command from costing the cluster its majority.
@@ -44,13 +44,7 @@ func (n *Node) probe(ctx context.Context, m Member, address string) error {
 func (n *Node) askEach(ctx context.Context, nodes []Member, ask func(ctx context.Context, i int, m Member) error) []error {
 	ctx, cancel := context.WithTimeout(ctx, 10*n.opts.Tick)
 	defer cancel()
-	errs := make([]error, len(nodes))
-	var asked sync.WaitGroup
-	for i, m := range nodes {
-		asked.Go(func() { errs[i] = ask(ctx, i, m) })
-	}
-	asked.Wait()
-	return errs
+	return syncx.Map(nodes, func(i int, m Member) error { return ask(ctx, i, m) })
 }
 
 // memberReport is what a node tells its peers about itself.

@@ -89,6 +89,32 @@ type ended struct {
 	Ended bool   `json:"ended"`
 }
 
+// firstAnswer asks all peers at once, and returns the first answer without waiting for the others. If there is none, it
+// returns their errors.
+func firstAnswer[T any](n *Node, peers []groups.NodeID, ask func(context.Context, groups.NodeID) (T, error)) (first T, errs []error, found bool) {
+	ctx, cancel := context.WithTimeout(n.ctx, answerWithin)
+	defer cancel()
+	type answer struct {
+		value T
+		err   error
+	}
+	answers := make(chan answer, len(peers))
+	for _, peer := range peers {
+		n.work.Go(func() {
+			value, err := ask(ctx, peer)
+			answers <- answer{value, err}
+		})
+	}
+	for range peers {
+		a := <-answers
+		if a.err == nil {
+			return a.value, nil, true
+		}
+		errs = append(errs, a.err)
+	}
+	return first, errs, false
+}
+
 // request asks a peer. The body of the answer must be closed.
 func (n *Node) request(ctx context.Context, to groups.NodeID, method, path string, query url.Values, body io.Reader) (io.ReadCloser, int64, error) {
 	if err := n.releases.refusal(to); err != nil && path != releasePath {
@@ -169,12 +195,17 @@ func (e *elder) unpacked(ctx context.Context, method, what string, query url.Val
 
 // Head implements [vault.Elder].
 func (e *elder) Head(ctx context.Context) ([]byte, error) {
-	body, _, err := e.node.request(ctx, e.peer, http.MethodGet, e.path("head"), nil, nil)
+	return e.read(ctx, "head", nil, 64<<10)
+}
+
+// read asks for something small, and returns at most limit bytes of it.
+func (e *elder) read(ctx context.Context, what string, query url.Values, limit int64) ([]byte, error) {
+	body, _, err := e.node.request(ctx, e.peer, http.MethodGet, e.path(what), query, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer body.Close()
-	return io.ReadAll(io.LimitReader(body, 64<<10))
+	return io.ReadAll(io.LimitReader(body, limit))
 }
 
 // Lines implements [vault.Elder].

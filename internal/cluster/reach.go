@@ -2,12 +2,13 @@ package cluster
 
 import (
 	"context"
-	"sync"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"graven/internal/cluster/groups"
 	"graven/internal/storage/health"
+	"graven/internal/util/syncx"
 )
 
 // A node can hear its leaders while they do not hear it, or while they have lost their majority. It then knows a leader
@@ -31,16 +32,8 @@ func (w *watchdog) reachLeaders() <-chan struct{} {
 	return w.reach.task.Start(&w.work, w.looks.Load(), func() {
 		ctx, cancel := context.WithTimeout(w.node.ctx, 2*reachTicks*w.node.opts.Tick)
 		defer cancel()
-		var trips sync.WaitGroup
-		var failed atomic.Bool
-		for _, s := range w.view.get().groups {
-			trips.Go(func() {
-				if !w.reachLeader(ctx, s.Group) {
-					failed.Store(true)
-				}
-			})
-		}
-		if trips.Wait(); !failed.Load() {
+		all := w.view.get().groups
+		if !slices.Contains(syncx.Map(all, func(_ int, s groups.Status) bool { return w.reachLeader(ctx, s.Group) }), false) {
 			w.reach.lost.Store(false)
 		}
 	})

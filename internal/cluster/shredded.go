@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"graven/internal/cluster/groups"
 	"graven/internal/engine/base"
@@ -22,6 +21,7 @@ import (
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
 	"graven/internal/storage/fsx"
+	"graven/internal/util/syncx"
 )
 
 // Every replica carries out a shred when it applies the record. This file finds the keyrings that have not done so, or
@@ -47,14 +47,10 @@ func (r *replica) PendingShreds(ctx context.Context, seq uint64) (pending []noti
 	nodes := slices.DeleteFunc(p.Nodes, elsewhere)
 	ctx, cancel := context.WithTimeout(ctx, 20*n.opts.Tick)
 	defer cancel()
-	states, errs := make([]shredState, len(nodes)), make([]error, len(nodes))
-	var asked sync.WaitGroup
-	for i, m := range nodes {
-		asked.Go(func() {
-			errs[i] = n.getJSON(ctx, m.ID, r.at(m.ID).path("shredded"), url.Values{"seq": {strconv.FormatUint(seq, 10)}}, &states[i])
-		})
-	}
-	asked.Wait()
+	states := make([]shredState, len(nodes))
+	errs := syncx.Map(nodes, func(i int, m Member) error {
+		return n.getJSON(ctx, m.ID, r.at(m.ID).path("shredded"), url.Values{"seq": {strconv.FormatUint(seq, 10)}}, &states[i])
+	})
 	pending = pendingAside(n.opts.Self.Name, n.salvage(v))
 	noteErr := keyringOf(v).NoteFormer(formerNodes(slices.DeleteFunc(p.Gone, elsewhere)))
 	for i, m := range nodes {

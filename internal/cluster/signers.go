@@ -9,13 +9,13 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"sync"
 
 	"graven/internal/cluster/groups"
 	"graven/internal/engine/base"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
+	"graven/internal/util/syncx"
 )
 
 // Keys that signers hold cannot travel between nodes. So before the leader proposes a vault or an authority with such keys,
@@ -29,12 +29,7 @@ func (s *shard) onEveryPeer(ctx context.Context, ask func(context.Context, group
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	errs := make([]error, len(peers))
-	var asked sync.WaitGroup
-	for i, peer := range peers {
-		asked.Go(func() { errs[i] = ask(ctx, peer) })
-	}
-	asked.Wait()
+	errs := syncx.Map(peers, func(_ int, peer groups.NodeID) error { return ask(ctx, peer) })
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w: every node must be running, with a signer that has the same new keys: %v", base.ErrInvalid, err)
 	}

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"graven/internal/cluster/groups"
@@ -26,6 +25,7 @@ import (
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
+	"graven/internal/util/syncx"
 )
 
 // The new keys of a rotation wait in cluster/keys, on a majority of the nodes, before the leader proposes the record
@@ -105,16 +105,12 @@ func (r *replica) mayRotate(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*n.opts.Tick)
 	defer cancel()
-	refusals := make([]error, len(peers))
-	var asked sync.WaitGroup
-	for i, peer := range peers {
-		asked.Go(func() {
-			if err := n.getJSON(ctx, peer, r.at(peer).path("signing-keys"), nil, new(struct{})); errors.Is(err, base.ErrInvalid) {
-				refusals[i] = err
-			}
-		})
-	}
-	asked.Wait()
+	refusals := syncx.Map(peers, func(_ int, peer groups.NodeID) error {
+		if err := n.getJSON(ctx, peer, r.at(peer).path("signing-keys"), nil, new(struct{})); errors.Is(err, base.ErrInvalid) {
+			return err
+		}
+		return nil
+	})
 	return errors.Join(refusals...)
 }
 
@@ -160,31 +156,16 @@ func (r *replica) askForKeys(set keySet) (proof.Keys, error) {
 	if err != nil {
 		return proof.Keys{}, err
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, answerWithin)
-	defer cancel()
-	type answer struct {
-		keys proof.Keys
-		err  error
-	}
-	answers := make(chan answer, len(peers))
-	for _, peer := range peers {
-		n.work.Go(func() {
-			var a answer
-			if a.err = n.getJSON(ctx, peer, r.at(peer).path("signing-keys/"+string(set)), nil, &a.keys); a.err == nil && !set.holds(a.keys) {
-				a.err = fmt.Errorf("node %d sent other keys than were asked for", peer)
-			}
-			answers <- a
-		})
-	}
-	errs := []error{errors.New("they are not on this node")}
-	for range peers {
-		a := <-answers
-		if a.err == nil {
-			return a.keys, nil
+	keys, errs, found := firstAnswer(n, peers, func(ctx context.Context, peer groups.NodeID) (keys proof.Keys, err error) {
+		if err = n.getJSON(ctx, peer, r.at(peer).path("signing-keys/"+string(set)), nil, &keys); err == nil && !set.holds(keys) {
+			err = fmt.Errorf("node %d sent other keys than were asked for", peer)
 		}
-		errs = append(errs, a.err)
+		return keys, err
+	})
+	if found {
+		return keys, nil
 	}
-	return proof.Keys{}, errors.Join(errs...)
+	return proof.Keys{}, errors.Join(errors.New("they are not on this node"), errors.Join(errs...))
 }
 
 // waitingKeys reads keys from cluster/keys.

@@ -154,12 +154,7 @@ func (r *replica) FetchManifest(ctx context.Context, number uint64, hash record.
 func (e *elder) manifest(ctx context.Context, number uint64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	body, _, err := e.node.request(ctx, e.peer, http.MethodGet, e.path("manifest"), url.Values{"number": {strconv.FormatUint(number, 10)}}, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer body.Close()
-	return io.ReadAll(io.LimitReader(body, maxManifest))
+	return e.read(ctx, "manifest", url.Values{"number": {strconv.FormatUint(number, 10)}}, maxManifest)
 }
 
 // numberIn reads a number in the query of a request.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"graven/internal/cluster/groups"
 	"graven/internal/storage/health"
@@ -62,17 +61,11 @@ type VaultStatus struct {
 // Silent lists the nodes that do not answer this one now. It asks them all, and so takes a second at most.
 func (n *Node) Silent(ctx context.Context) (list []Member) {
 	p, _, _ := n.directory.snapshot()
-	ctx, cancel := context.WithTimeout(ctx, 10*n.opts.Tick)
-	defer cancel()
-	said := make([]error, len(p.Nodes))
-	var asked sync.WaitGroup
-	for i, m := range p.Nodes {
-		if m.ID != n.opts.Self.ID {
-			asked.Go(func() { said[i] = n.getJSON(ctx, m.ID, "/nodes", nil, new([]Member)) })
-		}
-	}
-	asked.Wait()
-	for i, m := range p.Nodes {
+	others := slices.DeleteFunc(slices.Clone(p.Nodes), func(m Member) bool { return m.ID == n.opts.Self.ID })
+	said := n.askEach(ctx, others, func(ctx context.Context, _ int, m Member) error {
+		return n.getJSON(ctx, m.ID, "/nodes", nil, new([]Member))
+	})
+	for i, m := range others {
 		if said[i] != nil {
 			list = append(list, m)
 		}

@@ -155,12 +155,12 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 		}
 		asked.RawQuery += "&pseudonym=" + selection.Pseudonym
 	}
-	selected, err := selectFrom(r, conditional.State{}, 0)
+	selected, err := conditional.Select(r, conditional.State{}, 0)
 	if err != nil {
 		return err
 	}
-	if selected.status != 0 {
-		selected.respond(w, r, nil)
+	if selected.Status != 0 {
+		respond(w, r, selected, nil)
 		return nil
 	}
 	leave, err := s.exports.enter(d.who, "audit packages")

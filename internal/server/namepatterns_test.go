@@ -33,7 +33,7 @@ func TestSearchWithPatterns(t *testing.T) {
 		"neill—lease": {straight}, `"neill - offer"`: {curly}, "“offer acme”": {copied}, `"acme offer"`: nil, "acme offer": {copied},
 		`"grosse" müller`: {quoted}, `"9.41 am"`: {shot}, `12"`: {odd}, `"why?"`: {odd}, `"*.docx"`: nil, `""`: nil,
 		"*.docx": {curly}, "*.doc": {straight}, "*.doc*": {curly, straight, copied}, "*.xls?": {quoted}, "offer *.docx": {curly},
-		"off*": {curly, copied}, "ffer*": nil, "a/*.docx": {curly}, "gro?e": {quoted}, "m?ller": {quoted}, "[a+b]*": {odd},
+		"off*": {copied}, "*off*": {curly, copied}, "ffer*": nil, "a/*.docx": {curly}, "*gro?e*": {quoted}, "*m?ller*": {quoted}, "*[a+b]*": {odd},
 		"*": {curly, straight, copied, quoted, shot, odd}, "\xff*": nil,
 	} {
 		if got := search(name, "&patterns=true"); got != strings.Join(want, " ") {

@@ -177,12 +177,12 @@ func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		v, err = s.whole(w, r)
 	}
-	var selected *selection
+	var selected *conditional.Selection
 	if err == nil {
-		selected, err = selectFrom(r, conditional.State{}, 0)
+		selected, err = conditional.Select(r, conditional.State{}, 0)
 	}
-	if err == nil && selected.status != 0 {
-		selected.respond(w, r, nil)
+	if err == nil && selected.Status != 0 {
+		respond(w, r, selected, nil)
 		return
 	}
 	if err == nil {
@@ -260,14 +260,14 @@ func (s *Server) getFile(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer f.Close()
-	selected, err := selectFrom(r, conditional.State{}, size) // no validator: the file may still grow
-	if err == nil && selected.status == 0 {
-		items.AddUnhashed(1, selected.length())
+	selected, err := conditional.Select(r, conditional.State{}, size) // no validator: the file may still grow
+	if err == nil && selected.Status == 0 {
+		items.AddUnhashed(1, selected.Length())
 		err = bodyOf(r.Context()).record(event, &items)
 	}
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	selected.respond(w, r, f)
+	respond(w, r, selected, f)
 }

@@ -93,7 +93,7 @@ func (g *guardedWrite) evaluate(v *vault.Vault, key []byte) (cond *record.Cond, 
 		return nil, err
 	}
 	if status, header := g.Evaluate(g.r.Method, state); status != 0 {
-		return nil, errPrecondition(header)
+		return nil, conditional.NotMet(header)
 	}
 	return cond, nil
 }

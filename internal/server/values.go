@@ -127,14 +127,14 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *vault.Vau
 		fail(w, s.withEvidence(r.Context(), v, e, err))
 		return
 	}
-	selected, err := selectFrom(r, state, size)
+	selected, err := conditional.Select(r, state, size)
 	reads := r.Method == http.MethodGet || e.Chunks == nil || isGone(v.View(), e) // the read says what is missing
-	if err == nil && selected.status == 0 && reads {
+	if err == nil && selected.Status == 0 && reads {
 		var first int64
-		if selected.ranges != nil {
-			first = selected.ranges[0].First
+		if selected.Ranges != nil {
+			first = selected.Ranges[0].First
 		}
-		err = value.probe(r, first, selected.size)
+		err = value.probe(r, first, selected.Size)
 	}
 	if err == nil {
 		err = bodyOf(r.Context()).showValue(r, e.Value, e.Size)
@@ -154,13 +154,13 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *vault.Vau
 	policy := "no-cache"
 	if key != nil {
 		policy = "no-store" // a shred cannot reach a cache
-		selected.digest = sync.OnceValue(func() *record.ID { return plainDigest(value, size) })
-		if r.Method == http.MethodGet && selected.status == 0 {
+		selected.Digest = sync.OnceValue(func() *record.ID { return plainDigest(value, size) })
+		if r.Method == http.MethodGet && selected.Status == 0 {
 			h.Set(routes.ValueKeyHeader, key.Text())
 		}
 	}
 	private(w, r, policy)
-	selected.respond(w, r, value)
+	respond(w, r, selected, value)
 }
 
 // opsMemory estimates what the ops of a record take in memory while they are parsed and encoded.

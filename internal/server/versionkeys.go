@@ -39,7 +39,7 @@ func (s *versionSearch) list(ctx context.Context, w *ledger.View, first, end uin
 }
 
 func (s *versionSearch) matchesActor(actor string) bool {
-	return strings.Contains(s.fold(actor), s.actor)
+	return strings.Contains(s.name.Fold(actor), s.actor)
 }
 
 // keysOfActor returns, in order, the keys that the matching actors have written. It reports false if they are many, or

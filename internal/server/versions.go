@@ -10,27 +10,25 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
-
-	"golang.org/x/text/unicode/norm"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/server/reads"
+	"graven/internal/util/namematch"
 )
 
 // No index knows parts of names, so a search walks the keys. One request does a bounded amount of work, in which a
 // key counts 1, and returns a cursor.
 const (
-	searchWork  = 200_000
-	versionWork = 20 // a version may cost a read of the log
+	searchWork   = 200_000
+	versionWork  = 20  // a version may cost a read of the log
+	patternSteps = 256 // cost as much as a key
 
 	maxSearchText = 1024
 )
@@ -38,17 +36,14 @@ const (
 // versionSearch is a request to GET /versions/{vault}.
 type versionSearch struct {
 	keys         ledger.Query
-	words        []string         // folded; a key must contain all
-	patterns     []*regexp.Regexp // a folded key must match all
-	actor        string           // folded
+	name         namematch.Search
+	actor        string // folded
 	from, before time.Time
 	history      bool
 	anonymous    bool   // the caller may not know actors
 	at           uint64 // 0 means now
 	below        uint64 // of the key keys.From, only versions before this record are left
 	limit        int
-	unaccent     bool
-	asTyped      bool // the name may have phrases and wildcards, and punctuation is folded
 	status       statusFilter
 }
 
@@ -76,29 +71,6 @@ type foundVersions struct {
 	Patterns bool           `json:"patterns,omitempty"` // confirms the parameter, which an older node ignores
 }
 
-// foldText makes texts equal that differ only in case, or in how their accents are encoded.
-func foldText(s string) string { return strings.ToLower(strings.ToUpper(norm.NFC.String(s))) }
-
-// plainLetters spells out the lower-case letters that Unicode does not decompose.
-var plainLetters = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ħ", "h")
-
-// fold is foldText, and on request removes accents. It keeps the marks of other scripts, such as Devanagari's vowels.
-func (s *versionSearch) fold(text string) string {
-	if text = foldText(text); s.asTyped {
-		text = strings.Map(plainPunctuation, text)
-	}
-	if !s.unaccent || utf8.RuneCountInString(text) == len(text) {
-		return text
-	}
-	dropAccent := func(r rune) rune {
-		if r >= 0x300 && r <= 0x36f { // Combining Diacritical Marks
-			return -1
-		}
-		return r
-	}
-	return plainLetters.Replace(norm.NFC.String(strings.Map(dropAccent, norm.NFD.String(text))))
-}
-
 func parseVersionSearch(q url.Values) (s versionSearch, err error) {
 	if len(q.Get("name"))+len(q.Get("actor")) > maxSearchText {
 		return s, invalid("the query parameters name and actor have more than %d bytes", maxSearchText)
@@ -116,14 +88,16 @@ func parseVersionSearch(q url.Values) (s versionSearch, err error) {
 		}
 		s.keys.Prefix, s.keys.To = []byte(q.Get("key")), []byte(q.Get("key")+"\x00")
 	}
-	if err := flagsOf(q, map[string]*bool{"history": &s.history, "deleted": &s.keys.Deleted, "unaccent": &s.unaccent, "patterns": &s.asTyped}); err != nil {
+	if err := flagsOf(q, map[string]*bool{"history": &s.history, "deleted": &s.keys.Deleted, "unaccent": &s.name.Accents, "patterns": &s.name.Punctuation}); err != nil {
 		return s, err
 	}
-	s.words, s.actor = strings.Fields(s.fold(q.Get("name"))), s.fold(q.Get("actor"))
-	if s.asTyped {
-		if s.words, s.patterns, err = parseNamePatterns(s.fold(q.Get("name"))); err != nil {
-			return s, err
+	s.actor = s.name.Fold(q.Get("actor"))
+	if !s.name.Punctuation {
+		for _, word := range strings.Fields(q.Get("name")) {
+			s.name.AddText(word)
 		}
+	} else if err := s.name.AddLine(q.Get("name")); err != nil {
+		return s, invalid("a pattern in query parameter name cannot be used: %v", err)
 	}
 	s.keys.Deleted = s.keys.Deleted || s.history
 	if err := timesOf(q, map[string]*time.Time{"from": &s.from, "before": &s.before}); err != nil {
@@ -200,7 +174,7 @@ func (s *versionSearch) run(ctx context.Context, w *ledger.View, work int) (*fou
 	if err != nil {
 		return nil, err
 	}
-	found := &foundVersions{Seq: w.Seq(), Prefix: s.keys.Prefix, Versions: []foundVersion{}, Patterns: s.asTyped}
+	found := &foundVersions{Seq: w.Seq(), Prefix: s.keys.Prefix, Versions: []foundVersion{}, Patterns: s.name.Punctuation}
 	// Keys that were written together share their record.
 	var last *record.Record
 	stopsAt := func(key []byte, below uint64) bool {
@@ -221,8 +195,8 @@ func (s *versionSearch) run(ctx context.Context, w *ledger.View, work int) (*fou
 		if stopsAt(newest.Key, below) {
 			break
 		}
-		nameWork := 1 + patternWork(s.patterns, newest.Key)
-		if newest.Seq < first || !s.matchesName(newest.Key) {
+		nameWork := 1 + s.name.Steps(newest.Key)/patternSteps
+		if newest.Seq < first || !s.name.Matches(newest.Key) {
 			work -= nameWork
 			continue
 		}
@@ -289,19 +263,6 @@ func (s *versionSearch) records(w *ledger.View) (first, end uint64, err error) {
 		end, err = firstFrom(s.before, math.MaxInt64)
 	}
 	return first, end, err
-}
-
-func (s *versionSearch) matchesName(key []byte) bool {
-	if len(s.words)+len(s.patterns) == 0 {
-		return true
-	}
-	name := s.fold(string(key))
-	for _, word := range s.words {
-		if !strings.Contains(name, word) {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(s.patterns, func(p *regexp.Regexp) bool { return !p.MatchString(name) })
 }
 
 // versions yields the versions of a key that the search covers and that precede a record, the newest first.

@@ -18,7 +18,6 @@ import (
 	"graven/internal/format/record"
 	"graven/internal/storage/block"
 	"graven/internal/storage/fsx"
-	"graven/internal/util/iox"
 )
 
 // BackupLock is held while a backup is written. Names with a dot in front are
@@ -183,7 +182,7 @@ func (t *backupDir) put(ctx context.Context, f *planned) (int64, error) {
 		if sealed && !t.verify || t.plan.resumed && (isAppended(f.Name) || isStub(f.Name)) {
 			return 0, nil // most of a backup, and not read again: docs/decisions/0017
 		}
-		if got, err := HashFirst(ctx, t.dir, f.Name, size); err != nil || got == f.Hash {
+		if got, err := vaultdir.HashFirst(ctx, t.dir, f.Name, size); err != nil || got == f.Hash {
 			return 0, err
 		}
 	}
@@ -205,7 +204,7 @@ func (t *backupDir) put(ctx context.Context, f *planned) (int64, error) {
 // taken if it is what its name says.
 func (t *backupDir) putSealed(ctx context.Context, f *planned, size int64) (int64, error) {
 	if size == f.Size {
-		got, err := HashFirst(ctx, t.dir, f.Name, size)
+		got, err := vaultdir.HashFirst(ctx, t.dir, f.Name, size)
 		if err != nil {
 			return 0, err
 		}
@@ -238,7 +237,7 @@ func (t *backupDir) grow(ctx context.Context, f *planned, had backedUp, size int
 	if keep > 0 {
 		if size < keep || keep > f.Size {
 			keep = 0
-		} else if got, err := HashFirst(ctx, t.dir, f.Name, keep); err != nil {
+		} else if got, err := vaultdir.HashFirst(ctx, t.dir, f.Name, keep); err != nil {
 			return 0, err
 		} else if got != had.Hash {
 			keep = 0 // it rotted: all of it is written again
@@ -305,25 +304,6 @@ func (w *tailWriter) Write(p []byte) (int, error) {
 	}
 	w.at += int64(len(p))
 	return n, nil
-}
-
-// HashOf is the SHA-256 of a file's first bytes.
-func HashOf(dir fsx.Dir, name string, size int64) (record.ID, error) {
-	return HashFirst(context.Background(), dir, name, size)
-}
-
-// HashFirst is hashOf that ends with the context.
-func HashFirst(ctx context.Context, dir fsx.Dir, name string, size int64) (record.ID, error) {
-	f, err := dir.Open(name)
-	if err != nil {
-		return record.ID{}, err
-	}
-	defer f.Close()
-	sum := sha256.New()
-	if _, err := io.Copy(iox.ContextWriter(ctx, sum), io.NewSectionReader(f, 0, size)); err != nil {
-		return record.ID{}, err
-	}
-	return record.ID(sum.Sum(nil)), nil
 }
 
 // finish makes the new backup count, and only then takes away open blocks that

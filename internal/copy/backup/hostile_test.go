@@ -30,7 +30,7 @@ func resign(t *testing.T, d fsx.Disk, change func(*backup.Manifest)) {
 	for i, f := range m.Files {
 		name := f.Path()
 		m.Files[i].Name, m.Files[i].Size = name, int64(len(vaulttest.ReadAll(d, name)))
-		if m.Files[i].Hash, err = backup.HashOf(dir, name, m.Files[i].Size); err != nil {
+		if m.Files[i].Hash, err = vaultdir.HashFirst(context.Background(), dir, name, m.Files[i].Size); err != nil {
 			t.Fatal(err)
 		}
 	}

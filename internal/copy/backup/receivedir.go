@@ -102,7 +102,7 @@ func (t *receivingDir) isIntact(f backedUp) (bool, error) {
 	case f.Name == "" && !t.verify, (isAppended(name) || isStub(name)) && t.held.states != nil:
 		return true, nil
 	}
-	got, err := HashFirst(t.ctx, t.dir, name, f.Size)
+	got, err := vaultdir.HashFirst(t.ctx, t.dir, name, f.Size)
 	return got == f.Hash, err
 }
 

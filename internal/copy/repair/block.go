@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 
 	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 )
 
@@ -35,7 +37,7 @@ func (r *repairer) sealed(rec record.Block) error {
 // uploaded reports whether a block of chunks stands where it waits for its transaction. If
 // a crash came right behind that, the next open gives it its name.
 func (r *repairer) uploaded(rec record.Block) bool {
-	got, err := backup.HashOf(r.dir, "blocks/open/up-"+rec.ID.Hex(), int64(rec.Size))
+	got, err := vaultdir.HashFirst(context.Background(), r.dir, "blocks/open/up-"+rec.ID.Hex(), int64(rec.Size))
 	return err == nil && got == rec.ID
 }
 
@@ -53,11 +55,11 @@ func (r *repairer) sealedFrom(rec record.Block, other func(io.Writer) error) err
 	case uint64(info.Size) != rec.Size:
 		what = fmt.Sprintf("the file has %d bytes, but its record says %d", info.Size, rec.Size)
 	default:
-		got, err := r.hashSealed(name, info.Size)
-		if err == nil && got == rec.ID {
+		sum, _, err := r.dir.Hash(name, info.Size, r.meter.Pass(info.Size, info.Size))
+		if err == nil && sum == rec.ID {
 			return nil
 		}
-		if what = fmt.Sprintf("the file has SHA-256 %s", got.Hex()); err != nil {
+		if what = fmt.Sprintf("the file has SHA-256 %x", sum); err != nil {
 			what = err.Error()
 		}
 	}

@@ -1,12 +1,12 @@
 package repair
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 
-	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
@@ -368,7 +368,7 @@ func (r *repairer) replaceLog(l *logscan.LogReader) error {
 func (r *repairer) replacePart(part logscan.LogPart, open func(uint64) (io.ReadCloser, error), last bool) error {
 	name := part.Name()
 	if info, err := r.dir.Stat(name); err == nil && info.Size >= part.Size {
-		got, err := backup.HashOf(r.dir, name, part.Size)
+		got, err := vaultdir.HashFirst(context.Background(), r.dir, name, part.Size)
 		if err != nil {
 			return err
 		}

@@ -1,12 +1,8 @@
 package repair
 
 import (
-	"crypto/sha256"
-	"io"
-
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/format/record"
 )
 
 // A ProgressReporter is told how many bytes of a total are finished. Progress must return quickly.
@@ -37,16 +33,4 @@ func (m *repairMeter) begin(r *repairer, to ProgressReporter) {
 func (m *repairMeter) logPass() func(n int64) {
 	m.logLeft /= 2
 	return m.Pass(m.logLeft, m.log).Add
-}
-
-// hashSealed returns the SHA-256 of a sealed block of the vault, and counts its bytes as verified.
-func (r *repairer) hashSealed(name string, size int64) (record.ID, error) {
-	f, err := r.dir.Open(name)
-	if err != nil {
-		return record.ID{}, err
-	}
-	defer f.Close()
-	sum := sha256.New()
-	_, err = io.Copy(io.MultiWriter(sum, r.meter.Pass(size, size)), io.NewSectionReader(f, 0, size))
-	return record.ID(sum.Sum(nil)), err
 }

@@ -378,7 +378,7 @@ func (r *repairer) keep(name string) (kept string, err error) {
 	// tells it from others that begin alike.
 	const most = 1 << 30
 	suffix := "unreadable"
-	id, err := backup.HashFirst(r.ctx, r.dir, name, min(info.Size, most))
+	id, err := vaultdir.HashFirst(r.ctx, r.dir, name, min(info.Size, most))
 	switch {
 	case r.ctx.Err() != nil:
 		return "", r.ctx.Err()

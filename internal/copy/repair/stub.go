@@ -9,6 +9,7 @@ import (
 
 	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
@@ -124,7 +125,7 @@ func (r *repairer) stubFromCopy(rec record.Block) (*block.Stub, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return st, err
 	}
-	got, err := backup.HashFirst(r.ctx, r.copy, backup.SealedBlock(rec.ID), int64(rec.Size))
+	got, err := vaultdir.HashFirst(r.ctx, r.copy, backup.SealedBlock(rec.ID), int64(rec.Size))
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
+	"graven/internal/util/syncx"
 )
 
 // Peer is the replica that is copied.
@@ -153,7 +154,7 @@ func (c *copier) attempt(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := runAll(ctx, jobs); err != nil {
+	if err := syncx.Each(ctx, workers, jobs, func(ctx context.Context, do job) error { return do(ctx) }); err != nil {
 		return err
 	}
 	if err := c.markEvicted(); err != nil {
@@ -193,22 +194,3 @@ func (list *Listing) check(evicted bool) error {
 
 // job copies and verifies files that belong together.
 type job func(ctx context.Context) error
-
-// runAll does jobs in their order, some at a time, and returns the first error.
-func runAll(ctx context.Context, jobs []job) error {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	var next atomic.Int64
-	var work sync.WaitGroup
-	for range min(workers, len(jobs)) {
-		work.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(jobs)) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				if err := jobs[i](ctx); err != nil {
-					stop(err)
-				}
-			}
-		})
-	}
-	work.Wait()
-	return context.Cause(ctx)
-}

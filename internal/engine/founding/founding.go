@@ -4,7 +4,6 @@ package founding
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +15,6 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
-	"graven/internal/format/rescue"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
 )
@@ -116,39 +114,16 @@ func (f *Founding) Fill(dir fsx.Dir, g *record.Genesis, at time.Time, head proof
 	if !f.Replayable() && (!f.AtSigner() || o.Signer == nil) {
 		return fmt.Errorf("vault %q: %w: its signing keys were rotated or are held by a signer, so it cannot be created again from its first records", g.Name, base.ErrInvalid)
 	}
-	readme, script := rescue.Files()
-	first, err := o.KeyFile(f.Keys.Log.SKey)
-	if err != nil {
-		return err
-	}
-	second, err := o.KeyFile(f.Keys.Cosigner.SKey)
-	if err != nil {
-		return err
-	}
-	for _, f := range []struct {
-		name string
-		text string
-	}{
-		{"README.txt", string(readme)},
-		{"rescue.sh", string(script)},
-		{vaultdir.LogKey, string(first)},
-		{vaultdir.CosignerKey, string(second)}, // a vault may have lost it
-		{vaultdir.LogPub, f.Keys.Log.VKey},
-		{vaultdir.CosignerPub, f.Keys.Cosigner.VKey},
-	} {
-		if f.text == "" {
-			continue
+	for _, k := range []struct{ name, skey string }{{vaultdir.LogKey, f.Keys.Log.SKey}, {vaultdir.CosignerKey, f.Keys.Cosigner.SKey}} {
+		text, err := o.KeyFile(k.skey)
+		if err == nil && len(text) > 0 { // a vault may have lost its cosigner's key
+			err = dir.PublishBytes(k.name, []byte(strings.TrimSuffix(string(text), "\n")+"\n"))
 		}
-		if err := dir.PublishBytes(f.name, []byte(strings.TrimSuffix(f.text, "\n")+"\n")); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	for name, doc := range map[string][]byte{vaultdir.AuthorityFile: f.Authority, vaultdir.PolicyFile: f.Policy} {
-		if err := dir.Replace(name, append(slices.Clone(doc), '\n')); err != nil {
-			return err
-		}
-	}
-	if err := vaultdir.FileFirstGroup(dir, g, f.Lines, f.Authority, f.Policy); err != nil {
+	if err := vaultdir.FillNew(dir, g, f.Lines, f.Authority, f.Policy, []string{f.Keys.Log.VKey, f.Keys.Cosigner.VKey}); err != nil {
 		return err
 	}
 	hands, err := f.hands(o.Signer)

@@ -81,13 +81,9 @@ func (l *Ledger) blockSeqs(from, to uint64) iter.Seq2[uint64, error] {
 }
 
 func (b blockLog) blockAt(seq uint64) (catalogue.Entry, error) {
-	line, err := b.Line(seq)
+	rec, _, err := parseRecord(b.Line, seq)
 	if err != nil {
 		return catalogue.Entry{}, err
-	}
-	rec, err := record.Parse(line)
-	if err != nil {
-		return catalogue.Entry{}, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 	}
 	sealed, isBlock := rec.Body.(*record.Block)
 	if !isBlock {

@@ -174,13 +174,9 @@ func (w *View) StateFrom(from PastState, commit uint64) (state.Map, error) {
 
 // opsAt returns the ops of a record and their lines. A record that is no transaction has none.
 func (w *View) opsAt(seq uint64) ([]record.Op, [][]byte, error) {
-	line, err := w.Record(seq)
+	rec, line, err := w.Parsed(seq)
 	if err != nil {
 		return nil, nil, err
-	}
-	rec, err := record.Parse(line)
-	if err != nil {
-		return nil, nil, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 	}
 	tx, ok := rec.Body.(*record.Tx)
 	if !ok {
@@ -226,13 +222,9 @@ func putVersion(edit *state.Edit, key []byte, op *record.Op, seq uint64, at rule
 
 // CommitLine reads the commit line that a record is.
 func (w *View) CommitLine(seq uint64) (*record.Commit, record.Frame, error) {
-	line, err := w.Record(seq)
+	rec, _, err := w.Parsed(seq)
 	if err != nil {
 		return nil, record.Frame{}, err
-	}
-	rec, err := record.Parse(line)
-	if err != nil {
-		return nil, record.Frame{}, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 	}
 	c, ok := rec.Body.(*record.Commit)
 	if !ok {

@@ -4,18 +4,13 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
-	"graven/internal/format/record"
 )
 
 // PolicyText returns the document that a genesis or policy record puts into force.
 func (w *View) PolicyText(seq uint64) ([]byte, error) {
-	line, err := w.Record(seq)
+	rec, _, err := w.Parsed(seq)
 	if err != nil {
 		return nil, err
-	}
-	rec, err := record.Parse(line)
-	if err != nil {
-		return nil, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 	}
 	id, ok := rec.PolicyID()
 	if !ok {

@@ -107,13 +107,9 @@ func (f factLog) Line(seq uint64) ([]byte, error) {
 }
 
 func (f factLog) Ops(seq uint64) ([]record.Op, error) {
-	line, err := f.Line(seq)
+	rec, line, err := parseRecord(f.Line, seq)
 	if err != nil {
 		return nil, err
-	}
-	rec, err := record.Parse(line)
-	if err != nil {
-		return nil, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 	}
 	tx, ok := rec.Body.(*record.Tx)
 	if !ok {

@@ -378,14 +378,27 @@ func (w *View) Ops(seq uint64) ([]record.Op, error) {
 	return ops, err
 }
 
-// Transaction reads the record of a transaction.
-func (w *View) Transaction(seq uint64) (line []byte, tx *record.Tx, err error) {
-	if line, err = w.Record(seq); err != nil {
+// Parsed is [View.Record] with what the line says.
+func (w *View) Parsed(seq uint64) (*record.Record, []byte, error) { return parseRecord(w.Record, seq) }
+
+// parseRecord reads a record that was committed, so one that does not parse is damage.
+func parseRecord(read func(seq uint64) ([]byte, error), seq uint64) (*record.Record, []byte, error) {
+	line, err := read(seq)
+	if err != nil {
 		return nil, nil, err
 	}
 	rec, err := record.Parse(line)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
+	}
+	return rec, line, nil
+}
+
+// Transaction reads the record of a transaction.
+func (w *View) Transaction(seq uint64) (line []byte, tx *record.Tx, err error) {
+	rec, line, err := w.Parsed(seq)
+	if err != nil {
+		return nil, nil, err
 	}
 	tx, ok := rec.Body.(*record.Tx)
 	if !ok {

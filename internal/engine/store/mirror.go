@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
-	"graven/internal/format/rescue"
 	"graven/internal/storage/fsx"
 )
 
@@ -54,34 +52,12 @@ func (s *Store) Following(name string) (v *vault.Vault, err error) {
 // MakeMirror makes the folder of a mirror, with the group of genesis: whole, synced,
 // then named. It has no checkpoint, so nobody can read it until its first sync is done.
 func (s *Store) MakeMirror(name, text string, g *record.Genesis, first *logscan.Group, authority, policy []byte, vkeys []string) error {
-	readme, script := rescue.Files()
 	err := s.dir.PublishFolder(vaultdir.VaultsName+"/"+name, func(d fsx.Disk) error {
 		dir := fsx.NewDir(d, fsx.VaultRules())
-		for _, f := range []struct {
-			name string
-			data []byte
-		}{
-			{"README.txt", readme},
-			{"rescue.sh", script},
-			{vaultdir.MirrorFile, []byte(text + "\n")},
-		} {
-			if err := dir.PublishBytes(f.name, f.data); err != nil {
-				return err
-			}
+		if err := dir.PublishBytes(vaultdir.MirrorFile, []byte(text+"\n")); err != nil {
+			return err
 		}
-		for i, name := range []string{vaultdir.LogPub, vaultdir.CosignerPub} {
-			if i < len(vkeys) {
-				if err := dir.PublishBytes(name, []byte(vkeys[i]+"\n")); err != nil {
-					return err
-				}
-			}
-		}
-		for name, doc := range map[string][]byte{vaultdir.AuthorityFile: authority, vaultdir.PolicyFile: policy} {
-			if err := dir.Replace(name, append(bytes.Clone(doc), '\n')); err != nil {
-				return err
-			}
-		}
-		if err := vaultdir.FileFirstGroup(dir, g, first.Lines, authority, policy); err != nil {
+		if err := vaultdir.FillNew(dir, g, first.Lines, authority, policy, vkeys); err != nil {
 			return err
 		}
 		return dir.Replace(vaultdir.CleanFile, vaultdir.CleanMark(first.After.Next))

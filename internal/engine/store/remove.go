@@ -166,7 +166,7 @@ func (s *Store) deleteVault(name string) error {
 	s.registers.Delete(name)
 	folder := vaultdir.VaultsName + "/" + name
 	for _, part := range []string{folder + "/meta/keys", folder, stageOf(name), vaultdir.SpoolsName + "/" + name} {
-		if err := deleteTree(s.host.Disk, part); err != nil {
+		if err := fsx.RemoveTree(s.host.Disk, part); err != nil {
 			return fmt.Errorf("vault %q is removed, but some of its files are still on the disk; repeat the removal, or restart the program: %w", name, err)
 		}
 	}
@@ -174,27 +174,6 @@ func (s *Store) deleteVault(name string) error {
 		return err
 	}
 	return s.CancelRemoval(name)
-}
-
-// deleteTree deletes a file, or a folder with everything in it, including temporary names. It follows no link.
-func deleteTree(disk fsx.Disk, name string) error {
-	info, err := disk.Stat(name)
-	if err == nil && info.Dir {
-		var entries []fsx.Entry
-		entries, err = disk.ReadDir(name)
-		for _, e := range entries {
-			if err := deleteTree(disk, name+"/"+e.Name); err != nil {
-				return err
-			}
-		}
-	}
-	if err == nil {
-		err = disk.Remove(name)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }
 
 // finishRemovals completes those that a crash has interrupted. A failure must not keep the other vaults from opening.

@@ -175,13 +175,9 @@ func (s *snapshots) newestSnapshot(w *ledger.View) (SnapshotInfo, error) {
 
 // snapshotAt reads the record of a snapshot.
 func (s *snapshots) snapshotAt(w *ledger.View, seq uint64) (SnapshotInfo, error) {
-	line, err := w.Record(seq)
+	rec, _, err := w.Parsed(seq)
 	if err != nil {
 		return SnapshotInfo{}, err
-	}
-	rec, err := record.Parse(line)
-	if err != nil {
-		return SnapshotInfo{}, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
 	}
 	return s.snapshotOf(rec)
 }

@@ -3,12 +3,11 @@ package vaultdir
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"io"
 
 	"graven/internal/format/record"
 	"graven/internal/storage/fsx"
+	"graven/internal/util/iox"
 )
 
 // ReplaceIfOther replaces a file, unless it is as it should be; nil: it goes.
@@ -24,36 +23,21 @@ func ReplaceIfOther(dir fsx.Dir, name string, text []byte) error {
 
 // SizeBelow is the length of all files below a folder. What cannot be read counts as empty.
 func SizeBelow(dir fsx.Dir, folder string) (n int64) {
-	entries, _ := dir.ReadDir(folder)
-	for _, e := range entries {
-		if e.Dir {
-			n += SizeBelow(dir, folder+"/"+e.Name)
-		} else if info, err := dir.Stat(folder + "/" + e.Name); err == nil {
+	_ = dir.FilesBelow(folder, func(name string) {
+		if info, err := dir.Stat(name); err == nil {
 			n += info.Size
 		}
-	}
+	})
 	return n
 }
 
 // HashFile reads a file and returns its SHA-256 and how long it is.
 func HashFile(ctx context.Context, dir fsx.Dir, name string) (id record.ID, size int64, err error) {
-	f, err := dir.Open(name)
-	if err != nil {
-		return id, 0, err
-	}
-	defer f.Close()
-	if size, err = f.Size(); err != nil {
-		return id, 0, err
-	}
-	h := sha256.New()
-	const step = 1 << 20
-	for off := int64(0); off < size; off += step {
-		if err := ctx.Err(); err != nil {
-			return id, off, err
-		}
-		if _, err := io.Copy(h, io.NewSectionReader(f, off, min(step, size-off))); err != nil {
-			return id, off, fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	return record.ID(h.Sum(nil)), size, nil
+	return dir.Hash(name, fsx.WholeFile, iox.ContextWriter(ctx, io.Discard))
+}
+
+// HashFirst returns the SHA-256 of a file's first bytes.
+func HashFirst(ctx context.Context, dir fsx.Dir, name string, size int64) (record.ID, error) {
+	id, _, err := dir.Hash(name, size, iox.ContextWriter(ctx, io.Discard))
+	return id, err
 }

@@ -8,14 +8,39 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/record"
+	"graven/internal/format/rescue"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/fsx"
 	"graven/internal/storage/journal"
 )
 
-// FileFirstGroup puts the first group where every later one goes, synced.
-func FileFirstGroup(dir fsx.Dir, g *record.Genesis, lines, authority, policy []byte) error {
+// FillNew writes what the folders of a new vault and a new mirror both have: the rescue texts, the verifier keys of the
+// log and its cosigner, the copies of the documents, and the first group.
+func FillNew(dir fsx.Dir, g *record.Genesis, lines, authority, policy []byte, vkeys []string) error {
+	readme, script := rescue.Files()
+	err := dir.PublishBytes("README.txt", readme)
+	if err == nil {
+		err = dir.PublishBytes("rescue.sh", script)
+	}
+	for i, name := range []string{LogPub, CosignerPub} {
+		if err == nil && i < len(vkeys) && vkeys[i] != "" {
+			err = dir.PublishBytes(name, []byte(vkeys[i]+"\n"))
+		}
+	}
+	for name, doc := range map[string][]byte{AuthorityFile: authority, PolicyFile: policy} {
+		if err == nil {
+			err = dir.Replace(name, append(bytes.Clone(doc), '\n'))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return fileFirstGroup(dir, g, lines, authority, policy)
+}
+
+// fileFirstGroup puts the first group where every later one goes, synced.
+func fileFirstGroup(dir fsx.Dir, g *record.Genesis, lines, authority, policy []byte) error {
 	log, err := journal.Open(dir.Sub("log"), journal.Options{FileRecords: g.FileRecords, FileBytes: g.FileBytes})
 	if err != nil {
 		return err

@@ -3,7 +3,6 @@
 package image
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -75,8 +74,8 @@ func export(from, to fsx.Disk) error {
 	if err := to.Mkdir(staging, true); err != nil {
 		return err
 	}
-	if err := copyFolder(from, fsx.Under(to, staging), "."); err != nil {
-		return errors.Join(err, removeAll(to, staging))
+	if err := fsx.CopyTree(fsx.Under(to, staging), from, ".", ""); err != nil {
+		return errors.Join(err, fsx.RemoveTree(to, staging))
 	}
 	// A folder is a store once it has "vaults", so that name moves last.
 	if i := slices.IndexFunc(top, func(e fsx.Entry) bool { return e.Name == "vaults" }); i >= 0 {
@@ -95,72 +94,4 @@ func export(from, to fsx.Disk) error {
 		return err
 	}
 	return to.SyncDir(".")
-}
-
-func copyFolder(from, to fsx.Disk, folder string) error {
-	list, err := from.ReadDir(folder)
-	if err != nil {
-		return err
-	}
-	for _, e := range list {
-		name := path.Join(folder, e.Name)
-		info, err := from.Stat(name)
-		if err != nil {
-			return err
-		}
-		if !info.Dir {
-			err = copyFile(from, to, name, info)
-		} else if err = to.Mkdir(name, info.Private); err == nil {
-			err = copyFolder(from, to, name)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return to.SyncDir(folder)
-}
-
-// copyFile copies a file and leaves holes where it has long runs of zeros.
-func copyFile(from, to fsx.Disk, name string, info fsx.Info) (err error) {
-	src, err := from.Open(name, fsx.Read)
-	if err != nil {
-		return err
-	}
-	defer src.Close()
-	mode := fsx.Create
-	if info.Private {
-		mode = fsx.CreatePrivate
-	}
-	dst, err := to.Open(name, mode)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, dst.Close()) }()
-	buf := make([]byte, min(chunkSize, info.Size))
-	for off := fsx.NextData(src, 0); off < info.Size; off = fsx.NextData(src, off+chunkSize) {
-		p := buf[:min(chunkSize, info.Size-off)]
-		if _, err := src.ReadAt(p, off); err != nil {
-			return err
-		}
-		if bytes.Count(p, []byte{0}) == len(p) {
-			continue
-		}
-		if _, err := dst.WriteAt(p, off); err != nil {
-			return err
-		}
-	}
-	if err := dst.Truncate(info.Size); err != nil {
-		return err
-	}
-	return dst.Sync()
-}
-
-func removeAll(d fsx.Disk, name string) error {
-	list, _ := d.ReadDir(name) // it fails for a file; Remove reports any other problem
-	for _, e := range list {
-		if err := removeAll(d, path.Join(name, e.Name)); err != nil {
-			return err
-		}
-	}
-	return d.Remove(name)
 }

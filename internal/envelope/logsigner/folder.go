@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 
 	"graven/internal/engine/base"
@@ -45,7 +44,7 @@ func CopyKeys(to, founded fsx.Disk) error {
 	if err != nil {
 		return err
 	}
-	if err := copyFolder(to, fsx.Under(founded, privateKeys), "."); err != nil {
+	if err := fsx.CopyTree(to, fsx.Under(founded, privateKeys), ".", ""); err != nil {
 		return err
 	}
 	s, err := signer.Open(base.Host{Disk: to, Owner: "graven-envelope init"}, base.Options{})
@@ -57,46 +56,4 @@ func CopyKeys(to, founded fsx.Disk) error {
 }
 
 // CopyStore copies a store that was just founded, without its signing keys, to an empty folder.
-func CopyStore(to, founded fsx.Disk) error { return copyFolder(to, founded, ".") }
-
-// copyFolder copies small files and folders durably. It leaves the folder of the signing keys empty.
-func copyFolder(to, from fsx.Disk, folder string) error {
-	entries, err := from.ReadDir(folder)
-	if err != nil || folder == privateKeys {
-		return err
-	}
-	for _, e := range entries {
-		name := path.Join(folder, e.Name)
-		info, err := from.Stat(name)
-		if err == nil && !e.Dir {
-			err = copyFile(to, from, name, info)
-		} else if err == nil {
-			if err = to.Mkdir(name, info.Private); err == nil {
-				err = copyFolder(to, from, name)
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return to.SyncDir(folder)
-}
-
-func copyFile(to, from fsx.Disk, name string, info fsx.Info) error {
-	content, err := fsx.NewDir(from, nil).ReadFile(name, info.Size)
-	if err != nil {
-		return err
-	}
-	mode := fsx.Create
-	if info.Private {
-		mode = fsx.CreatePrivate
-	}
-	file, err := to.Open(name, mode)
-	if err != nil {
-		return err
-	}
-	if _, err = file.WriteAt(content, 0); err == nil {
-		err = file.Sync()
-	}
-	return errors.Join(err, file.Close())
-}
+func CopyStore(to, founded fsx.Disk) error { return fsx.CopyTree(to, founded, ".", privateKeys) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -130,7 +129,7 @@ func (c *checker) verifyOpen(ctx context.Context, blocks *block.Store, b block.O
 	if c.opts.Quick {
 		return result
 	}
-	name := fmt.Sprintf("blocks/open/%s-%08d.blk", b.Class, b.Number)
+	name := block.OpenFile(b.Class, b.Number)
 	// A writer verifies a block when it seals it.
 	sealedMeanwhile := func(err error) bool { return c.limit != base.NoLimit && errors.Is(err, fs.ErrNotExist) }
 	info, err := c.dir.Stat(name)

@@ -33,14 +33,7 @@ func (c *checker) lookBefore() {
 // namesBelow lists the files below a folder. What cannot be read has none.
 func (c *checker) namesBelow(folder string) []string {
 	names := []string{}
-	entries, _ := c.dir.ReadDir(folder)
-	for _, e := range entries {
-		if name := folder + "/" + e.Name; e.Dir {
-			names = append(names, c.namesBelow(name)...)
-		} else {
-			names = append(names, name)
-		}
-	}
+	_ = c.dir.FilesBelow(folder, func(name string) { names = append(names, name) })
 	slices.Sort(names)
 	return names
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 
@@ -52,11 +51,7 @@ func (c *checker) checkPages(read *derivedFiles) error {
 		return err
 	}
 	for _, err := range read.inIndex {
-		if d, is := errors.AsType[*index.DamageError](err); is {
-			c.findDerived(d.File, d.Offset, "expected %s, got %s", d.Want, d.Got)
-		} else {
-			c.findDerived("index", -1, "%v", err)
-		}
+		c.addDerived(ReadFinding("index", err))
 	}
 	if read.indexErr != nil {
 		c.findDerived("index", -1, "%v", read.indexErr)
@@ -67,12 +62,7 @@ func (c *checker) checkPages(read *derivedFiles) error {
 		}
 	}
 	for _, err := range read.inPages {
-		var d *statestore.DamageError
-		if errors.As(err, &d) {
-			c.addDerived(base.Findingf(d.File, int64(d.Offset), "expected %s, got %s", d.Wanted, d.Got).Because(err))
-		} else {
-			c.findDerived("state", -1, "%v", err)
-		}
+		c.addDerived(ReadFinding("state", err))
 	}
 	return nil
 }
@@ -220,23 +210,14 @@ func remake(ctx context.Context, s Store, v Vault) (changed []base.Finding, err 
 // hashesBelow are the SHA-256 of the files below a folder, which need not exist.
 func hashesBelow(dir fsx.Dir, folder string) (map[string]record.ID, error) {
 	ids := map[string]record.ID{}
-	entries, err := dir.ReadDir(folder)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	var failed error
+	err := dir.FilesBelow(folder, func(name string) {
+		if failed == nil {
+			ids[name], _, failed = vaultdir.HashFile(context.Background(), dir, name)
+		}
+	})
+	if err = cmp.Or(failed, err); err != nil {
 		return nil, err
-	}
-	for _, e := range entries {
-		name := folder + "/" + e.Name
-		if e.Dir {
-			below, err := hashesBelow(dir, name)
-			if err != nil {
-				return nil, err
-			}
-			maps.Copy(ids, below)
-			continue
-		}
-		if ids[name], _, err = vaultdir.HashFile(context.Background(), dir, name); err != nil {
-			return nil, err
-		}
 	}
 	return ids, nil
 }

@@ -1,10 +1,8 @@
 package check
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"slices"
@@ -201,24 +199,14 @@ func (c *checker) checkUnnamed(id record.ID) {
 	if c.opts.Quick {
 		return
 	}
-	name := "blocks/sealed/" + id.Hex()[:2] + "/" + id.Hex() + ".blk"
-	f, err := c.dir.Open(name)
-	if err != nil {
+	name := block.SealedFile(id)
+	got, _, err := vaultdir.HashFile(c.ctx, c.dir, name)
+	if err == nil && got != id {
+		c.find(name, -1, "the file has SHA-256 %v, which does not match its name", got)
+	} else if err != nil && c.ctx.Err() == nil {
 		if evicted, _ := c.dir.Exists(block.EvictedFile(id)); !evicted { // else it went just now
 			c.find(name, -1, "%v", err)
 		}
-		return
-	}
-	defer f.Close()
-	h := sha256.New()
-	size, err := f.Size()
-	if err == nil {
-		_, err = io.Copy(h, io.NewSectionReader(f, 0, size))
-	}
-	if err != nil {
-		c.find(name, -1, "%v", err)
-	} else if got := record.ID(h.Sum(nil)); got != id {
-		c.find(name, -1, "the file has SHA-256 %v, which does not match its name", got)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
@@ -85,19 +84,6 @@ func (s *state) versionOf(e ledger.Entry, u retain.Use) (retention.Version, erro
 	v.Lost = where.By
 	v.Rules = append(v.Rules, p.Rules...)
 	v.Kept = slices.ContainsFunc(p.Rules, func(r retention.Rule) bool { return r.Binds(s.now) })
-	v.Until = lastEnd(p.Rules)
+	v.Until, _ = endOf(p.Rules)
 	return v, nil
-}
-
-// lastEnd returns when the last period ends, or zero if one has no end. Holds are no periods.
-func lastEnd(rules []retention.Rule) (end time.Time) {
-	for _, r := range rules {
-		if r.Kind != retention.ByHold && r.Until.IsZero() {
-			return time.Time{}
-		}
-		if r.Until.After(end) {
-			end = r.Until
-		}
-	}
-	return end
 }

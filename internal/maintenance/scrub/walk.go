@@ -3,7 +3,6 @@ package scrub
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -20,10 +19,9 @@ import (
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
+	"graven/internal/storage/fsx"
 	"graven/internal/storage/index"
-	"graven/internal/storage/journal"
-	"graven/internal/storage/statestore"
-	"graven/internal/storage/tilestore"
+	"graven/internal/util/iox"
 )
 
 // station is a part of a vault that a scrubber goes through.
@@ -213,26 +211,17 @@ func (s *Scrubber) sealed(ctx context.Context, after string) error {
 }
 
 // hash is the SHA-256 of a file.
-func (s *Scrubber) hash(ctx context.Context, name string) (id record.ID, err error) {
-	f, err := s.v.Ledger().Dir.Open(name)
-	if err != nil {
-		return id, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return id, err
-	}
-	h := sha256.New()
-	_, err = io.CopyBuffer(h, io.NewSectionReader(throttledReader{f, s, ctx}, 0, size), make([]byte, scrubQuantum))
-	return record.ID(h.Sum(nil)), err
+func (s *Scrubber) hash(ctx context.Context, name string) (record.ID, error) {
+	throttle := iox.WriterFunc(func(p []byte) (int, error) { return len(p), s.spend(ctx, len(p)) })
+	id, _, err := s.v.Ledger().Dir.Hash(name, fsx.WholeFile, throttle)
+	return id, err
 }
 
 // open hashes the artifacts of open blocks, and the second copies that healing made.
 func (s *Scrubber) open(ctx context.Context, after string) error {
 	blocks := map[string]block.OpenBlock{}
 	for _, b := range s.v.Ledger().Blocks.OpenBlocks() {
-		blocks[fmt.Sprintf("blocks/open/%s-%08d.blk", b.Class, b.Number)] = b
+		blocks[block.OpenFile(b.Class, b.Number)] = b
 	}
 	names := []string{"blocks/healed"}
 	for name := range blocks {
@@ -312,16 +301,8 @@ func (t throttledFile) Size() (int64, error) { return t.f.Size() }
 
 // mend condemns a derived file that is damaged, and says what becomes of it.
 func (s *Scrubber) mend(damage error) base.Finding {
-	f := base.Findingf("", -1, "%v", damage)
-	var x *index.DamageError
-	var p *statestore.DamageError
-	switch {
-	case errors.As(damage, &x):
-		f.File, f.Offset, f.What = x.File, x.Offset, fmt.Sprintf("expected %s, got %s", x.Want, x.Got)
-	case errors.As(damage, &p):
-		f.File, f.Offset, f.What = p.File, int64(p.Offset), fmt.Sprintf("expected %s, got %s", p.Wanted, p.Got)
-	}
-	if x != nil && s.v.Ledger().MendIndex(x) {
+	f := check.ReadFinding("", damage)
+	if x, is := errors.AsType[*index.DamageError](damage); is && s.v.Ledger().MendIndex(x) {
 		f.Mended = true
 		return f
 	}
@@ -363,17 +344,9 @@ func (s *Scrubber) each(ctx context.Context, names []string, after string, look 
 
 // readError makes a finding of an error that reading lines or hashes gave.
 func (s *Scrubber) readError(err error) {
-	f := base.Findingf("", -1, "%v", err)
-	var j *journal.DamageError
-	var t *tilestore.DamageError
-	var x *index.DamageError
-	switch {
-	case errors.As(err, &x):
-		f = s.mend(err)
-	case errors.As(err, &j):
-		f.File, f.Offset, f.What = j.File, j.Offset, fmt.Sprintf("expected %s, got %s; restore the file from a copy", j.Want, j.Got)
-	case errors.As(err, &t):
-		f.File, f.Offset, f.What = t.File, t.Offset, fmt.Sprintf("expected %s, got %s", t.Wanted, t.Got)
+	if errors.As(err, new(*index.DamageError)) {
+		s.find(s.mend(err))
+	} else {
+		s.find(check.ReadFinding("", err))
 	}
-	s.find(f)
 }

@@ -2,17 +2,19 @@ package witness
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/proof"
 	"graven/internal/storage/fsx"
+	"graven/internal/util/syncx"
 	"graven/internal/wire/tlog"
 )
 
@@ -96,18 +98,12 @@ func Open(host base.Host, o Options) (w *Witness, err error) {
 // loadAll reads what was taken of each log. A disk syncs many files in the time of one.
 func (w *Witness) loadAll() {
 	const most = 16
-	var all sync.WaitGroup
-	turns := make(chan struct{}, most)
-	for _, l := range w.logs {
-		turns <- struct{}{}
-		all.Go(func() {
-			defer func() { <-turns }()
-			if err := w.load(l); err != nil {
-				_ = w.refuse(l, err)
-			}
-		})
-	}
-	all.Wait()
+	_ = syncx.Each(context.Background(), most, slices.Collect(maps.Values(w.logs)), func(_ context.Context, l *watched) error {
+		if err := w.load(l); err != nil {
+			_ = w.refuse(l, err)
+		}
+		return nil // the other logs are served
+	})
 }
 
 // begin makes or finds the memory, and then the keys. So who has keys and no memory has lost it.

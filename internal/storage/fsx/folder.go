@@ -164,7 +164,7 @@ func (d Dir) PublishFolder(name string, build func(Disk) error) error {
 	}
 	temp, release := d.book.temp(name)
 	defer release()
-	if err := d.removeAll(temp); err != nil {
+	if err := RemoveTree(d.disk, temp); err != nil {
 		return err
 	}
 	err = d.disk.Mkdir(temp, d.book.rules.private(name))
@@ -175,7 +175,7 @@ func (d Dir) PublishFolder(name string, build func(Disk) error) error {
 		err = d.disk.Rename(temp, name) // replaces no folder
 	}
 	if err != nil {
-		_ = d.removeAll(temp) // best effort; Sweep removes it too
+		_ = RemoveTree(d.disk, temp) // best effort; Sweep removes it too
 		return err
 	}
 	return d.syncFolder(parent)
@@ -217,7 +217,7 @@ func (d Dir) Sweep(name string) error {
 	for _, e := range list {
 		child := path.Join(full, e.Name)
 		if _, ok := tempTarget(e.Name); ok && d.book.rules.Allows(Discard, child) {
-			if err := d.removeAll(child); err != nil {
+			if err := RemoveTree(d.disk, child); err != nil {
 				return err
 			}
 		}
@@ -262,27 +262,4 @@ func (d Dir) DiscardAll(name string) error {
 		}
 	}
 	return nil
-}
-
-// removeAll takes away a temporary name and everything below it.
-func (d Dir) removeAll(name string) error {
-	info, err := d.disk.Stat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if info.Dir {
-		list, err := d.disk.ReadDir(name)
-		if err != nil {
-			return err
-		}
-		for _, e := range list {
-			if err := d.removeAll(path.Join(name, e.Name)); err != nil {
-				return err
-			}
-		}
-	}
-	return d.remove(name)
 }

@@ -3,7 +3,6 @@ package index
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -231,23 +230,11 @@ func (x *Index) publish(name string, h segment.Header, sum segment.Summary, r ro
 
 // holds reports whether a file has these bytes.
 func (x *Index) holds(name string, want record.ID) (bool, error) {
-	f, err := x.dir.Open(name)
+	got, _, err := x.dir.Hash(name, fsx.WholeFile, io.Discard)
 	if errors.Is(err, fsx.ErrNotRegular) {
 		return false, nil
 	}
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return false, err
-	}
-	sha := sha256.New()
-	if _, err := io.Copy(sha, io.NewSectionReader(f, 0, size)); err != nil {
-		return false, err
-	}
-	return record.ID(sha.Sum(nil)) == want, nil
+	return err == nil && got == want, err
 }
 
 // discard removes a file, or what else has its name.

@@ -6,10 +6,7 @@ import (
 	"crypto/hmac"
 	"errors"
 	"fmt"
-	"os"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // evict removes a sealed block that has a permit and a stub.
@@ -46,7 +43,7 @@ func (k *Keeper) removeSealed(name string) error {
 	}
 	defer f.Close()
 	if k.seal != nil && info.Sys().(*syscall.Stat_t).Nlink == 1 { // it lifts no protection from another name
-		if err := mutable(f); err != nil {
+		if err := setImmutable(f, false); err != nil {
 			return err
 		}
 	}
@@ -55,19 +52,6 @@ func (k *Keeper) removeSealed(name string) error {
 		k.sealFile(f)
 	}
 	return err
-}
-
-// mutable undoes [immutable], with the same rights.
-func mutable(f *os.File) error {
-	done := make(chan error)
-	go func() {
-		flags, err := unix.IoctlGetInt(int(f.Fd()), unix.FS_IOC_GETFLAGS)
-		if err == nil && flags&unix.STATX_ATTR_IMMUTABLE != 0 {
-			err = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, flags&^unix.STATX_ATTR_IMMUTABLE)
-		}
-		done <- err
-	}()
-	return <-done
 }
 
 // UsePermits lets [Names.Remove] evict sealed blocks. permit returns the [Permit] for a block's hash. Call it before the

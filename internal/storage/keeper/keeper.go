@@ -86,7 +86,7 @@ func ServeWith(conn *net.UnixConn, folder string, o Options) error {
 	k.hearings = hearings{judge: o.Judge, verdicts: map[string]verdict{}}
 	defer k.hearings.close()
 	if canSeal(folder) {
-		k.seal = immutable
+		k.seal = func(f *os.File) error { return setImmutable(f, true) }
 	}
 	buf := make([]byte, maxMessage)
 	for {

@@ -89,7 +89,7 @@ func (k *Keeper) removePermitted(name string) error {
 			return err
 		}
 		defer f.Close()
-		if err := mutable(f); err != nil {
+		if err := setImmutable(f, false); err != nil {
 			return err
 		}
 	}

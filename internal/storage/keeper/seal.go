@@ -31,14 +31,14 @@ func become(owner *syscall.Stat_t) error {
 	return nil
 }
 
-// immutable makes an open file immutable, with the rights that this process has and the thread of
+// setImmutable makes an open file immutable or undoes that, with the rights that this process has and the thread of
 // the caller may have given away.
-func immutable(f *os.File) error {
+func setImmutable(f *os.File, on bool) error {
 	done := make(chan error)
 	go func() {
 		flags, err := unix.IoctlGetInt(int(f.Fd()), unix.FS_IOC_GETFLAGS)
-		if err == nil && flags&unix.STATX_ATTR_IMMUTABLE == 0 { // the same bit, FS_IMMUTABLE_FL
-			err = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, flags|unix.STATX_ATTR_IMMUTABLE)
+		if err == nil && (flags&unix.STATX_ATTR_IMMUTABLE != 0) != on { // the same bit, FS_IMMUTABLE_FL
+			err = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, flags^unix.STATX_ATTR_IMMUTABLE)
 		}
 		done <- err
 	}()
@@ -52,7 +52,7 @@ func canSeal(folder string) bool {
 		return false
 	}
 	defer f.Close()
-	if err := immutable(f); err != nil {
+	if err := setImmutable(f, true); err != nil {
 		return false
 	}
 	_, err = f.Write([]byte{0})

@@ -45,3 +45,14 @@ func Each[T any](ctx context.Context, limit int, items []T, do func(context.Cont
 	running.Wait()
 	return context.Cause(ctx)
 }
+
+// Map calls do for all items at once, and returns the results in the order of the items.
+func Map[T, R any](items []T, do func(i int, item T) R) []R {
+	results := make([]R, len(items))
+	var running sync.WaitGroup
+	for i, item := range items {
+		running.Go(func() { results[i] = do(i, item) })
+	}
+	running.Wait()
+	return results
+}

@@ -8,6 +8,8 @@
 //	c, err := conditional.Parse(r.Header)
 //	status, header := c.Evaluate(r.Method, conditional.State{Exists: true, ETag: `"v1"`})
 //
+// [Select] and [Selection.Respond] answer a GET or HEAD by those rules.
+//
 // Where the RFC requires a header to be ignored, it is. That applies to a date that is not valid,
 // a date next to the corresponding entity tag header, and If-Modified-Since on a write.
 package conditional

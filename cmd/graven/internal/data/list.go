@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,7 @@ import (
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/lanes"
+	"graven/internal/util/namematch"
 )
 
 // listed is an entry as JSON.
@@ -99,9 +101,9 @@ func listCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			pattern, err := parseNamePattern(match)
-			if err != nil {
-				return err
+			search := namematch.Search{Folding: namematch.Folding{Accents: true, Punctuation: true}}
+			if match != "" && (!utf8.ValidString(match) || search.Add(match) != nil) {
+				return cli.Usage("--match %q: expected a short text in UTF-8", cli.Shortened(match))
 			}
 			if match != "" {
 				q.Limit = 0 // it counts the matches
@@ -125,7 +127,7 @@ func listCommand(a *cli.App) *cobra.Command {
 					if err != nil {
 						return err
 					}
-					if !pattern.matches(e.Key) {
+					if !search.Matches(e.Key) {
 						continue
 					}
 					if err := printKey(l, w, e, long, notes); err != nil {
