@@ -6,9 +6,9 @@ import (
 	"io"
 
 	"graven/internal/copy/backup"
+	"graven/internal/engine/embedded"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
-	"graven/internal/library/embedded"
 	"graven/internal/maintenance/scrub"
 )
 

@@ -3,9 +3,9 @@ package graven
 import (
 	"context"
 
+	"graven/internal/engine/embedded"
 	"graven/internal/engine/store"
 	"graven/internal/format/record/retention"
-	"graven/internal/library/embedded"
 	"graven/internal/maintenance/removal"
 	"graven/internal/maintenance/scrub"
 )

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"graven/internal/copy/delta"
+	"graven/internal/engine/embedded"
 	"graven/internal/engine/store"
-	"graven/internal/library/embedded"
 	"graven/internal/maintenance/scrub"
 )
 

@@ -23,8 +23,8 @@ import (
 	"graven"
 	"graven/internal/copy/backup"
 	"graven/internal/copy/repair"
+	"graven/internal/engine/embedded"
 	"graven/internal/engine/store"
-	"graven/internal/library/embedded"
 	"graven/internal/local"
 	"graven/internal/storage/fsx/osfs"
 )

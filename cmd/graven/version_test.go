@@ -146,5 +146,5 @@ func TestStampScript(t *testing.T) {
 
 	// An unpacked archive keeps its own commit, even inside another repository.
 	sh("git commit -q --allow-empty -m second")
-	expect("sh unpacked/packaging/stamp", buildSource{commit: commit, tagged: true})
+	expect("sh unpacked/deploy/packaging/stamp", buildSource{commit: commit, tagged: true})
 }

@@ -233,7 +233,7 @@ func typedRoute(procedure, format string, stream bool) hostileRoute {
 func TestCostOfTypedRoutes(t *testing.T) {
 	s := unstarted(t, server.Options{Memory: 4 * hostileShare}).handler
 	defer s.Close()
-	for service := range routes.Each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
+	for service := range routes.Each(ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services()) {
 		for method := range routes.Each(service.Methods()) {
 			encoded, text := typedSamples(t, method)
 			h := typedRoute(routes.Procedure(method), "proto", method.IsStreamingServer())

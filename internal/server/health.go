@@ -182,7 +182,7 @@ func (c *healthChecker) watch(ctx context.Context, service string, stream *conne
 // serving is the status of a service.
 func serving(service string, health func() Health) ledgerpb.HealthCheckResponse_ServingStatus {
 	known := service == "" || service == forWrites
-	for offered := range routes.Each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
+	for offered := range routes.Each(ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services()) {
 		known = known || service == string(offered.FullName())
 	}
 	switch {

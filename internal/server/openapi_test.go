@@ -174,7 +174,7 @@ func TestOpenAPIIsWhole(t *testing.T) {
 	if len(wanted) < 10 {
 		t.Fatalf("the source has the routes %v, wanted more", wanted)
 	}
-	services := ledgerpb.File_server_ledgerpb_ledger_proto.Services()
+	services := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services()
 	for i := range services.Len() {
 		for j := range services.Get(i).Methods().Len() {
 			m := services.Get(i).Methods().Get(j)

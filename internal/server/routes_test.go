@@ -234,7 +234,7 @@ func TestRights(t *testing.T) {
 	t.Parallel()
 	r := start(t, server.Options{SQL: enters})
 	routes := r.handler.Routes()
-	services := ledgerpb.File_server_ledgerpb_ledger_proto.Services()
+	services := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services()
 	for i := range services.Len() {
 		for j := range services.Get(i).Methods().Len() {
 			routes = append(routes, fmt.Sprintf("/%s/%s", services.Get(i).FullName(), services.Get(i).Methods().Get(j).Name()))

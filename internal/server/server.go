@@ -243,7 +243,7 @@ func New(store Store, o Options) (*Server, error) {
 	_, services[ledgerpbconnect.LedgerServiceName] = ledgerpbconnect.NewLedgerServiceHandler(&ledgerService{s}, with)
 	_, services[ledgerpbconnect.AdminServiceName] = ledgerpbconnect.NewAdminServiceHandler(&administration{ledgerService{s}}, with)
 	_, services[ledgerpbconnect.RetentionServiceName] = ledgerpbconnect.NewRetentionServiceHandler(&retentionService{ledgerService{s}}, with)
-	for service := range routes.Each(ledgerpb.File_server_ledgerpb_ledger_proto.Services()) {
+	for service := range routes.Each(ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services()) {
 		for m := range routes.Each(service.Methods()) {
 			h := s.checked(routes.TypedRules(m), services[string(service.FullName())])
 			if m.Name() == "Commit" {

@@ -248,7 +248,7 @@ func TestRefusals(t *testing.T) {
 	r := start(t, server.Options{})
 	const api = "/graven.v1.LedgerService/"
 	var methods []string
-	services := ledgerpb.File_server_ledgerpb_ledger_proto.Services()
+	services := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services()
 	for i := range services.Len() {
 		for j := range services.Get(i).Methods().Len() {
 			methods = append(methods, fmt.Sprintf("/%s/%s", services.Get(i).FullName(), services.Get(i).Methods().Get(j).Name()))

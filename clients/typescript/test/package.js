@@ -12,7 +12,7 @@ const client = fileURLToPath(new URL("..", import.meta.url));
 
 function unpacked() {
   const sources = createHash("sha256");
-  for (const folder of [".", "src", "../../console/verifier", "../../console/verifier/third_party"]) {
+  for (const folder of [".", "src", "../../internal/console/verifier", "../../internal/console/verifier/third_party"]) {
     for (const entry of readdirSync(join(client, folder), { withFileTypes: true })) {
       if (entry.isFile()) sources.update(entry.name).update(readFileSync(join(client, folder, entry.name)));
     }

@@ -39,7 +39,7 @@ func reference(message string) object { return object{"$ref": "#/components/sche
 
 // OpenAPI returns the document for the plain routes and the typed API.
 func OpenAPI(routes []Route) []byte {
-	file := ledgerpb.File_server_ledgerpb_ledger_proto
+	file := ledgerpb.File_internal_wire_ledgerpb_ledger_proto
 	said := ledgerpb.Comments()
 	paths, tags := object{}, []object{}
 	add := func(method, path string, operation object) {

@@ -401,7 +401,7 @@ func TestGRPCHealth(t *testing.T) {
 
 // TestGeneratedCode: the client has every method of the .proto. If not, make proto.
 func TestGeneratedCode(t *testing.T) {
-	services := ledgerpb.File_server_ledgerpb_ledger_proto.Services()
+	services := ledgerpb.File_internal_wire_ledgerpb_ledger_proto.Services()
 	n := 0
 	for _, d := range []grpc.ServiceDesc{ledgergrpc.LedgerService_ServiceDesc, ledgergrpc.AdminService_ServiceDesc, ledgergrpc.RetentionService_ServiceDesc} {
 		var have, want []string

@@ -260,7 +260,7 @@ func TestDiskIsPlain(t *testing.T) {
 }
 
 // engine lists the packages of the engine from the bottom up.
-var engine = []string{"budget", "base", "damage", "vaultdir", "logscan", "rules", "signingkeys", "datakeys", "clockwatch", "pace", "ledger", "founding", "snapshot", "prove", "vault", "store"}
+var engine = []string{"budget", "base", "embedded", "damage", "vaultdir", "logscan", "rules", "signingkeys", "datakeys", "clockwatch", "pace", "ledger", "founding", "snapshot", "prove", "vault", "store"}
 
 // TestEngineLayers keeps the engine's packages in their order.
 func TestEngineLayers(t *testing.T) {

@@ -103,7 +103,7 @@ func TestNoDecisionByMessageText(t *testing.T) {
 	unused := slices.Clone(mayReadMessages)
 	for _, r := range rooms(t) {
 		for _, file := range r.GoFiles {
-			if layerOf(r.ImportPath) == len(layers)-1 {
+			if isTestSupport(r.ImportPath) {
 				continue
 			}
 			for function, at := range messageReads(t, filepath.Join(r.Dir, file), nil) {
