@@ -191,7 +191,7 @@ type CreateOptions struct {
 	Region string // optional, recorded in genesis
 
 	// Genesis lets tests set what is fixed at creation.
-	Genesis func(*record.Genesis)
+	Genesis func(*record.Genesis) `json:"-"`
 }
 
 const NoLimit = ^uint64(0)

@@ -1,0 +1,2 @@
+// Package libraries tests that the two public Go libraries behave alike.
+package libraries
