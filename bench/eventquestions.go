@@ -239,7 +239,7 @@ func (s *spreadEvents) searchInBrowser(ctx context.Context, condition string) (c
 	if err != nil {
 		return cost{}, fmt.Errorf("finding the console's source: %w", err)
 	}
-	script := filepath.Join(strings.TrimSpace(string(module)), "console", "browser", "searchcost.js")
+	script := filepath.Join(strings.TrimSpace(string(module)), "internal", "console", "browser", "searchcost.js")
 	driver := exec.CommandContext(ctx, "node", script, s.node.urls[0], s.node.token, eventStream, condition, "1")
 	var complaint strings.Builder
 	driver.Stderr = &complaint

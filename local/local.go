@@ -22,6 +22,7 @@ import (
 
 	"graven"
 	"graven/internal/copy/backup"
+	"graven/internal/copy/indir"
 	"graven/internal/copy/repair"
 	"graven/internal/engine/embedded"
 	"graven/internal/engine/store"
@@ -78,7 +79,7 @@ func storeOf(s *store.Store, err error) (*graven.Store, error) { return (*graven
 // Backup backs a vault's ledger up into a directory, which is created private if it is missing
 // and must be empty or hold backups of this vault; see [graven.Store.Backup]. "graven backup" also saves the keys.
 func Backup(ctx context.Context, s *graven.Store, vault, dir string, o graven.BackupOptions) (r *graven.BackupReport, err error) {
-	err = local.WriteTo(dir, func(d *osfs.Disk) error {
+	err = indir.WriteTo(dir, func(d *osfs.Disk) error {
 		r, err = s.Backup(ctx, vault, d, o)
 		return err
 	})
@@ -88,13 +89,13 @@ func Backup(ctx context.Context, s *graven.Store, vault, dir string, o graven.Ba
 // Restore restores a vault into a store from a backup in a directory; see
 // [graven.Store.Restore].
 func Restore(ctx context.Context, s *graven.Store, dir string, o graven.RestoreOptions) (*graven.RestoreReport, error) {
-	return local.Restore(ctx, (*store.Store)(s), dir, backup.RestoreOptions{Vault: o.Vault, VKey: o.VKey, Progress: o.Progress})
+	return indir.Restore(ctx, (*store.Store)(s), dir, backup.RestoreOptions{Vault: o.Vault, VKey: o.VKey, Progress: o.Progress})
 }
 
 // Repair replaces damaged files of a vault with those of a backup of it, or of
 // another copy of the vault's folder, in a directory; see [graven.Store.Repair].
 func Repair(ctx context.Context, s *graven.Store, vault, dir string, o graven.RepairOptions) (*graven.RepairReport, error) {
-	return local.Repair(ctx, (*store.Store)(s), vault, dir, repair.Options{VKey: o.VKey})
+	return indir.Repair(ctx, (*store.Store)(s), vault, dir, repair.Options{VKey: o.VKey})
 }
 
 // Passphrase encrypts the files of a vault's signing keys, as `age -a -p` does, and opens them:

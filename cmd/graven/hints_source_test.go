@@ -34,7 +34,7 @@ type sourceMessage struct {
 var (
 	formatVerb = regexp.MustCompile(`%(?:\[(\d+)\])?[-+#0-9.]*([a-zA-Z%])`)
 	filledWord = regexp.MustCompile(`X(\d+)X`)
-	notProduct = regexp.MustCompile(`^(\..+|bench|faults|sel4|internal/test(kit|s)|.*/testdata|.*/node_modules)$`)
+	notProduct = regexp.MustCompile(`^(\..+|bench|deploy/sel4|internal/test(kit|s)|.*/testdata|.*/node_modules)$`)
 )
 
 func (m *sourceMessage) fill(expression string) string {
@@ -256,7 +256,7 @@ var (
 	// uncompleted matches the files with commands that are printed as they are: answers to other programs' clients, help,
 	// stored texts, and lines of results that scripts compare.
 	uncompleted = regexp.MustCompile(`/(` + strings.Join([]string{
-		`internal/server/s3/.*`, `tenants/.*`, `mirror/.*`, `sql/(changes/detail|internal/bind/eventfields|internal/leftout/leftout|prove|syntax/copy|users)`,
+		`internal/server/s3/.*`, `tenants/.*`, `mirror/.*`, `sql/(changes/detail|bind/eventfields|leftout/leftout|prove|syntax/copy|users)`,
 		`graven/help`, `demo/.*`, `fetchcmd/command`, `ingestcmd/(immudb|postgres)`,
 		`damage/register`, `errkind/errkind`, `s3bucket/replace`, `repair/mark`, `prove/chain`,
 		`admin/(neworigin|restorepartial)`, `data/(diff|stamps)`, `serve/(check|checkstore|nodemanage|tenants_evict_linux|tenants_linux)`, `safeguards/lacks`,

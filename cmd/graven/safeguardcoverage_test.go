@@ -20,13 +20,12 @@ import (
 
 // coveredAsAWhole has the folders and files whose functions need no comment of their own, in the words of such a comment.
 var coveredAsAWhole = map[string]string{
-	"cluster/":                            "peers,writes",
+	"internal/cluster/":                   "peers,writes",
 	"internal/engine/":                    "writes,scrub",
 	"internal/server/access_age.go":       "peers",
-	"tenants/":                            "none a tenant whose worker is down has no metrics and no status, which monitors notice",
-	"client/":                             "none only commands use it",
-	"audit/":                              "none only commands use it",
-	"transport/":                          "none only commands use it",
+	"internal/server/tenants/":            "none a tenant whose worker is down has no metrics and no status, which monitors notice",
+	"internal/client/":                    "none only commands use it",
+	"internal/copy/transport/":            "none only commands use it",
 	"cmd/graven/internal/target/":         "none only commands use it, except with the server's own dialer",
 	"cmd/graven/internal/serve/serve.go":  "none a listener that fails ends the process",
 	"cmd/graven/internal/serve/hangup.go": "certificates",

@@ -14,13 +14,6 @@ import (
 	"graven/internal/wire/signedwire"
 )
 
-// EventStreams returns the event streams that the caller may read. The answer is unverified.
-func (c *Client) EventStreams(ctx context.Context) ([]events.Stream, error) {
-	var answer struct{ Streams []events.Stream }
-	err := c.callJSON(ctx, http.MethodGet, "/events/"+c.vault, nil, &answer)
-	return answer.Streams, err
-}
-
 // EventActivities is [Client.EventStreams] with the last arrival of each stream.
 func (c *Client) EventActivities(ctx context.Context) ([]events.Activity, error) {
 	var answer struct{ Streams []events.Activity }

@@ -2,24 +2,12 @@ package local
 
 import (
 	"bytes"
-	"context"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
 
-	"graven/internal/engine/vault"
-	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/textfile"
 )
-
-// RestoreKeyring adds the data keys of a backup in a directory to a vault's keyring; see [vault.Keyring.Restore].
-func RestoreKeyring(ctx context.Context, v *vault.Vault, dir string) (added int, err error) {
-	err = readFrom(dir, func(d *osfs.Disk) error {
-		added, err = v.Keyring().Restore(ctx, d, dir)
-		return err
-	})
-	return added, err
-}
 
 // ErrMasterKeyFormat means that a file is not a master key.
 var ErrMasterKeyFormat = errors.New("expected 32 random bytes as hex, as base64 or raw; make them with: openssl rand -hex 32")

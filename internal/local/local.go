@@ -129,3 +129,9 @@ func onMachine(ctx context.Context, dir string, h base.Host) base.Host {
 	}
 	return h
 }
+
+// OpenForRestore opens the store in dir to restore a vault into. A directory that
+// is missing or empty becomes a store.
+func OpenForRestore(ctx context.Context, dir string, o base.Options) (*store.Store, error) {
+	return openInFolder(ctx, dir, func(h base.Host) (*store.Store, error) { return store.OpenForRestore(ctx, h, o, scrub.New) })
+}

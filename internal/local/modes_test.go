@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"graven/internal/copy/backup"
+	"graven/internal/copy/indir"
 	"graven/internal/engine/base"
 	"graven/internal/local"
 )
@@ -45,12 +46,12 @@ func TestStoresAndBackupsArePrivateUnlessPreparedForAGroup(t *testing.T) {
 	for _, name := range []string{"new", "empty", "group"} {
 		s, err := local.Create(t.Context(), in(name), base.CreateOptions{}, base.Options{})
 		must(err)
-		_, err = local.Backup(t.Context(), s, "main", in(name+"-backup"), backup.Options{})
+		_, err = indir.Backup(t.Context(), s, "main", in(name+"-backup"), backup.Options{})
 		must(errors.Join(err, s.Close()))
 	}
 	s, err := local.OpenForRestore(t.Context(), in("restored"), base.Options{})
 	must(err)
-	_, err = local.Restore(t.Context(), s, in("group-backup"), backup.RestoreOptions{})
+	_, err = indir.Restore(t.Context(), s, in("group-backup"), backup.RestoreOptions{})
 	must(errors.Join(err, s.Close()))
 	s, err = local.OpenForSync(t.Context(), in("mirror"), base.Options{})
 	must(err)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/maintenance/check"
@@ -81,7 +82,7 @@ func (s *Server) mayCheck(ctx context.Context, name string) error {
 		if err == nil {
 			return s.reach(ctx, v)
 		}
-		if _, can := s.store.(check.Store); can && errors.Is(err, base.ErrDamaged) {
+		if _, can := s.store.(*store.Store); can && errors.Is(err, base.ErrDamaged) {
 			return nil
 		}
 		return err
@@ -163,7 +164,7 @@ func (c servedVaults) Vault(ctx context.Context, name string) (*vault.Vault, err
 
 func (c servedVaults) Check(ctx context.Context, name string, o check.Options) (*check.Report, error) {
 	v, err := c.s.store.Vault(ctx, name)
-	if store, can := c.s.store.(check.Store); can && errors.Is(err, base.ErrDamaged) {
+	if store, can := c.s.store.(*store.Store); can && errors.Is(err, base.ErrDamaged) {
 		return check.Run(ctx, store, name, o)
 	}
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"time"
 
@@ -37,13 +36,6 @@ func NewOIDC(ctx context.Context, issuer, audience string) (*OIDC, error) {
 
 // startWait is how long StartOIDC waits for the provider, in order to report a wrong issuer at once.
 const startWait = time.Second
-
-// StartOIDC is like [NewOIDC], but succeeds while the provider is down. ID tokens then get
-// [base.ErrBusy] until the provider answers. Its failures and recoveries go to log, which may be
-// nil. Fetches end when ctx does. Errors wrap [base.ErrInvalid].
-func StartOIDC(ctx context.Context, issuer, audience string, log *slog.Logger) (*OIDC, error) {
-	return StartOIDCWith(ctx, idtoken.Options{Issuer: issuer, Audience: audience, Logger: log})
-}
 
 // StartOIDCWith is [StartOIDC] with all options, such as scopes and authorized parties.
 func StartOIDCWith(ctx context.Context, o idtoken.Options) (*OIDC, error) {

@@ -102,10 +102,6 @@ func (s *Session) CopyIn(st *syntax.Copy) (in *CopyIn, err error) {
 // Columns are the names of the columns that a row has values for.
 func (c *CopyIn) Columns() []string { return c.columns }
 
-// InParts reports whether the rows are committed some at a time, as the setting graven.copy_in_parts wants: then there
-// can be any number, and after an error those that came before stay.
-func (c *CopyIn) InParts() bool { return c.parts }
-
 // BatchRows is a number of rows that, with their index entries, one transaction can always take.
 func (c *CopyIn) BatchRows() int { return c.batch }
 

@@ -17,6 +17,7 @@ import (
 
 	"graven/internal/copy/archive"
 	"graven/internal/copy/backup"
+	"graven/internal/copy/indir"
 	"graven/internal/engine/base"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -263,7 +264,7 @@ func TestAPlainDownload(t *testing.T) {
 	store, err := local.OpenForRestore(ctx, filepath.Join(t.TempDir(), "store"), base.Options{})
 	f.Must(err)
 	defer store.Close()
-	if r, err := local.Restore(ctx, store, dir, backup.RestoreOptions{}); err != nil || r.Size != f.Vault.View().Size() || len(r.Notes) > 0 {
+	if r, err := indir.Restore(ctx, store, dir, backup.RestoreOptions{}); err != nil || r.Size != f.Vault.View().Size() || len(r.Notes) > 0 {
 		t.Errorf("the joined folder, as an ordinary backup: %+v, %v", r, err)
 	}
 }

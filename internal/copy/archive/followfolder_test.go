@@ -14,11 +14,11 @@ import (
 	"graven/internal/copy/archive"
 	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/copy/indir"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
-	"graven/internal/local"
 	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
@@ -68,7 +68,7 @@ func (w *folderFollower) expect(want error) {
 	store, err := store.OpenForRestore(ctx, host, base.Options{}, scrub.New)
 	f.Must(err)
 	defer store.Close()
-	r, err := local.Restore(ctx, store, w.dir, backup.RestoreOptions{VKey: f.Vault.VKeys()[0]})
+	r, err := indir.Restore(ctx, store, w.dir, backup.RestoreOptions{VKey: f.Vault.VKeys()[0]})
 	f.Must(err)
 	if size := f.Vault.View().Size(); r.Size != size || w.size != size || w.keys != size {
 		f.T.Fatalf("of %d records, %d were restored, %d reported, and %d announced to the key backup", size, r.Size, w.size, w.keys)
@@ -125,7 +125,7 @@ func TestFolderOnAnUnmountedDisk(t *testing.T) {
 	w.expect(archive.ErrUnavailable)
 	f.Must(os.Remove(dir)) // it is still empty
 
-	_, err := local.Backup(ctx, f.Store, "main", dir, backup.Options{}) // as the error advises
+	_, err := indir.Backup(ctx, f.Store, "main", dir, backup.Options{}) // as the error advises
 	f.Must(err)
 	w.expect(nil)
 
@@ -175,7 +175,7 @@ func TestIdleFolderGetsOtherVaultsAgain(t *testing.T) {
 
 func TestUnfitFolders(t *testing.T) {
 	f, dir := newFixture(t), t.TempDir()
-	_, err := local.Backup(ctx, newFixture(t).Store, "main", filepath.Join(dir, "other"), backup.Options{})
+	_, err := indir.Backup(ctx, newFixture(t).Store, "main", filepath.Join(dir, "other"), backup.Options{})
 	f.Must(err)
 	for name, want := range map[string]error{"other": base.ErrConflict, ".": base.ErrNotEmpty, "no/parent": fs.ErrNotExist} {
 		w := f.followFolder(filepath.Join(dir, name), false)

@@ -99,8 +99,10 @@ func runWith(ctx context.Context, s Store, name string, target fsx.Disk, o Optio
 // Begin marks an empty folder as an unfinished backup, so that other files can be put there
 // before [Run] runs. It leaves an existing backup as it is, and refuses every folder that
 // Backup would refuse whatever the vault.
-func Begin(s Store, target fsx.Disk) error {
-	t, err := openBackup(target, s.Host().Owner)
+func Begin(s Store, target fsx.Disk) error { return begin(target, s.Host().Owner) }
+
+func begin(target fsx.Disk, owner string) error {
+	t, err := openBackup(target, owner)
 	if err != nil {
 		return base.MarkFull(err)
 	}

@@ -50,17 +50,7 @@ func receiveWith(ctx context.Context, from Source, target fsx.Disk, owner string
 }
 
 // BeginReceiving is [Begin] without a store.
-func BeginReceiving(target fsx.Disk) error {
-	return Begin(ownerOnly{owner: fetchOwner}, target)
-}
-
-// ownerOnly stands in for a store where only the name of this process is needed.
-type ownerOnly struct {
-	Store
-	owner string
-}
-
-func (s ownerOnly) Host() base.Host { return base.Host{Owner: s.owner} }
+func BeginReceiving(target fsx.Disk) error { return begin(target, fetchOwner) }
 
 // receivingDir is a backupDir whose files arrive once, without the bytes that it has.
 type receivingDir struct {

@@ -15,7 +15,7 @@
 //	folder, err := backupset.Begin(store, dir, names, names)
 //	defer folder.Close()
 //	for _, name := range names {
-//		report, err := local.Backup(ctx, store, name, folder.Dir(name), backup.Options{LedgerOnly: true})
+//		report, err := indir.Backup(ctx, store, name, folder.Dir(name), backup.Options{})
 //	}
 //
 // docs/format.md specifies the list.

@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
@@ -97,7 +98,7 @@ func (d *sender) block(rec record.Block) error {
 }
 
 // offerStubs prepares a mirror for the disposed blocks of a stretch.
-func (t *stretch) offerStubs(v Vault) error {
+func (t *stretch) offerStubs(v *vault.Vault) error {
 	t.mirror = v
 	for _, g := range t.groups {
 		for _, rec := range g.Blocks {

@@ -8,7 +8,7 @@ var CheckpointFrame = checkpointFrame
 
 func (k frameKind) Append(dst, body []byte) []byte { return k.append(dst, body) }
 
-func (m *Mirror) S() *store.Store { return m.s.(*store.Store) }
+func (m *Mirror) S() *store.Store { return m.s }
 
 func (m *Mirror) Name() *string { return &m.name }
 

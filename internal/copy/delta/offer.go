@@ -37,7 +37,7 @@ func (r *receiver) takeOffer() error {
 	if r.report.Size == 0 {
 		err = r.create(o)
 	} else {
-		err = r.on(func(v Vault) error { return r.compare(v, o) })
+		err = r.on(func(v *vault.Vault) error { return r.compare(v, o) })
 	}
 	if err == nil && r.scan.Next == r.report.Size {
 		err = r.on(r.noteGoal)
@@ -117,7 +117,7 @@ func (r *receiver) verify(o *offer) error {
 }
 
 // compare demands that the source extends the mirror.
-func (r *receiver) compare(v Vault, o *offer) error {
+func (r *receiver) compare(v *vault.Vault, o *offer) error {
 	now := v.Ledger().Tip.Authority
 	if o.by == nil {
 		o.by, o.genesis, o.origin = now, v.Ledger().Genesis, v.Ledger().OriginUnder(now)
@@ -171,7 +171,7 @@ func (r *receiver) crossOrigin(l *ledger.Ledger, o *offer) error {
 const formerGoal = "incoming"
 
 // extendsFormerGoals holds the log against those that the goal, which is reached, has passed.
-func (r *receiver) extendsFormerGoals(v Vault) error {
+func (r *receiver) extendsFormerGoals(v *vault.Vault) error {
 	kept, err := v.Ledger().Dir.ReadDir(vaultdir.CutFolder)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -236,7 +236,7 @@ func (r *receiver) create(o *offer) error {
 	if err != nil {
 		return err
 	}
-	if err := r.with(func(Vault) error {
+	if err := r.with(func(*vault.Vault) error {
 		return r.s.MakeMirror(r.name, r.about(), o.genesis, first, founder.Text, policy, founder.Vkeys)
 	}); err != nil {
 		return err

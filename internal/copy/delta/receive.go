@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/errreason"
@@ -30,13 +31,13 @@ import (
 // Readers get the mirror by [store.Store.Vault], also while it is filled, and see it at its published
 // checkpoint. It stays open for the next delta until [store.Store.Release].
 type Mirror struct {
-	s    Store
+	s    *store.Store
 	name string
 	opts Options
 }
 
 // NewMirror names one. That need not be what the vault is called at its source.
-func NewMirror(s Store, name string, o Options) *Mirror { return &Mirror{s, name, o} }
+func NewMirror(s *store.Store, name string, o Options) *Mirror { return &Mirror{s, name, o} }
 
 func (m *Mirror) spoolName() string { return vaultdir.SpoolsName + "/" + m.name }
 
@@ -53,7 +54,7 @@ func (m *Mirror) turn(ctx context.Context) (end func(), err error) {
 
 // with has something done to the mirror, which is nil if it is not there yet. It is never called
 // to wait for a line: who wants to open the mirror waits meanwhile.
-func (m *Mirror) with(do func(v Vault) error) error {
+func (m *Mirror) with(do func(v *vault.Vault) error) error {
 	end, err := m.s.Claim(m.name)
 	if err != nil {
 		return err
@@ -84,7 +85,7 @@ func (m *Mirror) Position(ctx context.Context) (p Position, err error) {
 		return p, err
 	}
 	defer end()
-	if err := m.with(func(v Vault) error {
+	if err := m.with(func(v *vault.Vault) error {
 		if v != nil {
 			p = position(v)
 		}
@@ -104,7 +105,7 @@ func (m *Mirror) Position(ctx context.Context) (p Position, err error) {
 }
 
 // position is that of a mirror which is followed, without what its spool holds.
-func position(v Vault) Position {
+func position(v *vault.Vault) Position {
 	p := Position{Size: v.Ledger().Tip.Next, Root: v.Ledger().Tip.Tree.Root(), vault: v.Ledger().Genesis.Vault, tails: map[string]blockPlace{}}
 	if note, err := vaultdir.ReadNote(v.Ledger().Dir); err == nil {
 		p.shown = xxhash.Sum64(note)
@@ -189,8 +190,8 @@ func (r *receiver) movedOn() error {
 }
 
 // on is with, for a mirror that must be there by now.
-func (r *receiver) on(do func(v Vault) error) error {
-	return r.with(func(v Vault) error {
+func (r *receiver) on(do func(v *vault.Vault) error) error {
+	return r.with(func(v *vault.Vault) error {
 		if v == nil {
 			return r.movedOn()
 		}
@@ -214,7 +215,7 @@ func (r *receiver) run(ctx context.Context) error {
 }
 
 // begin holds the envelope against the mirror.
-func (r *receiver) begin(v Vault) error {
+func (r *receiver) begin(v *vault.Vault) error {
 	e := r.envelope
 	if v != nil {
 		r.report.From, r.report.Size = v.Ledger().Tip.Next, v.Ledger().Tip.Next
@@ -239,7 +240,7 @@ func (r *receiver) begin(v Vault) error {
 }
 
 // scannerBehind is a scanner for the lines behind a commit of the vault.
-func scannerBehind(v Vault, size uint64) (*logscan.Scanner, error) {
+func scannerBehind(v *vault.Vault, size uint64) (*logscan.Scanner, error) {
 	line, err := v.View().Record(size - 1)
 	if err != nil {
 		return nil, err
@@ -263,7 +264,7 @@ func (r *receiver) reach(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := r.on(func(v Vault) error { return r.apply(ctx, v, t) }); err != nil {
+		if err := r.on(func(v *vault.Vault) error { return r.apply(ctx, v, t) }); err != nil {
 			return err
 		}
 		if err := r.spool.clear(); err != nil {
@@ -273,7 +274,7 @@ func (r *receiver) reach(ctx context.Context) error {
 	var view *ledger.View
 	var shown uint64
 	var unconfirmed error
-	if err := r.on(func(v Vault) error {
+	if err := r.on(func(v *vault.Vault) error {
 		view, shown, unconfirmed = v.View(), v.Shown(), v.Ledger().ConfirmDisposals()
 		return nil
 	}); err != nil {
@@ -316,7 +317,7 @@ func (r *receiver) readStretch() (*stretch, error) {
 }
 
 // apply makes the groups of a stretch durable that the mirror lacks.
-func (r *receiver) apply(ctx context.Context, v Vault, t *stretch) error {
+func (r *receiver) apply(ctx context.Context, v *vault.Vault, t *stretch) error {
 	if err := t.offerStubs(v); err != nil {
 		return err
 	}
@@ -357,7 +358,7 @@ func (r *receiver) count(size uint64, m vault.Moved) {
 
 // noteGoal keeps the goal before a record of it enters the mirror: the next delta goes on to it,
 // and if the source is another one by then it is the evidence.
-func (r *receiver) noteGoal(v Vault) (err error) {
+func (r *receiver) noteGoal(v *vault.Vault) (err error) {
 	if r.noted {
 		return nil
 	}
@@ -374,7 +375,7 @@ func (r *receiver) noteGoal(v Vault) (err error) {
 }
 
 // show publishes the goal, which the mirror has reached.
-func (r *receiver) show(v Vault) error {
+func (r *receiver) show(v *vault.Vault) error {
 	if v.Ledger().Tip.Next > r.goal.Size {
 		return nil // an old delta, which goes on to another one
 	}

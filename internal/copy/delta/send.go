@@ -26,10 +26,10 @@ import (
 )
 
 // vaultSource is an open vault as the [Source] of a sync.
-type vaultSource struct{ vault Vault }
+type vaultSource struct{ vault *vault.Vault }
 
 // SourceOf returns a vault as the source of a sync.
-func SourceOf(v Vault) Source { return vaultSource{v} }
+func SourceOf(v *vault.Vault) Source { return vaultSource{v} }
 
 func (s vaultSource) WriteDelta(ctx context.Context, w io.Writer, at Position) error {
 	return Write(ctx, s.vault, w, at)
@@ -42,7 +42,7 @@ func (s vaultSource) WriteDelta(ctx context.Context, w io.Writer, at Position) e
 //
 // A mirror that is no beginning of this log gets the checkpoint alone, as evidence, and the error
 // is [base.ErrFork], [base.ErrLost] if it has more records, or [base.ErrConflict] if it is of another vault.
-func Write(ctx context.Context, v Vault, w io.Writer, at Position) error {
+func Write(ctx context.Context, v *vault.Vault, w io.Writer, at Position) error {
 	d := &sender{v: v}
 	if err := d.readHead(); err != nil {
 		return err
@@ -57,7 +57,7 @@ func Write(ctx context.Context, v Vault, w io.Writer, at Position) error {
 
 // sender is one delta under way.
 type sender struct {
-	v    Vault
+	v    *vault.Vault
 	view *ledger.View
 	head proof.Checkpoint // published
 	note []byte

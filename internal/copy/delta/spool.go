@@ -132,7 +132,7 @@ type stretch struct {
 	artifacts artifactReader
 	prepared  map[*logscan.Group][]*ledger.Prepared
 	blocks    map[record.ID]*io.SectionReader
-	mirror    Vault // nil until offerStubs
+	mirror    *vault.Vault // nil until offerStubs
 }
 
 // rest waits for the frames behind the path of a stretch, whose records were verified: they say how

@@ -44,7 +44,7 @@ type Report struct {
 	VKey      string `json:"vkey"`      // the log's verifier key now
 }
 
-// Source is where deltas of a vault come from: a [Vault], or something that stands for one elsewhere.
+// Source is where deltas of a vault come from: a [vault.Vault], or something that stands for one elsewhere.
 type Source interface {
 	// WriteDelta writes what a mirror at a position lacks. It ends when w fails or ctx ends.
 	WriteDelta(ctx context.Context, w io.Writer, at Position) error

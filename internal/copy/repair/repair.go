@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/logscan"
+	"graven/internal/engine/store"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 	"graven/internal/maintenance/check"
@@ -100,7 +101,7 @@ func (r *Report) repaired(e damage.Entry) (replaced bool) {
 // Repair may be run again. What cannot be replaced is in the report, with why, and so is
 // what nobody has; the error is for what ended the work. It matches [base.ErrConflict] if the
 // copy is of another vault, or of another history where that is in question.
-func Run(ctx context.Context, s Store, name string, from fsx.Disk, o Options) (*Report, error) {
+func Run(ctx context.Context, s *store.Store, name string, from fsx.Disk, o Options) (*Report, error) {
 	if s.Options().ReadOnly {
 		return nil, fmt.Errorf("store: %w", base.ErrReadOnly)
 	}

@@ -8,9 +8,9 @@ import (
 
 	"graven/internal/copy/archive"
 	"graven/internal/copy/backup"
+	"graven/internal/copy/indir"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
-	"graven/internal/local"
 )
 
 // FromFolder restores one vault from a folder that a server may be writing. A newer backup removes the blocks that it has sealed
@@ -20,7 +20,7 @@ func FromFolder(ctx context.Context, store *store.Store, dir string, o backup.Re
 	manifest := filepath.Join(dir, "backup.txt")
 	for range attempts {
 		before, missing := os.Stat(manifest)
-		report, err = local.Restore(ctx, store, dir, o)
+		report, err = indir.Restore(ctx, store, dir, o)
 		after, gone := os.Stat(manifest)
 		same := os.SameFile(before, after) && after.ModTime().Equal(before.ModTime())
 		if same || missing != nil || gone != nil || !errors.Is(err, base.ErrDamaged) {

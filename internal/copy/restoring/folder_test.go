@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"graven/internal/copy/backup"
+	"graven/internal/copy/indir"
 	"graven/internal/copy/keybackup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
@@ -27,7 +28,7 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 	v, err := live.Vault(ctx, "main")
 	must(err)
 	backUp := func() {
-		_, err := local.Backup(ctx, live, "main", folder, backup.Options{})
+		_, err := indir.Backup(ctx, live, "main", folder, backup.Options{})
 		must(err)
 	}
 	tx := &vault.Tx{}

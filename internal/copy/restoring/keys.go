@@ -9,6 +9,7 @@ import (
 
 	"graven/internal/copy/archive"
 	"graven/internal/copy/backup"
+	"graven/internal/copy/indir"
 	"graven/internal/copy/keybackup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
@@ -141,7 +142,7 @@ func (k *KeyBackup) takePlain(ctx context.Context, v *vault.Vault, f *Findings) 
 	if _, known := k.find(v.ID().String()); !known {
 		return nil
 	}
-	_, err := local.RestoreKeyring(ctx, v, k.Place.String())
+	_, err := indir.RestoreKeyring(ctx, v, k.Place.String())
 	f.Lines = append(f.Lines, keybackup.Warnings(v, k.Place.String())...)
 	return err
 }

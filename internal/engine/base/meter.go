@@ -1,9 +1,5 @@
 package base
 
-import (
-	"io"
-)
-
 // Meter reports the progress of a long operation in bytes of the data that it covers. Data that is
 // read in several passes counts once: each pass gets a share of it. So the total is known before the
 // work begins, done never decreases, and done equals the total at the end.
@@ -54,16 +50,4 @@ func (p *MeterPass) End() {
 func (p *MeterPass) Write(b []byte) (int, error) {
 	p.Add(int64(len(b)))
 	return len(b), nil
-}
-
-// MeteredFile counts what is read from a file.
-type MeteredFile struct {
-	io.ReaderAt
-	Pass *MeterPass
-}
-
-func (f MeteredFile) ReadAt(b []byte, offset int64) (int, error) {
-	n, err := f.ReaderAt.ReadAt(b, offset)
-	f.Pass.Add(int64(n))
-	return n, err
 }

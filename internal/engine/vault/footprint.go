@@ -1,8 +1,5 @@
 package vault
 
-// NeedsArchive reports whether the vault has evicted blocks, which only the archive can supply.
-func (v *Vault) NeedsArchive() bool { return v.ledger.Blocks.NeedsArchive() }
-
 // Eviction describes the blocks that this copy of a vault has evicted.
 type Eviction struct {
 	Blocks     int

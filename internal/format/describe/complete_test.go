@@ -53,7 +53,7 @@ func requireVectors(t *testing.T, least int, prefixes []string) {
 
 func TestEveryKindAndSpace(t *testing.T) {
 	var found []string
-	source := contents(repository + "record/*.go")
+	source := contents(repository + "internal/format/record/*.go")
 	for _, m := range findAll(`\bKind\w+ += "(.+)"`, source) {
 		found = append(found, "kind "+m[1]+" ")
 	}

@@ -196,15 +196,6 @@ func (p *TransitionProof) follow(g *groupReader, from merkle.Hash) error {
 	return err
 }
 
-// Replay holds the group to the rules that Verify has for it, for who has the whole state and knows
-// already that the records are the log's: Size, Before and Group count. tree is that of the records
-// before Before, m the state before the group; it returns the state behind it. An error that wraps
-// ErrDamaged says that the proof, once it is completed, is evidence against the log. Others are those
-// of Verify, or of the pages of m.
-func (p *TransitionProof) Replay(tree merkle.Tree, m state.Map) (state.Map, error) {
-	return p.PrepareReplay(tree)(m)
-}
-
 // PrepareReplay does the part of [TransitionProof.Replay] that needs no state: it parses and hashes the records. The
 // function that it returns does the rest, and reports the errors of both parts. So several groups can be prepared
 // concurrently, and then applied in order.

@@ -17,9 +17,6 @@ import (
 //
 // Of version 3 reads and purpose may be missing, or once. Version 4 may have them all. What an older version can say is written in it, so a policy has one text.
 
-// PolicyVersion is the newest version of a policy document that names no successor.
-const PolicyVersion = 3
-
 // SuccessorPolicyVersion is the version of a closed vault's policy that names one. It is the newest that is known here.
 const SuccessorPolicyVersion = 4
 

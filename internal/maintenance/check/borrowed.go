@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"sync/atomic"
 
+	"graven/internal/engine/store"
 	"graven/internal/format/notice"
 	"graven/internal/storage/fsx"
 )
@@ -86,7 +87,7 @@ func (f borrowedFile) Close() error { return f.disk.watch(f.File.Close()) }
 func (f borrowedFile) Sync() error  { return nil }
 
 // runInMemory repeats a check whose borrowed disk has failed.
-func runInMemory(ctx context.Context, s Store, name string, o Options, failure error) (*Report, error) {
+func runInMemory(ctx context.Context, s *store.Store, name string, o Options, failure error) (*Report, error) {
 	o.Scratch = nil
 	report, err := Run(ctx, s, name, o)
 	if report != nil {

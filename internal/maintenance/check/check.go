@@ -14,6 +14,8 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/merkle"
 	"graven/internal/format/notice"
@@ -63,7 +65,7 @@ func (r *Report) Damaged() bool {
 // documents, which are derived. What that made again is among the findings, mended.
 // Files that this process may not read are no findings: the error matches
 // [fs.ErrPermission]. Nor is data of a newer release: the error then matches [base.ErrUnsupported].
-func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) {
+func Run(ctx context.Context, s *store.Store, name string, o Options) (*Report, error) {
 	end, err := s.Claim(name)
 	if err != nil {
 		return nil, err
@@ -196,7 +198,7 @@ func (c *checker) note(format string, args ...any) {
 
 // openFirst lets an open bring everything into the files, and notes what it did.
 // It reports false if this process may not write here, which is no damage.
-func (c *checker) openFirst(s Store, name string) bool {
+func (c *checker) openFirst(s *store.Store, name string) bool {
 	if s.Opened(name) == nil {
 		c.lookBefore()
 	}
@@ -271,9 +273,9 @@ type checker struct {
 	keeps     bool                   // the replay's index and pages become the vault's; see CopyAndIndex
 	scratched bool                   // checkFolder is of this check
 	suspects  []base.Finding         // segments that are not what the replay gives
-	live      Vault                  // opened for writing by this process, which may go on meanwhile; nil: nothing is mended
-	mirror    Vault                  // a mirror that this process has alone: copies of documents are made again; nil: it is none
-	store     Store                  // that has the mirror, and may fill it meanwhile
+	live      *vault.Vault           // opened for writing by this process, which may go on meanwhile; nil: nothing is mended
+	mirror    *vault.Vault           // a mirror that this process has alone: copies of documents are made again; nil: it is none
+	store     *store.Store           // that has the mirror, and may fill it meanwhile
 	lines     uint64                 // of the log that were read
 	grid      []journal.Pos          // of every 256th line
 	lastFile  uint64                 // the log file that the last line stands in

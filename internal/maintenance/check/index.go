@@ -10,6 +10,8 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 	"graven/internal/storage/catalogue"
@@ -99,7 +101,7 @@ func (c *checker) addDerived(f base.Finding) {
 
 // remake makes index and state pages again if that is asked for, or if something is
 // wrong with them and with nothing else. It needs a vault that this check has opened.
-func (c *checker) remake(s Store) error {
+func (c *checker) remake(s *store.Store) error {
 	if c.live == nil || !c.opened || c.broken != base.NoLimit || !c.opts.Rebuild && len(c.remakes) == 0 {
 		return nil
 	}
@@ -158,7 +160,7 @@ func (c *checker) derivedRooms() (*index.Index, *statestore.Store) {
 // again from the log. It lists the index files that have become others: segments
 // follow from the log, byte by byte. Besides other checks, for which it waits, nobody may
 // use the vault.
-func remake(ctx context.Context, s Store, v Vault) (changed []base.Finding, err error) {
+func remake(ctx context.Context, s *store.Store, v *vault.Vault) (changed []base.Finding, err error) {
 	defer s.ExcludeChecks()()
 	name := v.Ledger().Name
 	end, err := s.Claim(name)

@@ -54,7 +54,7 @@ func (r *SnapshotReport) Damaged() bool { return len(r.Findings) > 0 }
 // that were dropped or lost are no damage: the list of blocks is made again from the
 // log, and with Replay so is the state. A number that no record has is [base.ErrNotFound];
 // what is wrong is not an error but among the findings.
-func VerifySnapshot(ctx context.Context, v Vault, number uint64, o SnapshotOptions) (*SnapshotReport, error) {
+func VerifySnapshot(ctx context.Context, v *vault.Vault, number uint64, o SnapshotOptions) (*SnapshotReport, error) {
 	w := v.View()
 	info, err := v.FindSnapshot(w, number)
 	if err != nil {
@@ -81,7 +81,7 @@ func VerifySnapshot(ctx context.Context, v Vault, number uint64, o SnapshotOptio
 
 // snapshotVerifier is one verification under way.
 type snapshotVerifier struct {
-	v        Vault
+	v        *vault.Vault
 	w        *ledger.View
 	ctx      context.Context
 	report   *SnapshotReport

@@ -33,9 +33,6 @@ func NewTally(w *ledger.View) *Tally {
 // Add counts a value in [Tally.Counts].
 func (t *Tally) Add(u retain.Use) error { return t.AddTo(&t.sum, u) }
 
-// Counts returns what [Tally.Add] has counted.
-func (t *Tally) Counts() []retention.PlaceCount { return t.sum }
-
 // AddTo counts a value for one step of a plan, unless a disposal has erased it already. It reads a batch of events.
 func (t *Tally) AddTo(step *Counts, u retain.Use) error { return t.add(step, u, true) }
 

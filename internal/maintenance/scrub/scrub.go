@@ -27,7 +27,7 @@ import (
 // what is damaged it looks at once more, and mends, under the lock of whoever else
 // writes that file.
 type Scrubber struct {
-	v Vault
+	v *vault.Vault
 
 	// Of the goroutine that scrubs:
 	debt    float64   // bytes that were read and are not waited for

@@ -147,15 +147,6 @@ func (s *removal) IsLost(id record.ID) bool {
 	return r != nil && r.location == lostLocation
 }
 
-// NeedsArchive reports whether a block is evicted. Those that a salvage has lost do not count.
-func (s *removal) NeedsArchive() bool {
-	ids, _ := s.evictedStubs() // a check reports an unreadable folder
-	return slices.ContainsFunc(ids, func(id record.ID) bool {
-		r := s.remnantOf(id)
-		return r != nil && r.location != lostLocation
-	})
-}
-
 // LostTable returns a [*Damage] for a lost chunk block of which not even the ids of the chunks are known.
 func (s *removal) LostTable(rec record.Block) error {
 	if rec.Number == nil && s.IsLost(rec.ID) {

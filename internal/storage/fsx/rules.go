@@ -111,7 +111,6 @@ func VaultRules() Rules {
 		{"tmp/**", Discard},
 		{spareName, Append},
 		{"tmp/run", Append},         // the index of the unfinished run
-		{"tmp/spool/*", Append},     // parts of uploads
 		{"tmp/drafts/*/*", Publish}, // those that survive a restart
 		{"tmp/scratch/**", Publish}, // rooms on the side: index and state pages
 	}

@@ -29,11 +29,6 @@ type Hit struct {
 	Op     record.Op
 }
 
-// Hits returns the ops of one record that the query selects, and parses no others. ops is the result of [OpLines].
-func (q Query) Hits(line []byte, ops [][]byte) ([]Hit, error) {
-	return q.hits([]byte(q.Value.Hex()), line, ops)
-}
-
 func (q Query) hits(digits, line []byte, ops [][]byte) (hits []Hit, err error) {
 	var frame record.Frame
 	for i, text := range ops {

@@ -49,7 +49,7 @@ func startBrowser(t *testing.T, b *Bench) *browser {
 	}
 	dir := t.TempDir()
 	for _, name := range []string{"package.json", "package-lock.json", "flags.js", "launch.js", "reader.js"} {
-		write(t, filepath.Join(dir, name), read(t, filepath.Join(b.root, "console", "browser", name)))
+		write(t, filepath.Join(dir, name), read(t, filepath.Join(b.root, "internal", "console", "browser", name)))
 	}
 	install := exec.Command("npm", "ci", "--silent", "--no-audit", "--ignore-scripts")
 	install.Dir = dir

@@ -101,7 +101,7 @@ func (b *Bench) rescueSh(t *testing.T, s Sample) []Answer {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("rescue.sh needs openssl to verify a signature")
 	}
-	return []Answer{run(t, s, "the folder", "sh", s.withKey(filepath.Join(b.root, "rescue", "rescue.sh"), "out", "--vault", s.Folder)...)}
+	return []Answer{run(t, s, "the folder", "sh", s.withKey(filepath.Join(b.root, "internal", "format", "rescue", "rescue.sh"), "out", "--vault", s.Folder)...)}
 }
 
 // Serve starts a server on a copy of a sample's store, and returns its URL. It ends with the test.

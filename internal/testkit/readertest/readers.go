@@ -94,7 +94,7 @@ type Bench struct {
 // NewBench prepares the readers for a test and its subtests. program is the path of graven.
 func NewBench(t *testing.T, program string) *Bench {
 	b := &Bench{program: program, root: findRoot(t)}
-	for _, folder := range []string{"console", "clients", "docs", "rescue"} {
+	for _, folder := range []string{"internal/console", "clients", "docs", "internal/format/rescue"} {
 		inputs.Tree(t, filepath.Join(b.root, folder))
 	}
 	b.browser = startBrowser(t, b)

@@ -15,11 +15,11 @@ import (
 
 	"filippo.io/age"
 
+	"graven/internal/copy/indir"
 	"graven/internal/copy/keybackup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
-	"graven/internal/local"
 	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/storage/fsx"
@@ -158,7 +158,7 @@ func (h *agedHistory) saveKeys(v *vault.Vault, dir string) error {
 
 func (h *agedHistory) restoreKeys(v *vault.Vault, dir string) {
 	if h.recovery == nil {
-		_, err := local.RestoreKeyring(h.T.Context(), v, dir)
+		_, err := indir.RestoreKeyring(h.T.Context(), v, dir)
 		h.Must(err)
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/copy/indir"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
@@ -12,7 +13,6 @@ import (
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
-	"graven/internal/local"
 	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
 )
@@ -79,7 +79,7 @@ func TestAnAdoptedVaultDestroysNothingUntilItsHoldsAreConfirmed(t *testing.T) {
 				f.Must(errOf(CopyKeyringTo(ctx, f.Vault, keys)))
 			}
 			if f = f.Restored(f.Backup()); c.class.Encrypt {
-				f.Must(errOf(local.RestoreKeyring(ctx, f.Vault, keys)))
+				f.Must(errOf(indir.RestoreKeyring(ctx, f.Vault, keys)))
 			}
 			f.Adopt()
 			f.Clock.Pass(time.Hour)

@@ -157,7 +157,7 @@ func (l lasting) TempDir() string { return l.owner.TempDir() }
 func typeScript(t *testing.T, s *site) *exec.Cmd {
 	tally.FromCI(t) // compiling the client takes several seconds
 	inputs.Tree(t, repository+"/clients/typescript")
-	inputs.Tree(t, repository+"/console/verifier")
+	inputs.Tree(t, repository+"/internal/console/verifier")
 	if s.compiled == "" {
 		s.compiled = conformance.Unpack(lasting{t, s.owner}, conformance.Pack(t, repository))
 	}

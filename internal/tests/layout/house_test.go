@@ -41,7 +41,7 @@ var hosts = []string{
 	"graven/internal/client", "graven/internal/client/audit", "graven/internal/client/logstate",
 	"graven/internal/cluster", "graven/internal/cluster/mesh",
 	"graven/internal/console",
-	"graven/internal/copy/archive", "graven/internal/copy/archive/s3bucket", "graven/internal/copy/keybackup",
+	"graven/internal/copy/archive", "graven/internal/copy/archive/s3bucket", "graven/internal/copy/indir", "graven/internal/copy/keybackup",
 	"graven/internal/copy/restoring", "graven/internal/copy/transport",
 	"graven/internal/envelope", "graven/internal/envelope/guestbuild", "graven/internal/envelope/image",
 	"graven/internal/envelope/sandbox", "graven/internal/envelope/web",

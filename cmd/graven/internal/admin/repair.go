@@ -16,11 +16,11 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/backupset"
+	"graven/internal/copy/indir"
 	"graven/internal/copy/repair"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/format/notice"
-	"graven/internal/local"
 	"graven/internal/server/reads"
 )
 
@@ -207,7 +207,7 @@ func copiesIn(a *cli.App, s *store.Store, from string, candidates, all []string)
 // repairFrom repairs from a directory or a server.
 func repairFrom(ctx context.Context, a *cli.App, s *store.Store, vault, from string, o repair.Options) (*repair.Report, error) {
 	if !target.IsURL(from) {
-		return local.Repair(ctx, s, vault, from, o)
+		return indir.Repair(ctx, s, vault, from, o)
 	}
 	server, name := target.CutVault(from)
 	remote, err := target.Reach(a, server, cmp.Or(name, vault))

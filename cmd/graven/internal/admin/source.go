@@ -10,13 +10,13 @@ import (
 	s3archive "graven/internal/copy/archive"
 	"graven/internal/copy/backup"
 	"graven/internal/copy/backupset"
+	"graven/internal/copy/indir"
 	"graven/internal/copy/keybackup"
 	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
-	"graven/internal/local"
 	"graven/internal/server/inspect"
 )
 
@@ -122,7 +122,7 @@ func (l *storeSource) backup(ctx context.Context, name, dir string, o backup.Opt
 		if l.keys != nil {
 			return l.keys.backup(ctx, s, name, dir, o)
 		}
-		return local.Backup(ctx, s, name, dir, o)
+		return indir.Backup(ctx, s, name, dir, o)
 	})
 }
 

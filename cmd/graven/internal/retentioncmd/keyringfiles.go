@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/copy/archive"
+	"graven/internal/copy/indir"
 	"graven/internal/copy/keybackup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
@@ -207,7 +208,7 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 			return nil
 		}
 		found = true
-		added, err := local.RestoreKeyring(ctx, v, dir)
+		added, err := indir.RestoreKeyring(ctx, v, dir)
 		if err != nil {
 			return notFound(err, "Give the directory that graven keyring backup wrote. It has a folder for the id of each vault, which graven status shows.")
 		}

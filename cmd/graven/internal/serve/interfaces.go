@@ -1,15 +1,10 @@
 package serve
 
-import (
-	"graven/internal/engine/store"
-	"graven/internal/maintenance/check"
-	"graven/internal/server"
-)
+import "graven/internal/server"
 
 // The server asks for these interfaces at run time, and does without the feature if one is missing.
 var (
 	_ server.Region        = (*node)(nil)
 	_ server.MirrorCluster = (*node)(nil)
 	_ server.VaultRemover  = (*node)(nil)
-	_ check.Store          = (*store.Store)(nil)
 )

@@ -24,10 +24,6 @@ import (
 //go:embed index.html style.css ui/*.js
 var files embed.FS
 
-// Modules are the ES modules that verify a package: check/*.js and ui/folders.js, with those that they import.
-// They are the same as [verifier.Files].
-var Modules = verifier.Files
-
 // The folders of the two sets of sources in the repository. Imports are relative to these.
 const (
 	pageFolder     = "internal/oversight/pack/page/"

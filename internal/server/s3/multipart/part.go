@@ -9,9 +9,7 @@ import (
 	"io/fs"
 	"time"
 
-	"graven/internal/engine/vault"
 	"graven/internal/server/s3/sigv4"
-	"graven/internal/util/spool"
 )
 
 // ErrLostPart means that the temporary file of a part is missing or has changed.
@@ -33,14 +31,8 @@ type Part struct {
 	Modified time.Time
 
 	serial  int64 // the later of two parts with one number has the greater one
-	file    partFile
+	file    draftPart
 	written measured
-}
-
-// partFile is where the bytes of a part are.
-type partFile interface {
-	open() (io.ReadCloser, error)
-	discard()
 }
 
 type readCloser struct {
@@ -57,31 +49,6 @@ type measured struct {
 func (m *measured) Write(b []byte) (int, error) {
 	m.size, m.crc = m.size+int64(len(b)), crc32.Update(m.crc, castagnoli, b)
 	return len(b), nil
-}
-
-// spooledPart is a part that ends with the process. Its key is only in memory.
-type spooledPart struct {
-	file *vault.Spool
-	key  spool.Key
-}
-
-func (p *spooledPart) open() (io.ReadCloser, error) {
-	f, err := p.file.Open()
-	return readCloser{p.key.Reader(f), f}, err
-}
-
-func (p *spooledPart) discard() { p.file.Discard() }
-
-// Receive spools a part in a vault's folder, for an upload that ends with the process. Pass the result to [Uploads.Add].
-// [Uploads.Receive] is for uploads that survive a restart.
-func Receive(v *vault.Vault, number int, body Source) (p *Part, err error) {
-	file := &spooledPart{key: spool.NewKey()}
-	p = &Part{Number: number, file: file}
-	if file.file, err = v.Spool(file.key.Reader(io.TeeReader(body, &p.written))); err != nil {
-		return nil, err
-	}
-	p.Size, p.MD5, p.Checksum = p.written.size, body.MD5(), body.Checksum()
-	return p, nil
 }
 
 type joined struct {

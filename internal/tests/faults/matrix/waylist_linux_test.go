@@ -19,9 +19,9 @@ var notWaysIn = map[string]string{
 	"--debug-listen": "metrics and profiles", "--cluster-listen": "replication of what a node has admitted",
 	".": "the API", "internal/engine/vault": "the engine", "internal/server/write.go": "the common path",
 	"eventlog": "the API for events in an embedded vault", "internal/events/eventcalls": "commits only through eventlog or client",
-	"proof": "verifies commit lines", "internal/engine/logscan": "verifies commit lines",
+	"internal/format/proof": "verifies commit lines", "internal/engine/logscan": "verifies commit lines",
 	"internal/envelope/guest":   "graven-envelope is another program",
-	"internal/server/grants.go": "grants", "reads": "the read ledger", "tenants": "the isolation level",
+	"internal/server/grants.go": "grants", "internal/server/reads": "the read ledger", "internal/server/tenants": "the isolation level",
 	"internal/oversight/anchors": "anchors", "internal/oversight/timestamps": "time stamps",
 	"internal/maintenance/disposal": "disposals", "internal/maintenance/retentionadmin": "classes, holds and shreds",
 	"internal/maintenance/removal": "the removal of a vault",
@@ -72,7 +72,7 @@ func TestEveryWayInHasARow(t *testing.T) {
 
 func findEntrances(name string, file *ast.File, found map[string]bool) {
 	place, commits := path.Dir(name), []string{"Commit", "CommitAsync", "CommitTables"}
-	if place == "server" || place == "cmd/graven/internal/serve" {
+	if place == "internal/server" || place == "cmd/graven/internal/serve" {
 		place, commits = name, append(commits, "commit", "transact")
 	}
 	for n := range ast.Preorder(file) {

@@ -64,7 +64,7 @@ var ways = []way{
 		},
 	},
 	{
-		name: "grpc", codes: grpcCodes, covers: []string{"internal/server/commit.go", "client"},
+		name: "grpc", codes: grpcCodes, covers: []string{"internal/server/commit.go", "client", "internal/client"},
 		write: func(c *cell, as login, name string) error { return writeByCall(c, as, textPut(name, "a value")) },
 	},
 	{
@@ -73,7 +73,7 @@ var ways = []way{
 	},
 	{
 		name: "sql", table: true, codes: codes{"28P01", "42501", "25006", "57014", "28P01"}, write: writeByPostgres,
-		covers: []string{"--sql-listen", "cmd/graven/internal/serve/sqlserve.go", "sql", "internal/sql/tables"},
+		covers: []string{"--sql-listen", "cmd/graven/internal/serve/sqlserve.go", "internal/sql", "internal/sql/tables"},
 	},
 	{
 		name: "sql_http", table: true, codes: codes{"401", "403", "400", "503", "500"},

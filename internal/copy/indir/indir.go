@@ -1,4 +1,5 @@
-package local
+// Package indir backs up to, restores from and repairs from directories of this machine.
+package indir
 
 import (
 	"context"
@@ -10,7 +11,7 @@ import (
 	"graven/internal/copy/repair"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
-	"graven/internal/maintenance/scrub"
+	"graven/internal/engine/vault"
 	"graven/internal/storage/fsx/osfs"
 	"graven/internal/util/private"
 )
@@ -45,10 +46,13 @@ func Repair(ctx context.Context, s *store.Store, vault, dir string, o repair.Opt
 	return r, err
 }
 
-// OpenForRestore opens the store in dir to restore a vault into. A directory that
-// is missing or empty becomes a store.
-func OpenForRestore(ctx context.Context, dir string, o base.Options) (*store.Store, error) {
-	return openInFolder(ctx, dir, func(h base.Host) (*store.Store, error) { return store.OpenForRestore(ctx, h, o, scrub.New) })
+// RestoreKeyring adds the data keys of a backup in a directory to a vault's keyring; see [vault.Keyring.Restore].
+func RestoreKeyring(ctx context.Context, v *vault.Vault, dir string) (added int, err error) {
+	err = readFrom(dir, func(d *osfs.Disk) error {
+		added, err = v.Keyring().Restore(ctx, d, dir)
+		return err
+	})
+	return added, err
 }
 
 // WriteTo runs fn with a directory, which is created private if it is missing.
