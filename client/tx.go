@@ -2,11 +2,15 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"graven/internal/client"
+	"graven/internal/format/record"
 	"graven/internal/library"
 )
 
@@ -63,11 +67,31 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	}
 	r, err := c.inner().Commit(ctx, t)
 	if tx.ID = t.ID; err != nil {
-		return nil, err
+		return nil, c.provenAbsent(ctx, tx, err)
 	}
 	return library.WithProof(&Receipt{
 		Seq: r.Seq, Time: r.Time, Size: r.Checkpoint.Size, Root: r.Checkpoint.Root, Checkpoint: r.Note, Replayed: r.Replayed, Warnings: r.Warnings,
 	}, proofFile(r.Proof)), nil
+}
+
+// provenAbsent lets the refusal to delete an absent key match [ErrNotFound], as in an embedded vault. A program may take
+// that for "already deleted", so the absence must be proven.
+func (c *Client) provenAbsent(ctx context.Context, tx *Tx, refusal error) error {
+	if connect.CodeOf(refusal) != connect.CodeNotFound || errors.Is(refusal, ErrUnknown) {
+		return refusal
+	}
+	ops, _ := library.Ops[client.Content](tx) // they were read for the commit
+	for _, op := range ops {
+		if op.Kind != library.Delete || op.AllowAbsent {
+			continue
+		}
+		if _, err := c.Lookup(ctx, op.Key, record.Moment{}); errors.Is(err, ErrNotFound) {
+			return fmt.Errorf("client: the key %q cannot be deleted: %w", op.Key, ErrNotFound)
+		} else if err != nil {
+			break
+		}
+	}
+	return refusal
 }
 
 type proofFile []byte

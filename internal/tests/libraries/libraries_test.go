@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"net/http"
 	"net/http/httptest"
 	"reflect"
 	"slices"
@@ -36,14 +37,16 @@ type library struct {
 }
 
 // open returns both libraries for one new vault.
-func open(t *testing.T) (embedded, remote library) {
+func open(t *testing.T) (embedded, remote library) { return openThrough(t, nil) }
+
+func openThrough(t *testing.T, through *http.Client) (embedded, remote library) {
 	const token = "a-token-for-this-test"
 	ctx := t.Context()
 	s := must(local.Create(ctx, t.TempDir(), graven.CreateOptions{}, graven.Options{}))
 	v := must(s.Vault(ctx, "main"))
 	handler := must(server.New((*store.Store)(s), server.Options{Token: token}))
 	web := httptest.NewServer(handler)
-	c := must(client.New(client.Options{URL: web.URL, Vault: "main", VKey: v.VKeys()[0], Token: token, State: client.NoState}))
+	c := must(client.New(client.Options{URL: web.URL, Vault: "main", VKey: v.VKeys()[0], Token: token, State: client.NoState, HTTP: through}))
 	t.Cleanup(func() {
 		_ = c.Close()
 		web.Close()
@@ -171,10 +174,10 @@ func TestGetGivesTheSameAnswers(t *testing.T) {
 	moments := []record.Moment{{}}
 	for range 12 {
 		tx := &graven.Tx{}
-		encrypted := random.IntN(3) == 0
+		encrypted := random.IntN(2) // the odd keys are
 		for _, k := range random.Perm(60)[:[]int{2, 50}[random.IntN(2)]] {
-			key, value := fmt.Append(nil, "key/", k), graven.Bytes(fmt.Append(nil, random.IntN(3)))
-			if encrypted {
+			key, value := fmt.Append(nil, "key/", 2*k+encrypted), graven.Bytes(fmt.Append(nil, random.IntN(3)))
+			if encrypted == 1 {
 				tx.Class, value = "people", value.About("anna")
 			}
 			if random.IntN(4) == 0 {
@@ -225,4 +228,27 @@ func TestErasureIsTheSame(t *testing.T) {
 			t.Errorf("the other person has %q", found.Content)
 		}
 	})
+}
+
+// hiding refuses every commit as if a key were absent.
+type hiding struct{}
+
+func (hiding) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !strings.HasSuffix(r.URL.Path, "/Commit") {
+		return http.DefaultTransport.RoundTrip(r)
+	}
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusNotFound)
+	_, _ = w.WriteString(`{"code":"not_found","message":"the key is absent"}`)
+	return w.Result(), nil
+}
+
+func TestAFalseClaimOfAbsenceIsNotErrNotFound(t *testing.T) {
+	embedded, remote := openThrough(t, &http.Client{Transport: hiding{}})
+	must(embedded.Commit(t.Context(), put("a", "1")))
+	_, err := remote.Commit(t.Context(), new(graven.Tx).Delete([]byte("a"), graven.DeleteOptions{}))
+	if err == nil || errors.Is(err, graven.ErrNotFound) || !strings.Contains(err.Error(), "the key is absent") {
+		t.Errorf("the false refusal gives %v", err)
+	}
 }
