@@ -18,6 +18,7 @@ import (
 	"context"
 
 	"graven/internal/client"
+	"graven/internal/events/eventwriter"
 	"graven/internal/format/proof"
 	"graven/internal/format/record/events"
 	"graven/internal/library"
@@ -81,7 +82,7 @@ func (c *Client) Retention() *Retention {
 
 // EventWriter buffers the events of one stream, and appends them in batches. Its methods are Write, Handler for log/slog,
 // Flush and Close. Events that are still buffered are lost if the program ends without Close.
-type EventWriter = client.EventWriter
+type EventWriter = eventwriter.Writer
 
 // NewEventWriter starts a writer for a stream. It asks the server nothing before the first event.
 func (c *Client) NewEventWriter(stream string, o events.WriterOptions) (*EventWriter, error) {

@@ -38,5 +38,5 @@ func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retent
 // Dispose is the Dispose of [graven.Retention] for a vault that may have tables. It shreds as [Shred] does, so expired rows
 // are deleted and no longer keep their blocks.
 func Dispose(ctx context.Context, v *graven.Vault, request retention.DisposeRequest) (*retention.DisposeReport, error) {
-	return sql.Retention((*vault.Vault)(v)).(retention.Disposer).Dispose(ctx, request)
+	return sql.Retention((*vault.Vault)(v)).Dispose(ctx, request)
 }

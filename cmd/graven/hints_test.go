@@ -30,7 +30,7 @@ func suggestFor(t *testing.T, line, marked, vault string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.Begin(cmd, words, usesFlag)
+	a.Begin(cmd, usesFlag)
 	var parts []any
 	for i, part := range regexp.MustCompile("[«»]").Split(marked, -1) {
 		if parts = append(parts, part); i%2 == 1 {

@@ -75,7 +75,7 @@ func runApp(ctx context.Context, a *cli.App, args []string) int {
 	begin := func(cmd *cobra.Command, argv []string) error {
 		err := load(cmd, argv)
 		if err == nil {
-			a.Begin(cmd, args, usesFlag)
+			a.Begin(cmd, usesFlag)
 		}
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"graven/internal/format/proof/timed"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/format/record/retention"
+	"graven/internal/format/stampkeys"
 )
 
 // Anchors administers the anchors of a server's vault. It implements [anchoring.Manager], which documents the methods, and
@@ -26,7 +27,8 @@ var _ anchoring.Manager = (*Anchors)(nil)
 // Anchors returns the administration of the vault's anchors.
 func (c *Client) Anchors() *Anchors { return &Anchors{c} }
 
-func (a *Anchors) call(ctx context.Context, method, rest string, body []byte, answer any) error {
+func (a *Anchors) call(ctx context.Context, method, rest string, body []byte, answer any) (err error) {
+	defer a.c.translateError(&err)
 	return a.c.callJSON(ctx, method, "/anchoring/"+a.c.vault+rest, body, answer)
 }
 
@@ -81,6 +83,11 @@ func (a *Anchors) Set(ctx context.Context, s *anchoring.Settings, by retention.C
 		Off    bool   `json:"off,omitempty"`
 		Reason string `json:"reason,omitempty"`
 	}{s, s == nil, by.Reason})
+	ctx = expectSettings(ctx, stampkeys.Anchoring, struct {
+		V int `json:"v"`
+		*anchoring.Settings
+		Reason string `json:"reason,omitempty"`
+	}{1, s, by.Reason}, s == nil)
 	var answer struct{ Seq uint64 }
 	if err == nil {
 		err = a.call(ctx, http.MethodPut, "", body, &answer)

@@ -25,7 +25,7 @@ func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship,
 		return record.Authorship{}, fmt.Errorf("transaction %d: %w: the record is of another kind", seq, ErrNotFound)
 	}
 	a := record.Authorship{Actor: tx.Actor, Time: r.Record.Time}
-	if tx.Wide != nil && c.lacksReason(ctx, seq, tx.Wide) {
+	if tx.Wide != nil && c.LacksReason(ctx, seq, tx.Wide) {
 		return a, nil
 	}
 	ops, err := c.Ops(ctx, seq, tx)
@@ -47,9 +47,9 @@ func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship,
 	return a, err
 }
 
-// lacksReason reports whether the proof of a wide transaction's last op shows that it has no reason, which saves downloading
+// LacksReason reports whether the proof of a wide transaction's last op shows that it has no reason, which saves downloading
 // all its ops.
-func (c *Client) lacksReason(ctx context.Context, seq uint64, wide *record.Wide) bool {
+func (c *Client) LacksReason(ctx context.Context, seq uint64, wide *record.Wide) bool {
 	p, err := c.Prove(ctx, fmt.Sprintf(`op:{"seq":%d,"op":%d}`, seq, wide.Count-1), ProveOptions{})
 	if err != nil {
 		return false

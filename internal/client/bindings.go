@@ -14,8 +14,6 @@ import (
 	"graven/internal/wire/signedwire"
 )
 
-var _ retention.Binder = (*Retention)(nil)
-
 // Bind gives a class to all later values under a prefix or in a table. An override also requires the role governance.
 func (r *Retention) Bind(ctx context.Context, b retention.Binding, by retention.Change) (uint64, error) {
 	if err := b.Scope.Check(); err != nil { // JSON would replace what is not UTF-8
@@ -47,7 +45,8 @@ func (r *Retention) bindings(ctx context.Context) (list []retention.Binding, _ e
 }
 
 // put is [change] for a plain route.
-func (r *Retention) put(ctx context.Context, route string, request any, expected ...func(record.Op) bool) (uint64, error) {
+func (r *Retention) put(ctx context.Context, route string, request any, expected ...func(record.Op) bool) (_ uint64, err error) {
+	defer r.c.translateError(&err)
 	body, err := json.Marshal(request)
 	if err != nil {
 		return 0, err

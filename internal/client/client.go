@@ -104,6 +104,8 @@ type Client struct {
 	shared *sharing
 	events *eventMemory
 
+	translate func(error) error // see [Client.TranslateErrors]
+
 	trustErasures bool
 	verified      atomic.Bool // [Client.Update] has succeeded
 	stored        [7]atomic.Pointer[storedValues]

@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/library"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/signedwire"
 )
@@ -39,17 +40,11 @@ type Tx struct {
 	staged   []Content // uploads
 }
 
-// PutOptions are the optional parts of a put.
-type PutOptions struct {
-	Type string       // media type
-	If   *record.Cond // must hold when the transaction commits
-}
-
-// DeleteOptions are the optional parts of a delete.
-type DeleteOptions struct {
-	AllowAbsent bool         // do not fail if the key is absent
-	If          *record.Cond // must hold when the transaction commits
-}
+// The optional parts of a put and of a delete.
+type (
+	PutOptions    = library.PutOptions
+	DeleteOptions = library.DeleteOptions
+)
 
 // Len is the number of ops.
 func (t *Tx) Len() int { return len(t.ops) }
@@ -136,6 +131,8 @@ type Receipt struct {
 	Replayed bool
 	// Proof is the file that shows it to others.
 	Proof []byte
+	// Ops are those in the record. A wide transaction has none there.
+	Ops []record.Op
 	// Warnings name values that have less protection than the previous version of their key, or than the default class
 	// or the default retention gives. They are the server's claim, and are not verified.
 	Warnings []string
@@ -227,7 +224,7 @@ func (c *Client) receipt(ctx context.Context, t *Tx, size uint64, a *ledgerpb.Co
 	if err := t.sameOps(&claim, tx, ops); err != nil {
 		return nil, err
 	}
-	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed || claim.Seq < size, Proof: []byte(a.Proof), Warnings: a.Warnings}
+	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed || claim.Seq < size, Proof: []byte(a.Proof), Ops: tx.Ops, Warnings: a.Warnings}
 	if !a.Replayed {
 		return out, nil
 	}

@@ -12,11 +12,10 @@ import (
 	"graven/internal/wire/retentionwire"
 )
 
-var _ retention.Disposer = (*Retention)(nil)
-
 // Dispose shreds what has expired, and frees the blocks that hold only shredded or expired values. The records that the
 // report names are proven, and so is the destruction of the request's versions. What stays, and that the files are gone, is unverified.
-func (r *Retention) Dispose(ctx context.Context, d retention.DisposeRequest) (*retention.DisposeReport, error) {
+func (r *Retention) Dispose(ctx context.Context, d retention.DisposeRequest) (_ *retention.DisposeReport, err error) {
+	defer r.c.translateError(&err)
 	a, err := r.changes.Dispose(ctx, connect.NewRequest(retentionwire.DisposeRequest(r.c.vault, d)))
 	if err != nil {
 		return nil, err

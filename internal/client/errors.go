@@ -97,3 +97,14 @@ var classified = connect.WithInterceptors(connect.UnaryInterceptorFunc(func(next
 		return answer, classify(err)
 	}
 }))
+
+// TranslateErrors makes [Retention], [Timestamps], [Anchors] and [Client.EventSource] return translate(err) in place of each
+// error. They implement interfaces whose callers expect the errors of a store. Call it before the client is used.
+func (c *Client) TranslateErrors(translate func(error) error) { c.translate = translate }
+
+// translateError applies the function of [Client.TranslateErrors], if there is one.
+func (c *Client) translateError(err *error) {
+	if *err != nil && c.translate != nil {
+		*err = c.translate(*err)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/events/eventcalls"
 	"graven/internal/events/eventfiling"
+	"graven/internal/events/eventwriter"
 	"graven/internal/format/errreason"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -28,7 +29,7 @@ import (
 // A string or a []byte is a line, which is stored as it is. Any other event must become a JSON object with encoding/json,
 // and gets the member "time", or the stream's time field, unless it has a time of its own, which a field such as
 // created_at is not. If an event or the call is malformed or too large, the error matches [events.ErrInvalid].
-// For many small calls, use an [EventWriter], which takes far less disk space.
+// For many small calls, use an [eventwriter.Writer], which takes far less disk space.
 //
 // After an [*UnconfirmedError], repeat the call with the error's ID. If the id was used for other events, or for events that
 // cannot be compared with these, the error is an [*events.UsedIDError]. They can always be compared if the caller passes the
@@ -49,6 +50,11 @@ func (c *Client) AppendEvents(ctx context.Context, stream string, list []any, o 
 		return nil, &UnconfirmedError{call.ID, f.Err}
 	}
 	return nil, f.Err
+}
+
+// NewEventWriter starts a writer for a stream. It asks the server nothing before the first event.
+func (c *Client) NewEventWriter(stream string, o events.WriterOptions) (*eventwriter.Writer, error) {
+	return eventwriter.New(eventVault{c}, stream, o)
 }
 
 const (
@@ -100,9 +106,9 @@ func (v eventVault) Open(ctx context.Context, name string, fresh bool) (*events.
 	if !fresh && known.Stream != nil && time.Since(known.at) < streamLifetime {
 		return known.Stream, nil
 	}
-	s, err := v.c.OpenEventStream(ctx, name, nil)
+	s, err := v.c.OpenEventStream(ctx, name)
 	for tries := v.c.line.attempts(); hasStatus(err, http.StatusServiceUnavailable) && tries.again(ctx, err); {
-		s, err = v.c.OpenEventStream(ctx, name, nil)
+		s, err = v.c.OpenEventStream(ctx, name)
 	}
 	if err != nil {
 		return nil, err

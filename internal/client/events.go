@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -28,36 +27,34 @@ func (c *Client) EventActivities(ctx context.Context) ([]events.Activity, error)
 	return answer.Streams, err
 }
 
-// OpenEventStream returns how the events of a stream must be filed, and creates the stream if it is new. Unless settings is nil,
-// the stream gets those and keeps its rules, which requires the role admin. The answer is unverified.
-func (c *Client) OpenEventStream(ctx context.Context, name string, settings *events.Settings) (*events.Stream, error) {
-	if settings == nil {
-		return c.declareStream(ctx, name, nil, events.Settings{}, &events.Rules{})
-	}
-	return c.declareStream(ctx, name, settings, *settings, nil)
+// OpenEventStream returns how the events of a stream must be filed, and creates the stream if it is new. The answer is
+// unverified.
+func (c *Client) OpenEventStream(ctx context.Context, name string) (*events.Stream, error) {
+	return c.declareStream(ctx, name, nil, events.Settings{}, events.Rules{})
 }
 
-// SetEventStream is [Client.OpenEventStream], and also replaces the stream's rules by ones of the newest version.
+// SetEventStream is [Client.OpenEventStream], and also replaces the stream's settings, and its rules by ones of the newest
+// version. It requires the role admin.
 func (c *Client) SetEventStream(ctx context.Context, name string, settings events.Settings, rules events.Rules) (*events.Stream, error) {
 	rules.Version = events.Version
 	body := map[string]any{
 		"time": settings.TimeField, "subject": settings.SubjectField, "version": rules.Version,
 		"zone": rules.Zone, "layout": rules.Layout, "year": rules.Year, "list": rules.List, "compress": rules.Compress,
 	}
-	s, err := c.declareStream(ctx, name, body, settings, &rules)
+	s, err := c.declareStream(ctx, name, body, settings, rules)
 	if err == nil && s.Rules != rules {
 		return nil, verdict.OldServer(c.line.url)
 	}
 	return s, err
 }
 
-// declareStream puts a body, or without one only creates the stream. It signs only a declaration with these settings, and with
-// these rules unless they are nil. Their version is the server's choice.
-func (c *Client) declareStream(ctx context.Context, name string, body any, settings events.Settings, rules *events.Rules) (*events.Stream, error) {
+// declareStream puts a body, or without one only creates the stream. It signs only a declaration with these settings and
+// rules. The version of the rules is the server's choice.
+func (c *Client) declareStream(ctx context.Context, name string, body any, settings events.Settings, rules events.Rules) (*events.Stream, error) {
 	declares := signedwire.Writes(events.Prefix+name, []byte{})
 	ctx = signedwire.ExpectOnly(ctx, func(op record.Op) bool {
 		s, r, err := events.ParseRules(op.Type)
-		expected := *cmp.Or(rules, &r)
+		expected := rules
 		expected.Version = r.Version
 		return declares(op) && err == nil && s == settings && r == expected
 	})

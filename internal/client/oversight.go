@@ -13,18 +13,13 @@ import (
 	"graven/internal/wire/signedwire"
 )
 
-var (
-	_ retention.Approvals = (*Retention)(nil)
-	_ retention.Surveyor  = (*Retention)(nil)
-)
-
-// SetApprovers implements [retention.Approvals]. Each approver must already have the role admin, or a key in the policy.
+// SetApprovers implements [retention.Administrator]. Each approver must already have the role admin, or a key in the policy.
 func (r *Retention) SetApprovers(ctx context.Context, a retention.Approvers, by retention.Change) (uint64, error) {
 	q := retentionwire.ApproversChange{Approvers: a, Change: retention.Change{Reason: by.Reason}, Off: a.IsZero()}
 	return r.put(ctx, "approvers", q, putsNote(named(retain.ApproversKey), retain.Note{Approvers: a.Sorted(), Reason: by.Reason}))
 }
 
-// Approve implements [retention.Approvals].
+// Approve implements [retention.Administrator].
 func (r *Retention) Approve(ctx context.Context, a retention.Action, until time.Time, by retention.Change) (uint64, error) {
 	q := retentionwire.Approval{Action: a, Change: retention.Change{Reason: by.Reason}, Until: until, Withdraw: until.IsZero()}
 	if q.Withdraw {
@@ -41,24 +36,28 @@ func (r *Retention) Approve(ctx context.Context, a retention.Action, until time.
 // Effect counts the stored values that an override or a release would make due. It requires the right to read all keys.
 // The answer is unverified.
 func (r *Retention) Effect(ctx context.Context, a retention.Action) (*retention.Effect, error) {
-	query, effect := url.Values{"kind": {string(a.Kind)}, "target": {a.Target}}, &retention.Effect{}
+	query := url.Values{"kind": {string(a.Kind)}, "target": {a.Target}}
 	if a.To != "" {
 		query.Set("value", a.To)
 	}
-	if err := r.c.callJSON(ctx, http.MethodGet, "/retention/"+r.c.vault+"/effect?"+query.Encode(), nil, effect); err != nil {
-		return nil, err
-	}
-	return effect, nil
+	return readReport[retention.Effect](ctx, r, "effect?"+query.Encode())
 }
 
-// Coverage implements [retention.Surveyor]. It requires the right to read all keys. The answer is unverified.
+// Coverage implements [retention.Administrator]. It requires the right to read all keys. The answer is unverified.
 func (r *Retention) Coverage(ctx context.Context, prefix string) (*retention.Coverage, error) {
-	path, coverage := "/retention/"+r.c.vault+"/coverage", &retention.Coverage{}
+	route := "coverage"
 	if prefix != "" {
-		path += "?prefix=" + url.QueryEscape(prefix)
+		route += "?prefix=" + url.QueryEscape(prefix)
 	}
-	if err := r.c.callJSON(ctx, http.MethodGet, path, nil, coverage); err != nil {
+	return readReport[retention.Coverage](ctx, r, route)
+}
+
+// readReport gets the answer of a plain route.
+func readReport[T any](ctx context.Context, r *Retention, route string) (report *T, err error) {
+	defer r.c.translateError(&err)
+	report = new(T)
+	if err := r.c.callJSON(ctx, http.MethodGet, "/retention/"+r.c.vault+"/"+route, nil, report); err != nil {
 		return nil, err
 	}
-	return coverage, nil
+	return report, nil
 }

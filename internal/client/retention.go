@@ -26,7 +26,7 @@ import (
 )
 
 // Retention administers the retention classes, legal holds and erasure of a server's vault. It implements
-// [retention.Manager], which documents the methods. It is safe for concurrent use.
+// [retention.Administrator], which documents the methods. It is safe for concurrent use.
 //
 // It proves the record of each change, the classes, the bindings, the holds, and the shreds in a report. The rest is unverified:
 // what [Retention.Show] explains, what blocks a shred, the clock and the keyring.
@@ -38,7 +38,7 @@ type Retention struct {
 	reads, changes ledgerpbconnect.RetentionServiceClient
 }
 
-var _ retention.Manager = (*Retention)(nil)
+var _ retention.Administrator = (*Retention)(nil)
 
 // Retention returns the administration of the vault's retention. The server records the caller as the actor of each
 // change, so [retention.Change.Actor] and [retention.Change.Sign] are ignored.
@@ -52,7 +52,8 @@ func (c *Client) Retention() *Retention {
 
 // Overview returns the classes, their bindings and the approvers. With the role audit it also describes the keyring.
 // The keyring, the clock and the ended approvals are unverified.
-func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
+func (r *Retention) Overview(ctx context.Context) (_ *retention.Overview, err error) {
+	defer r.c.translateError(&err)
 	a, err := r.reads.GetRetention(ctx, connect.NewRequest(&ledgerpb.GetRetentionRequest{Vault: r.c.vault}))
 	if err != nil {
 		return nil, err
@@ -99,6 +100,7 @@ func (r *Retention) Show(ctx context.Context, key []byte) ([]retention.Version, 
 
 // ShowPage is [Retention.Show] for the newest limit versions that were written before a record. 0 sets no bound on either.
 func (r *Retention) ShowPage(ctx context.Context, key []byte, before, limit uint64) (versions []retention.Version, err error) {
+	defer r.c.translateError(&err)
 	for {
 		length := uint64(paging.MaxVersions)
 		if limit > 0 {
@@ -142,7 +144,8 @@ func (r *Retention) HoldsOf(ctx context.Context, matter string) ([]retention.Hol
 	return r.holds(ctx, retain.HoldPrefix+matter+"/", 0)
 }
 
-func (r *Retention) holds(ctx context.Context, prefix string, at uint64) ([]retention.Hold, error) {
+func (r *Retention) holds(ctx context.Context, prefix string, at uint64) (_ []retention.Hold, err error) {
+	defer r.c.translateError(&err)
 	holds := []retention.Hold{}
 	for f, err := range r.c.facts(ctx, prefix, at) {
 		if err != nil {
@@ -189,8 +192,6 @@ func (r *Retention) Event(ctx context.Context, s retention.Scope, by retention.C
 	return change(signedwire.WithPrelude(expectScoped(ctx, s, fact, reopening), reopening), r, r.changes.RecordEvent, q, fact)
 }
 
-var _ retention.Reopener = (*Retention)(nil)
-
 // Reopen makes the values of a scope that were written since its last event, and those that follow, wait for the next event.
 func (r *Retention) Reopen(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
 	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason, Reopen: true, DryRun: retain.IsRehearsal(ctx)}
@@ -228,7 +229,8 @@ func (r *Retention) ConfirmClock(ctx context.Context, by retention.Change) (uint
 // change sends a request, and proves that a new record has an op for each of the expected ones.
 func change[Request any](ctx context.Context, r *Retention, send func(context.Context, *connect.Request[Request]) (*connect.Response[ledgerpb.RetentionReceipt], error),
 	q *Request, expected ...func(record.Op) bool,
-) (uint64, error) {
+) (_ uint64, err error) {
+	defer r.c.translateError(&err)
 	known, err := r.c.memory.refresh()
 	if err != nil {
 		return 0, err
@@ -281,7 +283,8 @@ func putsNote(accepts func(key string) bool, n retain.Note) func(record.Op) bool
 }
 
 // Shred destroys data keys. It also returns the report if retention or a hold refuses the request.
-func (r *Retention) Shred(ctx context.Context, s retention.ShredRequest) (*retention.Report, error) {
+func (r *Retention) Shred(ctx context.Context, s retention.ShredRequest) (_ *retention.Report, err error) {
+	defer r.c.translateError(&err)
 	a, refused := r.changes.Shred(ctx, connect.NewRequest(&ledgerpb.ShredRequest{
 		Vault: r.c.vault, DataSubject: s.DataSubject, Expired: s.Expired, Class: s.Class, Partial: s.Partial, DryRun: s.DryRun, Reason: s.Reason,
 	}))

@@ -21,6 +21,7 @@ import (
 	"graven/internal/format/record/stamping"
 	"graven/internal/format/stampkeys"
 	"graven/internal/wire/maintenance"
+	"graven/internal/wire/signedwire"
 )
 
 // Timestamps administers the time stamps of a server's vault. It implements [stamping.Manager], which documents the methods,
@@ -38,7 +39,8 @@ func (c *Client) Timestamps() *Timestamps { return &Timestamps{c} }
 func (t *Timestamps) path(rest string) string { return "/timestamps/" + t.c.vault + rest }
 
 // Status requires the right to read or prove some keys.
-func (t *Timestamps) Status(ctx context.Context) (*stamping.Status, error) {
+func (t *Timestamps) Status(ctx context.Context) (_ *stamping.Status, err error) {
+	defer t.c.translateError(&err)
 	text, err := t.c.line.get(ctx, t.path(""), proof.MaxFile)
 	if err != nil {
 		return nil, err
@@ -48,17 +50,6 @@ func (t *Timestamps) Status(ctx context.Context) (*stamping.Status, error) {
 		return nil, lie(fmt.Errorf("the status of the time stamps: %w", err))
 	}
 	return status, nil
-}
-
-// call sends a request once, and decodes the answer. sent may be nil.
-func (t *Timestamps) call(ctx context.Context, method, rest string, sent, answer any) (err error) {
-	var body []byte
-	if sent != nil {
-		if body, err = json.Marshal(sent); err != nil {
-			return err
-		}
-	}
-	return t.c.callJSON(ctx, method, t.path(rest), body, answer)
 }
 
 // proposal is the body of a request with settings, and also what the ledger stores of them.
@@ -74,14 +65,23 @@ func propose(s stamping.Settings, reason string) proposal {
 
 // Set requires the role admin. An authority with a new URL requires the server's own token. The server records the caller as
 // the actor, so only [retention.Change.Reason] is used. The request is sent only once.
-func (t *Timestamps) Set(ctx context.Context, s stamping.Settings, by retention.Change) (uint64, error) {
+func (t *Timestamps) Set(ctx context.Context, s stamping.Settings, by retention.Change) (_ uint64, err error) {
+	defer t.c.translateError(&err)
 	known, err := t.c.memory.refresh()
 	if err != nil {
 		return 0, err
 	}
 	sent := propose(s, by.Reason)
+	body, err := json.Marshal(sent)
+	if err != nil {
+		return 0, err
+	}
+	ctx = expectSettings(ctx, stampkeys.Settings, struct {
+		V int `json:"v"`
+		proposal
+	}{1, sent}, len(s.Authorities) == 0)
 	var receipt struct{ Seq uint64 }
-	if err := t.call(ctx, http.MethodPut, "", sent, &receipt); err != nil {
+	if err := t.c.callJSON(ctx, http.MethodPut, t.path(""), body, &receipt); err != nil {
 		return 0, err
 	}
 	if receipt.Seq < known {
@@ -127,13 +127,15 @@ func (t *Timestamps) proveSettings(ctx context.Context, seq uint64, sent proposa
 }
 
 // Stamp requires the role admin. With an error the report is empty.
-func (t *Timestamps) Stamp(ctx context.Context) (*stamping.Report, error) {
+func (t *Timestamps) Stamp(ctx context.Context) (_ *stamping.Report, err error) {
+	defer t.c.translateError(&err)
 	report := &stamping.Report{Stamps: []stamping.Stamp{}}
-	return report, t.call(ctx, http.MethodPost, "/stamps", nil, report)
+	return report, t.c.callJSON(ctx, http.MethodPost, t.path("/stamps"), nil, report)
 }
 
 // Renew requires the role admin. If the connection breaks or the server restarts, it resumes within [Options.Patience].
-func (t *Timestamps) Renew(ctx context.Context, r stamping.RenewRequest, progress func(stamping.Progress)) (*stamping.Report, error) {
+func (t *Timestamps) Renew(ctx context.Context, r stamping.RenewRequest, progress func(stamping.Progress)) (_ *stamping.Report, err error) {
+	defer t.c.translateError(&err)
 	path := t.path("/renewals")
 	if r.Hash != "" {
 		path += "?hash=" + url.QueryEscape(r.Hash)
@@ -205,7 +207,8 @@ func (t *Timestamps) renewOnce(ctx context.Context, path string, progress func(s
 
 // Evidence requires the right to prove the value's key. It checks that the record's first token covers the value's id. To
 // verify the tokens themselves, give the value and the authorities' roots to [evidence.Record.Verify].
-func (t *Timestamps) Evidence(ctx context.Context, seq uint64, value record.ID) ([]byte, error) {
+func (t *Timestamps) Evidence(ctx context.Context, seq uint64, value record.ID) (_ []byte, err error) {
+	defer t.c.translateError(&err)
 	file, err := t.c.line.get(ctx, t.path(fmt.Sprintf("/evidence/%d?value=%v", seq, value)), proof.MaxFile)
 	if err != nil {
 		return nil, err
@@ -218,4 +221,13 @@ func (t *Timestamps) Evidence(ctx context.Context, seq uint64, value record.ID) 
 		return nil, lie(err)
 	}
 	return file, nil
+}
+
+// expectSettings lets a request sign only the stored form of the settings for time stamps or anchors, or their removal.
+func expectSettings(ctx context.Context, key string, stored any, off bool) context.Context {
+	var value []byte
+	if !off {
+		value, _ = json.Marshal(stored) // the settings always encode
+	}
+	return signedwire.ExpectOnly(ctx, signedwire.Writes(key, value))
 }

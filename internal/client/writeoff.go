@@ -14,11 +14,10 @@ import (
 	"graven/internal/wire/signedwire"
 )
 
-var _ retention.LossRecorder = (*Retention)(nil)
-
 // WriteOff records the data keys that the server has lost. It is proven that the records of the report are write-offs with
 // the request's reason. The rest of the report is unverified.
-func (r *Retention) WriteOff(ctx context.Context, q retention.WriteOffRequest) (*retention.WriteOffReport, error) {
+func (r *Retention) WriteOff(ctx context.Context, q retention.WriteOffRequest) (_ *retention.WriteOffReport, err error) {
+	defer r.c.translateError(&err)
 	body, err := json.Marshal(q)
 	if err != nil {
 		return nil, err

@@ -148,7 +148,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 			return err
 		}
 		if !partial {
-			plan, err := s.opts.Shred(r.Context(), v, retention.ShredRequest{DataSubject: subject[0], DryRun: true, Partial: true})
+			plan, err := s.opts.Retention(v).Shred(r.Context(), retention.ShredRequest{DataSubject: subject[0], DryRun: true, Partial: true})
 			if err = export.RefuseUnattributed(subject[0], plan, err); err != nil {
 				return err
 			}

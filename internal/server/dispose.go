@@ -5,9 +5,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
-	"graven/internal/maintenance/disposal"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/retentionwire"
 )
@@ -20,7 +18,7 @@ func (l *retentionService) Dispose(ctx context.Context, r *connect.Request[ledge
 	}
 	var report *retention.DisposeReport
 	warnings, err := l.erase(ctx, v, m.DryRun, func() (_ bool, err error) {
-		report, err = l.dispose(ctx, v, retentionwire.FromDisposeRequest(m, by))
+		report, err = l.s.opts.Retention(v).Dispose(ctx, retentionwire.FromDisposeRequest(m, by))
 		return err == nil, err
 	})
 	if err != nil {
@@ -28,11 +26,4 @@ func (l *retentionService) Dispose(ctx context.Context, r *connect.Request[ledge
 	}
 	report.Shred.Warnings = append(report.Shred.Warnings, warnings...)
 	return connect.NewResponse(retentionwire.DisposeReport(report)), nil
-}
-
-// dispose shreds with [Options.Shred] first, which may delete the expired rows of tables.
-func (l *retentionService) dispose(ctx context.Context, v *vault.Vault, r retention.DisposeRequest) (*retention.DisposeReport, error) {
-	return disposal.RetentionOf(v).DisposeWith(ctx, r, func(ctx context.Context, s retention.ShredRequest) (*retention.Report, error) {
-		return l.s.opts.Shred(ctx, v, s)
-	})
 }

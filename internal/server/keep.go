@@ -41,7 +41,7 @@ func (r redirected) GetVault() string { return r.vault }
 const forOneVault = `nothing was written; for this vault alone, set one_vault (in the console, "Only in this vault")`
 
 // keep lets apply make the change of a request in each vault that it concerns.
-func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(context.Context, retention.Manager, retention.Scope, retention.Change) (uint64, error)) (*ledgerpb.RetentionReceipt, error) {
+func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(context.Context, retention.Administrator, retention.Scope, retention.Change) (uint64, error)) (*ledgerpb.RetentionReceipt, error) {
 	own, by, err := l.author(ctx, m)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(c
 			ctx = context.WithValue(context.WithValue(ctx, demandKey{}, demand{}), knownSizeKey{}, uint64(0))
 		}
 		return l.changeVault(ctx, redirected{m, name}, func(v *vault.Vault, by retention.Change) (uint64, error) {
-			manager := l.s.classesOf(v)
+			manager := l.s.opts.Retention(v)
 			if err := checkTable(manager, scope); err != nil {
 				return 0, err
 			}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -130,8 +129,8 @@ func (l *retentionService) changeVault(ctx context.Context, m changeRequest, app
 }
 
 // change is changeVault for the typed API.
-func (l *retentionService) change(ctx context.Context, m changeRequest, apply func(retention.Manager, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	seq, err := l.changeVault(ctx, m, func(v *vault.Vault, by retention.Change) (uint64, error) { return apply(l.s.classesOf(v), by) })
+func (l *retentionService) change(ctx context.Context, m changeRequest, apply func(retention.Administrator, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	seq, err := l.changeVault(ctx, m, func(v *vault.Vault, by retention.Change) (uint64, error) { return apply(l.s.opts.Retention(v), by) })
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +168,7 @@ func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledg
 	if r.Header().Get("User-Agent") == goClient && !routes.Prefers(r.Header(), routes.PreferFreeing) {
 		ctx = retain.DecliningFreeing(ctx)
 	}
-	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Administrator, by retention.Change) (uint64, error) {
 		class, err := retentionwire.FromClass(r.Msg.Class)
 		if err != nil {
 			return 0, invalid("class.keep: %v", err)
@@ -187,7 +186,7 @@ func rehearsedIf(ctx context.Context, dryRun bool) context.Context {
 }
 
 func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
+	receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Administrator, s retention.Scope, by retention.Change) (uint64, error) {
 		if r.Msg.Until.CheckValid() != nil {
 			return 0, invalid("until: expected a time such as 2036-11-21T12:00:00Z")
 		}
@@ -201,27 +200,19 @@ func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Reque
 
 func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
 	ctx = rehearsedIf(ctx, r.Msg.DryRun)
-	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Administrator, by retention.Change) (uint64, error) {
 		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
 			return 0, err
 		}
 		if r.Msg.Reopen {
-			return reopen(ctx, manager, retentionwire.FromScope(r.Msg.Scope), by)
+			return manager.Reopen(ctx, retentionwire.FromScope(r.Msg.Scope), by)
 		}
 		return manager.Event(ctx, retentionwire.FromScope(r.Msg.Scope), by)
 	})
 }
 
-func reopen(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
-	reopener, can := manager.(retention.Reopener)
-	if !can {
-		return 0, fmt.Errorf("%w: this server's retention manager cannot reopen", base.ErrUnsupported)
-	}
-	return reopener.Reopen(ctx, s, by)
-}
-
 func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
+	receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Administrator, s retention.Scope, by retention.Change) (uint64, error) {
 		return manager.PlaceHold(ctx, r.Msg.Matter, s, by)
 	})
 	if err != nil {
@@ -232,7 +223,7 @@ func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[led
 
 func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
 	ctx = rehearsedIf(ctx, r.Msg.DryRun)
-	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Administrator, by retention.Change) (uint64, error) {
 		var only *retention.Scope
 		if r.Msg.Scope != nil {
 			only = new(retentionwire.FromScope(r.Msg.Scope))
@@ -242,14 +233,9 @@ func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[l
 }
 
 func (l *retentionService) ConfirmClock(ctx context.Context, r *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Administrator, by retention.Change) (uint64, error) {
 		return manager.ConfirmClock(ctx, by)
 	})
-}
-
-// shredKeys is the default of [Options.Shred].
-func shredKeys(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error) {
-	return retentionadmin.New(v).Shred(ctx, r)
 }
 
 // maxTrailerReport bounds a report in a gRPC error, in bytes. Many clients accept only 8 KiB of headers.
@@ -264,7 +250,7 @@ func (l *retentionService) Shred(ctx context.Context, r *connect.Request[ledgerp
 	request := retention.ShredRequest{DataSubject: m.DataSubject, Expired: m.Expired, Class: m.Class, Partial: m.Partial, DryRun: m.DryRun, Change: by}
 	var report *retention.Report
 	warnings, err := l.erase(ctx, v, m.DryRun, func() (_ bool, err error) {
-		report, err = l.s.opts.Shred(ctx, v, request)
+		report, err = l.s.opts.Retention(v).Shred(ctx, request)
 		return report != nil && (err == nil || len(report.Shredded) > 0), err
 	})
 	if report != nil {

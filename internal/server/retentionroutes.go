@@ -74,16 +74,8 @@ func (l *retentionService) plainChange(r *http.Request, body any, asked *retenti
 	return object{"seq": seq}, err
 }
 
-// classesOf is [Options.Retention] with its default.
-func (s *Server) classesOf(v *vault.Vault) retention.Manager {
-	if s.opts.Retention == nil {
-		return disposal.RetentionOf(v)
-	}
-	return s.opts.Retention(v)
-}
-
 // checkTable refuses a new rule that misspells the name of a table, if the manager knows the tables.
-func checkTable(manager retention.Manager, s retention.Scope) error {
+func checkTable(manager retention.Administrator, s retention.Scope) error {
 	tables, ok := manager.(interface{ CheckTable(name string) error })
 	if s, _ = s.Dates(); !ok || s.Kind != retention.OfTable {
 		return nil
@@ -96,7 +88,7 @@ func (l *retentionService) putBinding(r *http.Request) (any, error) {
 	return l.plainChange(r, &q, &q.Change, func(v *vault.Vault, by retention.Change) (uint64, error) {
 		ctx := rehearsedIf(r.Context(), q.DryRun)
 		if !q.Remove {
-			if err := checkTable(l.s.classesOf(v), q.Scope); err != nil {
+			if err := checkTable(l.s.opts.Retention(v), q.Scope); err != nil {
 				return 0, err
 			}
 			warnCaller(r.Context(), scopeWarnings(v, q.Scope)...)
@@ -105,7 +97,7 @@ func (l *retentionService) putBinding(r *http.Request) (any, error) {
 		case !q.Remove && by.Sign != nil: // a client cannot sign the rows of an altered table
 			return retentionadmin.New(v).Bind(ctx, q.Binding, by)
 		case !q.Remove:
-			return l.s.classesOf(v).(retention.Binder).Bind(ctx, q.Binding, by)
+			return l.s.opts.Retention(v).Bind(ctx, q.Binding, by)
 		case q.Binding != retention.Binding{Scope: q.Scope}:
 			return 0, invalid("remove: expected a scope, without a class or a subject")
 		}

@@ -20,13 +20,11 @@ import (
 	"graven/internal/copy/keybackup"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
-	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/tsa/tsatest"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
-	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/oversight/cosign"
 	"graven/internal/oversight/timestamps"
@@ -129,12 +127,7 @@ func (g *guarded) start() {
 		Certificates: func() []server.Certificate {
 			return []server.Certificate{{Name: "it", Expires: time.Now().AddDate(0, 0, 31), Err: g.reach(g.T.Context(), "certificates")}}
 		},
-		Shred: func(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error) {
-			if err := g.reach(ctx, "schedules"); err != nil {
-				return nil, err
-			}
-			return retentionadmin.New(v).Shred(ctx, r)
-		},
+		Retention: beforeEachShred(func(ctx context.Context) error { return g.reach(ctx, "schedules") }),
 	})
 	g.Must(err)
 	keys := keybackup.Follow(g.Store, g.keys)

@@ -23,7 +23,7 @@ import (
 // startup, so restarts do not postpone it. It covers every vault that the process writes, by that vault's own rules.
 // After a restore, Shred and Dispose wait for [disposal.Retention.ConfirmHolds].
 type Schedules struct {
-	// Shred destroys the data keys whose values have all expired, with [Options.Shred].
+	// Shred destroys the data keys whose values have all expired, with [Options.Retention].
 	Shred time.Duration
 	// Dispose does the same, and then frees the blocks of shredded, expired and pruned values.
 	Dispose time.Duration
@@ -64,7 +64,7 @@ func (s *Server) startSchedules() {
 func (s *Server) shredExpired(ctx context.Context, v *vault.Vault) error {
 	return s.eraseOnSchedule(ctx, v, false, func(c retention.Class) bool { return c.Encrypt && c.Expires() }, func() error {
 		by := retention.Change{Actor: scheduleActor, Reason: "scheduled shred of expired values"}
-		report, err := s.opts.Shred(ctx, v, retention.ShredRequest{Expired: true, Change: by})
+		report, err := s.opts.Retention(v).Shred(ctx, retention.ShredRequest{Expired: true, Change: by})
 		s.logShred(v, report)
 		return err
 	})
@@ -75,7 +75,7 @@ func (s *Server) disposeExpired(ctx context.Context, v *vault.Vault) error {
 		return c.Encrypt || c.Expires() && (c.Closed || c.FreeExpired) || !c.PruneAfter.IsZero()
 	}, func() error {
 		by := retention.Change{Actor: scheduleActor, Reason: "scheduled disposal of shredded and expired values"}
-		report, err := (&retentionService{ledgerService{s}}).dispose(ctx, v, retention.DisposeRequest{Change: by})
+		report, err := s.opts.Retention(v).Dispose(ctx, retention.DisposeRequest{Change: by})
 		if report == nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/oversight/timestamps"
 	"graven/internal/server"
@@ -61,10 +62,10 @@ func (u *unattended) serve(every server.Schedules) {
 	var err error
 	u.server, err = server.New(u.Store, server.Options{
 		Token: unattendedToken, Timestamps: u.schedule, Schedules: every,
-		Shred: func(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error) {
+		Retention: beforeEachShred(func(context.Context) error {
 			u.shreds.Add(1)
-			return retentionadmin.New(v).Shred(ctx, r)
-		},
+			return nil
+		}),
 	})
 	u.Must(err)
 	u.T.Cleanup(u.server.Close)
@@ -231,4 +232,25 @@ func TestSchedulesRenewOnlyWhenThatHelps(t *testing.T) {
 		expect(1, false)
 		u.expectErased("old", false)
 	})
+}
+
+// beforeEachShred returns a [server.Options.Retention] that calls before first, also for the shred of a disposal.
+func beforeEachShred(before func(context.Context) error) func(*vault.Vault) retention.Administrator {
+	return func(v *vault.Vault) retention.Administrator { return watchedShreds{disposal.RetentionOf(v), before} }
+}
+
+type watchedShreds struct {
+	*disposal.Retention
+	before func(context.Context) error
+}
+
+func (w watchedShreds) Shred(ctx context.Context, r retention.ShredRequest) (*retention.Report, error) {
+	if err := w.before(ctx); err != nil {
+		return nil, err
+	}
+	return w.Retention.Shred(ctx, r)
+}
+
+func (w watchedShreds) Dispose(ctx context.Context, r retention.DisposeRequest) (*retention.DisposeReport, error) {
+	return w.DisposeWith(ctx, r, w.Shred)
 }

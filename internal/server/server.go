@@ -27,6 +27,7 @@ import (
 	"graven/internal/events/eventlog"
 	"graven/internal/format/notice"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/disposal"
 	"graven/internal/oversight/anchors"
 	"graven/internal/oversight/cosign"
 	"graven/internal/oversight/timestamps"
@@ -105,12 +106,9 @@ type Options struct {
 	// SQLSession answers PostgreSQL's protocol on conn for a guest of /sql/VAULT/sessions, and closes conn; nil: there
 	// are no such sessions. It checks the guest's rights and records its reads, as for the SQL port.
 	SQLSession func(ctx context.Context, who *Guest, conn net.Conn)
-	// Shred carries out an erasure. The default destroys only data keys. For vaults with encrypted tables use sql.Shred,
-	// which also deletes their rows.
-	Shred func(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error)
-	// Retention returns what sets the classes and bindings of a vault, and must also be a [retention.Binder]. The default
-	// refuses to bind an existing table that does not fit. sql.Retention alters such tables.
-	Retention func(v *vault.Vault) retention.Manager
+	// Retention returns the administration of a vault's retention. The default knows no tables: a shred destroys only data
+	// keys, and an existing table that does not fit cannot be bound. sql.Retention also deletes rows and alters such tables.
+	Retention func(v *vault.Vault) retention.Administrator
 	// AccessKeys derives the secrets of S3 clients; see [Server.S3]. By default they are derived from Token.
 	AccessKeys *accesskey.Keys
 	// S3Domains are host names under which S3 clients may name their bucket, as in BUCKET.DOMAIN.
@@ -215,8 +213,8 @@ func New(store Store, o Options) (*Server, error) {
 	if o.Streams <= 0 {
 		o.Streams = 4096
 	}
-	if o.Shred == nil {
-		o.Shred = shredKeys
+	if o.Retention == nil {
+		o.Retention = func(v *vault.Vault) retention.Administrator { return disposal.RetentionOf(v) }
 	}
 	if o.AccessKeys == nil {
 		o.AccessKeys = &accesskey.Keys{Token: o.Token}

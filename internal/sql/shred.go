@@ -34,7 +34,9 @@ func Shred(ctx context.Context, v *vault.Vault, request retention.ShredRequest) 
 }
 
 // Retention returns the vault's [disposal.Retention], with [Shred], [Bind] and [SetClass] in place of its own methods.
-func Retention(v *vault.Vault) retention.Manager { return tableRetention{disposal.RetentionOf(v), v} }
+func Retention(v *vault.Vault) retention.Administrator {
+	return tableRetention{disposal.RetentionOf(v), v}
+}
 
 type tableRetention struct {
 	*disposal.Retention

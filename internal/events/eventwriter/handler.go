@@ -10,7 +10,7 @@ import (
 )
 
 // Handler returns a handler that writes each record as [slog.JSONHandler] formats it. It ignores the context of a record,
-// because a cancelled request must still leave its event.
+// because a cancelled request must still leave its event. An event is filed under the time of its record. o may be nil.
 func (w *Writer) Handler(o *slog.HandlerOptions) slog.Handler {
 	return slog.NewJSONHandler(records{w}, o)
 }

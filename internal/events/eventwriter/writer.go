@@ -29,6 +29,9 @@ const (
 )
 
 // Writer batches the events of one stream. It is safe for concurrent use.
+//
+// It retries temporary failures under the same id until it is closed, so it stores no event twice. Each event is either
+// stored or reported to [events.WriterOptions.OnUndelivered].
 type Writer struct {
 	vault   eventcalls.Vault
 	stream  string
@@ -96,7 +99,8 @@ func New(v eventcalls.Vault, stream string, o events.WriterOptions) (*Writer, er
 
 func weight(e *eventcalls.Event) int { return len(e.Text) + eventOverhead }
 
-// Write queues a line or a value. An error is an [*events.Undelivered], which is also reported.
+// Write queues a line or a value. A value without a time gets that of this call. ctx only ends the wait for space.
+// An error is an [*events.Undelivered], which is also reported.
 func (w *Writer) Write(ctx context.Context, event any) error {
 	e, err := eventcalls.Encode(event)
 	e.At = time.Now()
@@ -174,6 +178,7 @@ func (w *Writer) announce() {
 
 // Flush waits until the events that were accepted before are stored or reported. It returns nil only if all of them are
 // stored. A loss stays in the result, because one caller must not consume the error that concerns another.
+// If ctx ends first, the writer keeps trying.
 func (w *Writer) Flush(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -189,6 +194,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 }
 
 // Close delivers what is queued, and reports what remains when ctx ends. It returns nil only if every event was stored.
+// Otherwise the error matches [events.ErrUndelivered], also for a dropped or an invalid event.
 func (w *Writer) Close(ctx context.Context) error {
 	w.mu.Lock()
 	w.closed = true

@@ -12,17 +12,6 @@ import (
 // Retention is the whole administration of a vault's retention: that of [retentionadmin.Admin], and disposals.
 type Retention struct{ *retentionadmin.Admin }
 
-var _ interface {
-	retention.Manager
-	retention.Binder
-	retention.Disposer
-	retention.Reopener
-	retention.Recoverer
-	retention.Approvals
-	retention.Surveyor
-	retention.LossRecorder
-} = (*Retention)(nil)
-
 // RetentionOf returns the administration of a vault.
 func RetentionOf(v *vault.Vault) *Retention { return &Retention{retentionadmin.New(v)} }
 

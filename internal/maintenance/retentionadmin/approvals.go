@@ -24,7 +24,7 @@ func (a *Admin) Approvers() (setting retention.Approvers, err error) {
 	return setting, err
 }
 
-// SetApprovers implements [retention.Approvals].
+// SetApprovers implements [retention.Administrator].
 func (a *Admin) SetApprovers(ctx context.Context, setting retention.Approvers, by retention.Change) (uint64, error) {
 	if err := setting.Check(); err != nil {
 		return 0, invalid(err)
@@ -34,7 +34,7 @@ func (a *Admin) SetApprovers(ctx context.Context, setting retention.Approvers, b
 	return a.commit(ctx, f)
 }
 
-// Approve implements [retention.Approvals].
+// Approve implements [retention.Administrator].
 func (a *Admin) Approve(ctx context.Context, action retention.Action, until time.Time, by retention.Change) (uint64, error) {
 	if err := retain.CheckAction(action); err != nil {
 		return 0, invalid(err)

@@ -13,7 +13,7 @@ import (
 	"graven/internal/maintenance/places"
 )
 
-// Coverage implements [retention.Surveyor].
+// Coverage implements [retention.Administrator].
 func (a *Admin) Coverage(ctx context.Context, prefix string) (*retention.Coverage, error) {
 	s, err := a.survey(prefix)
 	if err != nil {

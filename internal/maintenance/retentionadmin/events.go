@@ -121,7 +121,7 @@ func (s *state) waitsSinceEvent(ctx context.Context, scope retention.Scope) (boo
 	return false, nil
 }
 
-// Reopen implements [retention.Reopener].
+// Reopen implements [retention.Administrator].
 func (a *Admin) Reopen(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
 	all, err := a.eventScopes(s)
 	if err != nil {

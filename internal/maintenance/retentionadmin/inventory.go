@@ -68,7 +68,7 @@ func (c keyCensus) keys(prefix string) iter.Seq2[countedKey, error] {
 	}
 }
 
-// Inventory implements [retention.Recoverer].
+// Inventory implements [retention.Administrator].
 func (a *Admin) Inventory(ctx context.Context, values bool) (*retention.Inventory, error) {
 	return a.inventory(ctx, values, false)
 }

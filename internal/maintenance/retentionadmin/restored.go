@@ -13,7 +13,7 @@ import (
 	"graven/internal/format/retain"
 )
 
-// ConfirmHolds implements [retention.Recoverer].
+// ConfirmHolds implements [retention.Administrator].
 func (a *Admin) ConfirmHolds(ctx context.Context, by retention.Change) (uint64, error) {
 	f := a.newFacts(by)
 	f.Tx = vault.Tx{Actor: f.Actor, ID: f.ID, Sign: f.Sign} // the key is no fact, and must not switch retention on

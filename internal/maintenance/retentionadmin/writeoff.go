@@ -27,7 +27,7 @@ type writeOff struct {
 	keys   []countedKey // the key for pseudonyms comes first, and has no class
 }
 
-// WriteOff implements [retention.LossRecorder].
+// WriteOff implements [retention.Administrator].
 func (a *Admin) WriteOff(ctx context.Context, r retention.WriteOffRequest) (_ *retention.WriteOffReport, err error) {
 	if err := needsReason(r.Change, "a write-off"); err != nil && !r.DryRun {
 		return nil, err

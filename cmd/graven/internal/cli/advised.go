@@ -23,9 +23,8 @@ var keptFlags = strings.Fields("config" + LoginFlags + " vkey trust-first-key re
 
 // commandLine is what the user typed for this run.
 type commandLine struct {
-	cmd   *cobra.Command // nil until the settings are loaded
-	words []string
-	uses  FlagUse
+	cmd  *cobra.Command // nil until the settings are loaded
+	uses FlagUse
 
 	mu    sync.Mutex // guards piped, and the command tree, which cobra changes on a lookup
 	piped []string   // the complete forms of the commands that went to a pipe without their flags
@@ -35,8 +34,8 @@ type commandLine struct {
 type FlagUse func(cmd *cobra.Command, flag string, remote bool) bool
 
 // Begin tells the run its command line, after the settings are loaded.
-func (a *App) Begin(cmd *cobra.Command, words []string, uses FlagUse) {
-	a.line.cmd, a.line.words, a.line.uses = cmd, words, uses
+func (a *App) Begin(cmd *cobra.Command, uses FlagUse) {
+	a.line.cmd, a.line.uses = cmd, uses
 }
 
 // Suggest returns the text of a message, with every command completed so that it works on the store, vault and server of

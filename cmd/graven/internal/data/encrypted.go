@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/maintenance/filing"
 )
 
 // plainID returns the SHA-256 of a value's plaintext.
@@ -66,7 +67,7 @@ func askFiling(v target.Ledger, id string, key []byte, f target.Filing) error {
 // findEncryption finds out whether the outputs will be encrypted. For a caller that may not read the rules, any class that
 // it names is. If it names none, they are unless the vault refuses a data subject for them.
 func (c *capture) findEncryption(ctx context.Context, v target.Ledger) {
-	rules, err := target.Rules(ctx, v)
+	rules, err := filing.Read(ctx, v.Retention())
 	for _, name := range c.outputs() {
 		key := []byte(c.key + "/" + name)
 		if c.bound = c.bound || rules.Binding(key).Encrypted; err != nil && c.filing.Class == "" && !c.bound {

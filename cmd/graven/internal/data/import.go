@@ -20,6 +20,7 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
+	"graven/internal/maintenance/filing"
 )
 
 func importCommand(a *cli.App) *cobra.Command {
@@ -126,7 +127,7 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 
 // importTree imports dir and prints the summary.
 func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions, f target.Filing) error {
-	rules, noRules := target.Rules(ctx, v) // the vault applies them also for a caller that may not read them
+	rules, noRules := filing.Read(ctx, v.Retention()) // the vault applies them also for a caller that may not read them
 	vault := treeVault{a: a, v: v, ctx: ctx, filing: f, rules: rules, records: map[uint64]bool{}}
 	if err := vault.plan(&o); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err

@@ -156,16 +156,12 @@ func hasEvents(v target.Ledger, name string) bool {
 }
 
 func bind(ctx context.Context, a *cli.App, v target.Ledger, s *events.Stream) error {
-	binder, can := v.Retention().(retention.Binder)
-	if !can {
-		return fmt.Errorf("%w: bindings on this target", base.ErrUnsupported)
-	}
 	by, err := target.Author(a, v, "")
 	if err != nil {
 		return err
 	}
 	prefix := events.KeyPrefix(s.Name)
-	if _, err = binder.Bind(ctx, retention.Binding{Class: s.Class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}}, by); err != nil {
+	if _, err = v.Retention().Bind(ctx, retention.Binding{Class: s.Class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: prefix}}, by); err != nil {
 		return cli.WithHint(err, notice.Sprintf("For more options, use: %s", notice.Run("graven retention bind %s --prefix %s", s.Class, cli.Quote(prefix))))
 	}
 	return nil

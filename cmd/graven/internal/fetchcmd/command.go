@@ -17,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/client"
 	"graven/internal/ingest/federation"
+	"graven/internal/maintenance/filing"
 )
 
 const help = `Copy the value of KEY, or of every key that begins with P, from another party's vault into your own. URL
@@ -149,7 +150,7 @@ func (o *options) fetch(ctx context.Context, a *cli.App, source *client.Client, 
 	if _, err := l.Begin("", o.filing); err != nil { // it also reads the signing key, which the workers then share
 		return err
 	}
-	rules, _ := target.Rules(ctx, l) // the vault applies them also for a caller that may not read them
+	rules, _ := filing.Read(ctx, l.Retention()) // the vault applies them also for a caller that may not read them
 	total := &summary{a: a, single: !n.isPrefix}
 	w := writer{l, o.filing}
 	f := &federation.Fetch{

@@ -87,7 +87,7 @@ func (h *home) View(ctx context.Context) (lanes.Reader, error) {
 
 // Rules implements [lanes.Home].
 func (h *home) Rules(ctx context.Context) (filing.Rules, error) {
-	return target.Rules(ctx, h.ledger)
+	return filing.Read(ctx, h.ledger.Retention())
 }
 
 // explained adds the reason of the command. It precedes the receipt or the resolution, which readers expect to be last.

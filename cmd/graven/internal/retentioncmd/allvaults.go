@@ -45,7 +45,7 @@ func inChosenVaults(cmd *cobra.Command, a *cli.App, run func(in *cli.App) error)
 
 // refuseIdleEvent keeps --all-vaults from recording an event, which is for good, in a vault that it does not concern.
 func refuseIdleEvent(ctx context.Context, a *cli.App, s retention.Scope) error {
-	return read(ctx, a, func(m retention.Manager) error {
+	return read(ctx, a, func(m retention.Administrator) error {
 		o, err := m.Overview(ctx)
 		if err != nil {
 			return err
@@ -61,7 +61,7 @@ func refuseIdleEvent(ctx context.Context, a *cli.App, s retention.Scope) error {
 // refuseIdleShred keeps --all-vaults from failing in a vault that cannot be written, but has nothing of the subject.
 func refuseIdleShred(ctx context.Context, a *cli.App, r retention.ShredRequest) error {
 	r.DryRun = true
-	return read(ctx, a, func(m retention.Manager) error {
+	return read(ctx, a, func(m retention.Administrator) error {
 		_, err := m.Shred(ctx, r)
 		return err
 	})
@@ -73,7 +73,7 @@ func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredReques
 	r.DryRun = true
 	a.Talk("Searching all vaults for what must be kept.")
 	err := target.InEachVault(ctx, a, func(in *cli.App) error {
-		return read(ctx, in, func(m retention.Manager) error {
+		return read(ctx, in, func(m retention.Administrator) error {
 			report, err := m.Shred(ctx, r)
 			switch {
 			case err != nil:

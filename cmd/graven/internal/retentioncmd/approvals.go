@@ -54,7 +54,7 @@ func approversCommand(a *cli.App) *cobra.Command {
 			if err := setting.Check(); err != nil {
 				return cli.Usage("%w", err)
 			}
-			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Administrator, by retention.Change) (uint64, error) {
 				return setApprovers(ctx, a, m, setting.Sorted(), by)
 			})
 		},
@@ -65,7 +65,7 @@ func approversCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func setApprovers(ctx context.Context, a *cli.App, m retention.Manager, setting retention.Approvers, by retention.Change) (uint64, error) {
+func setApprovers(ctx context.Context, a *cli.App, m retention.Administrator, setting retention.Approvers, by retention.Change) (uint64, error) {
 	o, err := m.Overview(ctx)
 	if err != nil {
 		return 0, err
@@ -74,7 +74,7 @@ func setApprovers(ctx context.Context, a *cli.App, m retention.Manager, setting 
 		a.Talk("The vault already has this setting, so nothing was written: %v.", setting)
 		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
 	}
-	seq, err := m.(retention.Approvals).SetApprovers(ctx, setting, by)
+	seq, err := m.SetApprovers(ctx, setting, by)
 	if err != nil {
 		return 0, err
 	}
@@ -106,7 +106,7 @@ func approveCommand(a *cli.App) *cobra.Command {
 			case withdraw && (dryRun || reason != "" || cmd.Flags().Changed("expires")):
 				return cli.Usage("--withdraw cannot be used with --dry-run, --reason or --expires")
 			case dryRun:
-				return read(cmd.Context(), a, func(m retention.Manager) error {
+				return read(cmd.Context(), a, func(m retention.Administrator) error {
 					text, err := explainAction(cmd.Context(), m, &action)
 					if err != nil {
 						return err
@@ -118,7 +118,7 @@ func approveCommand(a *cli.App) *cobra.Command {
 			if !withdraw {
 				until = end
 			}
-			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Administrator, by retention.Change) (uint64, error) {
 				return approve(ctx, a, m, action, until, by)
 			})
 		},
@@ -131,12 +131,12 @@ func approveCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func approve(ctx context.Context, a *cli.App, m retention.Manager, action retention.Action, until time.Time, by retention.Change) (uint64, error) {
+func approve(ctx context.Context, a *cli.App, m retention.Administrator, action retention.Action, until time.Time, by retention.Change) (uint64, error) {
 	text, err := explainAction(ctx, m, &action)
 	if err != nil {
 		return 0, err
 	}
-	seq, err := m.(retention.Approvals).Approve(ctx, action, until, by)
+	seq, err := m.Approve(ctx, action, until, by)
 	switch {
 	case errors.Is(err, base.ErrDenied), errors.Is(err, base.ErrNotFound):
 		err = cli.WithHint(err, "Nothing was written. See the approvers with: ", notice.Run("graven retention list"))
@@ -150,7 +150,7 @@ func approve(ctx context.Context, a *cli.App, m retention.Manager, action retent
 }
 
 // explainAction says what an action would do now. It replaces the name of a data subject with its pseudonym.
-func explainAction(ctx context.Context, m retention.Manager, action *retention.Action) (string, error) {
+func explainAction(ctx context.Context, m retention.Administrator, action *retention.Action) (string, error) {
 	if subject, named := strings.CutPrefix(action.Target, retain.NamedSubject); named && action.Kind == retention.ActionShred && action.To == "" {
 		r, err := m.Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
 		if err != nil {
@@ -186,7 +186,7 @@ func explainAction(ctx context.Context, m retention.Manager, action *retention.A
 	return text + "\n" + forecastOf(ctx, m, *action).String(), nil
 }
 
-func explainRule(ctx context.Context, m retention.Manager, action retention.Action) (string, error) {
+func explainRule(ctx context.Context, m retention.Administrator, action retention.Action) (string, error) {
 	if action.Kind == retention.ActionRelease {
 		return explainRelease(ctx, m, retain.Prefix+action.Target)
 	}
@@ -197,7 +197,7 @@ func explainRule(ctx context.Context, m retention.Manager, action retention.Acti
 	return explainOverride(o, action)
 }
 
-func explainRelease(ctx context.Context, m retention.Manager, key string) (string, error) {
+func explainRelease(ctx context.Context, m retention.Administrator, key string) (string, error) {
 	matter, _, _ := strings.Cut(strings.TrimPrefix(key, retain.HoldPrefix), "/")
 	holds, err := target.HoldsOfMatter(ctx, m, matter)
 	holds = slices.DeleteFunc(holds, func(h retention.Hold) bool {

@@ -15,7 +15,6 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/notice"
-	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/filing"
@@ -97,7 +96,7 @@ func bindCommand(a *cli.App) *cobra.Command {
 				return nil
 			}
 			return withScope(ctx, a, &b.Scope, func(v target.Ledger) error {
-				return changeIn(ctx, a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+				return changeIn(ctx, a, v, o.reason, func(ctx context.Context, _ retention.Administrator, by retention.Change) (uint64, error) {
 					by.Override = o.override
 					return bind(ctx, a, v, b, by)
 				})
@@ -110,7 +109,7 @@ func bindCommand(a *cli.App) *cobra.Command {
 func previewBinding(ctx context.Context, a *cli.App, b retention.Binding) error {
 	return previewRule(ctx, a, func(v target.Ledger, o *retention.Overview) (retention.Action, error) {
 		hasRules := slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.Name == b.Class })
-		if !hasRules && b.Class != defaultClass(v) {
+		if !hasRules && b.Class != target.DefaultClass(v) {
 			return retention.Action{}, notFound(fmt.Errorf("class %q: %w", b.Class, base.ErrNotFound), "Create the class first: ", notice.Run("graven retention set %s", b.Class))
 		}
 		err := resolve(ctx, v, &b.Scope)
@@ -134,7 +133,7 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
 	}
 	effect := forecastOf(ctx, v.Retention(), bindAction(b))
-	seq, err := v.Retention().(retention.Binder).Bind(ctx, b, by)
+	seq, err := v.Retention().Bind(ctx, b, by)
 	if seq == 0 && err == nil {
 		return 0, nil
 	}
@@ -159,7 +158,7 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 	if b.SubjectSegment != 0 {
 		a.Talk("note: keys cannot be erased, so the subject in segment %d stays readable after a shred; use an opaque id there", b.SubjectSegment)
 	}
-	if usual := classNamed(o, defaultClass(v)); filing.Of(o).Weaker(b.Class, usual.Name) != "" {
+	if usual := classNamed(o, target.DefaultClass(v)); filing.Of(o).Weaker(b.Class, usual.Name) != "" {
 		a.Talk("warning: class %s is weaker than the default class %s (%s)", b.Class, usual.Name, describeClass(usual))
 	}
 	return seq, nil
@@ -185,17 +184,6 @@ func classNamed(o *retention.Overview, name string) retention.Class {
 	return retention.Class{Name: name, Mode: retention.Governance}
 }
 
-// defaultClass returns the name of the vault's default class. It only decides about advice, so it is empty after an error.
-func defaultClass(v target.Ledger) string {
-	line, _ := v.View().Record(0)
-	if first, err := record.Parse(line); err == nil {
-		if genesis, ok := first.Body.(*record.Genesis); ok {
-			return genesis.Class
-		}
-	}
-	return ""
-}
-
 func unbindCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unbind (--prefix PREFIX | --table TABLE | --all) [--override --reason TEXT]",
@@ -213,10 +201,10 @@ func unbindCommand(a *cli.App) *cobra.Command {
 		}
 		return eachScope(cmd, a, scopes, func(ctx context.Context, at step) error {
 			s := at.scope
-			return change(ctx, a, o.reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			return change(ctx, a, o.reason, &s, func(ctx context.Context, m retention.Administrator, by retention.Change) (uint64, error) {
 				by.Override = o.override
 				effect := forecastOf(ctx, m, retain.OverrideAction(retain.BindKey(s), nil))
-				seq, err := m.(retention.Binder).Unbind(ctx, s, by)
+				seq, err := m.Unbind(ctx, s, by)
 				if seq == 0 && err == nil {
 					return 0, nil
 				}

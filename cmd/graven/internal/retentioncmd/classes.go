@@ -93,7 +93,7 @@ func setCommand(a *cli.App) *cobra.Command {
 				})
 			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
-				return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+				return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Administrator, by retention.Change) (uint64, error) {
 					by.Override = o.override
 					return setClass(ctx, a, v, argv[0], by, func(c *retention.Class) error { return o.apply(cmd.Flags(), c) })
 				})
@@ -168,7 +168,7 @@ func asStored(v target.Ledger, o *retention.Overview, c retention.Class) retenti
 	if i := slices.IndexFunc(o.Classes, func(e retention.Class) bool { return e.Name == c.Name }); i >= 0 {
 		earlier = &o.Classes[i]
 	}
-	return retain.WithFreeing(c, earlier, c.Name == defaultClass(v))
+	return retain.WithFreeing(c, earlier, c.Name == target.DefaultClass(v))
 }
 
 func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by retention.Change, amend func(*retention.Class) error) (uint64, error) {
@@ -197,7 +197,7 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 		return 0, err
 	}
 	a.Talk("Class %s: %s.", name, describeClass(c))
-	if i < 0 && len(o.Classes) > 0 && name != defaultClass(v) {
+	if i < 0 && len(o.Classes) > 0 && name != target.DefaultClass(v) {
 		a.Talk("This is a new class.")
 	}
 	if c.Expires() {
@@ -208,8 +208,8 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 		if c.Expires() {
 			a.Talk("warning: the class also has a period. When that ends, %s destroys current values too", notice.Run("graven dispose"))
 		}
-		if name != defaultClass(v) && !slices.ContainsFunc(o.Bindings, func(b retention.Binding) bool { return b.Class == name }) {
-			a.Talk("note: nothing is bound to this class, so it has only values that name it. S3 objects are in class %s; choose a bucket with --vault", defaultClass(v))
+		if name != target.DefaultClass(v) && !slices.ContainsFunc(o.Bindings, func(b retention.Binding) bool { return b.Class == name }) {
+			a.Talk("note: nothing is bound to this class, so it has only values that name it. S3 objects are in class %s; choose a bucket with --vault", target.DefaultClass(v))
 		}
 	}
 	if c.FromOwnDate && !before.FromOwnDate {
@@ -259,7 +259,7 @@ func describeClass(c retention.Class) string {
 }
 
 func listClasses(ctx context.Context, a *cli.App) error {
-	return read(ctx, a, func(m retention.Manager) error {
+	return read(ctx, a, func(m retention.Administrator) error {
 		o, err := m.Overview(ctx)
 		if err != nil {
 			return err

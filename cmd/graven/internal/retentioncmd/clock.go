@@ -12,7 +12,7 @@ import (
 )
 
 // clockOf returns the vault's source of time. It is empty if the caller may not ask.
-func clockOf(ctx context.Context, m retention.Manager) string {
+func clockOf(ctx context.Context, m retention.Administrator) string {
 	o, err := m.Overview(ctx)
 	if err != nil {
 		return ""

@@ -1,6 +1,6 @@
 // Package retentioncmd implements the commands for retention classes, legal holds, erasure and the keyring.
 //
-// They are written against [retention.Manager], so they work on a local store and through a server alike. Only the
+// They are written against [retention.Administrator], so they work on a local store and through a server alike. Only the
 // commands that copy or rewrite the keyring need the store's files.
 //
 // A command that changes something prints its receipt on standard output, and what the change means on standard error.
@@ -36,7 +36,7 @@ func reasonFlag(cmd *cobra.Command, reason *string) {
 }
 
 // changeFunc makes one change and returns its record, or 0 if there was nothing to change or it was only rehearsed.
-type changeFunc func(ctx context.Context, m retention.Manager, by retention.Change) (seq uint64, err error)
+type changeFunc func(ctx context.Context, m retention.Administrator, by retention.Change) (seq uint64, err error)
 
 // change runs fn on the chosen vault and prints the receipt. An interrupt does not reach into fn.
 // It resolves s first, which may be nil.
@@ -57,7 +57,7 @@ func changeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, f
 }
 
 // read runs fn on the chosen vault without locking it.
-func read(ctx context.Context, a *cli.App, fn func(retention.Manager) error) error {
+func read(ctx context.Context, a *cli.App, fn func(retention.Administrator) error) error {
 	return target.WithLedgerAt(ctx, a, "", func(v target.Ledger, _ target.View) error { return fn(v.Retention()) })
 }
 

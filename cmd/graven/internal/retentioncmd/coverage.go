@@ -59,7 +59,7 @@ func countGone(w target.View, e ledger.Entry) int {
 	return 1
 }
 
-func subjectCoverage(ctx context.Context, m retention.Manager, subject string) coverage {
+func subjectCoverage(ctx context.Context, m retention.Administrator, subject string) coverage {
 	r, err := m.Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true})
 	if err != nil {
 		return coverage{known: errors.Is(err, base.ErrNotFound), empty: true}
@@ -202,7 +202,7 @@ func sayEarlierVersions(a *cli.App, s retention.Scope) {
 // changeScope is [change] for a command that selects values, and then says what they are.
 func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, others respelled, fn func(context.Context, target.Ledger, retention.Change) (uint64, error)) error {
 	return withScope(ctx, a, s, func(v target.Ledger) error {
-		return changeIn(ctx, a, v, reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+		return changeIn(ctx, a, v, reason, func(ctx context.Context, _ retention.Administrator, by retention.Change) (uint64, error) {
 			seq, err := fn(ctx, v, by)
 			s, dates := s.Dates()
 			if err != nil && !errors.Is(err, errreason.EmptyDates) && (s.Kind == retention.OfClass || s.Kind == retention.OfDataSubject) {

@@ -10,7 +10,6 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/engine/base"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -52,10 +51,6 @@ func disposeCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return target.WithLedger(cmd.Context(), a, r.DryRun, func(v target.Ledger) (err error) {
-				disposer, can := v.Retention().(retention.Disposer)
-				if !can {
-					return fmt.Errorf("%w: disposal on this target", base.ErrUnsupported)
-				}
 				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err
 				}
@@ -63,9 +58,9 @@ func disposeCommand(a *cli.App) *cobra.Command {
 					stampFirst(cmd.Context(), a, v)
 				}
 				if len(r.Versions) > 0 {
-					return destroy(cmd.Context(), a, disposer, r)
+					return destroy(cmd.Context(), a, v.Retention(), r)
 				}
-				report, err := disposer.Dispose(cmd.Context(), r)
+				report, err := v.Retention().Dispose(cmd.Context(), r)
 				if err = notFound(err, "Run ", notice.Run("graven retention list"), " to see the classes."); report == nil {
 					return err
 				}

@@ -16,11 +16,6 @@ import (
 
 const dryRunOfRule = "show what existing data the change makes due, and write nothing; it may still be refused"
 
-// forecaster is the retention of a local vault, or of a server's.
-type forecaster interface {
-	Effect(ctx context.Context, a retention.Action) (*retention.Effect, error)
-}
-
 // forecast is what a change of the rules does to existing data, or why that is unknown. A change does not depend on it,
 // because the caller may lack the right to read.
 type forecast struct {
@@ -28,8 +23,8 @@ type forecast struct {
 	err    error
 }
 
-func forecastOf(ctx context.Context, m retention.Manager, action retention.Action) (f forecast) {
-	f.effect, f.err = m.(forecaster).Effect(ctx, action)
+func forecastOf(ctx context.Context, m retention.Administrator, action retention.Action) (f forecast) {
+	f.effect, f.err = m.Effect(ctx, action)
 	return f
 }
 
@@ -41,7 +36,7 @@ func bindAction(b retention.Binding) retention.Action {
 	return retain.OverrideAction(retain.BindKey(b.Scope), &retain.Note{Binding: &b})
 }
 
-func forecastEvent(ctx context.Context, m retention.Manager, s retention.Scope) forecast {
+func forecastEvent(ctx context.Context, m retention.Administrator, s retention.Scope) forecast {
 	s, err := storedScope(ctx, m, s)
 	if errors.Is(err, base.ErrNotFound) {
 		return forecast{effect: &retention.Effect{}}

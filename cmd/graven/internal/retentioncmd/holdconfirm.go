@@ -22,8 +22,8 @@ func holdConfirmCommand(a *cli.App) *cobra.Command {
 		Example: "  graven hold confirm --reason 'compared with the register of matters'",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-				seq, err := m.(retention.Recoverer).ConfirmHolds(ctx, by)
+			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Administrator, by retention.Change) (uint64, error) {
+				seq, err := m.ConfirmHolds(ctx, by)
 				if err == nil && !a.JSON() {
 					a.Talk("The holds of vault %s are confirmed. Shreds and disposals may run in this vault. Each other restored vault needs its own confirmation, with --vault.", a.Conf.Vault)
 				}

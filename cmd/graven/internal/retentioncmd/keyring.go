@@ -128,7 +128,7 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 
 // inventoryOf makes an error a warning, because a reader may not see the inventory.
 func inventoryOf(ctx context.Context, v target.Ledger) (inv *retention.Inventory, warnings []notice.Notice) {
-	inv, err := target.QuickInventory(ctx, v.Retention().(retention.Recoverer))
+	inv, err := target.QuickInventory(ctx, v.Retention())
 	if err != nil {
 		return nil, []notice.Notice{notice.Keyring.Of("the data keys were not counted: " + err.Error())}
 	}

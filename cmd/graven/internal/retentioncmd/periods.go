@@ -34,7 +34,7 @@ func showCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return read(cmd.Context(), a, func(m retention.Manager) error {
+			return read(cmd.Context(), a, func(m retention.Administrator) error {
 				versions, err := m.Show(cmd.Context(), key)
 				if err != nil {
 					return err
@@ -233,7 +233,7 @@ func confirmClockCommand(a *cli.App) *cobra.Command {
 		Example: "  graven retention confirm-clock --reason 'compared with NTP after the reboot'",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Administrator, by retention.Change) (uint64, error) {
 				o, err := m.Overview(ctx)
 				if err != nil {
 					return 0, err

@@ -102,7 +102,7 @@ func releaseHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reaso
 	if ctx.Err() != nil { // the count can be long, and an interrupt does not reach the change
 		return cli.IfInterrupted(ctx.Err(), "The hold was not released.")
 	}
-	return changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+	return changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Administrator, by retention.Change) (uint64, error) {
 		seq, err := m.ReleaseHold(ctx, matter, s, by)
 		if seq == 0 && err == nil {
 			return 0, nil
@@ -117,7 +117,7 @@ func releaseHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reaso
 	})
 }
 
-func releaseAction(ctx context.Context, m retention.Manager, matter string, s *retention.Scope) (retention.Action, error) {
+func releaseAction(ctx context.Context, m retention.Administrator, matter string, s *retention.Scope) (retention.Action, error) {
 	key := retain.HoldPrefix + matter
 	if s != nil {
 		stored, err := storedScope(ctx, m, *s)

@@ -134,7 +134,7 @@ func withScope(ctx context.Context, a *cli.App, s *retention.Scope, fn func(targ
 }
 
 // storedScope replaces the name of a data subject with its pseudonym. That requires an encrypted value of the subject.
-func storedScope(ctx context.Context, m retention.Manager, s retention.Scope) (retention.Scope, error) {
+func storedScope(ctx context.Context, m retention.Administrator, s retention.Scope) (retention.Scope, error) {
 	inner, dates := s.Dates()
 	if inner.Kind != retention.OfDataSubject {
 		return s, nil

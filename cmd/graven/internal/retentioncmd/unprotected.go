@@ -58,7 +58,7 @@ func countCoverage(ctx context.Context, a *cli.App, v target.Ledger, prefix stri
 	if _, remote := v.(*target.Remote); remote {
 		defer bar.AwaitServer("counting the values")()
 	}
-	return v.Retention().(retention.Surveyor).Coverage(progress.With(ctx, bar.ShowRecords), prefix)
+	return v.Retention().Coverage(progress.With(ctx, bar.ShowRecords), prefix)
 }
 
 func printCoverage(w io.Writer, c *retention.Coverage) {

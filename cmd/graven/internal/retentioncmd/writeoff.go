@@ -61,7 +61,7 @@ func writeOff(ctx context.Context, a *cli.App, r retention.WriteOffRequest) (err
 					return err
 				}
 			}
-			report, err = v.Retention().(retention.LossRecorder).WriteOff(ctx, q)
+			report, err = v.Retention().WriteOff(ctx, q)
 			return askApprover(a, err)
 		})
 	}

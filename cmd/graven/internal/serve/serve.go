@@ -378,7 +378,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 // newHandler answers requests from a store, also in SQL.
 func newHandler(ctx context.Context, store server.Store, options server.Options, o *serveOptions) (*server.Server, *databases, error) {
 	tables := &databases{open: map[string]*database{}, log: cmp.Or(options.Logger, slog.New(slog.DiscardHandler)), timeout: o.sqlTimeout, readCommitted: o.readCommitted}
-	options.SQL, options.SQLSession, options.Shred, options.TrustedProxies = tables.answer, tables.sessions(), sql.Shred, o.proxies
+	options.SQL, options.SQLSession, options.TrustedProxies = tables.answer, tables.sessions(), o.proxies
 	options.Retention, options.MaxGrantAge = sql.Retention, cmp.Or(o.maxGrantAge, server.NoGrantAge)
 	if n, replicated := options.Cluster.(*node); replicated {
 		tables.cluster = n.Node

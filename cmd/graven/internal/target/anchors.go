@@ -13,7 +13,6 @@ import (
 	"graven/internal/format/notice"
 	"graven/internal/format/record/anchoring"
 	"graven/internal/format/record/retention"
-	"graven/internal/format/stampkeys"
 	"graven/internal/oversight/anchors"
 	"graven/internal/oversight/timeproof"
 	"graven/internal/server"
@@ -48,7 +47,7 @@ func Anchors(ctx context.Context, a *cli.App, readOnly bool, timeout time.Durati
 		if err != nil {
 			return nil, err
 		}
-		return remoteAnchors{r}, nil
+		return remoteAnchors{r.Client.Anchors(), r}, nil
 	}
 	o := AnchorOptions(a)
 	o.Timeout = timeout
@@ -80,38 +79,17 @@ func reopener(ctx context.Context, a *cli.App, options base.Options) func(readOn
 	}
 }
 
-type remoteAnchors struct{ r *Remote }
-
-func (m remoteAnchors) Status(ctx context.Context) (*anchoring.Status, error) {
-	return answeredResult(m.r.Client.Anchors().Status(ctx))
-}
-
-func (m remoteAnchors) List(ctx context.Context, after uint64) ([]anchoring.Anchor, error) {
-	return answeredResult(m.r.Client.Anchors().List(ctx, after))
+// remoteAnchors refuses an actor that the server would not record.
+type remoteAnchors struct {
+	*client.Anchors
+	r *Remote
 }
 
 func (m remoteAnchors) Set(ctx context.Context, s *anchoring.Settings, by retention.Change) (uint64, error) {
 	if _, err := Author(m.r.App, m.r, by.Reason); err != nil {
 		return 0, err
 	}
-	ctx = expectSettings(ctx, stampkeys.Anchoring, struct {
-		V int `json:"v"`
-		*anchoring.Settings
-		Reason string `json:"reason,omitempty"`
-	}{1, s, by.Reason}, s == nil)
-	seq, err := m.r.Client.Anchors().Set(ctx, s, by)
-	if err == nil {
-		m.r.App.Unverified("the receipt of these settings")
-	}
-	return seq, Answered(err)
-}
-
-func (m remoteAnchors) Anchor(ctx context.Context, force bool) (*anchoring.Anchor, error) {
-	made, err := m.r.Client.Anchors().Anchor(ctx, force)
-	if err == nil {
-		m.r.App.NoteUnverified("this answer comes from the server and is unverified; ", notice.Run("graven prove --anchored"), " gets the evidence")
-	}
-	return made, Answered(err)
+	return m.Anchors.Set(ctx, s, by)
 }
 
 // ProveTimed implements [Ledger].

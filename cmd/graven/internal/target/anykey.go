@@ -14,7 +14,7 @@ func knowsKey(a *cli.App) bool {
 	if a.Conf.LogKey != "" || a.Conf.TrustFirstKey || overSocket(a) {
 		return true
 	}
-	dir, err := stateDir(a)
+	dir, err := StateDir(a)
 	if err == nil {
 		_, err = os.Stat(filepath.Join(dir, keptKey))
 	}
@@ -53,7 +53,9 @@ func trustReported(ctx context.Context, a *cli.App, o client.Options) (r *Remote
 	if r.api, r.desk, err = client.Raw(o); err != nil {
 		return nil, cli.Usage("%w", err)
 	}
-	r.Client, err = client.New(o)
+	if r.Client, err = client.New(o); err == nil {
+		r.Client.TranslateErrors(Answered)
+	}
 	return r, err
 }
 

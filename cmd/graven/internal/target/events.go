@@ -2,15 +2,10 @@ package target
 
 import (
 	"context"
-	"io"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/client"
-	"graven/internal/events/eventcalls"
 	"graven/internal/events/eventlog"
 	"graven/internal/events/eventsearch"
-	"graven/internal/format/proof"
-	"graven/internal/format/record"
 	"graven/internal/format/record/events"
 )
 
@@ -22,11 +17,9 @@ func OpenStream(ctx context.Context, a *cli.App, v Ledger, name string, set *eve
 			return nil, err
 		}
 		if set != nil {
-			s, err := r.Client.SetEventStream(ctx, name, set.Settings, set.Rules)
-			return s, Answered(err)
+			return answeredResult(r.Client.SetEventStream(ctx, name, set.Settings, set.Rules))
 		}
-		s, err := r.Client.OpenEventStream(ctx, name, nil)
-		return s, Answered(err)
+		return answeredResult(r.Client.OpenEventStream(ctx, name))
 	}
 	by, err := a.Change("")
 	if err != nil {
@@ -60,24 +53,7 @@ func PeekStream(v Ledger, name string) (*events.Stream, error) {
 // EventSource returns a view, which must be the newest one of its ledger, for searching events.
 func EventSource(w View) (eventsearch.Source, error) {
 	if r, remote := w.(*remoteView); remote {
-		return remoteEvents(r.Client, r.pos), nil
+		return r.Client.EventSource(r.pos), nil
 	}
 	return eventlog.Local(w.(StoredView).View)
-}
-
-func remoteEvents(c *client.Client, at uint64) eventsearch.Source {
-	return &eventcalls.Remote{
-		At: at,
-		Claim: func(ctx context.Context, subject string, values bool) (proof.Claim, map[record.ID][]byte, error) {
-			p, err := c.Prove(ctx, subject, client.ProveOptions{Values: values, Uncompressed: values})
-			if err != nil {
-				return nil, nil, err
-			}
-			return p.Claim(), p.Values, nil
-		},
-		Value: func(ctx context.Context, p *proof.Present) io.ReadCloser {
-			return c.Value(ctx, p.Key, client.VersionOf(*p))
-		},
-		Translate: Answered,
-	}
 }

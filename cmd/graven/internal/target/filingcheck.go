@@ -69,7 +69,7 @@ func (c *filingCheck) matches(key string, seq uint64) bool {
 
 // fits reports whether a version has what its binding gives. Its record does not tell, and it may be older than the binding.
 func (c *filingCheck) fits(b ledger.Bound, key []byte, seq uint64) bool {
-	versions, _ := ShowPage(c.ctx, c.vault.Retention(), key, seq+1, 1)
+	versions, _ := c.vault.Retention().ShowPage(c.ctx, key, seq+1, 1)
 	return !slices.ContainsFunc(versions, func(v retention.Version) bool {
 		return v.Seq == seq && (v.Class != b.Class || b.Encrypted && v.DataKey == "" || b.NeedsSubject() && v.Pseudonym == "")
 	})

@@ -10,16 +10,8 @@ import (
 	"graven/internal/format/record/retention"
 )
 
-func (r remoteRetention) Inventory(ctx context.Context, values bool) (*retention.Inventory, error) {
-	return answeredResult(r.remote.Inventory(ctx, values))
-}
-
-func (r remoteRetention) ConfirmHolds(ctx context.Context, by retention.Change) (uint64, error) {
-	return answeredResult(r.remote.ConfirmHolds(ctx, by))
-}
-
 // QuickInventory reads the log only if there are unexplained losses to name.
-func QuickInventory(ctx context.Context, m retention.Recoverer) (*retention.Inventory, error) {
+func QuickInventory(ctx context.Context, m retention.Administrator) (*retention.Inventory, error) {
 	inv, err := m.Inventory(ctx, false)
 	if err != nil || inv.Missing.DataKeys+inv.ErasedLater.DataKeys == 0 {
 		return inv, err

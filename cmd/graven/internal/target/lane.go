@@ -82,7 +82,7 @@ type laneLedger struct {
 
 func (l *laneLedger) View() View { return laneView{StoredView{l.Vault.View()}, l.view} }
 
-func (l *laneLedger) Retention() retention.Manager { return disposal.RetentionOf(l.lane.Mirror) }
+func (l *laneLedger) Retention() retention.Administrator { return disposal.RetentionOf(l.lane.Mirror) }
 
 var errSubjectInLane = cli.Usage("a lane cannot encrypt, because it does not have home's data keys; write values with a data subject at home")
 
@@ -94,10 +94,6 @@ func (l *laneLedger) Begin(id string, f Filing) (Transaction, error) {
 		return nil, errSubjectInLane
 	}
 	return &laneTx{Tx: lanes.Tx{Actor: l.App.Conf.Actor, ID: id, Class: f.Class}, reason: f.Reason}, nil
-}
-
-func (l *laneLedger) Stage(ctx context.Context, r io.Reader, class string) (Content, error) {
-	return l.StageKey(ctx, r, Filing{Class: class}, nil)
 }
 
 func (l *laneLedger) StageKey(ctx context.Context, r io.Reader, f Filing, key []byte) (Content, error) {
@@ -257,6 +253,3 @@ func (w laneView) LocateOp(seq uint64, op *record.Op) (retention.Whereabouts, er
 	log, seq := w.both.Source(seq)
 	return log.LocateOp(seq, op)
 }
-
-// StateDir returns the directory in which this machine keeps what it knows of the vault of --server.
-func StateDir(a *cli.App) (string, error) { return stateDir(a) }

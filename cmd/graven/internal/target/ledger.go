@@ -39,9 +39,7 @@ type Ledger interface {
 
 	// Begin begins a transaction of whoever the settings say. An empty id is none.
 	Begin(id string, f Filing) (Transaction, error)
-	// Stage reads a value for a transaction of a class. An empty class is the vault's default.
-	Stage(ctx context.Context, r io.Reader, class string) (Content, error)
-	// StageKey is Stage for the value of a known key, or for an appended one if key is empty.
+	// StageKey reads the value of a key for a transaction, or an appended value if key is empty.
 	StageKey(ctx context.Context, r io.Reader, f Filing, key []byte) (Content, error)
 	// Encrypted gives one value a class or a data subject of its own; see [vault.Content.Encrypted].
 	Encrypted(c Content, f Filing) Content
@@ -63,7 +61,7 @@ type Ledger interface {
 
 	// Retention administers classes, holds and erasure. Its errors match those of a local store. After a change,
 	// View includes the new record.
-	Retention() retention.Manager
+	Retention() retention.Administrator
 	// Timestamps administers time stamps and evidence records. Its errors match those of a local store.
 	Timestamps() stamping.Manager
 	// ProveTimed returns a proof with a time stamp or an anchor; see package [graven/internal/format/proof/timed].
@@ -151,13 +149,9 @@ func (v Stored) Begin(id string, f Filing) (Transaction, error) {
 	return storedTx{tx}, v.App.Author(tx)
 }
 
-func (v Stored) Stage(ctx context.Context, r io.Reader, class string) (Content, error) {
-	return v.StageFor(ctx, r, class)
-}
-
 func (v Stored) StageKey(ctx context.Context, r io.Reader, f Filing, key []byte) (Content, error) {
 	if f.DataSubject != "" { // it must not reach the disk in clear text, even if this key has no binding
-		return v.Stage(ctx, r, f.Class)
+		return v.StageFor(ctx, r, f.Class)
 	}
 	return v.Vault.StageKey(ctx, r, f.Class, key)
 }
@@ -170,7 +164,7 @@ func (v Stored) VerifySnapshot(ctx context.Context, number uint64, o check.Snaps
 	return check.VerifySnapshot(ctx, v.Vault, number, o)
 }
 
-func (v Stored) Retention() retention.Manager { return sql.Retention(v.Vault) }
+func (v Stored) Retention() retention.Administrator { return sql.Retention(v.Vault) }
 
 func (v Stored) Commit(ctx context.Context, tx Transaction) (*vault.Receipt, error) {
 	r, err := v.Vault.Commit(ctx, tx.(storedTx).Tx)

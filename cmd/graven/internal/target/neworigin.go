@@ -22,6 +22,7 @@ func sameOrigin(a, b string) bool {
 // --vkey takes its place in o.
 func (r *Remote) open(ctx context.Context, o *client.Options, wanted string) (err error) {
 	if r.Client, err = client.New(*o); err == nil {
+		r.Client.TranslateErrors(Answered)
 		err = r.Client.Update(ctx)
 	}
 	if e, ended := errors.AsType[*proof.NewOriginError](err); ended && wanted != o.VKey && sameOrigin(wanted, e.LogKey) {

@@ -14,9 +14,9 @@ import (
 )
 
 // HoldsOfMatter returns the holds of a matter that are in force. A server is asked for no others, as each needs a proof.
-func HoldsOfMatter(ctx context.Context, m retention.Manager, matter string) ([]retention.Hold, error) {
+func HoldsOfMatter(ctx context.Context, m retention.Administrator, matter string) ([]retention.Hold, error) {
 	if r, is := m.(remoteRetention); is {
-		return answeredResult(r.remote.HoldsOf(ctx, matter))
+		return r.HoldsOf(ctx, matter)
 	}
 	holds, err := m.Holds(ctx, 0)
 	return slices.DeleteFunc(holds, func(h retention.Hold) bool { return h.Matter != matter }), err

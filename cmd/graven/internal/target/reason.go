@@ -1,13 +1,6 @@
 package target
 
-import (
-	"fmt"
-
-	"graven/internal/client"
-	"graven/internal/format/authorship"
-	"graven/internal/format/proof"
-	"graven/internal/format/record"
-)
+import "graven/internal/format/record"
 
 // maxOpsForReason is the most ops that are downloaded only to look for a reason.
 const maxOpsForReason = 64
@@ -16,13 +9,5 @@ const maxOpsForReason = 64
 // downloading the ops from a server.
 func LacksReason(v View, seq uint64, tx *record.Tx) bool {
 	w, remote := v.(*remoteView)
-	if !remote || tx.Wide == nil || tx.Wide.Count <= maxOpsForReason {
-		return false
-	}
-	p, err := w.Client.Prove(w.ctx, fmt.Sprintf(`op:{"seq":%d,"op":%d}`, seq, tx.Wide.Count-1), client.ProveOptions{})
-	if err != nil {
-		return false
-	}
-	last, ok := p.Claim().(proof.OpProven)
-	return ok && authorship.EndsWithoutReason(&last.Op)
+	return remote && tx.Wide != nil && tx.Wide.Count > maxOpsForReason && w.Client.LacksReason(w.ctx, seq, tx.Wide)
 }

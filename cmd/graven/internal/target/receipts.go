@@ -9,7 +9,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/engine/vault"
 	"graven/internal/format/describe"
-	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
 
@@ -21,7 +20,7 @@ func VersionWritten(v Ledger, tx Transaction, r *vault.Receipt, key []byte) uint
 	case Stored:
 		ops, _ = v.View().Ops(r.Seq)
 	case *Remote:
-		ops = v.provenOps(tx.(*remoteTx).proof)
+		ops = tx.(*remoteTx).committed
 	}
 	for i := range ops {
 		if op := &ops[i]; op.Kind.WritesKey() && op.Space == record.SpaceUser && bytes.Equal(op.Key, key) {
@@ -29,24 +28,6 @@ func VersionWritten(v Ledger, tx Transaction, r *vault.Receipt, key []byte) uint
 		}
 	}
 	return 0
-}
-
-// provenOps returns the ops in the proof of a commit, or nil.
-func (r *Remote) provenOps(file []byte) []record.Op {
-	verifier, err := proof.NewVerifier(r.Client.VKey())
-	if err != nil {
-		return nil
-	}
-	result, err := verifier.Verify(file)
-	if err != nil {
-		return nil
-	}
-	if claim, ok := result.Claim().(proof.RecordProven); ok {
-		if tx, ok := claim.Record.Body.(*record.Tx); ok {
-			return tx.Ops
-		}
-	}
-	return nil
 }
 
 // describeChange says what a record did, in the words of graven log. It reads only that record.

@@ -97,7 +97,7 @@ func writeOptions(a *cli.App) (client.Options, error) {
 
 // keptCheckpoint returns the checkpoint file of the log whose key is saved for the server's vault, or else given.
 func keptCheckpoint(a *cli.App) (string, error) {
-	dir, err := stateDir(a)
+	dir, err := StateDir(a)
 	if err != nil {
 		return "", err
 	}
@@ -135,8 +135,8 @@ func readClientCert(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// stateDir is where it is kept what is known of a vault of a server.
-func stateDir(a *cli.App) (string, error) {
+// StateDir is where it is kept what is known of a vault of a server.
+func StateDir(a *cli.App) (string, error) {
 	base, err := StateHome(a)
 	server, vault := url.PathEscape(strings.TrimSuffix(a.Conf.Server, "/")), url.PathEscape(a.Conf.Vault)
 	return filepath.Join(base, filename.Escape(server), filename.Escape(vault)), err
@@ -165,7 +165,7 @@ func Dial(ctx context.Context, a *cli.App) (*Remote, error) {
 
 // dial is [Dial] with the given options.
 func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
-	dir, err := stateDir(a)
+	dir, err := StateDir(a)
 	if err != nil {
 		return nil, err
 	}

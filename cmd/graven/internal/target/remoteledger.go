@@ -20,6 +20,7 @@ import (
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
+	"graven/internal/format/record/stamping"
 	"graven/internal/maintenance/check"
 	"graven/internal/server/inspect"
 	"graven/internal/wire/ledgerpb"
@@ -55,8 +56,8 @@ func (r *Remote) View() View {
 // remoteTx is a transaction for a server.
 type remoteTx struct {
 	client.Tx
-	puts, deletes [][]byte // keys, for Admits
-	proof         []byte   // of its record, once it is committed
+	puts, deletes [][]byte    // keys, for Admits
+	committed     []record.Op // the ops in its proven record
 }
 
 func sent(c Content) client.Content {
@@ -104,29 +105,24 @@ type remoteContent struct {
 // Discard implements [Content]. What the server does not hear it finds out in an hour.
 func (c remoteContent) Discard() { _ = c.r.Client.Discard(context.WithoutCancel(c.r.ctx), c.Content) }
 
-// Stage implements [Ledger]. To go on after a cut line it has to read again, which only a file
-// allows; and the server wants to know the length.
-func (r *Remote) Stage(ctx context.Context, from io.Reader, class string) (Content, error) {
+// StageKey implements [Ledger]. To go on after a cut line it has to read again, which only a file
+// allows; and the server wants to know the length. It protects an upload without knowing its key.
+func (r *Remote) StageKey(ctx context.Context, from io.Reader, f Filing, _ []byte) (Content, error) {
 	if file, ok := from.(*steady.Reader); ok {
 		all, err := file.Section()
 		if err != nil {
 			return nil, err
 		}
 		if all != nil {
-			return r.stageFile(ctx, file, all, class)
+			return r.stageFile(ctx, file, all, f.Class)
 		}
 	}
 	all, size, err := spool(ctx, from)
 	if err != nil {
 		return nil, err
 	}
-	c, err := r.Client.StageFor(ctx, all, size, class)
+	c, err := r.Client.StageFor(ctx, all, size, f.Class)
 	return remoteContent{c, r}, Answered(err)
-}
-
-// StageKey implements [Ledger]. The server protects an upload without knowing its key.
-func (r *Remote) StageKey(ctx context.Context, from io.Reader, f Filing, _ []byte) (Content, error) {
-	return r.Stage(ctx, from, f.Class)
 }
 
 // Encrypted implements [Ledger]. The values of users have the class of their binding or their transaction.
@@ -135,9 +131,10 @@ func (r *Remote) Encrypted(c Content, f Filing) Content {
 }
 
 // Retention implements [Ledger].
-func (r *Remote) Retention() retention.Manager {
-	return remoteRetention{r.Client.Retention(), r.App.Conf.Sign != "", r}
-}
+func (r *Remote) Retention() retention.Administrator { return remoteRetention{r.Client.Retention(), r} }
+
+// Timestamps implements [Ledger].
+func (r *Remote) Timestamps() stamping.Manager { return r.Client.Timestamps() }
 
 // stageFile uploads a file without copying it first, and discards the upload if the file changed.
 func (r *Remote) stageFile(ctx context.Context, file *steady.Reader, all *io.SectionReader, class string) (Content, error) {
@@ -159,7 +156,7 @@ func (r *Remote) Commit(ctx context.Context, tx Transaction) (*vault.Receipt, er
 	if err != nil {
 		return nil, Answered(err)
 	}
-	tx.(*remoteTx).proof = got.Proof
+	tx.(*remoteTx).committed = got.Ops
 	out := &vault.Receipt{
 		Seq: got.Seq, Size: got.Checkpoint.Size, Root: got.Checkpoint.Root, Time: got.Time, Checkpoint: got.Note, Replayed: got.Replayed,
 		Warnings: got.Warnings,

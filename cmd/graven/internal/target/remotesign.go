@@ -6,7 +6,6 @@ package target
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -54,15 +53,6 @@ func (r *Remote) signer() (by retention.Change, genesis *record.Genesis, err err
 		genesis, err = r.genesis()
 	}
 	return by, genesis, err
-}
-
-// expectSettings expects the stored form of the settings for time stamps or anchors, or their removal.
-func expectSettings(ctx context.Context, key string, stored any, off bool) context.Context {
-	var value []byte
-	if !off {
-		value, _ = json.Marshal(stored) // the settings always encode
-	}
-	return signedwire.ExpectOnly(ctx, signedwire.Writes(key, value))
 }
 
 // erasure accepts the drafts of a shred or a disposal. Only the server knows the pseudonym of a data subject, the rows

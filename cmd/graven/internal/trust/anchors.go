@@ -135,6 +135,7 @@ func setAnchoring(ctx context.Context, a *cli.App, m anchoring.Manager, settings
 	if err != nil {
 		return err
 	}
+	a.Unverified("the receipt of these settings")
 	return a.Print(map[string]any{"seq": seq, "settings": settings}, func(w io.Writer) {
 		if settings == nil {
 			fmt.Fprintf(w, "anchoring is off since record %d\n", seq)
@@ -191,6 +192,7 @@ func anchorNowCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.NoteUnverified("this answer comes from the server and is unverified; ", notice.Run("graven prove --anchored"), " gets the evidence")
 			return a.Print(map[string]any{"anchor": made}, func(w io.Writer) {
 				if made == nil {
 					fmt.Fprintln(w, "nothing new to anchor")

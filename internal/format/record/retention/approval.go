@@ -1,7 +1,6 @@
 package retention
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -90,13 +89,3 @@ type Action struct {
 
 // MaxApproval bounds how long an approval can wait for its action.
 const MaxApproval = 30 * 24 * time.Hour
-
-// Approvals administers the approvals of one vault. [Overview] has the setting.
-type Approvals interface {
-	// SetApprovers replaces the setting, and cancels all approvals. While approvals are on, every change except adding
-	// actions must itself be approved.
-	SetApprovers(ctx context.Context, a Approvers, by Change) (uint64, error)
-	// Approve lets any other actor take an action once, before a time. The zero time withdraws the approval. So does
-	// revoking one of the approver's admin grants, the expiry of all of them, or removing the key that signed it.
-	Approve(ctx context.Context, a Action, until time.Time, by Change) (uint64, error)
-}

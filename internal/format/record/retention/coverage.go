@@ -1,13 +1,5 @@
 package retention
 
-import "context"
-
-// Surveyor reports what the retention of one vault leaves unprotected.
-type Surveyor interface {
-	// Coverage reads the whole log. With a prefix it reads and counts only those keys, by their next segment.
-	Coverage(ctx context.Context, prefix string) (*Coverage, error)
-}
-
 // MaxGroups bounds the prefixes that a [Coverage] names, and likewise its tables. The others share one group.
 const MaxGroups = 1000
 

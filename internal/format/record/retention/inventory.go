@@ -1,17 +1,5 @@
 package retention
 
-import "context"
-
-// Recoverer is implemented by the managers that help after a restore.
-type Recoverer interface {
-	// Inventory compares the data keys that the ledger uses with the keyring. With values, it also reads the records
-	// of all encrypted values, to count those under each.
-	Inventory(ctx context.Context, values bool) (*Inventory, error)
-	// ConfirmHolds records that the holds which a restore may have lost are in place again. Until then, a server does not
-	// shred or dispose on a schedule. Each restore needs its own confirmation.
-	ConfirmHolds(ctx context.Context, by Change) (uint64, error)
-}
-
 // KeyState says whether the values under a data key can be read, or why not.
 type KeyState string
 

@@ -23,7 +23,7 @@ type Manager interface {
 	// Extend keeps the values of a scope at least until a time. That time can never be moved closer.
 	Extend(ctx context.Context, s Scope, until time.Time, by Change) (uint64, error)
 	// Event starts the periods that wait for an event, for the values that a scope has now. Later values wait for
-	// the next event. A scope takes another event only if it has such values, or was reopened; see [Reopener].
+	// the next event. A scope takes another event only if it has such values, or was reopened; see [Administrator.Reopen].
 	Event(ctx context.Context, s Scope, by Change) (uint64, error)
 
 	// PlaceHold keeps the values of a scope until the matter is released. It requires a reason.
@@ -39,11 +39,40 @@ type Manager interface {
 	ConfirmClock(ctx context.Context, by Change) (uint64, error)
 }
 
-// Reopener undoes an event for later values. A vault's [disposal.Retention] and a client's both implement it.
-type Reopener interface {
+// Administrator is the whole administration of one vault's retention, in a store or through a server. The public libraries
+// offer only the three embedded interfaces.
+type Administrator interface {
+	Manager
+	Binder
+	Disposer
+
+	// ShowPage is Show for the newest limit versions that were written before a record. 0 sets no bound on either.
+	ShowPage(ctx context.Context, key []byte, before, limit uint64) ([]Version, error)
+	// Effect counts the stored values that an override or a release would make due.
+	Effect(ctx context.Context, a Action) (*Effect, error)
 	// Reopen makes the values of a scope that were written since its last event, and those that follow, wait for the next
 	// event. The periods of earlier values keep running.
 	Reopen(ctx context.Context, s Scope, by Change) (uint64, error)
+	// SetApprovers replaces the setting that [Overview] has, and cancels all approvals. While approvals are on,
+	// every change except adding actions must itself be approved.
+	SetApprovers(ctx context.Context, a Approvers, by Change) (uint64, error)
+	// Approve lets any other actor take an action once, before a time. The zero time withdraws the approval. So does
+	// revoking one of the approver's admin grants, the expiry of all of them, or removing the key that signed it.
+	Approve(ctx context.Context, a Action, until time.Time, by Change) (uint64, error)
+	// Coverage reports what is left unprotected, for which it reads the whole log. With a prefix it reads and counts only
+	// those keys, by their next segment.
+	Coverage(ctx context.Context, prefix string) (*Coverage, error)
+	// Inventory compares the data keys that the ledger uses with the keyring. With values, it also reads the records
+	// of all encrypted values, to count those under each.
+	Inventory(ctx context.Context, values bool) (*Inventory, error)
+	// ConfirmHolds records that the holds which a restore may have lost are in place again. Until then, a server does not
+	// shred or dispose on a schedule. Each restore needs its own confirmation.
+	ConfirmHolds(ctx context.Context, by Change) (uint64, error)
+	// WriteOff records the data keys that the keyring lacks, and those that were shredded by a record which the ledger
+	// lacks. Their values then match [ErrWrittenOff]. Periods and holds stay as they are, and a missing key works again if it is
+	// restored. With nothing lost, it writes nothing. It refuses while a key may still be available. After any other
+	// error, the same request completes the work.
+	WriteOff(ctx context.Context, r WriteOffRequest) (*WriteOffReport, error)
 }
 
 // Change says who makes a change, and why. Both are stored in clear text, for good.

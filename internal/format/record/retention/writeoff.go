@@ -1,19 +1,6 @@
 package retention
 
-import (
-	"context"
-
-	"graven/internal/format/notice"
-)
-
-// LossRecorder is implemented by the managers that can write off lost data keys.
-type LossRecorder interface {
-	// WriteOff records the data keys that the keyring lacks, and those that were shredded by a record which the ledger
-	// lacks. Their values then match [ErrWrittenOff]. Periods and holds stay as they are, and a missing key works again if it is
-	// restored. With nothing lost, it writes nothing. It refuses while a key may still be available. After any other
-	// error, the same request completes the work.
-	WriteOff(ctx context.Context, r WriteOffRequest) (*WriteOffReport, error)
-}
+import "graven/internal/format/notice"
 
 // Loss says what a write-off has recorded as lost.
 type Loss string
