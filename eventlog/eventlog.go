@@ -67,6 +67,6 @@ func (l *Log) SearchEvents(ctx context.Context, q events.Query, o events.SearchO
 	if err != nil {
 		return nil, err
 	}
-	r, err := eventcalls.Search(ctx, eventcalls.Searched{Source: source, Position: w.Seq()}, search, o, found)
+	r, err := eventcalls.Search(ctx, source, w.Seq(), search, o, found)
 	return r, streams.Classify(err)
 }

@@ -20,7 +20,6 @@ import (
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/verdict"
-	"graven/internal/wire/ledgerpb"
 )
 
 // AppendEvents stores events in one transaction, and returns when its receipt is verified. It creates a new stream, and
@@ -171,6 +170,7 @@ func (v eventVault) Value(ctx context.Context, seq uint64, number int, op *recor
 func (eventVault) Explain(err error) eventcalls.Failure {
 	// The vault checks a stream's settings before it looks up the id, so even a conflict leaves an earlier attempt open.
 	f := eventcalls.Failure{Err: err, Unknown: errors.As(err, new(*UnconfirmedError)) || errors.As(err, new(*repeatedError))}
+	conflict, _ := errors.AsType[*ConflictError](err)
 	said, answered := errors.AsType[*connect.Error](err)
 	switch {
 	case errors.Is(err, ErrLie), verdict.CannotTell(err), errors.As(err, new(*finalError)):
@@ -178,41 +178,37 @@ func (eventVault) Explain(err error) eventcalls.Failure {
 		f.Cause = eventcalls.Temporary
 	case errors.Is(err, retention.ErrClock), errors.Is(err, retention.ErrNoKey):
 		f.Cause = eventcalls.Temporary
+	case conflict != nil && conflict.ID != "":
+		f.Cause, f.Seq = eventcalls.UsedID, conflict.Seq
 	case answered:
-		f.Cause, f.Seq = causeOf(said)
+		f.Cause = causeOf(said)
 	}
 	f.Unknown = f.Unknown && f.Cause != eventcalls.UsedID
 	return f
 }
 
-// causeOf classifies a server's refusal of events. seq is the record that has used their id.
-func causeOf(said *connect.Error) (cause eventcalls.Cause, seq uint64) {
-	for _, d := range said.Details() {
-		m, _ := d.Value() // a detail of an unknown type is not the one
-		if conflict, is := m.(*ledgerpb.Conflict); is && conflict.Id != "" {
-			return eventcalls.UsedID, conflict.Seq
-		}
-	}
+// causeOf classifies a server's refusal of events.
+func causeOf(said *connect.Error) eventcalls.Cause {
 	reasons := errreason.With(said, errreason.Parse(said.Meta().Get(errreason.Header))...)
 	switch kind := said.Meta().Get(errorKindHeader); said.Code() {
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeResourceExhausted, connect.CodeInternal:
-		return eventcalls.Temporary, 0
+		return eventcalls.Temporary
 	case connect.CodeInvalidArgument:
-		return eventcalls.Refused, 0
+		return eventcalls.Refused
 	case connect.CodeFailedPrecondition:
 		if kind == conflictKind {
-			return eventcalls.Stale, 0
+			return eventcalls.Stale
 		}
 		if kind == "read-only" {
-			return eventcalls.Temporary, 0
+			return eventcalls.Temporary
 		}
 	case connect.CodePermissionDenied:
 		if errors.Is(reasons, errreason.WriteOnce) {
-			return eventcalls.UsedKey, 0
+			return eventcalls.UsedKey
 		}
 		if !errors.Is(reasons, errreason.VaultClosed) {
-			return eventcalls.Denied, 0
+			return eventcalls.Denied
 		}
 	}
-	return eventcalls.General, 0
+	return eventcalls.General
 }

@@ -35,7 +35,7 @@ func (c *Client) SearchEvents(ctx context.Context, q events.Query, o events.Sear
 		return nil, err
 	}
 	at := c.memory.newest().Size - 1
-	return eventcalls.Search(ctx, eventcalls.Searched{Source: c.EventSource(at), Position: at}, search, o, found)
+	return eventcalls.Search(ctx, c.EventSource(at), at, search, o, found)
 }
 
 // EventSource returns the vault at a record, for searching events.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -54,39 +55,32 @@ func (s *Server) seeAnchors(r *http.Request) (*vault.Vault, error) {
 	return d.May(proveRight, nil)
 }
 
-func (s *Server) getAnchoring(w http.ResponseWriter, r *http.Request) {
+func (s *Server) getAnchoring(r *http.Request) (any, error) {
 	v, err := s.seeAnchors(r)
-	var status *anchoring.Status
-	if err == nil {
-		status, err = s.anchorStatus(r.Context(), v)
+	if err != nil {
+		return nil, err
 	}
-	answer(w, r, status, err)
+	return s.anchorStatus(r.Context(), v)
 }
 
-func (s *Server) getAnchors(w http.ResponseWriter, r *http.Request) {
+func (s *Server) getAnchors(r *http.Request) (any, error) {
 	v, err := s.seeAnchors(r)
-	var after uint64
-	if text := r.URL.Query().Get("after"); err == nil && text != "" {
-		if after, err = strconv.ParseUint(text, 10, 64); err != nil {
-			err = invalid("query parameter after is %.100q; expected a number of records", text)
-		}
+	if err != nil {
+		return nil, err
 	}
-	var list []anchoring.Anchor
-	if err == nil {
-		list, err = s.anchorer(v).List(r.Context(), after)
+	text := cmp.Or(r.URL.Query().Get("after"), "0")
+	after, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return nil, invalid("query parameter after is %.100q; expected a number of records", text)
 	}
-	answer(w, r, object{"anchors": list}, err)
+	list, err := s.anchorer(v).List(r.Context(), after)
+	return object{"anchors": list}, err
 }
 
-func (s *Server) putAnchoring(w http.ResponseWriter, r *http.Request) {
-	seq, err := s.setAnchoring(r)
-	answer(w, r, object{"seq": seq}, err)
-}
-
-func (s *Server) setAnchoring(r *http.Request) (uint64, error) {
+func (s *Server) putAnchoring(r *http.Request) (any, error) {
 	v, by, err := (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	var sent struct {
 		anchoring.Settings
@@ -94,22 +88,22 @@ func (s *Server) setAnchoring(r *http.Request) (uint64, error) {
 		Reason string `json:"reason"`
 	}
 	if err := decodeKnown(r, &sent); err != nil {
-		return 0, invalid("expected {url, vault, key, everySeconds, reason} or {off, reason}: %v", err)
+		return nil, invalid("expected {url, vault, key, everySeconds, reason} or {off, reason}: %v", err)
 	}
 	settings := &sent.Settings
 	if sent.Off != (sent.Settings == anchoring.Settings{}) {
-		return 0, invalid(`expected either url and key, or "off": true`)
+		return nil, invalid(`expected either url and key, or "off": true`)
 	} else if sent.Off {
 		settings = nil
 	} else if err := s.mayAnchorIn(r.Context(), v, settings.Log); err != nil {
-		return 0, err
+		return nil, err
 	}
 	ctx, done := s.untilDrained(r.Context())
 	seq, err := control(r.Context(), s, v, func() (uint64, error) {
 		by.Reason = sent.Reason
 		return s.anchorer(v).Set(ctx, settings, by)
 	})
-	return seq, done(err)
+	return object{"seq": seq}, done(err)
 }
 
 // mayAnchorIn refuses logs that the operator has not chosen. This process sends requests to them, with its access token.
@@ -124,12 +118,7 @@ func (s *Server) mayAnchorIn(ctx context.Context, v *vault.Vault, l anchoring.Lo
 	return fmt.Errorf("%w: only the server's own token can name a log for anchors, because the server then sends requests to %.200q", base.ErrDenied, l.URL)
 }
 
-func (s *Server) postAnchor(w http.ResponseWriter, r *http.Request) {
-	made, err := s.anchorNow(r)
-	answer(w, r, object{"anchor": made}, err)
-}
-
-func (s *Server) anchorNow(r *http.Request) (*anchoring.Anchor, error) {
+func (s *Server) postAnchor(r *http.Request) (any, error) {
 	v, _, err := (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, err
@@ -143,7 +132,7 @@ func (s *Server) anchorNow(r *http.Request) (*anchoring.Anchor, error) {
 	}
 	ctx, done := s.untilDrained(r.Context())
 	made, err := control(r.Context(), s, v, func() (*anchoring.Anchor, error) { return s.anchorer(v).Anchor(ctx, force) })
-	return made, done(err)
+	return object{"anchor": made}, done(err)
 }
 
 // querySwitch reads a query parameter that is false if it is left out.

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect"
+
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/errreason"
@@ -41,7 +43,7 @@ func (r redirected) GetVault() string { return r.vault }
 const forOneVault = `nothing was written; for this vault alone, set one_vault (in the console, "Only in this vault")`
 
 // keep lets apply make the change of a request in each vault that it concerns.
-func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(context.Context, retention.Administrator, retention.Scope, retention.Change) (uint64, error)) (*ledgerpb.RetentionReceipt, error) {
+func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(context.Context, retention.Administrator, retention.Scope, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
 	own, by, err := l.author(ctx, m)
 	if err != nil {
 		return nil, err
@@ -74,8 +76,10 @@ func (l *retentionService) keep(ctx context.Context, m keepRequest, apply func(c
 			return nil, fmt.Errorf("vault %q: %w; other vaults may have the change already, so repeat the request", vault, err)
 		}
 	}
-	receipt.Seq, err = change(ctx, own.Name(), m.GetFuture() || len(receipt.OtherVaults) > 0)
-	return receipt, err
+	if receipt.Seq, err = change(ctx, own.Name(), m.GetFuture() || len(receipt.OtherVaults) > 0); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(receipt), nil
 }
 
 // alsoConcerned returns the other vaults that have the data subject of a request. A vault that the caller does not administer

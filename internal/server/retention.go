@@ -186,16 +186,12 @@ func rehearsedIf(ctx context.Context, dryRun bool) context.Context {
 }
 
 func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Administrator, s retention.Scope, by retention.Change) (uint64, error) {
+	return l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Administrator, s retention.Scope, by retention.Change) (uint64, error) {
 		if r.Msg.Until.CheckValid() != nil {
 			return 0, invalid("until: expected a time such as 2036-11-21T12:00:00Z")
 		}
 		return manager.Extend(ctx, s, r.Msg.Until.AsTime(), by)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(receipt), nil
 }
 
 func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
@@ -212,13 +208,9 @@ func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[l
 }
 
 func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	receipt, err := l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Administrator, s retention.Scope, by retention.Change) (uint64, error) {
+	return l.keep(ctx, r.Msg, func(ctx context.Context, manager retention.Administrator, s retention.Scope, by retention.Change) (uint64, error) {
 		return manager.PlaceHold(ctx, r.Msg.Matter, s, by)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(receipt), nil
 }
 
 func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {

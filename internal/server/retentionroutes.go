@@ -15,7 +15,7 @@ import (
 	"graven/internal/wire/retentionwire"
 )
 
-// retentionRoutes are plain routes, because a new method of the typed API would break those who implement its interfaces.
+// retentionRoutes are the plain routes of retention, which the typed API lacks.
 func (s *Server) retentionRoutes() []routes.Route {
 	l := &retentionService{ledgerService{s}}
 	return []routes.Route{

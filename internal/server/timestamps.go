@@ -14,7 +14,6 @@ import (
 	"graven/internal/format/errreason"
 	"graven/internal/format/notice"
 	"graven/internal/format/record"
-	"graven/internal/format/record/retention"
 	"graven/internal/format/record/stamping"
 	"graven/internal/maintenance/check"
 	"graven/internal/oversight/timestamps"
@@ -63,49 +62,42 @@ func (s *Server) warnings(ctx context.Context, v *vault.Vault) []notice.Notice {
 }
 
 // getTimestamps needs the right to read or prove some keys. The status names none, so it is not recorded as a read.
-func (s *Server) getTimestamps(w http.ResponseWriter, r *http.Request) {
+func (s *Server) getTimestamps(r *http.Request) (any, error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
-		fail(w, err)
-		return
+		return nil, err
 	}
 	v, err := d.May(read, d.Scope(read))
 	if err != nil {
 		v, err = d.May(proveRight, d.Scope(proveRight))
 	}
-	var status *stamping.Status
-	if err == nil {
-		status, err = s.stampStatus(r.Context(), v)
-	}
-	answer(w, r, status, err)
-}
-
-// answer sends a value as JSON, or else an error.
-func answer(w http.ResponseWriter, r *http.Request, value any, err error) {
 	if err != nil {
-		fail(w, err)
-		return
+		return nil, err
 	}
-	sendJSON(w, r, notice.WithDetails(value))
+	return s.stampStatus(r.Context(), v)
 }
 
-// proposedSettings admits a request whose body has settings.
-func (s *Server) proposedSettings(r *http.Request) (v *vault.Vault, settings stamping.Settings, by retention.Change, err error) {
-	if v, by, err = (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault")); err != nil {
-		return nil, settings, by, err
+func (s *Server) putTimestamps(r *http.Request) (any, error) {
+	v, by, err := (&administration{ledgerService{s}}).desk(r.Context(), r.PathValue("vault"))
+	if err != nil {
+		return nil, err
 	}
 	var sent struct {
 		stamping.Settings
 		Reason string `json:"reason"`
 	}
 	if err := decodeKnown(r, &sent); err != nil {
-		return nil, settings, by, invalid("expected {authorities, everySeconds, maxSkewSeconds, reason}: %v", err)
+		return nil, invalid("expected {authorities, everySeconds, maxSkewSeconds, reason}: %v", err)
 	}
 	if sent.Authorities == nil { // so that a forgotten field does not end stamping
-		return nil, settings, by, invalid("authorities: expected a list; an empty one ends stamping")
+		return nil, invalid("authorities: expected a list; an empty one ends stamping")
+	}
+	if err := s.mayContact(r.Context(), v, sent.Authorities); err != nil {
+		return nil, err
 	}
 	by.Reason = sent.Reason
-	return v, sent.Settings, by, s.mayContact(r.Context(), v, sent.Authorities)
+	seq, err := control(r.Context(), s, v, func() (uint64, error) { return s.stamps(v).Set(r.Context(), sent.Settings, by) })
+	return object{"seq": seq}, err
 }
 
 // mayContact refuses addresses that the operator has not chosen. This process sends requests to them, and tells a vault's
@@ -129,15 +121,6 @@ func (s *Server) mayContact(ctx context.Context, v *vault.Vault, list []stamping
 		}
 	}
 	return nil
-}
-
-func (s *Server) putTimestamps(w http.ResponseWriter, r *http.Request) {
-	v, settings, by, err := s.proposedSettings(r)
-	var seq uint64
-	if err == nil {
-		seq, err = control(r.Context(), s, v, func() (uint64, error) { return s.stamps(v).Set(r.Context(), settings, by) })
-	}
-	answer(w, r, object{"seq": seq}, err)
 }
 
 // untilDrained returns a context, without values, that ends with a request or with [Server.Drain]. done releases it, and
@@ -164,15 +147,14 @@ func (s *Server) stamping(r *http.Request) (*vault.Vault, error) {
 	return v, err
 }
 
-func (s *Server) postStamp(w http.ResponseWriter, r *http.Request) {
+func (s *Server) postStamp(r *http.Request) (any, error) {
 	v, err := s.stamping(r)
-	var report *stamping.Report
-	if err == nil {
-		ctx, done := s.untilDrained(r.Context())
-		report, err = control(r.Context(), s, v, func() (*stamping.Report, error) { return s.stamps(v).Stamp(ctx) })
-		err = done(err)
+	if err != nil {
+		return nil, err
 	}
-	answer(w, r, report, err)
+	ctx, done := s.untilDrained(r.Context())
+	report, err := control(r.Context(), s, v, func() (*stamping.Report, error) { return s.stamps(v).Stamp(ctx) })
+	return report, done(err)
 }
 
 // stampFirstWithin bounds how long a destruction waits for its stamp.

@@ -10,16 +10,10 @@ import (
 	"graven/internal/format/record/events"
 )
 
-// Searched is a vault at one record.
-type Searched struct {
-	eventsearch.Source
-	Position uint64
-}
-
 var errLimit = errors.New("the search has reached its limit")
 
-// Search runs a library's search. found may be nil.
-func Search(ctx context.Context, from Searched, s *events.Search, o events.SearchOptions, found func(*events.Match) error) (*events.Result, error) {
+// Search runs a library's search in a vault at the record position. found may be nil.
+func Search(ctx context.Context, from eventsearch.Source, position uint64, s *events.Search, o events.SearchOptions, found func(*events.Match) error) (*events.Result, error) {
 	after, err := cursorOf(o, s.Stream)
 	if err != nil {
 		return nil, err
@@ -47,7 +41,7 @@ func Search(ctx context.Context, from Searched, s *events.Search, o events.Searc
 		}
 		return nil
 	}
-	r := &events.Result{Position: from.Position}
+	r := &events.Result{Position: position}
 	if o.NewestFirst {
 		r.Tally, err = eventsearch.Newest(ctx, from, s, after, o.Limit, deliver)
 	} else {

@@ -134,11 +134,7 @@ func (s *serverSource) backup(ctx context.Context, name, dir string, o backup.Op
 }
 
 func (s *serverSource) stream(ctx context.Context, name string, to backup.Stream, o backup.Options) (*backup.Report, error) {
-	from, err := s.vault(ctx, name)
-	if err != nil {
-		return &backup.Report{}, err
-	}
-	return backup.ReceiveStream(ctx, from, to, o)
+	return s.send(ctx, name, func(from backup.Source) (*backup.Report, error) { return backup.ReceiveStream(ctx, from, to, o) })
 }
 
 func (s *serverSource) send(ctx context.Context, name string, use func(backup.Source) (*backup.Report, error)) (*backup.Report, error) {

@@ -18,7 +18,6 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
-	"graven/internal/format/record/retention"
 )
 
 // archiveOptions are the flags for continuous archiving.
@@ -124,9 +123,7 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	if o.bucket != nil {
 		follow.Archive, follow.NoteInArchive = o.place.String(), archive.New(o.bucket, o.place, archive.Options{}).NoteRemovals
 	}
-	if removing, is := s.store.(tombstones); is {
-		follow.Tombstone, follow.Removed = removing.Tombstone, func() ([]string, error) { return target.RemovedVaults(store) }
-	}
+	follow.Tombstone, follow.Removed = s.store.Tombstone, func() ([]string, error) { return target.RemovedVaults(store) }
 	var sameDisk atomic.Bool
 	folder := cmp.Or(o.folder, archive.NewFolder(o.dir, "", store))
 	if o.dir != "" {
@@ -162,9 +159,4 @@ func (s *service) addArchiver(follower *archive.Follower) {
 	}
 	s.handler.SetArchiver(flush)
 	s.stops, s.backups = append(s.stops, follower.Close), append(s.backups, follower)
-}
-
-// tombstones is a store or a node that can remove vaults.
-type tombstones interface {
-	Tombstone(name string) (*retention.End, error)
 }

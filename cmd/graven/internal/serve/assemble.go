@@ -15,6 +15,7 @@ import (
 	"graven/internal/console"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/oversight/anchors"
 	"graven/internal/server"
@@ -71,6 +72,7 @@ func (*machine) opened(context.Context, offered, *server.Options) error { return
 // offered is a store behind a server, which the command closes.
 type offered interface {
 	server.Store
+	Tombstone(name string) (*retention.End, error)
 	Close() error
 }
 

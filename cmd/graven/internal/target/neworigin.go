@@ -8,7 +8,6 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
-	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
@@ -48,20 +47,6 @@ func (r *Remote) refuseEnded(ctx context.Context, vkey string) error {
 		return &proof.NewOriginError{Loss: *loss, LogKey: h.LogKey, Proven: true}
 	}
 	return nil
-}
-
-// Predecessors returns the earlier origins of a vault, whose status is st.
-func Predecessors(ctx context.Context, v Ledger, st vault.Status) ([]record.Predecessor, error) {
-	if st.Epoch == 0 { // each new origin begins an epoch
-		return nil, nil
-	}
-	if r, is := v.(*Remote); is {
-		return remoteDocuments{r, r.Client.Documents()}.Predecessors(ctx)
-	}
-	if s, is := v.(Stored); is {
-		return s.Vault.View().Authority().Predecessors(), nil
-	}
-	return nil, nil
 }
 
 func (s storedDocuments) Predecessors(context.Context) ([]record.Predecessor, error) {

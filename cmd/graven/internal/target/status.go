@@ -52,7 +52,7 @@ type Report struct {
 // WithReport calls fn with the report on the chosen vault. writable says whether a local vault with a status would accept
 // writes.
 func WithReport(ctx context.Context, a *cli.App, writable func(vault.Status) bool, fn func(*Report) error) error {
-	finish := func(v Ledger, r *Report, others func() []Problem) (err error) {
+	finish := func(v Ledger, docs Documents, r *Report, others func() []Problem) (err error) {
 		a.Unverified("this status")
 		if a.Conf.VaultGiven {
 			r.judge(nil)
@@ -63,8 +63,10 @@ func WithReport(ctx context.Context, a *cli.App, writable func(vault.Status) boo
 		if a.ForPerson() {
 			r.Counts = countKeys(ctx, v)
 		}
-		if r.Predecessors, err = Predecessors(ctx, v, r.Status); err != nil {
-			return err
+		if r.Epoch > 0 { // each new origin begins an epoch
+			if r.Predecessors, err = docs.Predecessors(ctx); err != nil {
+				return err
+			}
 		}
 		return fn(r)
 	}
@@ -73,7 +75,7 @@ func WithReport(ctx context.Context, a *cli.App, writable func(vault.Status) boo
 		if err != nil {
 			return err
 		}
-		return finish(remote, r, func() []Problem { return remote.otherProblems(ctx) })
+		return finish(remote, remoteDocuments{remote, remote.Client.Documents()}, r, func() []Problem { return remote.otherProblems(ctx) })
 	}, inOwnLog(true, func(stored Stored) error {
 		r, err := stored.report(ctx, writable)
 		if err != nil {
@@ -82,7 +84,7 @@ func WithReport(ctx context.Context, a *cli.App, writable func(vault.Status) boo
 		server := askOwnServer(ctx, a)
 		defer server.close()
 		r.Safeguards = server.of(ctx, stored.Name(), r.Safeguards)
-		return finish(stored, r, func() []Problem { return stored.otherProblems(ctx, server, writable) })
+		return finish(stored, storedDocuments{stored.Vault}, r, func() []Problem { return stored.otherProblems(ctx, server, writable) })
 	}))
 }
 
