@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 )
 
@@ -39,7 +40,7 @@ func (p *gravenVerifying) Commit(ctx context.Context, entries []Entry) error {
 // Get verifies a proof, as every read of this client does.
 func (p *gravenVerifying) Get(ctx context.Context, key []byte) ([]byte, error) {
 	found, err := p.client.Get(ctx, key, record.Moment{})
-	if errors.Is(err, client.ErrNotFound) {
+	if errors.Is(err, errvalue.ErrNotFound) {
 		return nil, errAbsent
 	}
 	if err != nil {

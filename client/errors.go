@@ -1,6 +1,10 @@
 package client
 
-import "graven/internal/client"
+import (
+	"graven/internal/client"
+	"graven/internal/format/errvalue"
+	"graven/internal/format/record/retention"
+)
 
 // ErrLie means that the server's answer failed verification. An error that does not match it accuses nobody: the answer had
 // a newer format, exceeded a limit, was refused, or did not arrive.
@@ -13,32 +17,32 @@ var ErrUnproven = client.ErrUnproven
 // are the server's claims, and a claim that the client has refuted matches [ErrLie] instead.
 var (
 	// ErrNotFound means that absence is proven. A server's mere claim, as of a missing vault, does not match it.
-	ErrNotFound = client.ErrNotFound
+	ErrNotFound = errvalue.ErrNotFound
 	// ErrErased means that a value was destroyed on purpose; see also [ErrUnproven].
-	ErrErased = client.ErrErased
+	ErrErased = retention.ErrErased
 	// ErrFuture means a position that the vault has not reached.
-	ErrFuture = client.ErrFuture
+	ErrFuture = errvalue.ErrFuture
 	// ErrInvalid means that the request breaks a rule of the format.
-	ErrInvalid = client.ErrInvalid
+	ErrInvalid = errvalue.ErrInvalid
 	// ErrLimit means that a field of the request is over its limit.
-	ErrLimit = client.ErrLimit
+	ErrLimit = errvalue.ErrLimit
 	// ErrConflict means that a condition does not hold, or that an id was used for another request; see [ConflictError].
-	ErrConflict = client.ErrConflict
+	ErrConflict = errvalue.ErrConflict
 	// ErrDenied means that the token is not accepted, or that a grant or a rule does not allow the request.
-	ErrDenied = client.ErrDenied
+	ErrDenied = errvalue.ErrDenied
 	// ErrReadOnly means that the vault takes no writes.
-	ErrReadOnly = client.ErrReadOnly
+	ErrReadOnly = errvalue.ErrReadOnly
 	// ErrFull means that the server has no disk space for the write.
-	ErrFull = client.ErrFull
+	ErrFull = errvalue.ErrFull
 	// ErrBusy means that the server cannot take the request now.
-	ErrBusy = client.ErrBusy
+	ErrBusy = errvalue.ErrBusy
 	// ErrUnknown means that a write may have happened; see [UnconfirmedError]. Test for it first, because the error may
 	// also match the refusal of the last attempt.
-	ErrUnknown = client.ErrUnknown
+	ErrUnknown = errvalue.ErrUnknown
 )
 
 // ConflictError describes an [ErrConflict] of a commit. It is empty for a caller that may not read the key.
-type ConflictError = client.ConflictError
+type ConflictError = errvalue.ConflictError
 
 // UnconfirmedError means that a transaction may be in the log, although the client has no verified receipt. To find out,
 // commit the same [Tx] again, or the same ops with the error's ID. It matches [ErrUnknown].

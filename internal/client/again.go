@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/util/timex"
 )
@@ -34,7 +35,7 @@ func (l line) attempts() attempts {
 
 // again reports whether it makes sense to try once more after an error, and waits.
 func (a *attempts) again(ctx context.Context, err error) bool {
-	if a.renewable && !a.renewed && errors.Is(err, ErrDenied) {
+	if a.renewable && !a.renewed && errors.Is(err, errvalue.ErrDenied) {
 		a.renewed = true // it is not counted, because a denied write has not happened
 		return true
 	}

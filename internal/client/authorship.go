@@ -8,13 +8,14 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/format/authorship"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
 
 // Authorship returns who wrote the transaction in a record, when and why, all verified. Pass the Seq of a version or of an
 // event. It requires a grant for the whole vault, and the role read or audit for the reason. An encrypted reason is decrypted,
-// and one that is proven to be erased is no error. If the record is not a transaction, the error is [ErrNotFound].
+// and one that is proven to be erased is no error. If the record is not a transaction, the error is [errvalue.ErrNotFound].
 func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship, error) {
 	r, err := c.Record(ctx, seq)
 	if err != nil {
@@ -22,7 +23,7 @@ func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship,
 	}
 	tx, is := r.Record.Body.(*record.Tx)
 	if !is {
-		return record.Authorship{}, fmt.Errorf("transaction %d: %w: the record is of another kind", seq, ErrNotFound)
+		return record.Authorship{}, fmt.Errorf("transaction %d: %w: the record is of another kind", seq, errvalue.ErrNotFound)
 	}
 	a := record.Authorship{Actor: tx.Actor, Time: r.Record.Time}
 	if tx.Wide != nil && c.LacksReason(ctx, seq, tx.Wide) {

@@ -20,6 +20,7 @@ import (
 
 	"graven/internal/client"
 	"graven/internal/engine/base"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 	"graven/internal/local"
 	"graven/internal/server"
@@ -118,7 +119,7 @@ func TestClient(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if _, err := c.Get(t.Context(), []byte("b"), record.Moment{}); !errors.Is(err, client.ErrNotFound) {
+	if _, err := c.Get(t.Context(), []byte("b"), record.Moment{}); !errors.Is(err, errvalue.ErrNotFound) {
 		t.Errorf("an absent key: %v", err)
 	}
 	if keys := listed(t, c, record.RangeSubject{Prefix: []byte("g3/")}); len(keys) != 20 {

@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/library"
@@ -142,7 +143,7 @@ type Receipt struct {
 // have been lost on the way is sent again, and happens once. After an [*UnconfirmedError],
 // which may wrap that of ctx, it may have happened: commit the same Tx again to know.
 // If the server has lost a staged value meanwhile, and the id is in the log, it says in which
-// record, as a [*ConflictError].
+// record, as a [*errvalue.ConflictError].
 //
 // Concurrent commits share a stream if the server can be reached over HTTP/2. They remain
 // independent transactions, and no commit waits for others to join it.
@@ -150,7 +151,7 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	for i := range t.ops {
 		inline := max(len(t.sent[i].GetPut().GetBytes()), len(t.sent[i].GetAppend().GetBytes()))
 		if inline > MaxInline { // the server may cut it, and a wide record does not say how
-			return nil, &classifiedError{fmt.Errorf("client: op %d: an inline value has %d bytes, but the limit is %d; stage larger values before the commit", i, inline, MaxInline), ErrLimit}
+			return nil, &classifiedError{fmt.Errorf("client: op %d: an inline value has %d bytes, but the limit is %d; stage larger values before the commit", i, inline, MaxInline), errvalue.ErrLimit}
 		}
 	}
 	if err := t.checkStaging(); err != nil {

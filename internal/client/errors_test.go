@@ -15,6 +15,7 @@ import (
 	"graven/internal/client"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/server"
@@ -23,10 +24,10 @@ import (
 
 // sharedErrors are the client's errors by those of an embedded vault.
 var sharedErrors = map[error]error{
-	base.ErrNotFound: client.ErrNotFound, retention.ErrErased: client.ErrErased, base.ErrFuture: client.ErrFuture,
-	base.ErrInvalid: client.ErrInvalid, base.ErrLimit: client.ErrLimit, base.ErrConflict: client.ErrConflict,
-	base.ErrDenied: client.ErrDenied, base.ErrReadOnly: client.ErrReadOnly, base.ErrFull: client.ErrFull,
-	base.ErrBusy: client.ErrBusy, base.ErrUnknown: client.ErrUnknown,
+	base.ErrNotFound: errvalue.ErrNotFound, retention.ErrErased: retention.ErrErased, base.ErrFuture: errvalue.ErrFuture,
+	base.ErrInvalid: errvalue.ErrInvalid, base.ErrLimit: errvalue.ErrLimit, base.ErrConflict: errvalue.ErrConflict,
+	base.ErrDenied: errvalue.ErrDenied, base.ErrReadOnly: errvalue.ErrReadOnly, base.ErrFull: errvalue.ErrFull,
+	base.ErrBusy: errvalue.ErrBusy, base.ErrUnknown: errvalue.ErrUnknown,
 }
 
 // expectKinds requires an error that matches the given shared errors and no others.
@@ -66,14 +67,14 @@ func TestConflictIsThatOfAnEmbeddedVault(t *testing.T) {
 	mustCommit(t, s.dial(t, client.Options{}), put("a", "1"))
 	embedded := &vault.Tx{}
 	embedded.Put([]byte("a"), vault.Bytes(nil), vault.PutOptions{If: absent})
-	want, is := errors.AsType[*client.ConflictError](errorOf(s.vault.Commit(t.Context(), embedded)))
+	want, is := errors.AsType[*errvalue.ConflictError](errorOf(s.vault.Commit(t.Context(), embedded)))
 	if !is || want.Key != `"a"` {
 		t.Fatalf("the embedded vault's conflict: %+v", want)
 	}
 	for way, c := range map[string]*client.Client{"a call": s.dial(t, client.Options{}), "a stream": s.streaming(t, client.Options{})} {
 		_, err := c.Commit(t.Context(), (&client.Tx{}).Put([]byte("a"), client.Bytes(nil), client.PutOptions{If: absent}))
 		expectKinds(t, way, err, base.ErrConflict)
-		if got, is := errors.AsType[*base.ConflictError](err); !is || client.ConflictError(*got) != *want {
+		if got, is := errors.AsType[*base.ConflictError](err); !is || errvalue.ConflictError(*got) != *want {
 			t.Errorf("%s: got %+v, expected %+v", way, got, want)
 		}
 	}

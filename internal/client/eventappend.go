@@ -16,6 +16,7 @@ import (
 	"graven/internal/events/eventfiling"
 	"graven/internal/events/eventwriter"
 	"graven/internal/format/errreason"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
@@ -170,7 +171,7 @@ func (v eventVault) Value(ctx context.Context, seq uint64, number int, op *recor
 func (eventVault) Explain(err error) eventcalls.Failure {
 	// The vault checks a stream's settings before it looks up the id, so even a conflict leaves an earlier attempt open.
 	f := eventcalls.Failure{Err: err, Unknown: errors.As(err, new(*UnconfirmedError)) || errors.As(err, new(*repeatedError))}
-	conflict, _ := errors.AsType[*ConflictError](err)
+	conflict, _ := errors.AsType[*errvalue.ConflictError](err)
 	said, answered := errors.AsType[*connect.Error](err)
 	switch {
 	case errors.Is(err, ErrLie), verdict.CannotTell(err), errors.As(err, new(*finalError)):

@@ -11,9 +11,11 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
+	"graven/internal/format/record/retention"
 	"graven/internal/library"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/retentionwire"
@@ -64,7 +66,7 @@ func (c *Client) searchNewest(ctx context.Context, value record.ID, size uint64)
 	}
 	s, err := c.Search(ctx, q)
 	if err == nil && s.Summary == nil {
-		return nil, fmt.Errorf("client: %w: the server has not searched all %d records; try again", ErrBusy, q.End)
+		return nil, fmt.Errorf("client: %w: the server has not searched all %d records; try again", errvalue.ErrBusy, q.End)
 	}
 	return s, err
 }
@@ -74,7 +76,7 @@ func (c *Client) hasPlaintext(ctx context.Context, h *Hit, value record.ID) (boo
 	plain, sum := c.ValueOf(ctx, h.Seq, h.Number, &h.Op), sha256.New()
 	defer plain.Close()
 	_, err := io.Copy(sum, plain)
-	if errors.Is(err, ErrErased) {
+	if errors.Is(err, retention.ErrErased) {
 		return false, nil
 	}
 	return record.ID(sum.Sum(nil)) == value, err
@@ -160,7 +162,7 @@ func (s *Search) Hits(ctx context.Context) iter.Seq2[Hit, error] {
 			if err == nil {
 				hits, err = s.hitsOf(ctx, seq, ahead[seq])
 			}
-			if errors.Is(err, ErrFuture) { // the client knows that the record exists
+			if errors.Is(err, errvalue.ErrFuture) { // the client knows that the record exists
 				err = lie(err)
 			}
 			if err != nil {

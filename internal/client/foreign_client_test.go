@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -125,7 +126,7 @@ func (f *foreign) ask(q conformance.Request, result any) (err error) {
 	case "fork":
 		return fmt.Errorf("%w: %w", &client.ForkError{Known: refusal.Known, Shown: refusal.Shown, Proof: refusal.Proof}, refusal)
 	case "not_found":
-		return fmt.Errorf("%w: %w", client.ErrNotFound, refusal)
+		return fmt.Errorf("%w: %w", errvalue.ErrNotFound, refusal)
 	case "erased":
 		return fmt.Errorf("%w: %w", retention.ErrErased, refusal)
 	case "conflict":

@@ -17,6 +17,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 	"graven/internal/tests/conformance"
 )
@@ -55,7 +56,7 @@ func expectValue(t *testing.T, c verifying, key, want string) {
 func refusal(t *testing.T, c verifying) error {
 	t.Helper()
 	f, err := c.Get(t.Context(), []byte("a"), record.Moment{})
-	if f != nil || err == nil || errors.Is(err, client.ErrNotFound) {
+	if f != nil || err == nil || errors.Is(err, errvalue.ErrNotFound) {
 		t.Errorf("got %+v, %v; expected a refusal", f, err)
 	}
 	return err
@@ -78,7 +79,7 @@ func (l *language) conditions(t *testing.T) {
 		mustWrite(t, c, putIf("", record.Cond{Kind: record.HasValue, Value: record.IDOf([]byte("1"))}))
 		expectValue(t, c, key, "")
 		mustWrite(t, c, (&client.Tx{}).Delete([]byte(key), client.DeleteOptions{If: &record.Cond{Kind: record.Present}}))
-		if _, err := c.Get(t.Context(), []byte(key), record.Moment{}); !errors.Is(err, client.ErrNotFound) {
+		if _, err := c.Get(t.Context(), []byte(key), record.Moment{}); !errors.Is(err, errvalue.ErrNotFound) {
 			t.Errorf("the deleted key %q: %v", key, err)
 		}
 		if versions, err := c.History(t.Context(), []byte(key), record.Moment{}); err != nil || len(versions) != 3 || versions[0].Live {

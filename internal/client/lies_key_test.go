@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/wire/ledgerpb"
@@ -29,7 +30,7 @@ func get(key string, at record.Moment) question {
 // absent wants it proven that a key has no value.
 func absent(ctx context.Context, c verifying) (string, error) {
 	f, err := c.Get(ctx, []byte("absent"), record.Moment{})
-	if errors.Is(err, client.ErrNotFound) {
+	if errors.Is(err, errvalue.ErrNotFound) {
 		return "absent", nil
 	}
 	if f == nil {

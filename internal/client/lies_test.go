@@ -25,6 +25,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record/retention"
 	"graven/internal/wire/ledgerpb"
@@ -304,7 +305,7 @@ func (s *scene) try(t *testing.T, url string, lie *lie, dial dialer) {
 		t.Errorf("it is called a lie: %v", err)
 	case !lie.other && !lie.untold && !errors.Is(err, client.ErrLie):
 		t.Errorf("it is refused for another reason: %v", err)
-	case errors.Is(err, client.ErrNotFound), errors.Is(err, retention.ErrErased):
+	case errors.Is(err, errvalue.ErrNotFound), errors.Is(err, retention.ErrErased):
 		t.Errorf("it seems to be proven that nothing is there: %v", err)
 	case errors.As(err, &fork) != lie.fork:
 		t.Errorf("evidence of two histories: %v, wanted %v: %v", !lie.fork, lie.fork, err)

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/encryption"
@@ -196,7 +197,7 @@ func asked(r *proof.Result, at record.Moment, about func(record.Moment) string) 
 // Found is a version of a key, with its proof.
 type Found = library.Found
 
-// Get returns the version of a key that is in force now, or was at a moment. [ErrNotFound] is
+// Get returns the version of a key that is in force now, or was at a moment. [errvalue.ErrNotFound] is
 // proven too, and so is [retention.ErrErased], unless [Options.TrustErasures] is set.
 // A value above 256 MiB is refused: read it with [Client.Lookup] and [Client.Value].
 func (c *Client) Get(ctx context.Context, key []byte, at record.Moment) (*Found, error) {
@@ -240,9 +241,9 @@ func (c *Client) find(ctx context.Context, key []byte, at record.Moment, without
 	f := &Found{Version: versionOf(r), Proof: []byte(a.Msg.Proof)}
 	switch {
 	case !f.Live && f.Seq > 0:
-		return nil, fmt.Errorf("key %q: %w: it was deleted by record %d", key, ErrNotFound, f.Seq)
+		return nil, fmt.Errorf("key %q: %w: it was deleted by record %d", key, errvalue.ErrNotFound, f.Seq)
 	case !f.Live:
-		return nil, fmt.Errorf("key %q: %w", key, ErrNotFound)
+		return nil, fmt.Errorf("key %q: %w", key, errvalue.ErrNotFound)
 	case withoutValue:
 		return f, nil
 	case f.Size > maxContent, events.IsShared(f.Type):

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 	"graven/internal/testkit/tally"
 )
@@ -51,7 +52,7 @@ func TestPast(t *testing.T) {
 	if h, err := c.History(t.Context(), []byte("b"), record.Moment{}); err != nil || len(h) != 2 || h[0].Live {
 		t.Errorf("history %+v, %v", h, err)
 	}
-	if _, err := c.History(t.Context(), []byte("never"), record.Moment{}); !errors.Is(err, client.ErrNotFound) {
+	if _, err := c.History(t.Context(), []byte("never"), record.Moment{}); !errors.Is(err, errvalue.ErrNotFound) {
 		t.Errorf("no history: %v", err)
 	}
 }

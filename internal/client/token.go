@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"graven/internal/format/errvalue"
+	"graven/internal/format/record/retention"
 )
 
 // tokenError is a failure of [Options.TokenFunc]. Its request was not sent.
@@ -14,7 +17,7 @@ type tokenError struct{ error }
 // Is matches the cause, unless that would pass for a proof about this vault. The token may come from another vault, so
 // there is no Unwrap either.
 func (e *tokenError) Is(target error) bool {
-	return target != ErrNotFound && target != ErrErased && errors.Is(e.error, target)
+	return target != errvalue.ErrNotFound && target != retention.ErrErased && errors.Is(e.error, target)
 }
 
 // currentToken returns the token for the next request.
@@ -32,7 +35,7 @@ func (l line) currentToken(ctx context.Context) (string, error) {
 // outlivedToken reports whether a stream that began with a token has ended because that token expired. A stream that is
 // denied within a second was never allowed.
 func (l line) outlivedToken(ctx context.Context, err error, token string, lasted time.Duration) bool {
-	if lasted < time.Second || !errors.Is(err, ErrDenied) {
+	if lasted < time.Second || !errors.Is(err, errvalue.ErrDenied) {
 		return false
 	}
 	now, err := l.currentToken(ctx)

@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 	"graven/internal/server"
 	"graven/internal/util/cleartext"
@@ -82,7 +83,7 @@ func TestDeniedRequestGetsOneNewToken(t *testing.T) {
 			t.Errorf("%s after a stale token: %v", what, err)
 		}
 		source.stale.Store(2)
-		expectKinds(t, what+" after two stale tokens", call(), client.ErrDenied)
+		expectKinds(t, what+" after two stale tokens", call(), errvalue.ErrDenied)
 	}
 }
 
@@ -126,7 +127,7 @@ func TestFailureOfTokenFunc(t *testing.T) {
 	c := s.dial(t, client.Options{TokenFunc: func(context.Context) (string, error) {
 		if failing.Load() {
 			failures.Add(1)
-			return "", fmt.Errorf("%w: %w", away, connect.NewError(connect.CodeNotFound, client.ErrNotFound))
+			return "", fmt.Errorf("%w: %w", away, connect.NewError(connect.CodeNotFound, errvalue.ErrNotFound))
 		}
 		return token, nil
 	}})

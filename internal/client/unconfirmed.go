@@ -6,10 +6,12 @@ import (
 	"fmt"
 
 	"connectrpc.com/connect"
+
+	"graven/internal/format/errvalue"
 )
 
 // UnconfirmedError means that a transaction may be in the log, although the client has no verified receipt. To find out,
-// commit the same ops again with ID as [Tx.ID]. It matches [ErrUnknown].
+// commit the same ops again with ID as [Tx.ID]. It matches [errvalue.ErrUnknown].
 type UnconfirmedError struct {
 	ID  string
 	Err error
@@ -21,8 +23,8 @@ func (e *UnconfirmedError) Error() string {
 
 func (e *UnconfirmedError) Unwrap() error { return e.Err }
 
-// Is reports whether target is [ErrUnknown].
-func (e *UnconfirmedError) Is(target error) bool { return target == ErrUnknown }
+// Is reports whether target is [errvalue.ErrUnknown].
+func (e *UnconfirmedError) Is(target error) bool { return target == errvalue.ErrUnknown }
 
 // repeatedError is the error of a request whose earlier attempts may have reached the server.
 type repeatedError struct{ error }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/wire/paging"
@@ -37,7 +38,7 @@ const firstPage = 100
 
 // Versions yields the versions of a key, the newest first and including deletions, with the guarantee of
 // [Client.History]. It fetches them in pages as you consume them, so a history can have any length. If the key has
-// no version, the error is [ErrNotFound].
+// no version, the error is [errvalue.ErrNotFound].
 func (c *Client) Versions(ctx context.Context, key []byte, o VersionsOptions) iter.Seq2[KeyVersion, error] {
 	return c.versions(ctx, key, o, firstPage)
 }
@@ -59,7 +60,7 @@ func (c *Client) versions(ctx context.Context, key []byte, o VersionsOptions, fi
 			case count > 0:
 				err = checkContinues(last.Version, page)
 			case len(page) == 0:
-				err = fmt.Errorf("key %q: %w", key, ErrNotFound)
+				err = fmt.Errorf("key %q: %w", key, errvalue.ErrNotFound)
 			}
 			if err != nil {
 				yield(KeyVersion{}, err)

@@ -122,7 +122,7 @@ func TestSchedulesRunOnTheLeader(t *testing.T) {
 		u.Must(err)
 		line, err := u.Vault.View().Record(shred.Seq)
 		if u.Must(err); !strings.Contains(string(line), `"actor":"graven-schedule"`) || u.shreds.Load() != 3 {
-			t.Errorf("after %d calls of Options.Shred, the record is %s", u.shreds.Load(), line)
+			t.Errorf("after %d shreds, the record is %s", u.shreds.Load(), line)
 		}
 	})
 }

@@ -126,7 +126,7 @@ func keepsIngest(t *tables.Table, c retention.Class) error {
 
 // Bind takes the names literally, because a client compares the stored binding with its request.
 func (r tableRetention) Bind(ctx context.Context, b retention.Binding, by retention.Change) (uint64, error) {
-	f, err := newFitting(r.vault, by)
+	f, err := newFitting(r.Vault(), by)
 	if err != nil {
 		return 0, err
 	}
@@ -135,7 +135,7 @@ func (r tableRetention) Bind(ctx context.Context, b retention.Binding, by retent
 }
 
 func (r tableRetention) SetClass(ctx context.Context, c retention.Class, by retention.Change) (uint64, error) {
-	seq, _, err := SetClass(ctx, r.vault, c, by)
+	seq, _, err := SetClass(ctx, r.Vault(), c, by)
 	return seq, err
 }
 
@@ -157,7 +157,7 @@ func TableName(w View, text string) (string, error) {
 // A rule about it would protect nothing. A server cannot replace the name instead, because a client signs and verifies
 // the rule that it has sent. Any other name may be that of a former or a future table.
 func (r tableRetention) CheckTable(name string) error {
-	c, err := tables.ReadCatalog(tables.NewReader(tables.Stored(r.vault.View()).In(record.SpaceSQL), false))
+	c, err := tables.ReadCatalog(tables.NewReader(tables.Stored(r.Vault().View()).In(record.SpaceSQL), false))
 	if err != nil || c.Tables.Get(name) != nil {
 		return err
 	}

@@ -35,16 +35,13 @@ func Shred(ctx context.Context, v *vault.Vault, request retention.ShredRequest) 
 
 // Retention returns the vault's [disposal.Retention], with [Shred], [Bind] and [SetClass] in place of its own methods.
 func Retention(v *vault.Vault) retention.Administrator {
-	return tableRetention{disposal.RetentionOf(v), v}
+	return tableRetention{disposal.RetentionOf(v)}
 }
 
-type tableRetention struct {
-	*disposal.Retention
-	vault *vault.Vault
-}
+type tableRetention struct{ *disposal.Retention }
 
 func (r tableRetention) Shred(ctx context.Context, request retention.ShredRequest) (*retention.Report, error) {
-	return Shred(ctx, r.vault, request)
+	return Shred(ctx, r.Vault(), request)
 }
 
 // shredWithin is Shred with about so many deletes in a transaction.

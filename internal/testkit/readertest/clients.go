@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/proof/saved"
 	"graven/internal/format/record"
@@ -89,7 +90,7 @@ func readInGo(t *testing.T, c *client.Client, key string) error {
 		defer value.Close()
 		_, err = io.Copy(io.Discard, value)
 	}
-	isProven := errors.Is(err, client.ErrNotFound) || errors.Is(err, retention.ErrErased)
+	isProven := errors.Is(err, errvalue.ErrNotFound) || errors.Is(err, retention.ErrErased)
 	if isProven && !errors.Is(err, client.ErrLie) {
 		return nil
 	}

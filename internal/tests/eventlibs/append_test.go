@@ -16,6 +16,7 @@ import (
 	"graven/eventlog"
 	"graven/internal/client"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
@@ -293,7 +294,7 @@ func TestAuthorship(t *testing.T) {
 		got, err = prover.Authorship(t.Context(), r.Seq)
 		check("the role prove", got, err)
 	}
-	if _, err := c.Authorship(t.Context(), 1); !errors.Is(err, client.ErrNotFound) {
+	if _, err := c.Authorship(t.Context(), 1); !errors.Is(err, errvalue.ErrNotFound) {
 		t.Errorf("a commit line gave %v", err)
 	}
 	s.between.Store(new(intercept(func(w http.ResponseWriter, r *http.Request, honest http.Handler) {

@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/client"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/wire/ledgerpb"
@@ -166,7 +167,7 @@ func (w *crowd) live(number int) {
 func (a *act) do(cl *client.Client) error {
 	if a.id == "" {
 		found, err := cl.Get(context.Background(), []byte(a.key), record.Moment{})
-		if errors.Is(err, client.ErrNotFound) {
+		if errors.Is(err, errvalue.ErrNotFound) {
 			return nil
 		}
 		if err == nil {

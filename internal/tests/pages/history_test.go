@@ -18,6 +18,7 @@ import (
 	"graven/internal/client"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -77,7 +78,7 @@ func TestPagesEqualTheWholeHistory(t *testing.T) {
 		}
 		f.old.Store(round%8 >= 4)
 		actual, err := versions(t.Context(), c, key, o)
-		if len(actual) != len(expected) || (err != nil || len(expected) == 0) && !errors.Is(err, client.ErrNotFound) {
+		if len(actual) != len(expected) || (err != nil || len(expected) == 0) && !errors.Is(err, errvalue.ErrNotFound) {
 			t.Fatalf("%s, %+v: %d versions, expected %d: %v", key, o, len(actual), len(expected), err)
 		}
 		for i, v := range actual {
