@@ -12,8 +12,10 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errvalue"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
+	"graven/internal/library"
 	"graven/internal/wire/ledgerpb"
 	"graven/internal/wire/signedwire"
 )
@@ -39,17 +41,11 @@ type Tx struct {
 	staged   []Content // uploads
 }
 
-// PutOptions are the optional parts of a put.
-type PutOptions struct {
-	Type string       // media type
-	If   *record.Cond // must hold when the transaction commits
-}
-
-// DeleteOptions are the optional parts of a delete.
-type DeleteOptions struct {
-	AllowAbsent bool         // do not fail if the key is absent
-	If          *record.Cond // must hold when the transaction commits
-}
+// The optional parts of a put and of a delete.
+type (
+	PutOptions    = library.PutOptions
+	DeleteOptions = library.DeleteOptions
+)
 
 // Len is the number of ops.
 func (t *Tx) Len() int { return len(t.ops) }
@@ -136,6 +132,8 @@ type Receipt struct {
 	Replayed bool
 	// Proof is the file that shows it to others.
 	Proof []byte
+	// Ops are those in the record. A wide transaction has none there.
+	Ops []record.Op
 	// Warnings name values that have less protection than the previous version of their key, or than the default class
 	// or the default retention gives. They are the server's claim, and are not verified.
 	Warnings []string
@@ -145,7 +143,7 @@ type Receipt struct {
 // have been lost on the way is sent again, and happens once. After an [*UnconfirmedError],
 // which may wrap that of ctx, it may have happened: commit the same Tx again to know.
 // If the server has lost a staged value meanwhile, and the id is in the log, it says in which
-// record, as a [*ConflictError].
+// record, as a [*errvalue.ConflictError].
 //
 // Concurrent commits share a stream if the server can be reached over HTTP/2. They remain
 // independent transactions, and no commit waits for others to join it.
@@ -153,7 +151,7 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	for i := range t.ops {
 		inline := max(len(t.sent[i].GetPut().GetBytes()), len(t.sent[i].GetAppend().GetBytes()))
 		if inline > MaxInline { // the server may cut it, and a wide record does not say how
-			return nil, &classifiedError{fmt.Errorf("client: op %d: an inline value has %d bytes, but the limit is %d; stage larger values before the commit", i, inline, MaxInline), ErrLimit}
+			return nil, &classifiedError{fmt.Errorf("client: op %d: an inline value has %d bytes, but the limit is %d; stage larger values before the commit", i, inline, MaxInline), errvalue.ErrLimit}
 		}
 	}
 	if err := t.checkStaging(); err != nil {
@@ -227,7 +225,7 @@ func (c *Client) receipt(ctx context.Context, t *Tx, size uint64, a *ledgerpb.Co
 	if err := t.sameOps(&claim, tx, ops); err != nil {
 		return nil, err
 	}
-	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed || claim.Seq < size, Proof: []byte(a.Proof), Warnings: a.Warnings}
+	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed || claim.Seq < size, Proof: []byte(a.Proof), Ops: tx.Ops, Warnings: a.Warnings}
 	if !a.Replayed {
 		return out, nil
 	}

@@ -14,12 +14,13 @@ import (
 
 	"graven/internal/events/eventcalls"
 	"graven/internal/events/eventfiling"
+	"graven/internal/events/eventwriter"
 	"graven/internal/format/errreason"
+	"graven/internal/format/errvalue"
 	"graven/internal/format/record"
 	"graven/internal/format/record/events"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/verdict"
-	"graven/internal/wire/ledgerpb"
 )
 
 // AppendEvents stores events in one transaction, and returns when its receipt is verified. It creates a new stream, and
@@ -28,7 +29,7 @@ import (
 // A string or a []byte is a line, which is stored as it is. Any other event must become a JSON object with encoding/json,
 // and gets the member "time", or the stream's time field, unless it has a time of its own, which a field such as
 // created_at is not. If an event or the call is malformed or too large, the error matches [events.ErrInvalid].
-// For many small calls, use an [EventWriter], which takes far less disk space.
+// For many small calls, use an [eventwriter.Writer], which takes far less disk space.
 //
 // After an [*UnconfirmedError], repeat the call with the error's ID. If the id was used for other events, or for events that
 // cannot be compared with these, the error is an [*events.UsedIDError]. They can always be compared if the caller passes the
@@ -49,6 +50,11 @@ func (c *Client) AppendEvents(ctx context.Context, stream string, list []any, o 
 		return nil, &UnconfirmedError{call.ID, f.Err}
 	}
 	return nil, f.Err
+}
+
+// NewEventWriter starts a writer for a stream. It asks the server nothing before the first event.
+func (c *Client) NewEventWriter(stream string, o events.WriterOptions) (*eventwriter.Writer, error) {
+	return eventwriter.New(eventVault{c}, stream, o)
 }
 
 const (
@@ -100,9 +106,9 @@ func (v eventVault) Open(ctx context.Context, name string, fresh bool) (*events.
 	if !fresh && known.Stream != nil && time.Since(known.at) < streamLifetime {
 		return known.Stream, nil
 	}
-	s, err := v.c.OpenEventStream(ctx, name, nil)
+	s, err := v.c.OpenEventStream(ctx, name)
 	for tries := v.c.line.attempts(); hasStatus(err, http.StatusServiceUnavailable) && tries.again(ctx, err); {
-		s, err = v.c.OpenEventStream(ctx, name, nil)
+		s, err = v.c.OpenEventStream(ctx, name)
 	}
 	if err != nil {
 		return nil, err
@@ -165,6 +171,7 @@ func (v eventVault) Value(ctx context.Context, seq uint64, number int, op *recor
 func (eventVault) Explain(err error) eventcalls.Failure {
 	// The vault checks a stream's settings before it looks up the id, so even a conflict leaves an earlier attempt open.
 	f := eventcalls.Failure{Err: err, Unknown: errors.As(err, new(*UnconfirmedError)) || errors.As(err, new(*repeatedError))}
+	conflict, _ := errors.AsType[*errvalue.ConflictError](err)
 	said, answered := errors.AsType[*connect.Error](err)
 	switch {
 	case errors.Is(err, ErrLie), verdict.CannotTell(err), errors.As(err, new(*finalError)):
@@ -172,41 +179,37 @@ func (eventVault) Explain(err error) eventcalls.Failure {
 		f.Cause = eventcalls.Temporary
 	case errors.Is(err, retention.ErrClock), errors.Is(err, retention.ErrNoKey):
 		f.Cause = eventcalls.Temporary
+	case conflict != nil && conflict.ID != "":
+		f.Cause, f.Seq = eventcalls.UsedID, conflict.Seq
 	case answered:
-		f.Cause, f.Seq = causeOf(said)
+		f.Cause = causeOf(said)
 	}
 	f.Unknown = f.Unknown && f.Cause != eventcalls.UsedID
 	return f
 }
 
-// causeOf classifies a server's refusal of events. seq is the record that has used their id.
-func causeOf(said *connect.Error) (cause eventcalls.Cause, seq uint64) {
-	for _, d := range said.Details() {
-		m, _ := d.Value() // a detail of an unknown type is not the one
-		if conflict, is := m.(*ledgerpb.Conflict); is && conflict.Id != "" {
-			return eventcalls.UsedID, conflict.Seq
-		}
-	}
+// causeOf classifies a server's refusal of events.
+func causeOf(said *connect.Error) eventcalls.Cause {
 	reasons := errreason.With(said, errreason.Parse(said.Meta().Get(errreason.Header))...)
 	switch kind := said.Meta().Get(errorKindHeader); said.Code() {
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeResourceExhausted, connect.CodeInternal:
-		return eventcalls.Temporary, 0
+		return eventcalls.Temporary
 	case connect.CodeInvalidArgument:
-		return eventcalls.Refused, 0
+		return eventcalls.Refused
 	case connect.CodeFailedPrecondition:
 		if kind == conflictKind {
-			return eventcalls.Stale, 0
+			return eventcalls.Stale
 		}
 		if kind == "read-only" {
-			return eventcalls.Temporary, 0
+			return eventcalls.Temporary
 		}
 	case connect.CodePermissionDenied:
 		if errors.Is(reasons, errreason.WriteOnce) {
-			return eventcalls.UsedKey, 0
+			return eventcalls.UsedKey
 		}
 		if !errors.Is(reasons, errreason.VaultClosed) {
-			return eventcalls.Denied, 0
+			return eventcalls.Denied
 		}
 	}
-	return eventcalls.General, 0
+	return eventcalls.General
 }

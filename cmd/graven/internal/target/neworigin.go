@@ -8,7 +8,6 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/client"
-	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/format/record"
 )
@@ -22,6 +21,7 @@ func sameOrigin(a, b string) bool {
 // --vkey takes its place in o.
 func (r *Remote) open(ctx context.Context, o *client.Options, wanted string) (err error) {
 	if r.Client, err = client.New(*o); err == nil {
+		r.Client.TranslateErrors(Answered)
 		err = r.Client.Update(ctx)
 	}
 	if e, ended := errors.AsType[*proof.NewOriginError](err); ended && wanted != o.VKey && sameOrigin(wanted, e.LogKey) {
@@ -47,20 +47,6 @@ func (r *Remote) refuseEnded(ctx context.Context, vkey string) error {
 		return &proof.NewOriginError{Loss: *loss, LogKey: h.LogKey, Proven: true}
 	}
 	return nil
-}
-
-// Predecessors returns the earlier origins of a vault, whose status is st.
-func Predecessors(ctx context.Context, v Ledger, st vault.Status) ([]record.Predecessor, error) {
-	if st.Epoch == 0 { // each new origin begins an epoch
-		return nil, nil
-	}
-	if r, is := v.(*Remote); is {
-		return remoteDocuments{r, r.Client.Documents()}.Predecessors(ctx)
-	}
-	if s, is := v.(Stored); is {
-		return s.Vault.View().Authority().Predecessors(), nil
-	}
-	return nil, nil
 }
 
 func (s storedDocuments) Predecessors(context.Context) ([]record.Predecessor, error) {
