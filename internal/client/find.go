@@ -214,7 +214,7 @@ func (s *Search) hitsOf(ctx context.Context, seq uint64, line []byte) (hits []Hi
 	for i, op := range ops {
 		selected := op.HasValue() && op.Value == q.Value || op.Enc != "" && q.EncryptedSize > 0 && op.Size == q.EncryptedSize
 		if selected && (q.AllSpaces || op.Kind != record.OpPut || op.Space == record.SpaceUser) {
-			hits = append(hits, Hit{seq, i, r.Record.Time, op})
+			hits = append(hits, Hit{Seq: seq, Number: i, Time: r.Record.Time, Op: op})
 		}
 	}
 	if err == nil && hits == nil {
