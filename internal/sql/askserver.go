@@ -10,14 +10,18 @@ import (
 
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/pgcatalog"
+	"graven/internal/sql/proven"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/types"
 	"graven/internal/util/slicex"
 )
 
-// serverLedger is a [Ledger] that can run a query on its server. All columns of the query are text.
+// serverLedger is a [Ledger] that verifies the rows of a server.
 type serverLedger interface {
+	// QueryUnverified runs a query on the server. All columns of the query are text.
 	QueryUnverified(query string) ([][]*string, error)
+	// ProveRows has the server make a whole proof file, and verifies that file.
+	ProveRows(query string) ([]byte, *proven.Rows, error)
 }
 
 // askServer selects expressions on the server, once in a statement. from is empty or a FROM clause.

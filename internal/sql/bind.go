@@ -146,7 +146,7 @@ func TableName(w View, text string) (string, error) {
 	if w == nil {
 		return tableName(&tables.Catalog{}, text)
 	}
-	c, err := tables.ReadCatalog(tables.NewReader(internalView(w), false))
+	c, err := tables.ReadCatalog(tables.NewReader(w, false))
 	if err != nil {
 		return "", err
 	}

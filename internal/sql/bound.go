@@ -21,15 +21,7 @@ import (
 // newest position, whatever a transaction's snapshot is.
 
 func (db *DB) binding(t *tables.Table) (ledger.Bound, error) {
-	return tables.BindingOf(internalView(db.ledger.View()), t)
-}
-
-// TableBinding implements [tables.Bindings] for a program's own view that has this method of [ledger.View].
-func (w givenView) TableBinding(name string, numbers ...int64) (ledger.Bound, error) {
-	if known, is := w.View.(tables.Bindings); is {
-		return known.TableBinding(name, numbers...)
-	}
-	return ledger.Bound{}, nil
+	return tables.BindingOf(db.ledger.View(), t)
 }
 
 // chooseClass gives a new table the class of its statement, its binding, the table that it copies, or else the vault.

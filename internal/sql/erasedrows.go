@@ -165,10 +165,7 @@ func (e *ErasedRows) putsRows(seq uint64) (bool, error) {
 	if writes, known := e.writes[seq]; known {
 		return writes, nil
 	}
-	log, err := e.session.db.transactions()
-	if err != nil {
-		return false, err
-	}
+	log := e.session.db.ledger.View()
 	ops, err := log.Ops(seq)
 	if err != nil {
 		return false, tables.LedgerError(err)

@@ -74,12 +74,10 @@ func logRows(w tables.View, from, to any, lines func(first, last uint64) iter.Se
 	}
 }
 
-// scanLog is [tables.LogScanner.ScanLog] for any view.
+// scanLog is [tables.Remote.ScanLog] for any view.
 func scanLog(w tables.View, first, last uint64, reverse bool) iter.Seq2[[]byte, error] {
-	if remote, ok := w.(remoteView); ok {
-		if scanner, ok := remote.View.(tables.LogScanner); ok {
-			return scanner.ScanLog(first, last, reverse)
-		}
+	if remote, ok := w.(tables.Remote); ok {
+		return remote.ScanLog(first, last, reverse)
 	}
 	return func(yield func([]byte, error) bool) {
 		for i := range last - first + 1 {

@@ -7,7 +7,6 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/format/proof"
-	"graven/internal/sql/proven"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/tables"
 )
@@ -79,15 +78,10 @@ func (s *Session) proveInLedger(asked tables.View, table []byte, rows ledger.Que
 
 var errLogGrew = sqlstate.New(sqlstate.NotInState, "the server's log grew during each attempt to fetch the parts of the proof; run the query through the server's SQL port, for example with psql")
 
-// rowsProver is a [Ledger] whose server makes whole files. It has verified the file that it returns.
-type rowsProver interface {
-	ProveRows(query string) ([]byte, *proven.Rows, error)
-}
-
 // proveOnServer returns the server's proof for a query, if that is about the given range and position. An honest
 // server can read another range, because it does not have the session's settings.
 func (s *Session) proveOnServer(query string, t *tables.Table, from, to []byte, at uint64) (any, error) {
-	server, can := s.db.ledger.(rowsProver)
+	server, can := s.db.ledger.(serverLedger)
 	if !can {
 		return nil, errLogGrew
 	}

@@ -38,25 +38,6 @@ func (s *Session) reasonFor(r *tables.Reader) string {
 	return cmp.Or(r.Reason, s.settings[ReasonSetting])
 }
 
-// Transactions is a [View] that also reads the ops of records. Without it, reasons and [ErasedRows] are not available.
-type Transactions interface {
-	// Ops returns the ops of a transaction.
-	Ops(seq uint64) ([]record.Op, error)
-	// OpBytes reads the value of op, which has the number i in record seq.
-	OpBytes(seq uint64, i int, op *record.Op) ([]byte, error)
-}
-
-func (db *DB) transactions() (Transactions, error) {
-	var w any = db.ledger.View()
-	if own, is := w.(ownView); is {
-		w = own.View
-	}
-	if t, has := w.(Transactions); has {
-		return t, nil
-	}
-	return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the ops of records cannot be read here")
-}
-
 func reasonFunctions(m builtin.Registry) {
 	m.Add("graven_reason", "bigint", "text", func(e *builtin.Env, a []any) (any, error) {
 		s, seq := sessionOf(e), uint64(a[0].(int64))
@@ -91,10 +72,7 @@ func (s *Session) reasonOf(seq uint64) (any, error) {
 	if _, is := rec.Body.(*record.Tx); !is {
 		return nil, nil
 	}
-	log, err := s.db.transactions()
-	if err != nil {
-		return nil, err
-	}
+	log := s.db.ledger.View()
 	ops, err := log.Ops(seq)
 	i := slices.IndexFunc(ops, func(op record.Op) bool { return op.IsReason() && op.Size <= 2*record.MaxReason })
 	if err != nil || i < 0 {

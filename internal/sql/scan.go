@@ -178,7 +178,7 @@ func (c *cursor) announce() func([]ledger.Entry) error {
 	if c.index == 0 {
 		return func(list []ledger.Entry) error { c.coming = list; return nil }
 	}
-	far, ok := c.reader.View.(tables.Ahead)
+	far, ok := c.reader.View.(tables.Remote)
 	if !ok {
 		return nil
 	}

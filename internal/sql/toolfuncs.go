@@ -157,7 +157,7 @@ func (s *Session) state(q *tables.Sequence) (last int64, called bool, err error)
 			return 0, false, err
 		}
 		defer func() { <-n.turn }()
-		r = tables.NewReader(internalView(s.db.ledger.View()), false)
+		r = tables.NewReader(s.db.ledger.View(), false)
 		doc, _, err := r.Get(q.Key())
 		if err != nil || n.left > 0 && doc.Entry.Seq == n.since { // others of the lot are still to come
 			return n.next - n.step, false, err

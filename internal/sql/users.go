@@ -104,7 +104,7 @@ func (d *directory) find(key any) *role {
 
 // remote reports whether the database only verifies a server's rows. It then knows neither users nor sessions.
 func (db *DB) remote() bool {
-	_, is := db.ledger.View().(tables.Ahead)
+	_, is := db.ledger.View().(tables.Remote)
 	return is
 }
 

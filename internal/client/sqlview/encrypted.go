@@ -60,7 +60,7 @@ func (w view) unlessUnproven(err error, enc string) error {
 	return fmt.Errorf("%w: no shred covers a value of which the server says: %s", client.ErrLie, err.Error())
 }
 
-// ValueKey implements [sql.ValueKeys].
+// ValueKey implements [sql.View].
 func (w view) ValueKey(e ledger.Entry) (*encryption.ValueKey, error) {
 	_, key, err := w.download(e)
 	return key, err

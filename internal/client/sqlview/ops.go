@@ -6,10 +6,10 @@ import (
 	"graven/internal/format/record"
 )
 
-// Ops implements [sql.Transactions].
+// Ops implements [sql.View].
 func (w view) Ops(seq uint64) ([]record.Op, error) { return w.opsOf(seq) }
 
-// OpBytes implements [sql.Transactions].
+// OpBytes implements [sql.View].
 func (w view) OpBytes(seq uint64, i int, op *record.Op) ([]byte, error) {
 	from := w.Client.ValueOf(w.Context, seq, i, op)
 	defer from.Close()

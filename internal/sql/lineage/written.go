@@ -35,7 +35,7 @@ func (l *Lineage) Written(w tables.View, s tables.Span, first, last uint64, tick
 
 // keysWritten yields, in order, at least those keys of a span that the records from first to last have written.
 func keysWritten(w tables.View, s tables.Span, first, last uint64) iter.Seq2[[]byte, error] {
-	remote, isRemote := w.(tables.WriteLister)
+	remote, isRemote := w.(tables.Remote)
 	if !isRemote {
 		return keysListed(w, s, first, last)
 	}

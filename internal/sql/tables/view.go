@@ -34,30 +34,31 @@ type View interface {
 	Bytes(e ledger.Entry) ([]byte, error)
 	// Record is a line of the log.
 	Record(seq uint64) ([]byte, error)
+	// Ops returns the ops of a transaction.
+	Ops(seq uint64) ([]record.Op, error)
+	// OpBytes reads the value of op, which has the number i in record seq.
+	OpBytes(seq uint64, i int, op *record.Op) ([]byte, error)
+	// ValueKey returns the key of an entry's value, or nil if that is not encrypted. The entry may be of an earlier position.
+	ValueKey(e ledger.Entry) (*encryption.ValueKey, error)
 
 	ProveKey(key []byte) ([]byte, error)
 	ProveList(q ledger.Query) ([]byte, error)
 }
 
-// Ahead is a View that is far away: it wants to know which keys are asked for soon, to fetch many at a time.
-type Ahead interface{ Ahead(keys [][]byte) }
-
-// LogScanner is a View that reads a run of records at a lower cost than one by one.
-type LogScanner interface {
-	// ScanLog yields the lines of the records from first to last, or from last to first.
+// Remote is a View of a server's vault, for which each read costs a request.
+type Remote interface {
+	// Ahead names keys that are asked for soon, so that many are fetched at a time.
+	Ahead(keys [][]byte)
+	// ScanLog yields the lines of the records from first to last, or from last to first, at a lower cost than one by one.
 	ScanLog(first, last uint64, reverse bool) iter.Seq2[[]byte, error]
+	// KeysWritten returns, in order, the keys that the records from first to last have put or deleted, at a lower cost
+	// than a list of the past. known is false if there are too many, or the log may not be read.
+	KeysWritten(first, last uint64) (keys []string, known bool, err error)
 }
 
 // Indexed is a View that finds records in the vault's indexes; see [ledger.View.Candidates].
 type Indexed interface {
 	Candidates(ctx context.Context, q ledger.RecordQuery) iter.Seq2[uint64, error]
-}
-
-// WriteLister is a View that is far away, and for which a list of the past costs more than a few records.
-type WriteLister interface {
-	// KeysWritten returns, in order, the keys that the records from first to last have put or deleted. known is false if
-	// there are too many, or the log may not be read.
-	KeysWritten(first, last uint64) (keys []string, known bool, err error)
 }
 
 // stored is a view of a vault of this process.
