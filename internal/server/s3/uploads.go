@@ -70,7 +70,7 @@ func (q *request) createUpload() error {
 	if err := q.skipBody(); err != nil {
 		return err
 	}
-	if err := q.uploads.BeginIn(q.r.Context(), v, u); err != nil {
+	if err := q.uploads.Begin(q.r.Context(), v, u); err != nil {
 		return err
 	}
 	setEncryption(q.w.Header(), encrypted)

@@ -140,7 +140,7 @@ func (s *storedPart) part(d *vault.Draft, name string, size int64) *Part {
 	}
 }
 
-// Receive stores a part durably, and adds it to an upload that [Uploads.BeginIn] has begun.
+// Receive stores a part durably, and adds it to an upload that [Uploads.Begin] has begun.
 func (s *Uploads) Receive(ctx context.Context, u *Upload, number int, body Source) (*Part, error) {
 	var written measured
 	var stored storedPart
@@ -245,7 +245,7 @@ func (s *Uploads) Load(v *vault.Vault) error {
 func (s *Uploads) ForgetRemoved(id string) {
 	s.mu.Lock()
 	u := s.byID[id]
-	inProgress := u != nil && u.draft != nil && u.parts != nil
+	inProgress := u != nil && u.parts != nil
 	s.mu.Unlock()
 	if !inProgress {
 		return

@@ -65,7 +65,7 @@ type Upload struct {
 	// AbortAt, unless it is zero, is when the upload ends. It then does not end for being idle.
 	AbortAt time.Time
 
-	draft  *vault.Draft  // nil if the upload ends with the process
+	draft  *vault.Draft
 	turn   chan struct{} // held while the upload is being completed or aborted
 	result *Result       // guarded by turn
 
@@ -137,12 +137,9 @@ func (s *Uploads) nextSerial() int64 {
 	return s.serial
 }
 
-// Begin registers an upload that ends with the process, and sets its ID and its start. The error is [base.ErrBusy] if
+// Begin registers an upload in the folder of a vault, and sets its ID and its start. The error is [base.ErrBusy] if
 // there are too many.
-func (s *Uploads) Begin(u *Upload) error { return s.begin(u, nil) }
-
-// BeginIn is [Uploads.Begin] for an upload that survives a restart, in the folder of a vault.
-func (s *Uploads) BeginIn(ctx context.Context, v *vault.Vault, u *Upload) error {
+func (s *Uploads) Begin(ctx context.Context, v *vault.Vault, u *Upload) error {
 	if err := s.Load(v); err != nil {
 		return err
 	}
@@ -163,10 +160,8 @@ func (s *Uploads) begin(u *Upload, v *vault.Vault) (err error) {
 		return base.ErrClosed
 	}
 	u.Started, u.parts = s.now(), map[int]*Part{}
-	if u.ID = fmt.Sprintf("%0*x%s%s", serialDigits, s.nextSerial(), rand.Text(), u.IDSuffix); v != nil {
-		u.draft, err = v.Draft(u.ID)
-	}
-	if err == nil {
+	u.ID = fmt.Sprintf("%0*x%s%s", serialDigits, s.nextSerial(), rand.Text(), u.IDSuffix)
+	if u.draft, err = v.Draft(u.ID); err == nil {
 		err = s.count(u, 1, 0)
 	}
 	if err == nil {
@@ -188,7 +183,7 @@ func (s *Uploads) replace(vault record.VaultID, found []*Upload) {
 	var stopped []*assembly
 	s.mu.Lock()
 	for id, u := range s.byID {
-		if u.Vault == vault && u.draft != nil && u.parts != nil {
+		if u.Vault == vault && u.parts != nil {
 			stopped = append(stopped, s.end(u).assembly)
 			delete(s.byID, id)
 		}
@@ -252,9 +247,6 @@ func (s *Uploads) Add(u *Upload, p *Part) (err error) {
 	}
 	unused := p
 	if err == nil {
-		if p.serial == 0 {
-			p.serial, p.Modified = s.nextSerial(), s.now()
-		}
 		unused = u.place(p)
 		u.assembly.notify()
 	}
@@ -300,7 +292,7 @@ func (s *Uploads) Complete(ctx context.Context, u *Upload, commit func([]*Part) 
 const manyParts = 4
 
 func (s *Uploads) discardSoon(r remains) {
-	if len(r.parts) < manyParts {
+	if r.parts < manyParts {
 		r.discard()
 		return
 	}
@@ -361,8 +353,8 @@ func (s *Uploads) Abort(ctx context.Context, u *Upload) error {
 // remains is what an upload leaves when it ends.
 type remains struct {
 	assembly *assembly
-	draft    *vault.Draft
-	parts    []*Part
+	draft    *vault.Draft // nil if the files stay
+	parts    int
 }
 
 // end takes the parts from an upload. The caller holds s.mu, and discards the result after releasing it.
@@ -370,8 +362,8 @@ func (s *Uploads) end(u *Upload) (r remains) {
 	if u.parts == nil {
 		return r
 	}
-	r = remains{u.assembly, u.draft, slices.Collect(maps.Values(u.parts))}
-	_ = s.count(u, -1, -len(r.parts)) // less usage exceeds no limit
+	r = remains{u.assembly, u.draft, len(u.parts)}
+	_ = s.count(u, -1, -r.parts) // less usage exceeds no limit
 	u.parts, u.assembly = nil, nil
 	return r
 }
@@ -380,10 +372,6 @@ func (r remains) discard() {
 	if r.assembly.stop(); r.draft != nil {
 		r.draft.Remove(uploadFile) // first, so that a crash leaves no upload that lacks parts
 		_ = r.draft.Discard()      // what stays goes at the next [Uploads.Load]
-		return
-	}
-	for _, p := range r.parts {
-		p.file.discard()
 	}
 }
 
@@ -394,7 +382,7 @@ func (s *Uploads) Expire() {
 	for id, u := range s.byID {
 		if expired := s.expired(u); s.closed || expired {
 			r := s.end(u)
-			if !expired && r.draft != nil { // the next process continues it
+			if !expired { // the next process continues it
 				r = remains{assembly: r.assembly}
 			}
 			unused = append(unused, r)
@@ -413,7 +401,7 @@ func (s *Uploads) Expire() {
 	}
 }
 
-// Close refuses new uploads, and ends those that do not survive a restart.
+// Close refuses new uploads, and stops the work on those in progress.
 func (s *Uploads) Close() {
 	s.mu.Lock()
 	s.closed = true
