@@ -224,7 +224,11 @@ func TestUnit(t *testing.T) {
 // healthy is a node of a cluster that has something to tell of everything.
 type healthy struct{ server.Cluster }
 
-func (healthy) Name() string { return "a" }
+func (healthy) Name() string                                          { return "a" }
+func (healthy) RegisterService(string, http.Handler)                  {}
+func (healthy) Peers(string) map[string]http.RoundTripper             { return nil }
+func (healthy) Incomplete() bool                                      { return false }
+func (healthy) CatchUpAll(context.Context) (map[string]string, error) { return nil, nil }
 
 func (healthy) Health() (server.Health, error) {
 	return server.Health{Vaults: map[string]bool{"main": true}, Groups: []server.GroupHealth{{Name: "1", Behind: map[string]int64{"b": 0}}}}, nil

@@ -37,14 +37,14 @@ type broughtBlock struct {
 
 // take receives a block that the leader of a term brings.
 func (b *brought) take(v *vault.Vault, rec record.Block, term uint64, from fsx.File) error {
-	drop, err := engine(v).Receive(rec, from)
+	drop, err := v.Receive(rec, from)
 	if err != nil {
 		return err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.blocks = slices.DeleteFunc(b.blocks, func(x broughtBlock) bool { return x.admitted() })
-	b.blocks = append(b.blocks, broughtBlock{term, drop, func() bool { return engine(v).Ledger().Blocks.Admitted(rec.ID) }})
+	b.blocks = append(b.blocks, broughtBlock{term, drop, func() bool { return v.Ledger().Blocks.Admitted(rec.ID) }})
 	return nil
 }
 
@@ -68,7 +68,7 @@ func (s *shard) sweep(term uint64) {
 	}
 	for _, r := range s.replicas() {
 		if v := r.vault.Load(); v != nil {
-			if err := engine(v).SweepWaiting(); err != nil && s.node.ctx.Err() == nil {
+			if err := v.SweepWaiting(); err != nil && s.node.ctx.Err() == nil {
 				s.node.opts.Logger.Warn("cannot remove blocks that are no longer needed", "vault", r.name, "err", err)
 			}
 		}

@@ -34,7 +34,7 @@ type peerClock struct {
 }
 
 func serveClock(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
-	now := engine(v).Clock()
+	now := v.Clock()
 	c := peerClock{Now: now.Now}
 	if now.Steady() {
 		c.Vouched = now.Expected
@@ -52,12 +52,12 @@ func (e *elder) clock() (peerClock, error) {
 
 // followClock anchors this node's clock if it is not steady and the peer vouches for it.
 func (e *elder) followClock(v *vault.Vault) error {
-	if e.node.host.Uptime == nil || engine(v).Clock().Steady() {
+	if e.node.host.Uptime == nil || v.Clock().Steady() {
 		return nil
 	}
 	c, err := e.clock()
 	if err == nil {
-		_ = engine(v).ClockWatch().Follow(engine(v).Clock(), c.Vouched) // an anchor that was not saved still serves
+		_ = v.ClockWatch().Follow(v.Clock(), c.Vouched) // an anchor that was not saved still serves
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func genesisOf(f *vault.Founding) record.ID {
 
 // hasOtherGenesis reports whether the first line in a replica's folder is known to differ from the cluster's.
 func (s *shard) hasOtherGenesis(r *replica) bool {
-	f, err := storeEngine(s.node.store).VaultDir(r.name).Open(vaultdir.LogName(0))
+	f, err := s.node.store.VaultDir(r.name).Open(vaultdir.LogName(0))
 	if err != nil {
 		return false
 	}
@@ -66,7 +66,7 @@ func (s *shard) obtain(r *replica, e *elder, replay bool) error {
 	if g, _, _, err := f.Read(); err != nil || g.Vault != r.id || g.Name != r.name || r.genesis != (record.ID{}) && r.genesis != genesisOf(f) {
 		return fmt.Errorf("%w: node %d has another first record of vault %q than the cluster's log", base.ErrDamaged, e.peer, r.name)
 	}
-	store := storeEngine(s.node.store)
+	store := s.node.store
 	if err := store.DiscardStage(r.name); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (s *shard) copyVault(r *replica, e *elder, rebuild bool) error {
 			return err
 		}
 	}
-	done, err := transfer.Copy(n.ctx, storeEngine(n.store), copySource{e}, o)
+	done, err := transfer.Copy(n.ctx, n.store, copySource{e}, o)
 	switch {
 	case err == nil:
 		n.opts.Logger.Warn("the replica has started from a verified snapshot of a peer", "vault", r.name, "peer", e.peer, "records", done.Size, "replayed", done.Replayed, "bytes", done.Received)
@@ -179,7 +179,7 @@ func serveListing(v *vault.Vault, w http.ResponseWriter, r *http.Request) error 
 	if r.URL.Query().Has("evicted") {
 		describe = transfer.ListEvicted
 	}
-	list, err := describe(r.Context(), engine(v))
+	list, err := describe(r.Context(), v)
 	if err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func serveFile(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
 	to := &startedWriter{to: w}
-	err := transfer.Send(engine(v).Ledger(), p, to)
+	err := transfer.Send(v.Ledger(), p, to)
 	switch {
 	case err == nil || !to.started:
 		return err

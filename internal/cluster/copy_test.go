@@ -68,7 +68,7 @@ func TestNodeStartsFromASnapshot(t *testing.T) {
 		l.shows(late, "secret", "s")
 		l.put(l.node(0), "main", "more", "v")
 		l.hasSnapshot(late, 1, false)
-		if got, want := late.now().node.Load().shard(1).named("main").genesis, record.ID(engine(l.replica(late)).Ledger().Docs.Founder.Leaf); got != want || l.copies() != 1 {
+		if got, want := late.now().node.Load().shard(1).named("main").genesis, record.ID(l.replica(late).Ledger().Docs.Founder.Leaf); got != want || l.copies() != 1 {
 			t.Errorf("%d copies, of genesis %v\n%s", l.copies(), got, l.tail(20))
 		}
 		l.equal()

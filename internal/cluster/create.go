@@ -37,7 +37,7 @@ func (n *Node) CreateVault(ctx context.Context, c base.CreateOptions) error {
 	if c.Region == "" {
 		c.Region = n.opts.Self.Region
 	}
-	draft, err := draftVault(n.store, c) // what is wrong with it is to show before the name is taken
+	draft, err := n.store.Draft(c) // what is wrong with it is to show before the name is taken
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (s *shard) create(ctx context.Context, c base.CreateOptions) error {
 	if ledger := c.Vault + base.ReadsSuffix; s.node.isMirror(ledger) { // a new node could not copy both
 		return fmt.Errorf("vault %q: %w: a mirror has the name of its read ledger, %q", c.Vault, base.ErrVaultExists, ledger)
 	}
-	f, err := draftVault(s.node.store, c)
+	f, err := s.node.store.Draft(c)
 	if err == nil && c.Origin != "" && s.node.vaults.Signer != nil {
 		err = s.beginAtSigners(ctx, f)
 	}
@@ -269,7 +269,7 @@ func (s *shard) plantNew(r *replica, f *vault.Founding) (*vault.Vault, error) {
 	if err != nil || !f.Replayable() && (!f.AtSigner() || s.node.vaults.Signer == nil) {
 		return nil, err
 	}
-	if err := storeEngine(s.node.store).Plant(f); errors.Is(err, base.ErrRefused) {
+	if err := s.node.store.Plant(f); errors.Is(err, base.ErrRefused) {
 		return nil, nil // the signer has signed later records
 	} else if err != nil {
 		return nil, err
@@ -287,7 +287,7 @@ func (s *shard) setAside(r *replica) error {
 	if err != nil {
 		return err
 	}
-	aside, err := storeEngine(s.node.store).Retire(r.name)
+	aside, err := s.node.store.Retire(r.name)
 	if err == nil {
 		s.node.opts.Logger.Error("the cluster has a different vault with this name; the local vault was moved to another folder and is not served", "vault", r.name, "folder", aside)
 	}

@@ -30,7 +30,7 @@ func TestDisposalOnAllNodes(t *testing.T) {
 		l.secret(leader, "large", strings.Repeat("v", 300<<10), "someone")
 		shred := l.shred(leader, "someone").Shredded[0].Seq
 		// The leader is as slow to remove the blocks as it can be: it takes this for a disposal of its own.
-		_, err := engine(l.replica(leader)).Dispose(func() {
+		_, err := l.replica(leader).Dispose(func() {
 			r, err := disposal.RetentionOf(l.replica(follower)).Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 			l.must(err)
 			if len(r.Disposed) != 2 || len(r.Pending)+len(r.Kept) > 0 {

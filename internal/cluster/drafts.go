@@ -35,7 +35,7 @@ func (r *replica) DraftsOf(ctx context.Context, pseudonym string) []vault.Subjec
 }
 
 func serveDrafts(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
-	found := engine(v).OwnDraftsOf(r.URL.Query().Get("pseudonym"))
+	found := v.OwnDraftsOf(r.URL.Query().Get("pseudonym"))
 	if found.Err != nil {
 		return found.Err
 	}

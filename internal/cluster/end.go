@@ -39,18 +39,18 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 	if err == nil {
 		report, err = n.recordRemoval(ctx, v, r)
 	}
-	if err != nil && !errors.Is(err, base.ErrRemoved) && (v == nil || !v.Removed() || engine(v).Mirror() != "") {
+	if err != nil && !errors.Is(err, base.ErrRemoved) && (v == nil || !v.Removed() || v.Mirror() != "") {
 		return nil, err
 	}
 	if err == nil && r.DryRun {
 		return report, nil
 	}
-	for !storeEngine(n.store).IsRemoved(name) {
+	for !n.store.IsRemoved(name) {
 		if err := n.pause(ctx, n.opts.Tick); err != nil {
 			return nil, fmt.Errorf("vault %q: %w: its removal is recorded, and the nodes will go on to delete it: %w", name, base.ErrUnknown, err)
 		}
 	}
-	stored, readErr := removal.Earlier(storeEngine(n.store), name, r)
+	stored, readErr := removal.Earlier(n.store, name, r)
 	if readErr != nil {
 		return nil, readErr
 	}
@@ -64,8 +64,8 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 }
 
 func (n *Node) recordRemoval(ctx context.Context, v *vault.Vault, r retention.RemoveRequest) (*retention.RemovalReport, error) {
-	mirror := engine(v).Mirror() != ""
-	if !r.DryRun && engine(v).View().Policy().Closed() && (mirror || !v.Removed()) {
+	mirror := v.Mirror() != ""
+	if !r.DryRun && v.View().Policy().Closed() && (mirror || !v.Removed()) {
 		if err := n.mayRemove(ctx, v.Name()); err != nil {
 			return nil, err
 		}
@@ -73,7 +73,7 @@ func (n *Node) recordRemoval(ctx context.Context, v *vault.Vault, r retention.Re
 	if mirror {
 		return n.copyOf(v.Name()).remove(ctx, r)
 	}
-	return removal.Record(ctx, storeEngine(n.store), engine(v), r)
+	return removal.Record(ctx, n.store, v, r)
 }
 
 // Tombstone returns what is left of a removed vault of this region, or nil.
@@ -96,7 +96,7 @@ func (n *Node) departedForGood(name string) *retention.End {
 }
 
 func (n *Node) isRemoved(name string) bool {
-	return n.departedForGood(name) != nil || storeEngine(n.store).IsRemoved(name)
+	return n.departedForGood(name) != nil || n.store.IsRemoved(name)
 }
 
 // mayRemove returns an error unless every node of the region that answers is able to delete a vault.
@@ -120,7 +120,7 @@ func (n *Node) mayRemove(ctx context.Context, name string) error {
 
 // serveEnding answers mayRemove.
 func (n *Node) serveEnding(w http.ResponseWriter, r *http.Request) error {
-	name, store := r.URL.Query().Get("vault"), storeEngine(n.store)
+	name, store := r.URL.Query().Get("vault"), n.store
 	if err := store.BeginRemoval(name); err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (n *Node) noteTombstone(name string, id record.VaultID) error {
 	case end == nil:
 		return err
 	case end.ID != id.String():
-		return storeEngine(n.store).RetireTombstone(name)
+		return n.store.RetireTombstone(name)
 	}
 	n.hasMoved(id, math.MaxUint64)
 	return nil
@@ -184,7 +184,7 @@ func (n *Node) noteTombstone(name string, id record.VaultID) error {
 
 // awaitsWitnesses reports whether the witnesses of a vault may still cosign its removal.
 func (n *Node) awaitsWitnesses(v *vault.Vault) bool {
-	w := engine(v).View()
+	w := v.View()
 	end, err := w.End()
 	cosigned := w.Ledger().Endorsed.Load()
 	if err != nil || w.Witnesses().Wait() == 0 || cosigned != nil && cosigned.Head.Size > end.Removed {
@@ -251,7 +251,7 @@ func (n *Node) buryDeparted(d departed) {
 
 // bury deletes this node's copy of a removed vault, and the signing keys that waited for it in cluster/keys.
 func (n *Node) bury(end *retention.End) error {
-	if err := storeEngine(n.store).Bury(end); err != nil {
+	if err := n.store.Bury(end); err != nil {
 		return err
 	}
 	waiting, err := n.dir.ReadDir("keys")

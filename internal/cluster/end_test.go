@@ -171,7 +171,7 @@ func TestUnrecordedRemovalKeepsTheReplicas(t *testing.T) {
 		forged := departed{Name: "main", Vault: v.ID(), Size: v.View().Size(), Removed: &retention.End{Vault: "main", ID: v.ID().String()}}
 		l.until("forging", func(ctx context.Context) error { return s.declare(ctx, s.leads.Load(), command{Leave: &forged}) })
 		l.until("the tombstone", func(context.Context) error {
-			if !storeEngine(l.node(1).store).IsRemoved("main") {
+			if !l.node(1).store.IsRemoved("main") {
 				return errNotHere
 			}
 			return nil

@@ -72,7 +72,7 @@ func (r *replica) due(what error) error {
 	if d, is := errors.AsType[dueDamage](what); is {
 		return d.error
 	}
-	if v == nil || errors.Is(what, base.ErrPoisoned) || !engine(v).Ledger().Blocks.MayHaveEvicted() {
+	if v == nil || errors.Is(what, base.ErrPoisoned) || !v.Ledger().Blocks.MayHaveEvicted() {
 		return what
 	}
 	if _, waits := n.postponed.LoadOrStore(v, true); waits {
@@ -81,7 +81,7 @@ func (r *replica) due(what error) error {
 	wait := func() {
 		defer n.postponed.Delete(v)
 		for told := false; r.vault.Load() == v; told = true {
-			err := engine(v).Ledger().Blocks.ProbeArchive()
+			err := v.Ledger().Blocks.ProbeArchive()
 			if err == nil {
 				r.Damaged(dueDamage{what})
 				return

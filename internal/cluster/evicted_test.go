@@ -399,8 +399,8 @@ func TestLostBlocksAreRefused(t *testing.T) {
 		if block.MarksLoss(folder()) {
 			t.Error("an evicted block counts as lost")
 		}
-		ledger := engine(l.replica(m)).Ledger()
-		for seq, err := range engine(l.replica(m)).View().OfKind(record.KindBlock) {
+		ledger := l.replica(m).Ledger()
+		for seq, err := range l.replica(m).View().OfKind(record.KindBlock) {
 			l.must(err)
 			rec, _, err := ledger.RecordAt(seq)
 			if l.must(err); ledger.Blocks.Where(rec.Body.(*record.Block).ID) == block.Evicted {

@@ -130,7 +130,7 @@ func (n *Node) exchange() {
 					x.visit(r, v)
 				}
 				if v != nil && i%manifestRounds == 0 {
-					engine(v).ReplicaSnapshots().Recheck()
+					v.ReplicaSnapshots().Recheck()
 				}
 			}
 		}
@@ -140,7 +140,7 @@ func (n *Node) exchange() {
 
 func (x *round) visit(r *replica, v *vault.Vault) {
 	n, size, pulled := r.shard.node, v.View().Size(), false
-	if err := engine(v).Ledger().DataKeys.FinishShreds(); err != nil { // a full disk may have left one unfinished
+	if err := v.Ledger().DataKeys.FinishShreds(); err != nil { // a full disk may have left one unfinished
 		n.complain(fmt.Sprintf("shredded data keys are still in the keyring of vault %q", r.name), err)
 	}
 	peers, _ := r.shard.peers() // there are none if the node has ended

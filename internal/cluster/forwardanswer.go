@@ -14,7 +14,7 @@ import (
 // answerForwarded commits a transaction of another replica, and writes the answer.
 func answerForwarded(ctx context.Context, w io.Writer, v *vault.Vault, tx []byte) error {
 	ctx, replayed := vault.WatchReplay(ctx)
-	seq, err := engine(v).CommitForwarded(ctx, tx)
+	seq, err := v.CommitForwarded(ctx, tx)
 	if err != nil {
 		return err
 	}

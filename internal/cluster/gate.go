@@ -93,7 +93,7 @@ func (n *Node) mayVote(g groups.GroupID, peer groups.NodeID) bool {
 	if s := n.shard(g); s != nil {
 		for _, r := range s.replicas() {
 			if v := r.vault.Load(); v != nil {
-				has, _ := engine(v).Features() // damage on this node must not keep out the node that replaces it
+				has, _ := v.Features() // damage on this node must not keep out the node that replaces it
 				features = append(features, has...)
 			}
 		}
@@ -109,7 +109,7 @@ func (n *Node) mayVote(g groups.GroupID, peer groups.NodeID) bool {
 // isOutdated reports whether the replica has met a record that only a newer release can apply.
 func (r *replica) isOutdated() bool {
 	v := r.vault.Load()
-	return v != nil && engine(v).Ledger().Newer() != nil
+	return v != nil && v.Ledger().Newer() != nil
 }
 
 // awaitUpgrade stops the shard until the node ends. The replica is intact, and the entry stays in the log for the next
@@ -126,7 +126,7 @@ func (n *Node) newerVaults() (count int) {
 	p, _, _ := n.directory.snapshot()
 	outdated := slices.ContainsFunc(slices.Collect(maps.Values(n.releases.known())), formatgate.Current.Before)
 	for _, placed := range p.Vaults {
-		v := storeEngine(n.store).Opened(placed.Name)
+		v := n.store.Opened(placed.Name)
 		if v == nil || !errors.Is(v.View().Supported(), base.ErrUnsupported) {
 			continue
 		}

@@ -280,7 +280,7 @@ func (s *shard) retire(r *replica) (aside string, err error) {
 	if err := s.release(r); err != nil {
 		return "", err
 	}
-	if aside, err = storeEngine(s.node.store).Retire(r.name); err == nil {
+	if aside, err = s.node.store.Retire(r.name); err == nil {
 		s.node.opts.Logger.Warn("the damaged replica was moved to another folder; delete that folder when you no longer need to inspect it", "vault", r.name, "folder", aside)
 	}
 	return aside, err
@@ -288,7 +288,7 @@ func (s *shard) retire(r *replica) (aside string, err error) {
 
 // putBack lets a damaged replica serve what is whole of it.
 func (s *shard) putBack(r *replica, aside string) error {
-	if err := storeEngine(s.node.store).Reinstate(r.name, aside); err != nil {
+	if err := s.node.store.Reinstate(r.name, aside); err != nil {
 		return err
 	}
 	v, err := s.open(s.node.ctx, r)
@@ -349,7 +349,7 @@ func (s *shard) catchUp(r *replica, from groups.NodeID, replay bool) error {
 			return fmt.Errorf("copying the keyring of vault %q: %w", r.name, err)
 		}
 	}
-	if err := engine(v).CatchUp(s.node.ctx, e); err != nil {
+	if err := v.CatchUp(s.node.ctx, e); err != nil {
 		r.broken = err
 		if errors.Is(err, base.ErrPoisoned) { // it must be opened again before the next try
 			err = errors.Join(err, s.release(r))
@@ -363,7 +363,7 @@ func (s *shard) catchUp(r *replica, from groups.NodeID, replay bool) error {
 // serve takes a vault into service that has everything that the shard has applied.
 func (r *replica) serve(v *vault.Vault) {
 	r.shard.node.salvage(v) // what remains is tried again by the exchange
-	r.genesis = record.ID(engine(v).Ledger().Docs.Founder.Leaf)
+	r.genesis = record.ID(v.Ledger().Docs.Founder.Leaf)
 	r.vault.Store(v)
 	r.broken = nil
 	r.lead(r.shard.leads.Load())

@@ -28,10 +28,10 @@ const (
 	maxExported  = 128 << 10
 )
 
-func keyringOf(v *vault.Vault) *datakeys.Ring { return engine(v).Ledger().DataKeys.Ring }
+func keyringOf(v *vault.Vault) *datakeys.Ring { return v.Ledger().DataKeys.Ring }
 
 // retains reports whether a vault is there and has retention, without which no value uses a data key.
-func retains(v *vault.Vault) bool { return v != nil && engine(v).View().Policy().Retains() }
+func retains(v *vault.Vault) bool { return v != nil && v.View().Policy().Retains() }
 
 func (r *replica) at(peer groups.NodeID) *elder {
 	return &elder{node: r.shard.node, peer: peer, vault: r.id}

@@ -50,7 +50,7 @@ func (m *mirrorCopy) lock(ctx context.Context) (unlock func(), err error) {
 
 // opened returns the store's vault if it is open.
 func (m *mirrorCopy) opened() *vault.Vault {
-	if v := storeEngine(m.node.store).Opened(m.name); v != nil && v.Mirror() != "" {
+	if v := m.node.store.Opened(m.name); v != nil && v.Mirror() != "" {
 		return v
 	}
 	return nil
@@ -144,7 +144,7 @@ func (m *mirrorCopy) vault() (*vault.Vault, error) {
 	if m.served == nil || m.own.Closed() {
 		return nil, fmt.Errorf("vault %q: %w", m.name, errNotHere)
 	}
-	return (*vault.Vault)(m.served), nil
+	return m.served, nil
 }
 
 // await is vault, as soon as that has so many records.
@@ -248,7 +248,7 @@ func contradicts(err error) bool {
 // retire moves the folder aside, with any evidence of a fork. The caller holds the lock.
 func (m *mirrorCopy) retire(why error) (aside string, err error) {
 	defer m.present()
-	if aside, err = storeEngine(m.node.store).Retire(m.name); err != nil {
+	if aside, err = m.node.store.Retire(m.name); err != nil {
 		return "", errors.Join(why, err)
 	}
 	m.node.opts.Logger.Error("this node's copy of a mirror was moved to another folder, and will be copied from a peer", "vault", m.name, "folder", aside, "err", why)
@@ -295,5 +295,5 @@ func (m *mirrorCopy) repair(ctx context.Context, s *shard, decided mirrorHead, o
 		return err
 	}
 	m.repairAt.Store(new(n.host.Now().Add(lastRetry)))
-	return errors.Join(err, storeEngine(n.store).Reinstate(m.name, aside))
+	return errors.Join(err, n.store.Reinstate(m.name, aside))
 }

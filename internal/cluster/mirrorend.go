@@ -10,7 +10,6 @@ import (
 
 	"graven/internal/cluster/groups"
 	"graven/internal/engine/base"
-	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/removal"
 )
@@ -35,7 +34,7 @@ func (m *mirrorCopy) remove(ctx context.Context, r retention.RemoveRequest) (*re
 	case err != nil:
 		return nil, fmt.Errorf("mirror %q: %w; repeat the removal to complete it: %w", m.name, base.ErrUnknown, err)
 	}
-	_ = storeEngine(n.store).CancelRemoval(m.name) // otherwise the next startup does it
+	_ = n.store.CancelRemoval(m.name) // otherwise the next startup does it
 	return nil, m.errPushedMeanwhile()
 }
 
@@ -59,11 +58,11 @@ func (m *mirrorCopy) judgeRemoval(ctx context.Context, head mirrorHead, r retent
 	case own == nil || m.headOf(own) != head:
 		return nil, nil, m.errPushedMeanwhile()
 	}
-	report, err := removal.Record(ctx, storeEngine(m.node.store), own, r)
+	report, err := removal.Record(ctx, m.node.store, own, r)
 	if err != nil {
 		return nil, nil, err
 	}
-	return report, &departed{Name: m.name, Vault: (*vault.Vault)(own).ID(), Size: head.Size, Removed: &report.End}, nil
+	return report, &departed{Name: m.name, Vault: own.ID(), Size: head.Size, Removed: &report.End}, nil
 }
 
 // declareRemoval proposes the entry, as the leader.
@@ -115,7 +114,7 @@ func (m *mirrorCopy) mayBury(d departed) error {
 	if own == nil || own.View().Size() < d.Size {
 		return nil
 	}
-	if _, err := removal.Record(m.node.ctx, storeEngine(m.node.store), own, retention.RemoveRequest{DryRun: true}); err != nil {
+	if _, err := removal.Record(m.node.ctx, m.node.store, own, retention.RemoveRequest{DryRun: true}); err != nil {
 		return fmt.Errorf("the shard has removed mirror %q, but this node keeps its copy while its records do not allow that: %w", m.name, err)
 	}
 	return nil

@@ -100,7 +100,7 @@ func (m *mirrorCopy) send(ctx context.Context, w io.Writer, q mirrorRequest) err
 		return fmt.Errorf("vault %q: %w", m.name, errNotHere)
 	}
 	if v, err := m.vault(); err == nil && v.View().Size() >= max(q.Head.Size, at.Size) {
-		from = engine(v)
+		from = v
 	}
 	to := &startedWriter{to: w}
 	if err := delta.Write(ctx, from, to, at); !to.started {
@@ -134,7 +134,7 @@ func (p peerCopy) WriteDelta(ctx context.Context, w io.Writer, at delta.Position
 
 // pull syncs the copy from a peer that covers a checkpoint. The caller holds the lock.
 func (m *mirrorCopy) pull(ctx context.Context, peer groups.NodeID, head mirrorHead) error {
-	_, err := delta.Sync(ctx, peerCopy{m.node, peer, head}, delta.NewMirror(storeEngine(m.node.store), m.name, delta.Options{VKey: head.VKey}))
+	_, err := delta.Sync(ctx, peerCopy{m.node, peer, head}, delta.NewMirror(m.node.store, m.name, delta.Options{VKey: head.VKey}))
 	if !m.has(head) && err == nil {
 		err = fmt.Errorf("%w: node %d did not send the checkpoint of size %d", base.ErrBusy, peer, head.Size)
 	}

@@ -150,7 +150,7 @@ func (n *Node) isMirror(name string) bool {
 
 // storesMirror reports whether this node's folder of that name is a mirror, decided or not.
 func (n *Node) storesMirror(name string) bool {
-	of, _ := vaultdir.ReadMirror(storeEngine(n.store).VaultDir(name)) // whoever opens the vault reports an error
+	of, _ := vaultdir.ReadMirror(n.store.VaultDir(name)) // whoever opens the vault reports an error
 	return of != ""
 }
 

@@ -141,7 +141,7 @@ func (s *shard) sendOff(r *replica) {
 	r.lead(term) // and so it decides nothing more
 	s.node.work.Go(func() {
 		d := departed{Name: r.name, Vault: r.id, Moves: r.moves}
-		err := engine(v).Rest()
+		err := v.Rest()
 		if d.Size = v.View().Size(); err == nil && d.Size <= r.newest.Load() {
 			err = fmt.Errorf("vault %q has not applied all committed records: %w", r.name, base.ErrBusy)
 		}
@@ -221,7 +221,7 @@ func (s *shard) settled(enough func() bool) {
 		for _, r := range s.replicas() {
 			s.mend(r)
 			if v := r.vault.Load(); v != nil {
-				engine(v).Settle()
+				v.Settle()
 			}
 		}
 		_ = s.node.pause(s.node.ctx, s.node.opts.Tick) // the loop looks whether the node has ended

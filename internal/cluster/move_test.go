@@ -104,7 +104,7 @@ func TestLateTake(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := engine(v).Founding()
+		f, err := v.Founding()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -149,5 +149,5 @@ func (r *replica) inRepair() bool {
 		return true
 	}
 	v := r.vault.Load()
-	return v != nil && errors.Is(engine(v).Writable(), base.ErrPoisoned)
+	return v != nil && errors.Is(v.Writable(), base.ErrPoisoned)
 }

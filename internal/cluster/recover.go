@@ -85,7 +85,7 @@ func Recover(ctx context.Context, host base.Host, o base.Options) (list []Remain
 	known := map[record.VaultID]bool{} // one that was moving is in two shards
 	for _, s := range n.shards {
 		for _, r := range s.replicas() {
-			if known[r.id] || storeEngine(n.store).IsRemoved(r.name) {
+			if known[r.id] || n.store.IsRemoved(r.name) {
 				continue
 			}
 			known[r.id] = true
@@ -106,7 +106,7 @@ func Recover(ctx context.Context, host base.Host, o base.Options) (list []Remain
 			continue
 		}
 		if !slices.ContainsFunc(list, func(r Remains) bool { return r.Vault == name }) {
-			_, size, err := storeEngine(n.store).Founded(ctx, name)
+			_, size, err := n.store.Founded(ctx, name)
 			list = append(list, Remains{Vault: name, Size: size, Alone: alone, Err: err})
 		}
 	}
@@ -125,7 +125,7 @@ func leave(ctx context.Context, host base.Host, o base.Options, alone bool) erro
 	if err != nil {
 		return err
 	}
-	return errors.Join(storeEngine(s).Leave(ctx, alone), s.Close())
+	return errors.Join(s.Leave(ctx, alone), s.Close())
 }
 
 // inherit finds out which vaults a shard carries, decided or not, and counts the groups of each

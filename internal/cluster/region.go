@@ -3,11 +3,9 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 
-	"graven/internal/engine/vault"
 	"graven/internal/wire/errkind"
 )
 
@@ -21,16 +19,6 @@ func (n *Node) Peers(service string) map[string]http.RoundTripper {
 		}
 	}
 	return peers
-}
-
-// ExportStaged writes a result of [vault.Vault.StageFor] for another node. The output includes the value's key, so send
-// it only through [Node.Service].
-func (*Node) ExportStaged(w io.Writer, c vault.Content) error { return vault.Content(c).Export(w) }
-
-// ImportStaged stages in this node's replica what [Node.ExportStaged] has written.
-func (*Node) ImportStaged(ctx context.Context, v *vault.Vault, r io.Reader) (vault.Content, error) {
-	c, err := engine(v).ImportStaged(ctx, r)
-	return vault.Content(c), err
 }
 
 // Incomplete reports whether this node may lack a vault of its region, as it does while it copies one.

@@ -220,7 +220,7 @@ func (r *replica) apply(v *vault.Vault, e groups.Entry) error {
 		r.hold(pendingGroup{g.Height, g.First, e.Index, int64(len(e.Data)), true})
 		r.newest.Store(g.First)
 	}
-	return engine(v).Apply(&g)
+	return v.Apply(&g)
 }
 
 // Oldest implements [base.Shared].
@@ -305,7 +305,7 @@ func (r *replica) Spread(b record.Block, open func() (fsx.File, error)) error {
 func (r *replica) Fetch(b record.Block) (fsx.File, error) {
 	n := r.shard.node
 	if v := r.vault.Load(); v != nil && r.arriving.await(n, b.ID) {
-		if f, err := engine(v).OpenBlock(b); err == nil { // otherwise the transfer has failed
+		if f, err := v.OpenBlock(b); err == nil { // otherwise the transfer has failed
 			return f, nil
 		}
 	}
@@ -376,7 +376,7 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 		if v == nil {
 			return errNotHere // it is being made again
 		}
-		seq, err = engine(v).CommitForwarded(ctx, tx)
+		seq, err = v.CommitForwarded(ctx, tx)
 		return err
 	}, func(peer groups.NodeID) error {
 		if r.gone.Load() {

@@ -282,7 +282,7 @@ func TestResidency(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := v.ID().String()
-		founding, err := engine(v).Founding()
+		founding, err := v.Founding()
 		if err != nil {
 			t.Fatal(err)
 		}

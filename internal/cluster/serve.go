@@ -144,7 +144,7 @@ func serveCommit(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 }
 
 func serveFounding(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
-	f, err := engine(v).Founding()
+	f, err := v.Founding()
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func serveFounding(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error
 }
 
 func serveHead(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
-	head := engine(v).Head()
+	head := v.Head()
 	if len(head) == 0 {
 		return fmt.Errorf("vault %q: %w: it has not caught up with its signer", v.Name(), errNotHere)
 	}
@@ -165,7 +165,7 @@ func serveLines(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("from=%q: %w", r.URL.Query().Get("from"), base.ErrInvalid)
 	}
-	lines, err := engine(v).Lines(from)
+	lines, err := v.Lines(from)
 	if err != nil {
 		return err
 	}
@@ -201,7 +201,7 @@ func serveArtifacts(v *vault.Vault, w http.ResponseWriter, r *http.Request) erro
 	}
 	var frames []byte // who asks sees to it that it is not too much
 	for _, id := range ids {
-		b, err := engine(v).Artifacts([]record.ID{id})
+		b, err := v.Artifacts([]record.ID{id})
 		if err != nil {
 			return err
 		}
@@ -217,7 +217,7 @@ func serveEnded(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 		return fmt.Errorf("number=%q: %w", q.Get("number"), base.ErrInvalid)
 	}
 	var e ended
-	e.Count, e.Ended = engine(v).Ended(q.Get("class"), number)
+	e.Count, e.Ended = v.Ended(q.Get("class"), number)
 	return json.NewEncoder(w).Encode(e)
 }
 
@@ -226,7 +226,7 @@ func serveBlock(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
-	f, err := engine(v).OpenBlock(record.Block{ID: id})
+	f, err := v.OpenBlock(record.Block{ID: id})
 	if err != nil {
 		return err
 	}

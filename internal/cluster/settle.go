@@ -20,7 +20,7 @@ func (n *Node) settle() {
 			for _, r := range s.replicas() {
 				if groups, _ := r.Pending(); groups > 0 {
 					if v := r.vault.Load(); v != nil {
-						engine(v).Settle()
+						v.Settle()
 					}
 				}
 			}

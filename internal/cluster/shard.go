@@ -343,7 +343,7 @@ func (r *replica) lead(term uint64) {
 	if term != 0 {
 		r.term.Store(term)
 	}
-	engine(v).Lead(term != 0 && !r.held.Load() && !r.leaving)
+	v.Lead(term != 0 && !r.held.Load() && !r.leaving)
 }
 
 // entries reads all that the log holds of the shard, decided or not.

@@ -106,7 +106,7 @@ func (n *Node) serveShredded(v *vault.Vault, w http.ResponseWriter, r *http.Requ
 	if _, err := v.Await(ctx, seq); err != nil {
 		return fmt.Errorf("%w: it does not have record %d yet", base.ErrBusy, seq)
 	}
-	keys := engine(v).Ledger().DataKeys
+	keys := v.Ledger().DataKeys
 	if err := keys.FinishShreds(); err != nil { // the committer may still be at it
 		return err
 	}

@@ -60,7 +60,7 @@ func servePrepareSigner(v *vault.Vault, _ http.ResponseWriter, r *http.Request) 
 	if json.NewDecoder(io.LimitReader(r.Body, 64<<10)).Decode(&vkeys) != nil || len(vkeys) == 0 {
 		return fmt.Errorf("%w: expected a list of verifier keys", base.ErrInvalid)
 	}
-	return engine(v).PrepareSigner(vkeys)
+	return v.PrepareSigner(vkeys)
 }
 
 // firstCheckpoint is where a new log begins for a signer.

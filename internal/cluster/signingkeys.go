@@ -194,7 +194,7 @@ func (n *Node) keyRequest(from groups.NodeID, r *http.Request) (record.VaultID, 
 }
 
 func (n *Node) serveMayRotate(v *vault.Vault, w http.ResponseWriter, _ *http.Request) error {
-	if signingkeys.IsBorrowed(engine(v).View().Authority().Hands.Signer) {
+	if signingkeys.IsBorrowed(v.View().Authority().Hands.Signer) {
 		return errSignerHolds(n.opts.Self.Name)
 	}
 	return json.NewEncoder(w).Encode(struct{}{})
@@ -240,10 +240,10 @@ func (n *Node) installedKeys(id record.VaultID, set keySet) (proof.Keys, error) 
 	if v == nil {
 		return proof.Keys{}, err
 	}
-	if engine(v).View().Authority().Number < set.authority() {
+	if v.View().Authority().Number < set.authority() {
 		return proof.Keys{}, fmt.Errorf("the signing keys %s: %w", set, base.ErrNotFound)
 	}
-	f, err := engine(v).Founding()
+	f, err := v.Founding()
 	if err != nil {
 		return proof.Keys{}, err
 	}
@@ -289,12 +289,12 @@ func (n *Node) destroyRetiredKeys(folder string) (err error) {
 		return nil
 	}
 	v := r.vault.Load()
-	if v == nil || engine(v).View().Authority().Number == 0 {
+	if v == nil || v.View().Authority().Number == 0 {
 		return nil
 	}
 	dir := fsx.NewDir(fsx.Under(n.host.Disk, vaultdir.AsideName+"/"+folder), fsx.VaultRules())
 	vkey, _ := vaultdir.PublicKey(dir, vaultdir.LogPub) // without one it is nobody's
-	a := engine(v).View().Authority()
+	a := v.View().Authority()
 	for a != nil && a.Vkeys[0] != vkey {
 		a = a.Before
 	}
@@ -316,7 +316,7 @@ func (n *Node) isSpent(name string) bool {
 	if v == nil {
 		return false
 	}
-	view := engine(v).View()
+	view := v.View()
 	now := view.Authority()
 	if _, settled := r.needs(); now.Number == 0 || settled <= now.Seq { // a power cut could still take the record back
 		return false
@@ -335,7 +335,7 @@ func (r *replica) signed() (*vault.Vault, error) {
 	switch {
 	case v == nil:
 		return nil, fmt.Errorf("vault %q: %w", r.name, errNotHere)
-	case len(engine(v).Head()) == 0:
+	case len(v.Head()) == 0:
 		return nil, fmt.Errorf("vault %q: %w: it has not caught up with the last checkpoint of this node's signer", r.name, errNotHere)
 	}
 	return v, nil

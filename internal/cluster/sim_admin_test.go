@@ -300,7 +300,7 @@ func (a *administrator) verifySnapshots(ctx context.Context, v *vault.Vault) err
 func signedInTime(v *vault.Vault, notes map[string]uint64) error {
 	for note, size := range notes {
 		var keys []proof.VKey
-		for a := engine(v).View().Authority(); ; a = a.Before {
+		for a := v.View().Authority(); ; a = a.Before {
 			key, err := proof.ParseVKey(a.Vkeys[0])
 			if err != nil {
 				return err

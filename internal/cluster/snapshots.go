@@ -35,7 +35,7 @@ func (r *replica) serving() (*vault.Vault, error) {
 		return nil, fmt.Errorf("vault %q has moved to another group: %w; try again", r.name, base.ErrClosed)
 	}
 	if v := r.vault.Load(); v != nil {
-		return engine(v), nil
+		return v, nil
 	}
 	return nil, errNotHere
 }
@@ -168,7 +168,7 @@ func numberIn(r *http.Request, name string) (uint64, error) {
 }
 
 func serveMakeSnapshot(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
-	info, err := engine(v).ReplicaSnapshots().Make(r.Context())
+	info, err := v.ReplicaSnapshots().Make(r.Context())
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func serveMakeSnapshot(v *vault.Vault, w http.ResponseWriter, r *http.Request) e
 func serveKeepSnapshot(v *vault.Vault, _ http.ResponseWriter, r *http.Request) error {
 	seq, err := numberIn(r, "seq")
 	if err == nil {
-		_, err = engine(v).ReplicaSnapshots().Keep(r.Context(), seq)
+		_, err = v.ReplicaSnapshots().Keep(r.Context(), seq)
 	}
 	return err
 }
@@ -189,10 +189,10 @@ func serveDropSnapshot(v *vault.Vault, _ http.ResponseWriter, r *http.Request) e
 	if err := errors.Join(numberErr, seqErr); err != nil {
 		return err
 	}
-	if _, err := engine(v).Await(r.Context(), seq); err != nil {
+	if _, err := v.Await(r.Context(), seq); err != nil {
 		return err
 	}
-	return engine(v).ReplicaSnapshots().Drop(number)
+	return v.ReplicaSnapshots().Drop(number)
 }
 
 func serveManifest(v *vault.Vault, w http.ResponseWriter, r *http.Request) error {
@@ -200,7 +200,7 @@ func serveManifest(v *vault.Vault, w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
-	text, err := engine(v).Ledger().Dir.ReadFile(snapshot.ManifestFile(number), maxManifest)
+	text, err := v.Ledger().Dir.ReadFile(snapshot.ManifestFile(number), maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("the manifest of snapshot %d: %w", number, base.ErrNotFound)
 	}

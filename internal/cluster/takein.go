@@ -90,7 +90,7 @@ func (n *Node) offer(ctx context.Context, name string) error {
 	if d, left := s.departure(name); left && d.Moves == p.Moves {
 		return fmt.Errorf("vault %q is being moved to group %d: %w", name, p.To, base.ErrBusy)
 	}
-	f, size, err := storeEngine(n.store).FoundedIf(ctx, name, func(v *vault.Vault) error {
+	f, size, err := n.store.FoundedIf(ctx, name, func(v *vault.Vault) error {
 		if p.Moves > 0 { // the members have it already
 			return nil
 		}

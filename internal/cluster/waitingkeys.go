@@ -91,7 +91,7 @@ func (n *Node) keysOf(id record.VaultID) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := engine(v).Founding()
+	f, err := v.Founding()
 	if err != nil {
 		return nil, err
 	}

@@ -133,7 +133,7 @@ func (c *cosigning) awaitCosigned(ctx context.Context, vault string, size uint64
 	if err != nil {
 		return nil, err
 	}
-	if e := engine(v).Ledger().Endorsed.Load(); e != nil && e.Head == w.Head() {
+	if e := v.Ledger().Endorsed.Load(); e != nil && e.Head == w.Head() {
 		p, signed := c.panel(), 0
 		for _, sig := range e.Sigs {
 			if _, isNode := p.by(sig); isNode {
@@ -217,7 +217,7 @@ func (c *cosigning) fetchOnce(ctx context.Context, v *vault.Vault, q cosignReque
 	case now.Size() == head.Size:
 		w = now
 	case w != nil:
-	case q.nodes || head.Size <= (*ledger.View)(now).Authority().Seq: // the key in force did not sign at that size
+	case q.nodes || head.Size <= now.Authority().Seq: // the key in force did not sign at that size
 		return nil, nil
 	default:
 		if w, err = signedAt(now, head.Size); err != nil {
@@ -276,8 +276,8 @@ func signedAt(w *ledger.View, size uint64) (*ledger.View, error) {
 	if err != nil || f.Kind != record.KindCommit {
 		return nil, fmt.Errorf("%w: the leader sent a checkpoint of size %d, where this replica has no commit", base.ErrDiverged, size)
 	}
-	then, err := (*ledger.View)(w).SignedAt(f, line)
-	return (*ledger.View)(then), err
+	then, err := w.SignedAt(f, line)
+	return then, err
 }
 
 // maxWatched bounds the views that one waiting client keeps in memory.

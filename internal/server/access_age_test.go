@@ -19,14 +19,9 @@ import (
 // leaderlessNode is a node that has no leader for a while.
 type leaderlessNode struct {
 	*node
-	server.Region // nil: it has no peers
-	from, until   time.Time
-	confirmed     atomic.Int64 // the last barrier, in Unix nanoseconds
+	from, until time.Time
+	confirmed   atomic.Int64 // the last barrier, in Unix nanoseconds
 }
-
-func (*leaderlessNode) RegisterService(string, http.Handler) {}
-
-func (*leaderlessNode) Incomplete() bool { return false }
 
 func (n *leaderlessNode) CatchUpAll(ctx context.Context) (map[string]string, error) {
 	_, err := n.Barrier(ctx, "main")

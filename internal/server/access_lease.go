@@ -175,7 +175,7 @@ func (l *lease) lookUp(now time.Time) (*Grant, error) {
 	defer cancel()
 	if l.vault == "" {
 		g, err := l.s.anyGrantOf(ctx, l.id)
-		if err != nil && l.s.region != nil && l.s.region.Incomplete() {
+		if err != nil && l.s.opts.Cluster != nil && l.s.opts.Cluster.Incomplete() {
 			err = errIncomplete
 		}
 		return &g, err

@@ -22,10 +22,10 @@ const rechecksPerSecond, recheckBurst = 10, 100
 // recentGrant is [Server.anyGrantOf], and also finds a grant that was just made through another node.
 func (s *Server) recentGrant(ctx context.Context, id identity) (Grant, error) {
 	g, err := s.anyGrantOf(ctx, id)
-	if s.region == nil || !errors.Is(err, errNobody) {
+	if s.opts.Cluster == nil || !errors.Is(err, errNobody) {
 		return g, err
 	}
-	if s.region.Incomplete() {
+	if s.opts.Cluster.Incomplete() {
 		return g, errIncomplete
 	}
 	current := s.catchUpGrants(ctx)
@@ -39,7 +39,7 @@ func (s *Server) recentGrant(ctx context.Context, id identity) (Grant, error) {
 // noGrant returns the error for a caller whose grant was not found because of cause. Only a caller who has one in this
 // node's replica learns the cause.
 func (s *Server) noGrant(ctx context.Context, name string, cause error) error {
-	if s.region != nil && errors.Is(cause, base.ErrBusy) {
+	if s.opts.Cluster != nil && errors.Is(cause, base.ErrBusy) {
 		if v, err := s.store.Vault(ctx, strings.TrimSuffix(name, reads.Suffix)); err == nil {
 			if g, err := s.grantOf(v, identityOf(ctx)); err == nil && g.live(s.now()) {
 				return cause
@@ -47,7 +47,7 @@ func (s *Server) noGrant(ctx context.Context, name string, cause error) error {
 		}
 		return errIncomplete
 	}
-	if s.region != nil && s.region.Incomplete() {
+	if s.opts.Cluster != nil && s.opts.Cluster.Incomplete() {
 		return errIncomplete
 	}
 	return errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q", base.ErrDenied, name)

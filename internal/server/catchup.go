@@ -22,12 +22,12 @@ type catchUps struct {
 // caughtUp says that the node has everything that was acknowledged before a moment.
 type caughtUp struct {
 	at        time.Time
-	elsewhere map[string]string // see [Region.CatchUpAll]
+	elsewhere map[string]string // see [Cluster.CatchUpAll]
 }
 
 // reach waits until the node has what its groups acknowledged more than age ago, or everything unless age is positive.
 // It returns the other regions that have vaults. Its error is [base.ErrBusy].
-func (c *catchUps) reach(ctx context.Context, r Region, age time.Duration) (map[string]string, error) {
+func (c *catchUps) reach(ctx context.Context, r Cluster, age time.Duration) (map[string]string, error) {
 	if last := c.last.Load(); last != nil && time.Since(last.at) < age {
 		return last.elsewhere, nil
 	}
@@ -42,7 +42,7 @@ func (c *catchUps) reach(ctx context.Context, r Region, age time.Duration) (map[
 
 // awaitReplicas waits until the node has every vault that it knows of. A new replica opens a moment after the node has
 // learned of it.
-func awaitReplicas(ctx context.Context, r Region) error {
+func awaitReplicas(ctx context.Context, r Cluster) error {
 	for r.Incomplete() {
 		if timex.Sleep(ctx, 10*time.Millisecond) != nil {
 			return fmt.Errorf("%w: this node is still copying a vault, and cannot list all; try again, or ask another node", base.ErrBusy)

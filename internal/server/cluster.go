@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -37,6 +38,21 @@ type Cluster interface {
 	// Manage answers a request to /cluster/… of somebody who may do everything, with a value that
 	// becomes JSON.
 	Manage(r *http.Request) (answer any, err error)
+
+	// RegisterService makes h answer what the other nodes of the region send under a name. Nobody else may reach h.
+	RegisterService(service string, h http.Handler)
+	// Peers returns a transport to that handler on each of those nodes, by the node's name.
+	Peers(service string) map[string]http.RoundTripper
+	// Incomplete reports whether this node may lack a vault of its region.
+	Incomplete() bool
+	// CatchUpAll waits until this node has all that its region had acknowledged before the call. It returns the other
+	// regions that have vaults, each with the URL of a node, or "" if none is known.
+	CatchUpAll(ctx context.Context) (elsewhere map[string]string, err error)
+
+	// MirrorNode returns the name of the node that takes pushes to a mirror, and a context that ends when that changes.
+	MirrorNode(ctx context.Context, mirror string) (node string, until context.Context, err error)
+	// Mirror returns the mirror of a name on that node. It need not exist yet.
+	Mirror(name string, o delta.Options) delta.Target
 }
 
 // Health is how a server is. A standalone server has no Groups and no Vaults here.
@@ -102,10 +118,10 @@ func (s *Server) manage(w http.ResponseWriter, r *http.Request) {
 
 // manageCurrent is [Cluster.Manage], after the node has caught up if the request asks for a complete answer.
 func (s *Server) manageCurrent(r *http.Request) (any, error) {
-	if age, _ := statedAge(r.Context()); s.region != nil && age >= 0 && wantsComplete(r.Header) {
+	if age, _ := statedAge(r.Context()); s.opts.Cluster != nil && age >= 0 && wantsComplete(r.Header) {
 		limited, cancel := context.WithTimeout(r.Context(), freshWithin)
 		defer cancel()
-		if _, err := s.catchUps.reach(limited, s.region, age); err != nil {
+		if _, err := s.catchUps.reach(limited, s.opts.Cluster, age); err != nil {
 			return nil, err
 		}
 	}

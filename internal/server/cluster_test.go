@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -21,9 +22,23 @@ import (
 // node is a cluster of one store, which notes how new its vaults had to be.
 type node struct {
 	*store.Store
+	withoutPeers
 	mu       sync.Mutex
 	asked    []string // guarded by mu
 	problems []string // guarded by mu
+}
+
+// withoutPeers is the part of a node that is alone in its region, and takes no pushes.
+type withoutPeers struct{}
+
+func (withoutPeers) RegisterService(string, http.Handler)                  {}
+func (withoutPeers) Peers(string) map[string]http.RoundTripper             { return nil }
+func (withoutPeers) Incomplete() bool                                      { return false }
+func (withoutPeers) CatchUpAll(context.Context) (map[string]string, error) { return nil, nil }
+func (withoutPeers) Mirror(string, delta.Options) delta.Target             { return nil }
+
+func (withoutPeers) MirrorNode(context.Context, string) (string, context.Context, error) {
+	return "", nil, base.ErrInvalid
 }
 
 func (n *node) note(what string) {

@@ -18,26 +18,9 @@ import (
 
 	"graven/internal/cluster/mesh"
 	"graven/internal/engine/base"
-	"graven/internal/engine/vault"
 	"graven/internal/server/routes"
 	"graven/internal/wire/signedwire"
 )
-
-// Region is what a [Cluster] also implements so that any request may reach any node. A node of package cluster does.
-type Region interface {
-	// RegisterService makes h answer what the other nodes of the region send under a name. Nobody else may reach h.
-	RegisterService(service string, h http.Handler)
-	// Peers returns a transport to that handler on each of those nodes, by the node's name.
-	Peers(service string) map[string]http.RoundTripper
-	// Incomplete reports whether this node may lack a vault of its region.
-	Incomplete() bool
-	// CatchUpAll waits until this node has all that its region had acknowledged before the call. It returns the other
-	// regions that have vaults, each with the URL of a node, or "" if none is known.
-	CatchUpAll(ctx context.Context) (elsewhere map[string]string, err error)
-	// ExportStaged writes a staged value with its key. ImportStaged stages that in another replica of the vault.
-	ExportStaged(w io.Writer, c vault.Content) error
-	ImportStaged(ctx context.Context, v *vault.Vault, r io.Reader) (vault.Content, error)
-}
 
 const (
 	apiService, s3Service, uploadService = "api", "s3", "uploads"
@@ -55,7 +38,7 @@ func isForwarded(ctx context.Context) bool { return ctx.Value(forwardedKey{}) !=
 
 // idSuffix returns the end of the ids that this node issues. Clients accept no dots there.
 func (s *Server) idSuffix() string {
-	if s.region == nil {
+	if s.opts.Cluster == nil {
 		return ""
 	}
 	return "-" + strings.ReplaceAll(s.opts.Cluster.Name(), ".", "_")
@@ -64,10 +47,10 @@ func (s *Server) idSuffix() string {
 // ownerOf returns the transport to the node that issued an id. It is nil unless that is another node of this region.
 func (s *Server) ownerOf(service, id string) http.RoundTripper {
 	_, node, named := strings.Cut(id, "-")
-	if !named || s.region == nil {
+	if !named || s.opts.Cluster == nil {
 		return nil
 	}
-	return s.region.Peers(service)[strings.ReplaceAll(node, "_", ".")]
+	return s.opts.Cluster.Peers(service)[strings.ReplaceAll(node, "_", ".")]
 }
 
 // stateID returns the id of the state that a request to the API continues, or "".
@@ -87,7 +70,7 @@ func s3UploadID(r *http.Request) string { return r.URL.Query().Get("uploadId") }
 // offerServices lets the other nodes of the region reach this one's state.
 func (s *Server) offerServices() {
 	offer := func(service string, h http.Handler, id func(*http.Request) string) {
-		s.region.RegisterService(service, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.opts.Cluster.RegisterService(service, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if id != nil && (id(r) == "" || s.ownerOf(service, id(r)) != nil) {
 				fail(w, invalid("the forwarded request is not for this node"))
 				return

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/cluster"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -22,7 +21,6 @@ import (
 // regionNode is one of two nodes that share a store. A request to the other one is a function call.
 type regionNode struct {
 	server.Cluster
-	server.Region // a node that is not running, which can copy staged values
 	*server.Server
 	store      *store.Store
 	name       string
@@ -88,7 +86,7 @@ func twoNodes(t *testing.T) (a, b *regionNode) {
 	a, b = &regionNode{name: "node-a.eu"}, &regionNode{name: "b"}
 	a.other, b.other = b, a
 	for _, n := range []*regionNode{a, b} {
-		n.Region, n.store, n.services = new(cluster.Node), store, map[string]http.Handler{}
+		n.store, n.services = store, map[string]http.Handler{}
 		n.Server, err = server.New(store, server.Options{Token: server.NewToken(), Cluster: n, MaxGrantAge: server.NoGrantAge})
 		check(nil, err)
 		t.Cleanup(n.Close)

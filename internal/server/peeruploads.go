@@ -77,7 +77,7 @@ func (s *Server) exportUpload(w http.ResponseWriter, r *http.Request, v *vault.V
 	if err != nil {
 		return err
 	}
-	if err := s.region.ExportStaged(w, content); err != nil {
+	if err := content.Export(w); err != nil { // it includes the value's key, so only the mesh may carry it
 		s.observe("upload", cmp.Or(r.Context().Err(), err), time.Now())
 		panic(http.ErrAbortHandler)
 	}
@@ -119,7 +119,7 @@ func askPeer(ctx context.Context, peer http.RoundTripper, path string, query url
 }
 
 // askAll asks each other node of the region. It returns their answers, and the names of those that gave none.
-func askAll[T any](ctx context.Context, region Region, path string, query url.Values) (answers []T, silent []string) {
+func askAll[T any](ctx context.Context, region Cluster, path string, query url.Values) (answers []T, silent []string) {
 	if region == nil {
 		return nil, nil
 	}
@@ -141,7 +141,7 @@ func askAll[T any](ctx context.Context, region Region, path string, query url.Va
 
 // uploaded returns the value of an upload, on whichever node that is.
 func (b *builder) uploaded(ctx context.Context, id string) (vault.Content, error) {
-	if b.s.region != nil && b.tx.ID != "" && b.sent == nil && b.copies == nil {
+	if b.s.opts.Cluster != nil && b.tx.ID != "" && b.sent == nil && b.copies == nil {
 		// An earlier attempt through another node may have used the upload up. Only its record shows that this is a repeat.
 		if _, err := b.s.newest(ctx, b.vault.Name()); err != nil {
 			return vault.Content{}, err
@@ -169,7 +169,7 @@ func (b *builder) uploaded(ctx context.Context, id string) (vault.Content, error
 	}
 	defer from.Close()
 	transfer := &lentBody{from: from}
-	content, err := b.s.region.ImportStaged(ctx, b.vault, transfer)
+	content, err := b.vault.ImportStaged(ctx, transfer)
 	if err != nil && transfer.err != nil {
 		err = ownerError(base.ErrBusy, fmt.Errorf("upload %q: %w", id, transfer.err))
 	}
@@ -216,7 +216,7 @@ func (b *builder) taken(ctx context.Context) {
 
 // otherUploads implements [s3.Options.OtherUploads]. A node that is down does not fail the list.
 func (s *Server) otherUploads(ctx context.Context, id record.VaultID, prefix string) (list []s3.Upload, warnings []string) {
-	lists, silent := askAll[[]s3.Upload](ctx, s.region, "/multipart", url.Values{"vault": {id.String()}, "prefix": {prefix}})
+	lists, silent := askAll[[]s3.Upload](ctx, s.opts.Cluster, "/multipart", url.Values{"vault": {id.String()}, "prefix": {prefix}})
 	for _, name := range silent {
 		warnings = append(warnings, fmt.Sprintf("the uploads of node %q are not listed, because it is down", name))
 	}

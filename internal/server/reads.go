@@ -66,7 +66,7 @@ func (l *ledgerService) ListVaults(ctx context.Context, r *connect.Request[ledge
 	if err != nil {
 		return nil, err
 	}
-	if l.s.region != nil { // the list has waited once, and does not wait again for each vault
+	if l.s.opts.Cluster != nil { // the list has waited once, and does not wait again for each vault
 		ctx = withAge(ctx, -1)
 	}
 	for _, name := range names {

@@ -139,9 +139,9 @@ func (a *assessor) withLeader(ctx context.Context, v *vault.Vault, at safeguards
 	defer cancel()
 	at.Witnesses = a.s.opts.Cosigning.LeaderStatus(ctx, v)
 	report := safeguards.Assess(v, at)
-	if a.s.region != nil {
+	if a.s.opts.Cluster != nil {
 		peers := map[string]safeguards.Peer{}
-		for node, peer := range a.s.region.Peers(safeguardService) {
+		for node, peer := range a.s.opts.Cluster.Peers(safeguardService) {
 			peers[node] = func(ctx context.Context) *ledgerpb.Safeguards { return askForSafeguards(ctx, peer, v.Name()) }
 		}
 		safeguards.AskLeader(ctx, peers, report)

@@ -141,7 +141,6 @@ const admin = "admin"
 type Server struct {
 	store   Store
 	opts    Options
-	region  Region // nil unless opts.Cluster is one
 	token   [sha256.Size]byte
 	mux     *http.ServeMux
 	now     func() time.Time
@@ -223,7 +222,6 @@ func New(store Store, o Options) (*Server, error) {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{store: store, opts: o, token: sha256.Sum256([]byte(o.Token)), mux: http.NewServeMux(), now: time.Now, pause: bodyPause}
-	s.region, _ = o.Cluster.(Region)
 	s.grantAge = startGrantAge(store, o.Cluster, o.MaxGrantAge)
 	s.rechecks = rate.NewLimiter(rechecksPerSecond, recheckBurst)
 	s.uploads = uploads.New(s.uploadHost())
@@ -261,9 +259,9 @@ func New(store Store, o Options) (*Server, error) {
 		s.followVaults()
 		s.startSchedules()
 	}
-	if s.region != nil {
+	if s.opts.Cluster != nil {
 		s.offerServices()
-		s.region.RegisterService(safeguardService, s.assessor)
+		s.opts.Cluster.RegisterService(safeguardService, s.assessor)
 	}
 	return s, nil
 }

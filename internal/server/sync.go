@@ -90,7 +90,7 @@ func (s *Server) mirror(r *http.Request) (delta.Target, error) {
 			return nil, fmt.Errorf("%w: this server's list of edges has the key %s for the mirror %q, not %.200s; name that key or none", base.ErrOtherKey, e.VKey, name, asked)
 		}
 	}
-	if c, ok := s.opts.Cluster.(MirrorCluster); ok {
+	if c := s.opts.Cluster; c != nil {
 		return c.Mirror(name, delta.Options{VKey: e.VKey}), nil
 	}
 	if store, ok := s.store.(*store.Store); ok {

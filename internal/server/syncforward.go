@@ -9,17 +9,8 @@ import (
 	"io"
 	"net/http"
 
-	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 )
-
-// MirrorCluster is what a [Region] also implements to take pushes. A node of package cluster does.
-type MirrorCluster interface {
-	// MirrorNode returns the name of the node that takes pushes to a mirror, and a context that ends when that changes.
-	MirrorNode(ctx context.Context, mirror string) (node string, until context.Context, err error)
-	// Mirror returns the mirror of a name on that node. It need not exist yet.
-	Mirror(name string, o delta.Options) delta.Target
-}
 
 const pushService = "push"
 
@@ -33,8 +24,8 @@ func (s *Server) offerPushes(offer func(service string, h http.Handler, id func(
 
 // forwardPush passes a push on if another node takes it, and reports whether it has answered.
 func (s *Server) forwardPush(r *http.Request) (answered bool, err error) {
-	c, ok := s.opts.Cluster.(MirrorCluster)
-	if !ok || s.region == nil || isForwarded(r.Context()) {
+	c := s.opts.Cluster
+	if c == nil || isForwarded(r.Context()) {
 		return false, nil
 	}
 	name := r.PathValue("vault")
@@ -42,7 +33,7 @@ func (s *Server) forwardPush(r *http.Request) (answered bool, err error) {
 	if err != nil || node == s.opts.Cluster.Name() {
 		return false, err
 	}
-	peer := s.region.Peers(pushService)[node]
+	peer := s.opts.Cluster.Peers(pushService)[node]
 	if peer == nil {
 		return false, fmt.Errorf("%w: node %q, which took the pushes to mirror %q, has left", base.ErrBusy, node, name)
 	}

@@ -25,19 +25,19 @@ type vaultList struct {
 	names []string
 	// gap says why a vault of the region, or a grant, may be missing. It is nil if the list is complete.
 	gap       error
-	elsewhere map[string]string // see [Region.CatchUpAll]
+	elsewhere map[string]string // see [Cluster.CatchUpAll]
 }
 
 // currentVaults lists the vaults for a request. A node first tries for the time within to get as fresh as the request
 // states, and by default to get everything that was acknowledged. Every list that a caller sees comes from here.
 func (s *Server) currentVaults(ctx context.Context, within time.Duration) (list vaultList, err error) {
-	if s.region != nil {
+	if s.opts.Cluster != nil {
 		limited, cancel := context.WithTimeout(ctx, within)
 		defer cancel()
 		age, _ := statedAge(ctx)
-		list.elsewhere, list.gap = s.catchUps.reach(limited, s.region, age)
+		list.elsewhere, list.gap = s.catchUps.reach(limited, s.opts.Cluster, age)
 		if list.gap == nil {
-			list.gap = awaitReplicas(limited, s.region)
+			list.gap = awaitReplicas(limited, s.opts.Cluster)
 		}
 	}
 	list.names, err = s.store.Vaults(ctx)

@@ -18,13 +18,10 @@ import (
 // lateNode learns of the vault "fresh" only when it catches up, and then takes a while to open it.
 type lateNode struct {
 	*node
-	server.Region
 	leaderless bool
 	opening    time.Duration
 	openAt     time.Time // zero until it has caught up
 }
-
-func (*lateNode) RegisterService(string, http.Handler) {}
 
 func (n *lateNode) Incomplete() bool { return time.Now().Before(n.openAt) }
 

@@ -157,6 +157,10 @@ func TestKeyAfterKey(t *testing.T) {
 // behind is a node of a cluster that cannot catch up.
 type behind struct{ server.Cluster }
 
+func (behind) Name() string                         { return "a" }
+func (behind) RegisterService(string, http.Handler) {}
+func (behind) Incomplete() bool                     { return false }
+
 func (behind) Barrier(context.Context, string) (*vault.Vault, error) { return nil, base.ErrBusy }
 
 // TestAway: whichever request gets no answer, in whichever way, nobody is accused and nothing passes.
