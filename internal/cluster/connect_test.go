@@ -49,7 +49,7 @@ func newStreet(t *testing.T, n int) *street {
 
 // open opens a node, as a founder or as one that joins.
 func (s *street) open(ctx context.Context, m Member, known []Member) (n *Node, end func(), err error) {
-	cert, key, err := mesh.Issue(rand.Reader, time.Now(), s.cert, s.key, m.Name, nil, time.Hour)
+	cert, key, err := mesh.Issue(rand.Reader, time.Now(), s.cert, s.key, 0, m.Name, nil, time.Hour)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -145,11 +146,13 @@ func TestIntroductionsAdmitNoStranger(t *testing.T) {
 			defer network.Close()
 			network.Set(away.member.peer())
 			time.Sleep(10 * time.Second)
-			status := network.Peers()[0]
-			if !status.Connected && !strings.Contains(status.Problem, "has no peer") {
-				t.Errorf("node %s fails for another reason: %s", caller.Name, status.Problem)
+			resp, err := network.Client(mesh.NodeID(away.member.ID)).Get("https://peer/")
+			if err == nil {
+				l.must(resp.Body.Close())
+			} else if !errors.Is(err, mesh.ErrUnsent) || !strings.Contains(err.Error(), "has no peer") {
+				t.Errorf("node %s fails for another reason: %v", caller.Name, err)
 			}
-			return status.Connected
+			return err == nil
 		}
 		claim := &Membership{Cluster: op.cluster(), Serial: 99, Nodes: []Member{away.member, stranger}}
 		forged := signedBy(t, otherAuthority, claim)

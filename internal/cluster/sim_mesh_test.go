@@ -51,7 +51,7 @@ func (w *labMesh) public() ed25519.PublicKey { return w.signer.Public().(ed25519
 
 // options returns how a node with a certificate of the authority connects.
 func (w *labMesh) options(m Member) mesh.Options {
-	cert, key, err := mesh.IssueFor(rand.Reader, time.Now(), w.cert, w.key, mesh.NodeID(m.ID), m.Name, nil, 24*time.Hour)
+	cert, key, err := mesh.Issue(rand.Reader, time.Now(), w.cert, w.key, mesh.NodeID(m.ID), m.Name, nil, 24*time.Hour)
 	w.lab.must(err)
 	who, err := mesh.NewIdentity(cert, key, w.cert)
 	w.lab.must(err)

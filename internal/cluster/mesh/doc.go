@@ -52,7 +52,7 @@
 // A cluster has an authority of its own, see [NewAuthority] and [Issue]. The certificate of a
 // node has its name as a DNS name and in the URI graven://cluster/node/NAME. The URI is what
 // counts: a DNS name may also be there because the node can be reached by it. A second URI,
-// graven://cluster/id/ID, binds the certificate to one node id, see [IssueFor]. Files that change
+// graven://cluster/id/ID, binds the certificate to one node id, see [Issue]. Files that change
 // are read again within seconds, see [LoadIdentity]; connections that exist stay. To
 // change the authority, let all nodes trust the old one and the new one, then give them new
 // certificates, then take the old one away.

@@ -123,7 +123,7 @@ func TestIssueRefuses(t *testing.T) {
 	ca, other := newAuthority(t), newAuthority(t)
 	cert, key := ca.issue(t, "a", time.Now())
 	issue := func(by authority, name string, validity time.Duration) error {
-		_, _, err := mesh.Issue(rand.Reader, time.Now(), by.cert, by.key, name, nil, validity)
+		_, _, err := mesh.Issue(rand.Reader, time.Now(), by.cert, by.key, 0, name, nil, validity)
 		return err
 	}
 	for _, name := range []string{"a", "node-1", "n1.rack-2.example"} {

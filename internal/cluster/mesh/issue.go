@@ -44,17 +44,13 @@ func NewAuthority(rand io.Reader, now time.Time, cluster [16]byte) (cert, key []
 }
 
 // Issue makes the certificate and the key of a node, both PEM, with the certificate and the key
-// of the authority. The name is what [Mesh.SetPeer] of the others gets; lower-case letters,
+// of the authority. The name is what [Mesh.Set] of the others gets; lower-case letters,
 // digits, hyphens and dots. Addresses are names and IP addresses under which other programs
 // reach the node; its peers need none of them.
-func Issue(rand io.Reader, now time.Time, authorityCert, authorityKey []byte, name string, addresses []string, validity time.Duration) (cert, key []byte, err error) {
-	return IssueFor(rand, now, authorityCert, authorityKey, 0, name, addresses, validity)
-}
-
-// IssueFor is [Issue] for one node id. The certificate is of no use to a later node of the same name.
-// An id of 0 binds it to no id.
-func IssueFor(rand io.Reader, now time.Time, authorityCert, authorityKey []byte, id NodeID, name string, addresses []string, validity time.Duration) (cert, key []byte, err error) {
-	if err := checkName(name); err != nil {
+//
+// The certificate is bound to id, so it is of no use to a later node of the same name. An id of 0 binds it to no id.
+func Issue(rand io.Reader, now time.Time, authorityCert, authorityKey []byte, id NodeID, name string, addresses []string, validity time.Duration) (cert, key []byte, err error) {
+	if err := CheckName(name); err != nil {
 		return nil, nil, err
 	}
 	parent, signer, err := parseAuthority(authorityCert, authorityKey)
@@ -113,9 +109,6 @@ func ParseAuthority(cert, key []byte) (*x509.Certificate, ed25519.PrivateKey, er
 	return parent, signer, err
 }
 
-// CheckName returns an error if no certificate can be issued for a node of that name.
-func CheckName(name string) error { return checkName(name) }
-
 // sign makes a key and its certificate; one that signs itself if there is no signer.
 func sign(rand io.Reader, template, parent *x509.Certificate, signer ed25519.PrivateKey) (cert, key []byte, err error) {
 	public, private, err := ed25519.GenerateKey(rand)
@@ -160,8 +153,8 @@ func parseAuthority(cert, key []byte) (*x509.Certificate, ed25519.PrivateKey, er
 	return parent, signer, nil
 }
 
-// checkName refuses what cannot be a DNS name, or could be taken for an IP address.
-func checkName(name string) error {
+// CheckName refuses what cannot be a DNS name, or could be taken for an IP address.
+func CheckName(name string) error {
 	ok := len(name) > 0 && len(name) <= 253 && name[0] >= 'a' && name[0] <= 'z'
 	for label := range strings.SplitSeq(name, ".") {
 		ok = ok && len(label) > 0 && len(label) <= 63 && label[0] != '-' && label[len(label)-1] != '-' &&
@@ -184,7 +177,7 @@ func nodeName(cert *x509.Certificate) (string, error) {
 	if len(names) != 1 {
 		return "", fmt.Errorf("the certificate of %q names %d nodes in URIs that begin with %s, expected one: issue it as a node certificate", cert.Subject.CommonName, len(names), nodePath)
 	}
-	if err := checkName(names[0]); err != nil {
+	if err := CheckName(names[0]); err != nil {
 		return "", err
 	}
 	return names[0], nil

@@ -33,7 +33,7 @@ func newAuthority(t testing.TB) authority {
 
 func (a authority) issue(t testing.TB, name string, from time.Time, addresses ...string) (cert, key []byte) {
 	t.Helper()
-	cert, key, err := mesh.Issue(rand.Reader, from, a.cert, a.key, name, addresses, 24*time.Hour)
+	cert, key, err := mesh.Issue(rand.Reader, from, a.cert, a.key, 0, name, addresses, 24*time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 )
@@ -80,12 +78,12 @@ type Mesh struct {
 
 	mu      sync.Mutex
 	closed  bool
-	peers   map[NodeID]*peer    // as SetPeer named them; never this node
+	peers   map[NodeID]*peer    // as Set named them; never this node
 	streams map[NodeID]*inbound // the newest stream of frames from each peer that has one
 }
 
 // Listen begins to receive peers. Those that may come, and to whom this node connects, are
-// named with SetPeer.
+// named with Set.
 func Listen(o Options) (*Mesh, error) {
 	return listen(o, span{lowest: lowestProtocol, highest: highestProtocol})
 }
@@ -132,24 +130,19 @@ func listen(o Options, speaks span) (*Mesh, error) {
 	return m, nil
 }
 
-// SetPeer names a peer, or says where it is now. The name is that in its certificate, the
-// address a host and a port. The mesh connects to it, and again whenever that ends. If nothing
-// changed, or it is this node itself, nothing happens.
-func (m *Mesh) SetPeer(id NodeID, address, name string) {
-	m.Set(Peer{ID: id, Address: address, Name: name})
-}
-
 // Peer describes another node.
 type Peer struct {
 	ID            NodeID
 	Name, Address string
 	// Former is the address that it had before. It is used while the peer does not answer at Address.
 	Former string
-	// Bound requires a certificate that [IssueFor] made for this id.
+	// Bound requires a certificate that [Issue] made for this id.
 	Bound bool
 }
 
-// Set is [Mesh.SetPeer] with all that can be said of a peer.
+// Set names a peer, or says where it is now. The name is that in its certificate, the
+// address a host and a port. The mesh connects to it, and again whenever that ends. If nothing
+// changed, or it is this node itself, nothing happens.
 func (m *Mesh) Set(to Peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -201,46 +194,6 @@ func (m *Mesh) Send(to NodeID, frame []byte) {
 // the peer cannot be reached they fail at once and say why.
 func (m *Mesh) Client(to NodeID) *http.Client {
 	return &http.Client{Transport: route{m, to}}
-}
-
-// PeerStatus is what a node knows of its connection to a peer. Counts begin with the SetPeer
-// that named this address.
-type PeerStatus struct {
-	ID            NodeID
-	Name, Address string
-
-	Connected bool
-	Since     time.Time     // since when it is connected, or is not
-	Problem   string        // why it is not connected; empty before the first attempt has ended
-	Heard     time.Time     // when anything last came back over this connection
-	RoundTrip time.Duration // of the last question whether the peer is there; 0: none yet
-	Protocol  uint16        // that both sides speak; 0 if not connected
-	Incoming  bool          // whether the peer's frames have a way to this node
-
-	QueuedFrames int
-	QueuedBytes  int64  // with the frame that is being sent
-	SentFrames   uint64 // given to a connection; whether they came is not known
-	SentBytes    uint64
-	Dropped      uint64 // frames that were given to no connection
-}
-
-// Peers returns what is known of each peer, in the order of their ids.
-func (m *Mesh) Peers() []PeerStatus {
-	m.mu.Lock()
-	peers := slices.Collect(maps.Values(m.peers))
-	incoming := map[NodeID]bool{}
-	for id := range m.streams {
-		incoming[id] = true
-	}
-	m.mu.Unlock()
-	list := make([]PeerStatus, 0, len(peers))
-	for _, p := range peers {
-		s := p.status()
-		s.Incoming = incoming[p.id]
-		list = append(list, s)
-	}
-	slices.SortFunc(list, func(a, b PeerStatus) int { return cmp.Compare(a.ID, b.ID) })
-	return list
 }
 
 // Close ends all connections and waits for what the mesh started. Receive is not called any

@@ -98,25 +98,6 @@ func (p *peer) set(l *link, problem error) {
 	}
 }
 
-func (p *peer) status() PeerStatus {
-	s := PeerStatus{ID: p.id, Name: p.name, Address: p.address}
-	p.mu.Lock()
-	s.Since = p.since
-	if p.problem != nil {
-		s.Problem = p.problem.Error()
-	}
-	if l := p.link; l != nil {
-		s.Connected, s.Protocol, s.Heard, s.RoundTrip = true, l.protocol, l.raw.lastHeard(), time.Duration(l.roundTrip.Load())
-	}
-	p.mu.Unlock()
-	b := p.box
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	s.QueuedFrames, s.QueuedBytes = len(b.frames), b.bytes
-	s.SentFrames, s.SentBytes, s.Dropped = b.sent, b.sentBytes, b.dropped
-	return s
-}
-
 // connected returns the link to the peer. It waits for the first attempt only: who asks may
 // have others to turn to.
 func (p *peer) connected(ctx context.Context) (*link, error) {

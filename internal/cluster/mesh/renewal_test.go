@@ -16,7 +16,7 @@ import (
 
 func (a authority) bound(t testing.TB, id mesh.NodeID, name string, from time.Time, validity time.Duration) (cert, key []byte) {
 	t.Helper()
-	cert, key, err := mesh.IssueFor(rand.Reader, from, a.cert, a.key, id, name, nil, validity)
+	cert, key, err := mesh.Issue(rand.Reader, from, a.cert, a.key, id, name, nil, validity)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -152,7 +152,7 @@ func (a *authority) issue(m *cluster.Member, days int) (map[string][]byte, error
 			return nil, err
 		}
 	}
-	cert, key, err := mesh.IssueFor(rand.Reader, now, a.cert, a.key, mesh.NodeID(m.ID), m.Name, []string{host}, validity)
+	cert, key, err := mesh.Issue(rand.Reader, now, a.cert, a.key, mesh.NodeID(m.ID), m.Name, []string{host}, validity)
 	if err != nil {
 		return nil, cli.Usage("node %q: %w", m.Name, err)
 	}
