@@ -51,21 +51,22 @@ type file struct {
 	etag          string
 }
 
-// New returns the handler of all paths that begin with [Path]. It is safe for concurrent use.
+// New returns the handler of all paths that begin with [Path]. It is safe for concurrent use. Its login page
+// offers the sign-in of provider, unless that is nil.
 //
 // Without TLS it answers only to an IP address, to localhost and to the names in hosts, so that nobody
 // can lend it a name of his own by DNS. With TLS the certificate sees to that.
-func New(hosts ...string) http.Handler { return newConsole(hosts) }
+func New(provider Provider, hosts ...string) http.Handler { return newConsole(provider, hosts) }
 
 // ForTenants is like [New] for a server with several tenants under one web origin. The caller removes
 // the tenant's prefix from the request's path. The pages show the tenant's name, and keep the verifier
 // keys and checkpoints of each tenant separate.
-func ForTenants(hosts ...string) func(w http.ResponseWriter, r *http.Request, tenant string) {
-	return newConsole(hosts).serve
+func ForTenants(provider Provider, hosts ...string) func(w http.ResponseWriter, r *http.Request, tenant string) {
+	return newConsole(provider, hosts).serve
 }
 
-func newConsole(hosts []string) *console {
-	c := &console{hosts: append([]string{"localhost"}, hosts...), pages: map[string]*template.Template{}, files: map[string]file{}}
+func newConsole(provider Provider, hosts []string) *console {
+	c := &console{hosts: append([]string{"localhost"}, hosts...), provider: provider, pages: map[string]*template.Template{}, files: map[string]file{}}
 	for _, p := range pages {
 		c.pages[p.Name] = template.Must(template.ParseFS(templates, "pages/frame.html", "pages/"+p.Name+".html"))
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var sharedConsole = sync.OnceValue(func() http.Handler { return New("ledger.example", "") })
+var sharedConsole = sync.OnceValue(func() http.Handler { return New(nil, "ledger.example", "") })
 
 func get(target string, headers ...string) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", target, nil)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCostOfSignIn(t *testing.T) {
-	c := newConsole(nil)
+	c := newConsole(nil, nil)
 	for _, size := range []int{maxSignIn / 2, 8 * maxSignIn} {
 		for name, body := range hostile.JSON(rand.New(rand.NewPCG(1, 1)), `{"redirect":"r","code":"c","other":[1]}`, size) {
 			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, Path+"signin", bytes.NewReader(body))

@@ -21,5 +21,5 @@
 //
 // # Example
 //
-//	mux.Handle(console.Path, console.New("ledger.example"))
+//	mux.Handle(console.Path, console.New(nil, "ledger.example"))
 package console

@@ -16,20 +16,6 @@ type Provider interface {
 	Redeem(ctx context.Context, redirect, code, verifier string) (string, error)
 }
 
-// WithSignIn is like [New], and its login page offers a provider's sign-in. provider may be nil.
-func WithSignIn(provider Provider, hosts ...string) http.Handler { return signingIn(provider, hosts) }
-
-// ForTenantsWithSignIn is [ForTenants] with the provider of [WithSignIn].
-func ForTenantsWithSignIn(provider Provider, hosts ...string) func(w http.ResponseWriter, r *http.Request, tenant string) {
-	return signingIn(provider, hosts).serve
-}
-
-func signingIn(provider Provider, hosts []string) *console {
-	c := newConsole(hosts)
-	c.provider = provider
-	return c
-}
-
 // isSignIn reports whether a request is the only POST that the console takes.
 func (c *console) isSignIn(r *http.Request) bool {
 	return c.provider != nil && r.Method == http.MethodPost && r.URL.Path == Path+"signin"

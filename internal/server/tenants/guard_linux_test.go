@@ -157,7 +157,7 @@ func TestWorkerResponsesAreOnlyData(t *testing.T) {
 
 func TestGatewayServesTheConsole(t *testing.T) {
 	on, off := echoGateway(t), echoGateway(t)
-	on.Console = console.ForTenants()
+	on.Console = console.ForTenants(nil)
 	gateway, without := httptest.NewServer(on), httptest.NewServer(off)
 	defer gateway.Close()
 	defer without.Close()

@@ -139,7 +139,7 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 		if err != nil {
 			return nil, err
 		}
-		options.Console = console.WithSignIn(signIn(options.OIDC, secret), hostOf(o.url))
+		options.Console = console.New(signIn(options.OIDC, secret), hostOf(o.url))
 	}
 	if s.handler, s.tables, err = newHandler(ctx, s.store, options, o); err != nil {
 		return nil, err

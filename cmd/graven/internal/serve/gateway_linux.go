@@ -50,7 +50,7 @@ func gate(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) err
 		return server.GatewayCredential(r, options.OIDC)
 	}}
 	if o.console {
-		g.Console = console.ForTenantsWithSignIn(signIn(options.OIDC, p.ClientSecret), hostOf(o.url))
+		g.Console = console.ForTenants(signIn(options.OIDC, p.ClientSecret), hostOf(o.url))
 	}
 	if o.debug != "" {
 		debug, err := net.Listen("tcp", o.debug)
