@@ -21,7 +21,8 @@ func TestQueriesAboutTheServer(t *testing.T) {
 	tables, err := sql.Open(sql.Vault{Vault: f.Vault}, sql.Options{Rand: rand.Reader, Now: time.Now})
 	f.Must(err)
 	answer := func(ctx context.Context, _ *server.Guest, body []byte) (any, error) {
-		return wire.AnswerJSON(ctx, tables, "admin", func(context.Context, sql.Need) error { return nil }, func(int) error { return nil }, body)
+		answer, _, err := wire.AnswerJSON(ctx, tables, "admin", func(context.Context, sql.Need) error { return nil }, func(int) error { return nil }, body)
+		return answer, err
 	}
 	_, err = answer(t.Context(), nil, []byte(`{"sql":"CREATE TABLE t AS SELECT 7 AS id"}`))
 	f.Must(err)

@@ -324,7 +324,8 @@ func TestBadJSON(t *testing.T) {
 	ask := func(body string, within time.Duration) (any, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
-		return AnswerJSON(ctx, db, "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(body))
+		answer, _, err := AnswerJSON(ctx, db, "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(body))
+		return answer, err
 	}
 	if _, err := ask(`{"sql": "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)"}`, time.Minute); err != nil {
 		t.Fatal(err)
@@ -338,7 +339,7 @@ func TestBadJSON(t *testing.T) {
 		if _, err := ask(x.text, within); stateOf(err) != x.want {
 			t.Errorf("%s: %.300v, wanted %s", x.name, err, x.want)
 		}
-		if now, err := AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(`{"sql": "SELECT * FROM a"}`)); err != nil || len(now.(Answer).Rows) != 1 {
+		if now, _, err := AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(`{"sql": "SELECT * FROM a"}`)); err != nil || len(now.(Answer).Rows) != 1 {
 			t.Fatalf("%s: behind it there is %v, %v", x.name, now, err)
 		}
 	}

@@ -50,7 +50,7 @@ func TestWaitForAClaim(t *testing.T) {
 	asJSON := func(actor, text string, within time.Duration) error {
 		ctx, end := context.WithTimeout(ctx, within)
 		defer end()
-		_, err := AnswerJSON(ctx, db, actor, func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(`{"sql": "`+text+`"}`))
+		_, _, err := AnswerJSON(ctx, db, actor, func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(`{"sql": "`+text+`"}`))
 		return err
 	}
 	if err := exec("CREATE TABLE a (n int); SET lock_timeout = 1;" + insert); err != nil {

@@ -24,7 +24,7 @@ func TestCostOfJSON(t *testing.T) {
 	db, errShare := newDB(t), errors.New("over the share")
 	ask := func(body []byte) error {
 		charged := 0
-		_, err := AnswerJSON(t.Context(), db, "alice", allowAll, func(n int) error {
+		_, _, err := AnswerJSON(t.Context(), db, "alice", allowAll, func(n int) error {
 			charged += n
 			if charged > share {
 				return errShare
@@ -65,7 +65,7 @@ func TestCostKeepsAnswers(t *testing.T) {
 		body := `[{"sql":"BEGIN;` + costTable + strings.Repeat(" ", padding) + `"},
 			{"sql":"INSERT INTO t (a, r) VALUES ($1, $2) RETURNING *","args":[1,[2,null]]},
 			{"sql":"SET a.b = 'c'; UPDATE t SET b = current_setting('a.b'); TABLE t"}, {"sql":"DELETE FROM t; COMMIT"}]`
-		answer, err := AnswerJSON(t.Context(), newDB(t), "alice", allowAll, anyRoom, []byte(body))
+		answer, _, err := AnswerJSON(t.Context(), newDB(t), "alice", allowAll, anyRoom, []byte(body))
 		text, bad := json.Marshal(answer)
 		if err != nil || bad != nil {
 			t.Fatal(err, bad)

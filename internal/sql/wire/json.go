@@ -79,15 +79,11 @@ const maxAnswer = 16 << 20
 // of as many. may is asked before each statement whether the user may still read, or write; keep, before anything is
 // committed, whether there is room for so many bytes of an answer. An error says that nothing was changed, unless its
 // code is [sqlstate.Unknown].
-func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx context.Context, what sql.Need) error, keep func(bytes int) error, body []byte) (answer any, err error) {
-	answer, _, err = AnswerJSONByPurpose(ctx, db, actor, may, keep, body)
-	return answer, err
-}
-
-// AnswerJSONByPurpose is [AnswerJSON] for a caller that records reads. Even after an error, parts yields the Purpose and
+//
+// parts is for the record of reads. Even after an error, it yields the Purpose and
 // Case of each run of statements that started with the same settings. If there are several, each has its statements
 // in Query, in the form of a request.
-func AnswerJSONByPurpose(ctx context.Context, db *sql.DB, actor string, may func(ctx context.Context, what sql.Need) error, keep func(bytes int) error, body []byte) (answer any, parts iter.Seq[Shown], err error) {
+func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx context.Context, what sql.Need) error, keep func(bytes int) error, body []byte) (answer any, parts iter.Seq[Shown], err error) {
 	a := &answerer{keep: keep}
 	answer, err = a.answer(ctx, db, actor, may, body)
 	return answer, a.purposes.all, err

@@ -22,12 +22,13 @@ func TestJSONErrorsChangeNothing(t *testing.T) {
 	db := newDB(t)
 	room := 1000
 	ask := func(body string) (any, error) {
-		return AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, func(n int) error {
+		answer, _, err := AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, func(n int) error {
 			if n > room {
 				return base.ErrBusy
 			}
 			return nil
 		}, []byte(body))
+		return answer, err
 	}
 	if _, err := ask(`{"sql": "CREATE TABLE a (id bigserial PRIMARY KEY, n int); INSERT INTO a (n) VALUES (0)"}`); err != nil {
 		t.Fatal(err)
@@ -66,7 +67,7 @@ func TestJSONErrorsChangeNothing(t *testing.T) {
 func TestJSONTriesAgain(t *testing.T) {
 	db := newDB(t)
 	ask := func(body string) error {
-		_, err := AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(body))
+		_, _, err := AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(body))
 		return err
 	}
 	if err := ask(`{"sql": "CREATE TABLE a (n int); INSERT INTO a VALUES (0)"}`); err != nil {
@@ -93,7 +94,7 @@ func TestJSON(t *testing.T) {
 	db := newDB(t)
 	ask := func(body string, may error) string {
 		t.Helper()
-		answer, err := AnswerJSON(t.Context(), db, "alice", func(_ context.Context, what sql.Need) error {
+		answer, _, err := AnswerJSON(t.Context(), db, "alice", func(_ context.Context, what sql.Need) error {
 			if what == sql.ToWrite {
 				return may
 			}

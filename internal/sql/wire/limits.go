@@ -5,8 +5,6 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"graven/internal/sql/sqlstate"
 )
 
@@ -14,7 +12,6 @@ import (
 type user struct {
 	conns int // guarded by Server.mu
 	bytes int // guarded by Server.mu: what is kept for them
-	pace  *rate.Limiter
 }
 
 // One user has a half of the places, and a quarter of the memory. One place of 16 is for who knows the server's secret.
@@ -30,10 +27,7 @@ func (s *Server) enter(c *conn, name string, trusted bool) error {
 	defer s.mu.Unlock()
 	u := s.users[name]
 	if u == nil {
-		u = &user{pace: rate.NewLimiter(rate.Inf, 0)}
-		if s.opts.Rate > 0 {
-			u.pace = rate.NewLimiter(rate.Limit(s.opts.Rate), max(1, int(s.opts.Rate)))
-		}
+		u = &user{}
 		s.users[name] = u
 	}
 	places := s.opts.Conns
@@ -100,7 +94,7 @@ func (c *conn) count(kept int) error {
 func (c *conn) turn(ctx context.Context, stop func()) {
 	c.report(nil) // the previous statement of the same message
 	c.began = time.Now()
-	if err := c.pace(ctx); err != nil {
+	if c.pace != nil && c.pace(ctx) != nil {
 		stop()
 	}
 }

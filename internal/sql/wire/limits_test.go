@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/time/rate"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
@@ -143,8 +144,15 @@ func TestPace(t *testing.T) { paceStatements(t) }
 
 func BenchmarkPace(b *testing.B) { speed.Run(b, paceStatements) }
 
+// paced lets each connection run so many statements a second.
+func paced(db *sql.DB, perSecond float64) Options {
+	return Options{Enter: func(_ context.Context, _, user, _ string) (*Guest, error) {
+		return &Guest{DB: db, Actor: user, May: allowAll, Pace: rate.NewLimiter(rate.Limit(perSecond), max(1, int(perSecond))).Wait}, nil
+	}}
+}
+
 func paceStatements(t testing.TB) {
-	address, _ := listenWith(t, newDB(t), Options{Rate: 20})
+	address, _ := listenWith(t, nil, paced(newDB(t), 20))
 	a, b := connect(t, address, "admin", secret), connect(t, address, "guest", "guest")
 	run := func(c *pgx.Conn, n int) time.Duration {
 		began := time.Now()
@@ -161,7 +169,7 @@ func paceStatements(t testing.TB) {
 	speed.AtMost(t, "a statement of another user", run(b, 1), 500*time.Millisecond)
 
 	// At this rate a user's second statement would wait for days, so an answer shows that users are paced separately.
-	address, _ = listenWith(t, newDB(t), Options{Rate: 1e-6})
+	address, _ = listenWith(t, nil, paced(newDB(t), 1e-6))
 	run(connect(t, address, "admin", secret), 1)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

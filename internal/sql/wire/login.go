@@ -130,9 +130,6 @@ func (c *conn) open(guest *Guest, database, user string, trusted bool, start *pg
 		}
 	}
 	c.reads, c.pace, c.ended = guest.Reads, guest.Pace, guest.Ended
-	if c.pace == nil {
-		c.pace = c.user.pace.Wait
-	}
 	if err := c.configure(start.Parameters); err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func TestPurposesInOneMessage(t *testing.T) {
 
 func TestPurposesInOneRequest(t *testing.T) {
 	const body = `[{"sql": "SELECT 1; SELECT 2"}, {"sql": "SET LOCAL graven.purpose = 'a'"}, {"sql": "SELECT 1/$1", "args": [0]}, {"sql": "SELECT 3"}]`
-	_, parts, err := AnswerJSONByPurpose(t.Context(), newDB(t), "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(body))
+	_, parts, err := AnswerJSON(t.Context(), newDB(t), "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(body))
 	var got []string
 	for part := range parts {
 		got = append(got, part.Purpose+part.Query)

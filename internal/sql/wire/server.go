@@ -44,8 +44,6 @@ type Options struct {
 	// Memory bounds what is kept for all clients, in bytes: rows that they have not fetched yet, and what they send while
 	// a statement runs; 0: 1 GiB. One user gets a quarter of it.
 	Memory int
-	// Rate is how many statements a second each user may run; more wait. 0: as many as he can.
-	Rate float64
 	// Timeout ends statements of sessions that have set no statement_timeout; 0: nothing does.
 	Timeout time.Duration
 }

@@ -65,7 +65,7 @@ func TestJSONHalfSurrogates(t *testing.T) {
 		`{"sql": "SELECT '\ud83d'"}`:                                   false,
 		"{\"sql\": \"SELECT '\xe4'\"}":                                 false,
 	} {
-		_, err := AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(body))
+		_, _, err := AnswerJSON(t.Context(), db, "alice", func(context.Context, sql.Need) error { return nil }, anyRoom, []byte(body))
 		if (err == nil) != valid {
 			t.Errorf("%s: %v", body, err)
 		}

@@ -31,7 +31,7 @@ type Guest struct {
 	// Bind returns a context that is cancelled when the user's access ends. The connection then ends, and the client
 	// is told the context's cause. Nil: it never expires.
 	Bind func(ctx context.Context) (_ context.Context, stop func())
-	// Pace waits until the user may run a statement, and an error cancels the statement. If it is nil, [Options.Rate] applies.
+	// Pace waits until the user may run a statement, and an error cancels the statement. It may be nil.
 	Pace func(ctx context.Context) error
 	// Ended is told the outcome of each statement. If it is nil, internal errors go to [Options.Logger].
 	Ended func(began time.Time, err error)

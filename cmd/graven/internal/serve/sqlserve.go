@@ -173,7 +173,7 @@ func (ds *databases) answer(ctx context.Context, guest *server.Guest, body []byt
 	}
 	bound, stop := guest.Bind(ctx)
 	defer stop()
-	answer, parts, err := wire.AnswerJSONByPurpose(bound, db, actor, may, guest.Keep, body)
+	answer, parts, err := wire.AnswerJSON(bound, db, actor, may, guest.Keep, body)
 	guest.RecordAs(func(yield func(server.Shown) bool) {
 		parts(func(part wire.Shown) bool { return yield(server.Shown(part)) })
 	})
