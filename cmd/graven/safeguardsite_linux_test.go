@@ -20,6 +20,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
@@ -170,7 +171,7 @@ func (s *watchedSite) createOldStore() {
 	v, err := store.CreateVault(ctx, base.CreateOptions{Vault: brokenVault})
 	s.require(err)
 	s.oldGrant = server.NewToken()
-	_, err = server.Grant{Credential: server.TokenCredential(s.oldGrant), Actor: "ann", Roles: []string{"read"}, Expires: then.Add(90 * aDay)}.Put(ctx, v, "test")
+	_, err = server.Grant{Credential: server.TokenCredential(s.oldGrant), Actor: "ann", Roles: []string{"read"}, Expires: then.Add(90 * aDay)}.Put(ctx, v, retention.Change{Actor: "test"})
 	s.require(err)
 	s.require(store.Close())
 	mustRun(s.t, s.path("store"), "retention", "confirm-clock", "--reason", "test")

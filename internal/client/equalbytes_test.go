@@ -20,7 +20,7 @@ import (
 // Small values that are moved or written again are in copies, which have disposals of their own.
 func TestErasureIsAboutTheVersion(t *testing.T) {
 	s, ctx, narrow := serveRetention(t), t.Context(), server.NewToken()
-	_, err := server.Grant{Credential: server.TokenCredential(narrow), Actor: "clerk", Roles: []string{"read", "prove"}, Prefix: "p/"}.Put(ctx, s.Vault, "")
+	_, err := server.Grant{Credential: server.TokenCredential(narrow), Actor: "clerk", Roles: []string{"read", "prove"}, Prefix: "p/"}.Put(ctx, s.Vault, retention.Change{})
 	s.Must(err)
 	_, err = retentionadmin.New(s.Vault).SetClass(ctx, retention.Class{Name: "inbox", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retentiontest.By)
 	s.Must(err)

@@ -65,7 +65,7 @@ func prefixErasures(t *testing.T, dial dialer) {
 	}
 
 	grant := server.NewToken()
-	_, err = server.Grant{Credential: server.TokenCredential(grant), Actor: "ann", Roles: []string{"read", "prove"}, Prefix: "a/"}.Put(ctx, s.Vault, "a test")
+	_, err = server.Grant{Credential: server.TokenCredential(grant), Actor: "ann", Roles: []string{"read", "prove"}, Prefix: "a/"}.Put(ctx, s.Vault, retention.Change{Actor: "a test"})
 	s.Must(err)
 	type refusal struct {
 		Code     string          `json:"code"`

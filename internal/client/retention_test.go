@@ -64,7 +64,7 @@ func newRetaining(t *testing.T) *retaining {
 // as returns a client with a grant of its own.
 func (s *retaining) as(prefix string, roles ...string) *client.Client {
 	secret := server.NewToken()
-	_, err := server.Grant{Credential: server.TokenCredential(secret), Actor: "ann", Roles: roles, Prefix: prefix}.Put(s.t.Context(), s.Vault, "a test")
+	_, err := server.Grant{Credential: server.TokenCredential(secret), Actor: "ann", Roles: roles, Prefix: prefix}.Put(s.t.Context(), s.Vault, retention.Change{Actor: "a test"})
 	s.Must(err)
 	c, err := client.New(client.Options{URL: s.url, Vault: "main", State: client.NoState, VKey: s.Vault.VKeys()[0], Token: secret, Patience: time.Second})
 	s.Must(err)

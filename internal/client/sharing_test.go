@@ -24,6 +24,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/wire/ledgerpb"
@@ -243,7 +244,7 @@ func TestStreamRefusesAsACallDoes(t *testing.T) {
 	s := serveStreams(t, server.Options{}, nil)
 	shown := server.NewToken()
 	grant := server.Grant{Credential: server.TokenCredential(shown), Actor: "shop", Roles: []string{"append", "read"}, Prefix: "a"}
-	if _, err := grant.Put(t.Context(), s.vault, "test"); err != nil {
+	if _, err := grant.Put(t.Context(), s.vault, retention.Change{Actor: "test"}); err != nil {
 		t.Fatal(err)
 	}
 	single, shared := s.dial(t, client.Options{Token: shown}), s.streaming(t, client.Options{Token: shown})
@@ -264,7 +265,7 @@ func TestStreamRefusesAsACallDoes(t *testing.T) {
 	same(put("b", "1"), connect.CodePermissionDenied)
 	mustCommit(t, shared, put("a", "4"))
 	s.expect(t, 4, 1)
-	if _, err := server.Revoke(t.Context(), s.vault, "test", grant.Credential); err != nil {
+	if _, err := server.Revoke(t.Context(), s.vault, retention.Change{Actor: "test"}, grant.Credential); err != nil {
 		t.Fatal(err)
 	}
 	same(put("a", "5"), connect.CodeUnauthenticated)

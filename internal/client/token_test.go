@@ -15,6 +15,7 @@ import (
 
 	"graven/internal/client"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/util/cleartext"
 )
@@ -43,7 +44,7 @@ func (s *streamServer) grant(t *testing.T, until time.Time) string {
 	t.Helper()
 	secret := server.NewToken()
 	g := server.Grant{Credential: server.TokenCredential(secret), Actor: "ann", Roles: []string{"append", "read", "prove", "audit"}, Expires: until}
-	if _, err := g.Put(t.Context(), s.vault, "a test"); err != nil {
+	if _, err := g.Put(t.Context(), s.vault, retention.Change{Actor: "a test"}); err != nil {
 		t.Fatal(err)
 	}
 	return secret

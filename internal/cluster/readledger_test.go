@@ -103,10 +103,10 @@ func TestReadLedgerAcrossAnElection(t *testing.T) {
 				if mode == "strict" && len(gaps) != 0 || mode == "bounded" && (len(gaps) != 1 || gaps[0].Open || gaps[0].Node != leader.member.Name) {
 					t.Errorf("after the death of %s the gaps are %v", leader.member.Name, gaps)
 				}
-				found, _, err := recorded.CheckReplicas(l.replica(leader), own, func(v *vault.Vault) error {
+				found, _, err := recorded.Compare(l.replica(leader), own, func(v *vault.Vault) error {
 					_, err := n.Barrier(t.Context(), v.Name())
 					return err
-				})
+				}, func(string) {})
 				if err != nil || len(found) > 0 {
 					t.Errorf("the check finds %q, %v", found, err)
 				}

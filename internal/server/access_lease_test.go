@@ -20,6 +20,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
 	"graven/internal/storage/fsx"
@@ -86,7 +87,7 @@ func newExpiring(t *testing.T, kind string) *expiring {
 }
 
 func (e *expiring) putGrant(t *testing.T) {
-	if _, err := e.grant.Put(t.Context(), e.vault, "a test"); err != nil {
+	if _, err := e.grant.Put(t.Context(), e.vault, retention.Change{Actor: "a test"}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"graven/internal/copy/delta"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 )
 
@@ -43,7 +44,7 @@ func (e *expiring) putLarge(t *testing.T) {
 // regrant replaces the grant by words that are roles, a prefix such as "a/", or "TABLE=ACTION". Without any, it revokes it.
 func (e *expiring) regrant(t *testing.T, words string) {
 	if words == "" {
-		if _, err := server.Revoke(t.Context(), e.vault, "a test", e.grant.Credential); err != nil {
+		if _, err := server.Revoke(t.Context(), e.vault, retention.Change{Actor: "a test"}, e.grant.Credential); err != nil {
 			t.Error(err)
 		}
 		return
@@ -59,7 +60,7 @@ func (e *expiring) regrant(t *testing.T, words string) {
 			g.Roles = append(g.Roles, word)
 		}
 	}
-	if _, err := g.Put(t.Context(), e.vault, "a test"); err != nil {
+	if _, err := g.Put(t.Context(), e.vault, retention.Change{Actor: "a test"}); err != nil {
 		t.Error(err)
 	}
 }
@@ -190,7 +191,7 @@ func TestIdleCommitStreamEndsAtRevocation(t *testing.T) {
 		defer func() { _ = errors.Join(commits.CloseRequest(), commits.CloseResponse()) }()
 		sent := commits.Send(appending("x"))
 		_, received := commits.Receive()
-		_, err := server.Revoke(t.Context(), r.vault, "a test", server.TokenCredential(as))
+		_, err := server.Revoke(t.Context(), r.vault, retention.Change{Actor: "a test"}, server.TokenCredential(as))
 		if err := errors.Join(sent, received, err); err != nil {
 			t.Fatal(err)
 		}
@@ -256,7 +257,7 @@ func TestS3RevocationDuringDownload(t *testing.T) {
 	k := f.key(`"roles":["admin"]`)
 	f.expect("ok", f.sign(k, "PUT", "/main/k", strings.Repeat("x", largeValue)))
 	w := meddlingClient{httptest.NewRecorder(), func() {
-		if _, err := server.Revoke(t.Context(), f.vault, "a test", server.S3Credential+k.id); err != nil {
+		if _, err := server.Revoke(t.Context(), f.vault, retention.Change{Actor: "a test"}, server.S3Credential+k.id); err != nil {
 			t.Error(err)
 		}
 	}}

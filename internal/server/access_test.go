@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/wire/ledgerpb"
@@ -30,7 +31,7 @@ func TestGrants(t *testing.T) {
 	grant := func(g server.Grant) (token string) {
 		token = server.NewToken()
 		g.Credential = server.TokenCredential(token)
-		if _, err := g.Put(t.Context(), r.vault, "a test"); err != nil {
+		if _, err := g.Put(t.Context(), r.vault, retention.Change{Actor: "a test"}); err != nil {
 			t.Fatal(err)
 		}
 		return token
@@ -57,7 +58,7 @@ func TestGrants(t *testing.T) {
 			t.Errorf("%s %s: %s, wanted %d: %s", c.method, c.path, a.Status, c.status, text)
 		}
 	}
-	if _, err := server.Revoke(t.Context(), r.vault, "a test", server.TokenCredential(reader)); err != nil {
+	if _, err := server.Revoke(t.Context(), r.vault, retention.Change{Actor: "a test"}, server.TokenCredential(reader)); err != nil {
 		t.Fatal(err)
 	}
 	if a, _ := r.do(t, "GET", "/values/main/build%2Fa", nil, "Authorization", "Bearer "+reader); a.StatusCode != 401 {
@@ -168,7 +169,7 @@ func TestRevokedStreams(t *testing.T) {
 		t.Fatal(err, log.Err())
 	}
 	defer log.Close()
-	if _, err := server.Revoke(t.Context(), r.vault, "a test", server.TokenCredential(as)); err != nil {
+	if _, err := server.Revoke(t.Context(), r.vault, retention.Change{Actor: "a test"}, server.TokenCredential(as)); err != nil {
 		t.Fatal(err)
 	}
 	before := r.vault.View().Size()
@@ -209,7 +210,7 @@ func TestRevokedDuringBody(t *testing.T) {
 	from, to := io.Pipe()
 	go func() {
 		_, _ = to.Write(make([]byte, 16<<20)) // more than a line holds: the handler has begun
-		_, err := server.Revoke(t.Context(), r.vault, "admin", server.TokenCredential(writer))
+		_, err := server.Revoke(t.Context(), r.vault, retention.Change{Actor: "admin"}, server.TokenCredential(writer))
 		_ = to.CloseWithError(err)
 	}()
 	a, text := r.do(t, "PUT", "/values/main/late", from, "Authorization", "Bearer "+writer)

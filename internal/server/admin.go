@@ -98,13 +98,13 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 	return connect.NewResponse(out), nil
 }
 
-// Issue is [Grant.PutAs] for a person's request. It sets g.Seq, and warns if the grant replaces another or probably
+// Issue is [Grant.Put] for a person's request. It sets g.Seq, and warns if the grant replaces another or probably
 // covers something else than was meant.
 func (g *Grant) Issue(ctx context.Context, v *vault.Vault, by retention.Change) (warnings []string, err error) {
 	if old, err := GrantTo(v, g.Credential); err == nil {
 		warnings = []string{ruleadvice.Replaced(old.Seq, old.Actor, old.Roles, old.Prefix)}
 	}
-	if g.Seq, err = g.PutAs(ctx, v, by); err != nil {
+	if g.Seq, err = g.Put(ctx, v, by); err != nil {
 		return nil, err
 	}
 	return append(warnings, grantWarnings(v, *g)...), nil
@@ -149,6 +149,6 @@ func (l *administration) RevokeGrant(ctx context.Context, r *connect.Request[led
 	if err != nil {
 		return nil, err
 	}
-	seq, err := control(ctx, l.s, v, func() (uint64, error) { return RevokeAs(ctx, v, by, r.Msg.Credential) })
+	seq, err := control(ctx, l.s, v, func() (uint64, error) { return Revoke(ctx, v, by, r.Msg.Credential) })
 	return connect.NewResponse(&ledgerpb.RevokeGrantResponse{Seq: seq}), err
 }

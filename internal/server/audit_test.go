@@ -206,7 +206,7 @@ func TestReadLedger(t *testing.T) {
 		t.Errorf("who follows the read ledger adds %d events", len(list)-before-1)
 	}
 	r.handler.Close()
-	if found, notes, err := ledger.Check(r.vault, own); err != nil || len(found)+len(notes) > 0 {
+	if found, notes, err := compareLedger(r.vault, own); err != nil || len(found)+len(notes) > 0 {
 		t.Errorf("%q, %q, %v", found, notes, err)
 	}
 }
@@ -266,7 +266,7 @@ func TestOddReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found, notes, err := ledger.Check(r.vault, own); err != nil || len(found)+len(notes) > 0 {
+	if found, notes, err := compareLedger(r.vault, own); err != nil || len(found)+len(notes) > 0 {
 		t.Errorf("%q, %q, %v", found, notes, err)
 	}
 }
@@ -308,7 +308,7 @@ func TestForgedReads(t *testing.T) {
 		if _, err := own.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
-		if found, _, err := ledger.Check(r.vault, own); err != nil || len(found) == 0 {
+		if found, _, err := compareLedger(r.vault, own); err != nil || len(found) == 0 {
 			t.Errorf("%s: nothing found, %v", what, err)
 		}
 	}
@@ -321,7 +321,7 @@ func TestForgedReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found, _, err := ledger.Check(r.vault, cut); err != nil || len(found) < 2 {
+	if found, _, err := compareLedger(r.vault, cut); err != nil || len(found) < 2 {
 		t.Errorf("another read ledger: %q, %v", found, err)
 	}
 	list := events(t, r.store)
@@ -637,7 +637,7 @@ func TestGaps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found, notes, err := ledger.Check(r.vault, own); err != nil || len(found) > 0 || len(notes) != 1 || !strings.Contains(notes[0], "up to 1024 answers") {
+	if found, notes, err := compareLedger(r.vault, own); err != nil || len(found) > 0 || len(notes) != 1 || !strings.Contains(notes[0], "up to 1024 answers") {
 		t.Errorf("%q, %q, %v", found, notes, err)
 	}
 }
@@ -717,4 +717,11 @@ func BenchmarkReads(b *testing.B) {
 			})
 		}
 	}
+}
+
+// compareLedger compares a vault with its read ledger. What is undecided is among the notes.
+func compareLedger(of, own *vault.Vault) (found, notes []string, err error) {
+	var undecided []string
+	found, notes, err = ledger.Compare(of, own, func(*vault.Vault) error { return nil }, func(what string) { undecided = append(undecided, what) })
+	return found, append(notes, undecided...), err
 }

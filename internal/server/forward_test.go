@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
@@ -82,7 +83,7 @@ func twoNodes(t *testing.T) (a, b *regionNode) {
 	v, err := store.CreateVault(t.Context(), base.CreateOptions{Vault: "main"})
 	check(nil, err)
 	grant := server.Grant{Credential: "cert:dns:app.example", Actor: "app", Roles: []string{"append", "read"}}
-	check(grant.Put(t.Context(), v, "admin"))
+	check(grant.Put(t.Context(), v, retention.Change{Actor: "admin"}))
 	a, b = &regionNode{name: "node-a.eu"}, &regionNode{name: "b"}
 	a.other, b.other = b, a
 	for _, n := range []*regionNode{a, b} {

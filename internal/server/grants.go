@@ -208,11 +208,6 @@ func Grants(v *vault.Vault) (list []Grant, err error) {
 	return list, nil
 }
 
-// Put writes a grant into a vault, in the place of what the credential was granted before.
-func (g Grant) Put(ctx context.Context, v *vault.Vault, by string) (seq uint64, err error) {
-	return g.PutAs(ctx, v, retention.Change{Actor: by})
-}
-
 // canonical returns the grant with its fields as they are stored.
 func (g Grant) canonical() Grant {
 	g.Expires, g.Tables = g.Expires.UTC().Truncate(time.Second), canonicalTables(g.Tables)
@@ -225,8 +220,8 @@ func (g Grant) Stored() (key string, value []byte) {
 	return grantPrefix + g.Credential, g.text()
 }
 
-// PutAs is [Grant.Put] for an author who may sign. A grant stores no reason.
-func (g Grant) PutAs(ctx context.Context, v *vault.Vault, by retention.Change) (seq uint64, err error) {
+// Put writes a grant into a vault, in the place of what the credential was granted before. A grant stores no reason.
+func (g Grant) Put(ctx context.Context, v *vault.Vault, by retention.Change) (seq uint64, err error) {
 	g = g.canonical()
 	if err := g.check(); err != nil {
 		return 0, err
@@ -264,12 +259,7 @@ func (g Grant) checkTablesMatter() error {
 }
 
 // Revoke takes back what a credential was granted in a vault.
-func Revoke(ctx context.Context, v *vault.Vault, by, credential string) (seq uint64, err error) {
-	return RevokeAs(ctx, v, retention.Change{Actor: by}, credential)
-}
-
-// RevokeAs is [Revoke] for an author who may sign.
-func RevokeAs(ctx context.Context, v *vault.Vault, by retention.Change, credential string) (seq uint64, err error) {
+func Revoke(ctx context.Context, v *vault.Vault, by retention.Change, credential string) (seq uint64, err error) {
 	if credential == "" {
 		return 0, invalid("credential: a value is required")
 	}

@@ -21,6 +21,7 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/memnet"
@@ -118,7 +119,7 @@ func grantIn(t *testing.T, v *vault.Vault, g server.Grant) (token string) {
 	t.Helper()
 	token = server.NewToken()
 	g.Credential = server.TokenCredential(token)
-	if _, err := g.Put(t.Context(), v, "a test"); err != nil {
+	if _, err := g.Put(t.Context(), v, retention.Change{Actor: "a test"}); err != nil {
 		t.Fatal(err)
 	}
 	return token

@@ -35,7 +35,7 @@ type organisation struct {
 func newOrganisation(t *testing.T) *organisation {
 	t.Parallel()
 	p := newProvider(t)
-	o, err := server.StartOIDCWith(t.Context(), idtoken.Options{Issuer: p.URL, Audience: "graven"})
+	o, err := server.StartOIDC(t.Context(), idtoken.Options{Issuer: p.URL, Audience: "graven"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func (o *organisation) signIn(subject string, more tokenClaims) string {
 func (o *organisation) give(kind, name string, g server.Grant) (credential string) {
 	o.t.Helper()
 	g.Credential = kind + ":" + o.provider.URL + " " + name
-	if _, err := g.Put(o.t.Context(), o.vault, "a test"); err != nil {
+	if _, err := g.Put(o.t.Context(), o.vault, retention.Change{Actor: "a test"}); err != nil {
 		o.t.Fatal(err)
 	}
 	return g.Credential
@@ -60,7 +60,7 @@ func (o *organisation) give(kind, name string, g server.Grant) (credential strin
 
 func (o *organisation) revoke(credential string) {
 	o.t.Helper()
-	if _, err := server.Revoke(o.t.Context(), o.vault, "a test", credential); err != nil {
+	if _, err := server.Revoke(o.t.Context(), o.vault, retention.Change{Actor: "a test"}, credential); err != nil {
 		o.t.Fatal(err)
 	}
 }
@@ -93,7 +93,7 @@ func TestPeopleVectors(t *testing.T) {
 	}
 	ann := o.signIn("17", vectors.Claims)
 	for _, credential := range slices.Concat(vectors.Proves, vectors.Others, vectors.Malformed) {
-		_, err := server.Grant{Credential: credential, Actor: "label", Roles: []string{"read"}}.Put(t.Context(), o.vault, "a test")
+		_, err := server.Grant{Credential: credential, Actor: "label", Roles: []string{"read"}}.Put(t.Context(), o.vault, retention.Change{Actor: "a test"})
 		if (err != nil) != (slices.Contains(vectors.Malformed, credential) || people.CheckNew(credential) != nil) {
 			t.Fatalf("%s: %v", credential, err)
 		}

@@ -19,26 +19,13 @@ type OIDC struct {
 	verifier *idtoken.Verifier
 }
 
-// NewOIDC fetches a provider's configuration, and fails if the provider does not answer. Tokens must
-// be made for the audience. The provider's keys are fetched when they are needed, and cached as its
-// responses allow: see package [idtoken].
-func NewOIDC(ctx context.Context, issuer, audience string) (*OIDC, error) {
-	// Callers may pass a context that covers only their startup.
-	v, err := idtoken.New(context.WithoutCancel(ctx), idtoken.Options{Issuer: issuer, Audience: audience})
-	if err != nil {
-		return nil, invalid("oidc: %v", err)
-	}
-	if err := v.Discover(ctx); err != nil {
-		return nil, fmt.Errorf("oidc: provider %s: %w", issuer, err)
-	}
-	return &OIDC{issuer, v}, nil
-}
-
 // startWait is how long StartOIDC waits for the provider, in order to report a wrong issuer at once.
 const startWait = time.Second
 
-// StartOIDCWith is [StartOIDC] with all options, such as scopes and authorized parties.
-func StartOIDCWith(ctx context.Context, o idtoken.Options) (*OIDC, error) {
+// StartOIDC succeeds while the provider is down. ID tokens then get [base.ErrBusy] until the provider
+// answers. Its keys are cached as its responses allow: see package [idtoken]. Fetches end when ctx
+// does. Errors wrap [base.ErrInvalid].
+func StartOIDC(ctx context.Context, o idtoken.Options) (*OIDC, error) {
 	v, err := idtoken.New(ctx, o)
 	if err != nil {
 		return nil, invalid("%v", err)

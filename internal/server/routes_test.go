@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/wire/ledgerpb"
 )
@@ -269,7 +270,7 @@ func TestRights(t *testing.T) {
 		somebody{"append with rights on tables", r.grant(t, server.Grant{Actor: "an app", Roles: []string{"append"}, Tables: everyTable}), "append", false, true},
 	)
 	gone := r.grant(t, server.Grant{Actor: "gone", Roles: []string{"admin"}})
-	if _, err := server.Revoke(t.Context(), r.vault, "a test", server.TokenCredential(gone)); err != nil {
+	if _, err := server.Revoke(t.Context(), r.vault, retention.Change{Actor: "a test"}, server.TokenCredential(gone)); err != nil {
 		t.Fatal(err)
 	}
 	all = append(all, somebody{name: "who was dismissed", token: gone})

@@ -16,6 +16,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/server/s3/sigv4"
 )
@@ -121,7 +122,7 @@ func TestS3BadRequestsStoreNothing(t *testing.T) {
 	t.Parallel()
 	f := startS3(t, server.Options{})
 	k, revoked := f.key(`"roles":["admin"]`), f.key(`"roles":["admin"]`)
-	if _, err := server.Revoke(t.Context(), f.vault, "a test", server.S3Credential+revoked.id); err != nil {
+	if _, err := server.Revoke(t.Context(), f.vault, retention.Change{Actor: "a test"}, server.S3Credential+revoked.id); err != nil {
 		t.Fatal(err)
 	}
 	check := f.unchanged()
@@ -222,7 +223,7 @@ func TestS3FollowsGrants(t *testing.T) {
 	}
 	f.expect("ok", f.sign(reader, "GET", "/other/k", ""))
 	narrowed := server.Grant{Credential: server.S3Credential + narrow.id, Actor: "ann", Roles: []string{"append"}}
-	if _, err := narrowed.Put(t.Context(), f.vault, "a test"); err != nil {
+	if _, err := narrowed.Put(t.Context(), f.vault, retention.Change{Actor: "a test"}); err != nil {
 		t.Fatal(err)
 	}
 	f.expect(denied, f.sign(narrow, "GET", "/main/a/1", ""))
@@ -239,7 +240,7 @@ func TestS3RevocationDuringUpload(t *testing.T) {
 	f := startS3(t, server.Options{})
 	k := f.key(`"roles":["append"]`)
 	revoke := readerFunc(func([]byte) (int, error) {
-		_, err := server.Revoke(t.Context(), f.vault, "a test", server.S3Credential+k.id)
+		_, err := server.Revoke(t.Context(), f.vault, retention.Change{Actor: "a test"}, server.S3Credential+k.id)
 		return 0, cmp.Or(err, io.EOF)
 	})
 	got, _ := f.sendBody(f.sign(k, "PUT", "/main/k", "ab"), io.MultiReader(strings.NewReader("a"), revoke, strings.NewReader("b")))

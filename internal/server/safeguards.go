@@ -87,9 +87,7 @@ func (a *assessor) situation(ctx context.Context, v *vault.Vault, st vault.Statu
 	}
 	at.Faults = a.machine.recent().obstacles(true)
 	if s.opts.Certificates != nil {
-		for _, c := range s.opts.Certificates() {
-			at.Certificates = append(at.Certificates, safeguards.Certificate(c))
-		}
+		at.Certificates = append(at.Certificates, s.opts.Certificates()...)
 	}
 	if status, err := s.stampStatus(ctx, v); err == nil { // the status has these errors among its warnings
 		at.Stamps = status

@@ -32,6 +32,7 @@ import (
 	"graven/internal/oversight/timestamps"
 	"graven/internal/oversight/witness"
 	"graven/internal/server"
+	"graven/internal/server/safeguards"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
@@ -126,8 +127,8 @@ func (g *guarded) start() {
 			}
 			return h
 		},
-		Certificates: func() []server.Certificate {
-			return []server.Certificate{{Name: "it", Expires: time.Now().AddDate(0, 0, 31), Err: g.reach(g.T.Context(), "certificates")}}
+		Certificates: func() []safeguards.Certificate {
+			return []safeguards.Certificate{{Name: "it", Expires: time.Now().AddDate(0, 0, 31), Err: g.reach(g.T.Context(), "certificates")}}
 		},
 		Shred: func(ctx context.Context, v *vault.Vault, r retention.ShredRequest) (*retention.Report, error) {
 			if err := g.reach(ctx, "schedules"); err != nil {

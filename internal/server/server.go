@@ -33,6 +33,7 @@ import (
 	"graven/internal/server/budget"
 	"graven/internal/server/reads"
 	"graven/internal/server/routes"
+	"graven/internal/server/safeguards"
 	"graven/internal/server/uploads"
 	"graven/internal/wire/accesskey"
 	"graven/internal/wire/ledgerpb"
@@ -86,7 +87,7 @@ type Options struct {
 	Machine func() Health
 	// Certificates returns those that the server depends on, for its status and metrics. It is called concurrently, and may
 	// be nil. See [TLS.Certificates].
-	Certificates func() []Certificate
+	Certificates func() []safeguards.Certificate
 	// Cosigning asks the witnesses of vaults; nil: nobody does. It stays the caller's, who closes
 	// it behind the server and before the store.
 	Cosigning *cosign.Collector

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"graven/internal/server/safeguards"
 	"graven/internal/util/textfile"
 )
 
@@ -82,28 +83,20 @@ func (r *TLS) Reload() error {
 	return r.replace()
 }
 
-// Certificate describes one that a server depends on.
-type Certificate struct {
-	Name    string // such as "the TLS certificate"
-	Expires time.Time
-	Notice  time.Duration // how early its end is reported: at most 30 days, which 0 means too
-	Err     error         // why its changed files are not in use
-}
-
 // Certificates describes those in use, for [Options.Certificates]. Once the server's has been renewed, its end is reported
 // only in the last quarter of its life, so that short-lived ones raise no constant alarm.
-func (r *TLS) Certificates() (all []Certificate) {
+func (r *TLS) Certificates() (all []safeguards.Certificate) {
 	r.current()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if leaf := r.now.Certificates[0].Leaf; leaf != nil {
-		all = append(all, Certificate{Name: "the TLS certificate", Expires: leaf.NotAfter, Err: r.failure})
+		all = append(all, safeguards.Certificate{Name: "the TLS certificate", Expires: leaf.NotAfter, Err: r.failure})
 		if r.renewed {
 			all[0].Notice = leaf.NotAfter.Sub(leaf.NotBefore) / 4
 		}
 	}
 	if !r.clientsUntil.IsZero() {
-		all = append(all, Certificate{Name: "the certificate of the clients' CA", Expires: r.clientsUntil})
+		all = append(all, safeguards.Certificate{Name: "the certificate of the clients' CA", Expires: r.clientsUntil})
 	}
 	return all
 }

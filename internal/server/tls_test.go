@@ -24,7 +24,9 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
+	"graven/internal/server/idtoken"
 )
 
 // authority signs certificates.
@@ -244,7 +246,7 @@ func TestTLSFiles(t *testing.T) {
 
 func (r *running) grantTo(t *testing.T, credential string) {
 	t.Helper()
-	if _, err := (server.Grant{Credential: credential, Actor: "someone", Roles: []string{"read"}}).Put(t.Context(), r.vault, "a test"); err != nil {
+	if _, err := (server.Grant{Credential: credential, Actor: "someone", Roles: []string{"read"}}).Put(t.Context(), r.vault, retention.Change{Actor: "a test"}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -349,14 +351,14 @@ func (p *provider) token(t *testing.T, algorithm string, claims map[string]any) 
 func TestProviderAway(t *testing.T) {
 	t.Parallel()
 	p := newProvider(t)
-	o, err := server.NewOIDC(t.Context(), p.URL, "graven")
+	p.Close()
+	o, err := server.StartOIDC(t.Context(), idtoken.Options{Issuer: p.URL, Audience: "graven"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := start(t, server.Options{OIDC: o})
 	r.grantTo(t, "oidc:"+p.URL+" ann")
 	good := p.token(t, "ES256", map[string]any{"iss": p.URL, "sub": "ann", "aud": "graven", "exp": time.Now().Add(time.Hour).Unix()})
-	p.Close()
 	if a, text := r.do(t, "GET", "/values/main/a", nil, "Authorization", "Bearer "+good); a.StatusCode != 503 {
 		t.Errorf("%s: %s", a.Status, text)
 	}
@@ -366,11 +368,11 @@ func TestProviderAway(t *testing.T) {
 func TestIDTokens(t *testing.T) {
 	t.Parallel()
 	p, other := newProvider(t), newProvider(t)
-	o, err := server.NewOIDC(t.Context(), p.URL, "graven")
+	o, err := server.StartOIDC(t.Context(), idtoken.Options{Issuer: p.URL, Audience: "graven"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := server.NewOIDC(t.Context(), p.URL, ""); err == nil {
+	if _, err := server.StartOIDC(t.Context(), idtoken.Options{Issuer: p.URL, Audience: ""}); err == nil {
 		t.Error("tokens for everybody would do")
 	}
 	r := start(t, server.Options{OIDC: o})

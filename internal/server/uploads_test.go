@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
 )
@@ -262,7 +263,7 @@ func TestUploadsOfOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	mine := r.grant(t, server.Grant{Actor: "me", Roles: []string{"append"}})
-	if _, err := (server.Grant{Credential: server.TokenCredential(mine), Actor: "me", Roles: []string{"append"}}).Put(t.Context(), other, "a test"); err != nil {
+	if _, err := (server.Grant{Credential: server.TokenCredential(mine), Actor: "me", Roles: []string{"append"}}).Put(t.Context(), other, retention.Change{Actor: "a test"}); err != nil {
 		t.Fatal(err)
 	}
 	path, id := r.begin(t, mine, 4)
@@ -308,7 +309,7 @@ func TestUploadsOfOthers(t *testing.T) {
 		t.Errorf("%+v, %v", e, err)
 	}
 	path, id = r.begin(t, mine, 4)
-	if _, err := server.Revoke(t.Context(), r.vault, "a test", server.TokenCredential(mine)); err != nil {
+	if _, err := server.Revoke(t.Context(), r.vault, retention.Change{Actor: "a test"}, server.TokenCredential(mine)); err != nil {
 		t.Fatal(err)
 	}
 	if status, text := r.send(t, mine, path, 0, strings.NewReader("abcd")); status != 403 {

@@ -19,7 +19,7 @@ func TestForgedBindings(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	l, ctx := newLedger(t), t.Context()
-	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
+	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, retention.Change{Actor: "alice"}))
 	l.setClass("people", "none")
 	l.setClass("other", "none")
 	admin, prefix := disposal.RetentionOf(l.vault), retention.Scope{Kind: retention.OfPrefix, Value: "forged"}

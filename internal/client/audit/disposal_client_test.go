@@ -16,7 +16,7 @@ import (
 func TestDisposalThroughTheServer(t *testing.T) {
 	tally.FromCI(t)
 	l, ctx := newLedger(t), t.Context()
-	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
+	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, retention.Change{Actor: "alice"}))
 	l.setClass("people", "none")
 	l.putIn("people", "dave", "a")
 	l.putIn("people", "dave", numbered("many/", 60)...)

@@ -18,7 +18,7 @@ func TestForgedEnd(t *testing.T) {
 	const misplaced = "only for the closing of a vault, and then its removal"
 	removal := func(closed uint64) forgetest.Forgery { return facts(noted(ending.RemovedKey(closed), retain.Note{})) }
 	k := keeping{ledger: newLedger(t)}
-	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(t.Context(), k.vault, "alice"))
+	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(t.Context(), k.vault, retention.Change{Actor: "alice"}))
 	k.put("a")
 	k.judgeBy(t, "", []forged{{"remove an open vault", removal(2), misplaced}})
 

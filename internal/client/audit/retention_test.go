@@ -57,7 +57,7 @@ func (l *ledger) putIn(class, subject string, keys ...string) {
 // of its marker back, and in another bundle than the end of the log.
 func newKeeping(t *testing.T) keeping {
 	l, ctx := newLedger(t), t.Context()
-	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
+	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, retention.Change{Actor: "alice"}))
 	l.setClass("trades", "6y")
 	l.setClass("people", "0s")
 	admin := disposal.RetentionOf(l.vault)

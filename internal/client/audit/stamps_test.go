@@ -32,7 +32,7 @@ type stamped struct {
 
 func newStamped(t *testing.T) *stamped {
 	l := &stamped{keeping: keeping{newLedger(t), map[string]retain.DataKey{}}}
-	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(t.Context(), l.vault, "alice"))
+	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(t.Context(), l.vault, retention.Change{Actor: "alice"}))
 	authority := tsatest.New(func() time.Time { return time.Now().Add(l.ahead) })
 	site := httptest.NewServer(authority)
 	t.Cleanup(site.Close)

@@ -7,6 +7,7 @@ import (
 	"graven/internal/client/audit"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 )
 
@@ -22,7 +23,7 @@ func TestWithheldBesideAGrant(t *testing.T) {
 	}))
 	o := s.options(t, l.vkey, audit.Replay)
 	o.Values, o.Token = audit.AllValues, "the-token-of-an-auditor"
-	must(server.Grant{Credential: server.TokenCredential(o.Token), Actor: "auditor", Roles: []string{"audit"}}.Put(t.Context(), l.vault, "alice"))
+	must(server.Grant{Credential: server.TokenCredential(o.Token), Actor: "auditor", Roles: []string{"audit"}}.Put(t.Context(), l.vault, retention.Change{Actor: "alice"}))
 	stops(t, o, audit.ErrDenied)
 	s.show(l)
 	if r := passes(t, o); r.Values != 1 || r.Withheld != 2 {

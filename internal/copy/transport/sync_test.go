@@ -23,6 +23,7 @@ import (
 	"graven/internal/copy/repair"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/maintenance/check"
 	"graven/internal/server"
@@ -97,7 +98,7 @@ func TestWhoMay(t *testing.T) {
 	as := func(token, vault string) *Remote { return &Remote{URL: first.URL, Token: token, Vault: vault} }
 	for token, g := range map[string]server.Grant{"audit": {Roles: []string{"audit"}}, "read": {Roles: []string{"read"}}, "admin": {Roles: []string{"admin"}}, "prefix": {Roles: []string{"audit"}, Prefix: "a/"}} {
 		g.Actor, g.Credential = "somebody", server.TokenCredential(token)
-		must(g.Put(t.Context(), edge.main(), "a test"))
+		must(g.Put(t.Context(), edge.main(), retention.Change{Actor: "a test"}))
 	}
 	for i, c := range []struct {
 		from delta.Source

@@ -68,15 +68,6 @@ func New(ctx context.Context, o Options) (*Verifier, error) {
 // Close ends the fetches in progress and waits for them.
 func (v *Verifier) Close() { v.cache.close() }
 
-// Discover fetches the provider's configuration, but not its keys. Calling it is optional. The error
-// wraps [ErrOptions] if the provider names another issuer.
-func (v *Verifier) Discover(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	_, err := v.cache.provider.discover(ctx)
-	return err
-}
-
 // Prefetch fetches the provider's keys before the first token needs them. If ctx ends first, the
 // fetch continues in the background. The error wraps [ErrOptions] if the provider names another
 // issuer, and [ErrUnavailable] if it fails.

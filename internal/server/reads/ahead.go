@@ -249,7 +249,7 @@ func Gaps(w Log) (list []Gap, err error) {
 		if err != nil {
 			return nil, err
 		}
-		doc, err := w.Document(e.Seq, &ops[0])
+		doc, err := w.Document(e.Seq, 0, &ops[0])
 		if err != nil {
 			return nil, err
 		}

@@ -31,8 +31,8 @@ type Log interface {
 	History(key []byte) iter.Seq2[ledger.Entry, error]
 	Record(seq uint64) ([]byte, error)
 	Ops(seq uint64) ([]record.Op, error)
-	// Document reads the value of an op of a record.
-	Document(seq uint64, op *record.Op) ([]byte, error)
+	// Document reads the value of op, which has this number in record seq.
+	Document(seq uint64, number int, op *record.Op) ([]byte, error)
 }
 
 // View is a read ledger that is here.
@@ -41,7 +41,7 @@ func View(w *ledger.View) Log { return here{w} }
 type here struct{ *ledger.View }
 
 // Document implements [Log].
-func (w here) Document(seq uint64, op *record.Op) ([]byte, error) {
+func (w here) Document(seq uint64, _ int, op *record.Op) ([]byte, error) {
 	value, err := w.ValueAt(seq, op)
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (o ScanOptions) at(w Log, seq uint64) (r Read, is bool, err error) {
 	} else if keeps(ops) {
 		return r, false, nil
 	}
-	doc, err := w.Document(seq, &ops[0])
+	doc, err := w.Document(seq, 0, &ops[0])
 	if err != nil || isIsolationNote(tx, ops, doc) {
 		return r, false, err
 	}
@@ -235,24 +235,13 @@ func (o ScanOptions) at(w Log, seq uint64) (r Read, is bool, err error) {
 // clockSlip is how far a clock may go back between two vaults: within one the times never do.
 const clockSlip = 10 * time.Second
 
-// Check holds a vault and its read ledger against each other. What it finds is damage: checkpoints of one that the other
+// Compare checks a vault and its read ledger against each other. What it finds is damage: checkpoints of one that the other
 // contradicts, and events that are none. notes are what may be honest too: a clock that went back, or what one of them had
-// behind the backup from which it was restored.
-func Check(of, own *vault.Vault) (found, notes []string, err error) {
-	return CheckReplicas(of, own, func(*vault.Vault) error { return nil })
-}
-
-// CheckReplicas is [Check] for two replicas that a running cluster node holds, each of which may lag behind the other.
-// catchUp returns when a replica has everything that was committed before the call.
-func CheckReplicas(of, own *vault.Vault, catchUp func(*vault.Vault) error) (found, notes []string, err error) {
-	var beyond []string
-	found, notes, err = Compare(of, own, catchUp, func(what string) { beyond = append(beyond, what) })
-	return found, append(notes, beyond...), err
-}
-
-// Compare is [CheckReplicas] for a caller that knows whether the vaults are being written. A read-only vault may lag
-// behind its writer, which looks like a rollback. So if either is read-only, each reference beyond the end of a log
-// goes to undecided instead of into the results.
+// behind the backup from which it was restored. catchUp returns when a replica has everything that was committed
+// before the call.
+//
+// A read-only vault may lag behind its writer, which looks like a rollback. So if either is read-only, each reference
+// beyond the end of a log goes to undecided instead of into the results.
 func Compare(of, own *vault.Vault, catchUp func(*vault.Vault) error, undecided func(what string)) (found, notes []string, err error) {
 	var views [3]*ledger.View // each knows no more of another one than that has
 	for i, v := range []*vault.Vault{of, own, of} {

@@ -62,21 +62,10 @@ func parseWindows(doc []byte) (windows, error) {
 	return ws, nil
 }
 
-// OpReader is implemented by a [Log] that must be told the position of an op to read its value. Document is used for
-// the first op of a record, and DocumentOf for any other.
-type OpReader interface {
-	DocumentOf(seq uint64, number int, op *record.Op) ([]byte, error)
-}
-
 // windowsOf reads the list that the last op of a record puts to the key ahead.
-func windowsOf(w Log, seq uint64, ops []record.Op) (_ windows, err error) {
-	var doc []byte
+func windowsOf(w Log, seq uint64, ops []record.Op) (windows, error) {
 	last := len(ops) - 1
-	if numbered, ok := w.(OpReader); ok {
-		doc, err = numbered.DocumentOf(seq, last, &ops[last])
-	} else {
-		doc, err = w.Document(seq, &ops[last])
-	}
+	doc, err := w.Document(seq, last, &ops[last])
 	if err != nil {
 		return nil, err
 	}

@@ -121,7 +121,7 @@ func (s *site) dial(secret string) *client.Client {
 
 func (s *site) grant(prefix string, roles ...string) (secret string) {
 	secret = server.NewToken()
-	_, err := server.Grant{Credential: server.TokenCredential(secret), Actor: "shop", Roles: roles, Prefix: prefix}.Put(s.t.Context(), s.Vault, "a test")
+	_, err := server.Grant{Credential: server.TokenCredential(secret), Actor: "shop", Roles: roles, Prefix: prefix}.Put(s.t.Context(), s.Vault, retention.Change{Actor: "a test"})
 	must(s.t, err)
 	return secret
 }

@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 )
 
@@ -68,7 +69,7 @@ func TestSmallListsOfThePastNeedNoReplay(t *testing.T) {
 	f.putVersions("filler", 2100)
 	f.writeFolders(random)
 	partial := server.Grant{Credential: server.TokenCredential("the-token-for-a-prefix"), Actor: "partial", Roles: []string{"read", "prove"}, Prefix: "small/"}
-	must(partial.Put(t.Context(), f.vault, ""))
+	must(partial.Put(t.Context(), f.vault, retention.Change{}))
 	c, w := f.dial(f.vault), f.vault.View()
 	compare := func(c *client.Client, s record.RangeSubject, deleted bool) {
 		t.Helper()

@@ -100,9 +100,9 @@ type countingLog struct {
 	documents int
 }
 
-func (l *countingLog) Document(seq uint64, op *record.Op) ([]byte, error) {
+func (l *countingLog) Document(seq uint64, number int, op *record.Op) ([]byte, error) {
 	l.documents++
-	return l.Log.Document(seq, op)
+	return l.Log.Document(seq, number, op)
 }
 
 func TestTheNewestReadOfAKeyReadsFewEvents(t *testing.T) {

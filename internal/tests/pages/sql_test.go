@@ -9,6 +9,7 @@ import (
 
 	"graven/internal/client/sqlview"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/sql"
 )
@@ -77,7 +78,7 @@ func TestLogThroughAServerComesInPages(t *testing.T) {
 	f := newFixture(t)
 	f.putVersions("a", 300)
 	reader := server.Grant{Credential: server.TokenCredential("the-token-of-a-reader"), Actor: "reader", Roles: []string{"read"}}
-	must(reader.Put(t.Context(), f.vault, ""))
+	must(reader.Put(t.Context(), f.vault, retention.Change{}))
 	for _, c := range []struct {
 		token, script string
 		requests      int64

@@ -88,7 +88,7 @@ func (s shell) folder(files map[string][]byte) string {
 func bothWays(t *testing.T, f *retentiontest.Fixture, test func(shell)) {
 	t.Helper()
 	token, vkey := server.NewToken(), f.Vault.VKeys()[0]
-	_, err := server.Grant{Credential: server.TokenCredential(token), Actor: "clerk", Roles: []string{"read", "append", "prove", "audit"}}.Put(t.Context(), f.Vault, "")
+	_, err := server.Grant{Credential: server.TokenCredential(token), Actor: "clerk", Roles: []string{"read", "append", "prove", "audit"}}.Put(t.Context(), f.Vault, retention.Change{})
 	f.Must(errors.Join(err, f.Store.Close()))
 	files := retentiontest.Files(t, f.Disk)
 	maps.DeleteFunc(files, func(name string, content []byte) bool {

@@ -14,7 +14,9 @@ import (
 func TestOnlyTheGatewayReportsOnItself(t *testing.T) {
 	worker, failure := &service{}, errors.New("/etc/ssl/secret.pem is cut short")
 	gateway := withGatewayReport(worker.takingGatewayReports(http.NotFoundHandler()), server.Options{
-		Certificates: func() []server.Certificate { return []server.Certificate{{Name: "the gateway's", Err: failure}} },
+		Certificates: func() []safeguards.Certificate {
+			return []safeguards.Certificate{{Name: "the gateway's", Err: failure}}
+		},
 	})
 	for _, path := range []string{"/t/acme/graven.v1.LedgerService/GetStatus", "/t/acme/values/main/k"} {
 		r := httptest.NewRequest(http.MethodPost, path, nil)

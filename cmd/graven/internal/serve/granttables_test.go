@@ -18,6 +18,7 @@ import (
 	"graven/cmd/graven/internal/trust"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/server"
 	"graven/internal/testkit/tally"
@@ -164,7 +165,7 @@ func TestGrantChangesUnderAConnection(t *testing.T) {
 			}
 			list = append(list, server.TableGrant{Table: table, Actions: actions})
 		}
-		_, err := server.Grant{Credential: server.TokenCredential(token), Actor: "app", Roles: strings.Fields(roles), Tables: list}.Put(t.Context(), s.vault, "")
+		_, err := server.Grant{Credential: server.TokenCredential(token), Actor: "app", Roles: strings.Fields(roles), Tables: list}.Put(t.Context(), s.vault, retention.Change{})
 		if err != nil {
 			t.Fatal(err)
 		}

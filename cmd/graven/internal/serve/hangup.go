@@ -90,7 +90,7 @@ func (h *hangups) loadTLS(a *cli.App, files server.TLSFiles) (*tls.Config, error
 	return loaded.Config(), nil
 }
 
-func (h *hangups) certificates() []server.Certificate {
+func (h *hangups) certificates() []safeguards.Certificate {
 	if loaded := h.loaded.Load(); loaded != nil {
 		return loaded.Certificates()
 	}

@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
+	"graven/internal/server/safeguards"
 	"graven/internal/storage/health"
 )
 
@@ -49,15 +50,15 @@ func (n *node) Health() (h server.Health, err error) {
 }
 
 // withCertificates adds those of the node's ticket. others may be nil.
-func (n *node) withCertificates(others func() []server.Certificate) func() []server.Certificate {
-	return func() (all []server.Certificate) {
+func (n *node) withCertificates(others func() []safeguards.Certificate) func() []safeguards.Certificate {
+	return func() (all []safeguards.Certificate) {
 		if others != nil {
 			all = others()
 		}
 		e := n.mesh.Expiry()
-		all = append(all, server.Certificate{Name: "the node's certificate", Expires: e.Node})
+		all = append(all, safeguards.Certificate{Name: "the node's certificate", Expires: e.Node})
 		if !e.Authority.IsZero() {
-			all = append(all, server.Certificate{Name: "the node's copy of the authority's certificate", Expires: e.Authority})
+			all = append(all, safeguards.Certificate{Name: "the node's copy of the authority's certificate", Expires: e.Authority})
 		}
 		return all
 	}

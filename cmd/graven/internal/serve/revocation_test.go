@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/testkit/proctest"
 )
@@ -29,7 +30,7 @@ func TestLostGrantEndsSessionsAndTheirLocks(t *testing.T) {
 	}
 
 	g.Credential, g.Roles = server.TokenCredential(token), []string{"read"}
-	if _, err := g.Put(t.Context(), s.vault, "admin"); err != nil {
+	if _, err := g.Put(t.Context(), s.vault, retention.Change{Actor: "admin"}); err != nil {
 		t.Fatal(err)
 	}
 	s.expect(admin, "SELECT pg_advisory_lock(2)", "")
@@ -38,7 +39,7 @@ func TestLostGrantEndsSessionsAndTheirLocks(t *testing.T) {
 
 	waiting := busy.Exec(t.Context(), "SELECT pg_advisory_lock(2)")
 	proctest.Eventually(t, func() error { return s.compare(admin, "SELECT count(*) FROM pg_locks WHERE NOT granted", "1") })
-	if _, err := server.Revoke(t.Context(), s.vault, "admin", g.Credential); err != nil {
+	if _, err := server.Revoke(t.Context(), s.vault, retention.Change{Actor: "admin"}, g.Credential); err != nil {
 		t.Fatal(err)
 	}
 	s.expect(admin, "SELECT pg_advisory_lock(1)", "")
@@ -56,7 +57,7 @@ func TestLostRightToReadEndsAHeldCursor(t *testing.T) {
 	holder := s.connect(token)
 	s.expect(holder, "DECLARE c CURSOR WITH HOLD FOR SELECT id FROM orders; SELECT pg_advisory_lock(1)", "")
 	g.Credential, g.Roles = server.TokenCredential(token), []string{"append"}
-	if _, err := g.Put(t.Context(), s.vault, "admin"); err != nil {
+	if _, err := g.Put(t.Context(), s.vault, retention.Change{Actor: "admin"}); err != nil {
 		t.Fatal(err)
 	}
 	s.expect(admin, "SELECT pg_advisory_lock(1)", "") // waits for the end of the other session

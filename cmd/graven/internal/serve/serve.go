@@ -363,7 +363,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 		// The tenant gateway gives up its access to files before the provider may first answer.
 		_, _ = x509.SystemCertPool() // it is loaded once; a failure is reported by the first fetch
 		// Requests that arrive while the server drains still need keys.
-		if options.OIDC, err = server.StartOIDCWith(context.WithoutCancel(ctx), o.providerOptions(logger(a))); err != nil {
+		if options.OIDC, err = server.StartOIDC(context.WithoutCancel(ctx), o.providerOptions(logger(a))); err != nil {
 			return options, nil, cli.Usage("--oidc-issuer: %w", err)
 		}
 	}

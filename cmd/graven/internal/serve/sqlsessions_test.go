@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/testkit/proctest"
 )
@@ -19,7 +20,7 @@ func (s *tableServer) grant(g server.Grant) string {
 	s.t.Helper()
 	token := server.NewToken()
 	g.Credential = server.TokenCredential(token)
-	if _, err := g.Put(s.t.Context(), s.vault, "admin"); err != nil {
+	if _, err := g.Put(s.t.Context(), s.vault, retention.Change{Actor: "admin"}); err != nil {
 		s.t.Fatal(err)
 	}
 	return token

@@ -43,7 +43,7 @@ func (v Stored) Revoke(ctx context.Context, credential string) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return server.RevokeAs(ctx, v.Vault, by, credential)
+	return server.Revoke(ctx, v.Vault, by, credential)
 }
 
 // Grants implements [Ledger].

@@ -34,7 +34,7 @@ func TestFalseClaimsAreRefused(t *testing.T) {
 
 	g := server.Grant{Credential: server.TokenCredential(server.NewToken()), Actor: "ann", Roles: []string{"read"}}
 	key, value := g.Stored()
-	seq, err := g.Put(ctx, f.Vault, "admin")
+	seq, err := g.Put(ctx, f.Vault, retention.Change{Actor: "admin"})
 	f.Must(err)
 	refused("a grant as its revocation", r.checkGrant(ctx, seq, key, nil))
 	refused("an old grant as a new one", r.checkGrant(ctx, seq, key, value))

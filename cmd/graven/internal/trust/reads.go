@@ -20,7 +20,6 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/proof"
-	"graven/internal/format/record"
 	"graven/internal/server/reads"
 )
 
@@ -131,11 +130,6 @@ func checkReadsFlags(a *cli.App, cmd *cobra.Command, o readsOptions) error {
 
 // readView is a read ledger, here or at a server.
 type readView struct{ target.View }
-
-// Document implements [reads.Log].
-func (w readView) Document(seq uint64, op *record.Op) ([]byte, error) {
-	return w.DocumentOf(seq, 0, op)
-}
 
 // readLedgerName is the name of the chosen vault's read ledger.
 func readLedgerName(a *cli.App) string {

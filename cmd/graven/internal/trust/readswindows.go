@@ -6,8 +6,8 @@ import (
 	"graven/internal/format/record"
 )
 
-// DocumentOf implements [reads.OpReader]. A server is asked for a value by the number of its op.
-func (w readView) DocumentOf(seq uint64, number int, op *record.Op) ([]byte, error) {
+// Document implements [reads.Log]. A server is asked for a value by the number of its op.
+func (w readView) Document(seq uint64, number int, op *record.Op) ([]byte, error) {
 	v, err := w.ValueOf(seq, number, op)
 	if err != nil {
 		return nil, err
