@@ -58,9 +58,6 @@ func blank(h *groups.Host) bool {
 
 // firstLife begins the log, when it is certain that this node never took part with another one.
 func (n *Node) firstLife(ctx context.Context, h *groups.Host, log record.VaultID) error {
-	if n.opts.Bind == nil {
-		return n.foundDirectory(h)
-	}
 	switch _, err := n.dir.ReadFile(beganFile, maxBegan); {
 	case err == nil && !h.Status(directoryGroup).Known:
 		return ErrBegan

@@ -111,15 +111,15 @@ func (m Member) peer() mesh.Peer {
 	return mesh.Peer{ID: mesh.NodeID(m.ID), Name: m.Name, Address: m.Address, Former: m.Former, Bound: m.Bound}
 }
 
-// Probe returns nil if a node answers at its address, see [mesh.Mesh.Probe].
+// Probe implements [Network].
 func (m *Mesh) Probe(ctx context.Context, to Member) error { return m.net.Probe(ctx, to.peer()) }
 
-// Authority returns the cluster's id in hexadecimal, and the keys that may sign its membership.
+// Authority implements [Network].
 func (m *Mesh) Authority() (cluster string, keys []ed25519.PublicKey) {
 	return hex.EncodeToString(m.opts.Cluster[:]), m.opts.Identity.Authorities()
 }
 
-// Expiry returns when this node's certificates expire.
+// Expiry implements [Network].
 func (m *Mesh) Expiry() mesh.Expiry { return m.opts.Identity.Expiry() }
 
 // Close ends all connections.

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/ed25519"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,17 +10,10 @@ import (
 	"sync"
 
 	"graven/internal/cluster/groups"
-	"graven/internal/engine/base"
 )
 
 // membershipFile holds the newest signed membership, so that it counts from the first moment of a restart.
 const membershipFile = "membership.json"
-
-// authority is a Network that knows the cluster's id and the keys of its authority. Without one, a
-// node can verify no signed membership.
-type authority interface {
-	Authority() (cluster string, keys []ed25519.PublicKey)
-}
 
 // guard makes a node follow only the members that the authority has signed. It is the node's
 // [groups.Guard], and is safe for concurrent use.
@@ -68,11 +60,7 @@ func openGuard(n *Node) (*guard, error) {
 
 // verify checks the authority's signature.
 func (g *guard) verify(s *SignedMembership) (*Membership, error) {
-	a, ok := g.node.opts.Network.(authority)
-	if !ok {
-		return nil, fmt.Errorf("%w: this node's network does not know the cluster's authority", base.ErrDenied)
-	}
-	cluster, keys := a.Authority()
+	cluster, keys := g.node.opts.Network.Authority()
 	return s.Verify(cluster, keys...)
 }
 

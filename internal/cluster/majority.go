@@ -16,28 +16,13 @@ import (
 
 // The checks in this file keep a mistyped command from costing the cluster its majority.
 
-// prober is a Network that can find out who listens at an address, see [mesh.Mesh.Probe].
-type prober interface {
-	Probe(ctx context.Context, m Member) error
-}
-
-// expiring is a Network with certificates.
-type expiring interface{ Expiry() mesh.Expiry }
-
-var (
-	_ prober    = (*Mesh)(nil)
-	_ expiring  = (*Mesh)(nil)
-	_ authority = (*Mesh)(nil)
-)
-
 // probe returns nil if a node answers at an address.
 func (n *Node) probe(ctx context.Context, m Member, address string) error {
-	p, ok := n.opts.Network.(prober)
-	if !ok || address == "" {
+	if address == "" {
 		return errors.ErrUnsupported
 	}
 	m.Address = address
-	return p.Probe(ctx, m)
+	return n.opts.Network.Probe(ctx, m)
 }
 
 // askEach calls ask for all nodes at once, and returns the errors in their order. It takes a second at most.
@@ -54,11 +39,7 @@ type memberReport struct {
 }
 
 func (n *Node) ownReport() memberReport {
-	r := memberReport{Signed: n.Membership()}
-	if network, ok := n.opts.Network.(expiring); ok {
-		r.Expiry = network.Expiry()
-	}
-	return r
+	return memberReport{Signed: n.Membership(), Expiry: n.opts.Network.Expiry()}
 }
 
 // contact is how a node answers this one.

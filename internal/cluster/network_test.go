@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
@@ -128,6 +129,11 @@ type wire struct {
 	net  *network
 	from *life
 }
+
+// A wire has neither addresses nor certificates.
+func (wire) Probe(context.Context, Member) error      { return errors.ErrUnsupported }
+func (wire) Authority() (string, []ed25519.PublicKey) { return "", nil }
+func (wire) Expiry() mesh.Expiry                      { return mesh.Expiry{} }
 
 // Know implements Network.
 func (w wire) Know(nodes []Member) {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"graven/internal/cluster/cosigner"
 	"graven/internal/cluster/groups"
+	"graven/internal/cluster/mesh"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/format/formatgate"
@@ -31,6 +33,12 @@ type Network interface {
 	Client(to groups.NodeID) *http.Client
 	// Know says where nodes are. It is called whenever that changes.
 	Know(nodes []Member)
+	// Probe returns nil if a node answers at its address, see [mesh.Mesh.Probe].
+	Probe(ctx context.Context, to Member) error
+	// Authority returns the cluster's id in hexadecimal, and the keys that may sign its membership.
+	Authority() (cluster string, keys []ed25519.PublicKey)
+	// Expiry returns when this node's certificates expire.
+	Expiry() mesh.Expiry
 }
 
 // Member is a node of the cluster.
@@ -62,9 +70,8 @@ type Options struct {
 	// Membership is the signed membership that made this node a member, in a cluster whose changes
 	// are signed. Founders all have the first one.
 	Membership *SignedMembership
-	// Bind, if it is set, gets the node before that takes part in anything. From then on peers
-	// must reach its Handler, and if it has no log it asks them whether it ever had one. Nil: the
-	// caller is certain that it had none.
+	// Bind gets the node before that takes part in anything. From then on peers
+	// must reach its Handler, and if it has no log it asks them whether it ever had one.
 	Bind func(*Node)
 	// Shards is how many shards a region has; 0 means 8. Fixed when the cluster is founded.
 	Shards int
@@ -218,9 +225,7 @@ func (n *Node) start(ctx context.Context) error {
 	if n.marks, err = watchLog(n, h, used); err != nil {
 		return err
 	}
-	if n.opts.Bind != nil {
-		n.opts.Bind(n)
-	}
+	n.opts.Bind(n)
 	if blank(h) || !h.Status(directoryGroup).Known {
 		if err := n.firstLife(ctx, h, id.Log); err != nil {
 			return err

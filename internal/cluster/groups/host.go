@@ -186,21 +186,6 @@ func (h *Host) Found(id GroupID, members []NodeID, data []byte) error {
 	return nil
 }
 
-// Remove forgets a group for good. It is durable with the next turn.
-func (h *Host) Remove(id GroupID) error {
-	g, err := h.find(id)
-	if err != nil && !errors.Is(err, ErrBroken) {
-		return err
-	}
-	delete(h.groups, id)
-	h.queue = slices.DeleteFunc(h.queue, func(it *item) bool { return it.group == id })
-	h.order = slices.DeleteFunc(h.order, func(o *group) bool { return o == g })
-	h.due = slices.DeleteFunc(h.due, func(o *group) bool { return o == g })
-	h.held = slices.DeleteFunc(h.held, func(t tidings) bool { return t.group == id })
-	h.queue = append(h.queue, &item{word: gone, group: id})
-	return nil
-}
-
 // Groups returns the groups on this node, ascending.
 func (h *Host) Groups() []GroupID { return slices.Sorted(maps.Keys(h.groups)) }
 

@@ -94,18 +94,6 @@ func (h *Host) Transfer(id GroupID, to NodeID) error {
 	return err
 }
 
-// Campaign lets this node ask for the leadership now, without waiting for the clock. Others
-// refuse while they hear a leader.
-func (h *Host) Campaign(id GroupID) error {
-	g, err := h.find(id)
-	if err != nil {
-		return err
-	}
-	err = g.try("campaign", g.raw.Campaign)
-	h.mark(g)
-	return err
-}
-
 // pendingRead is a ReadIndex without an answer.
 type pendingRead struct {
 	number uint64 // of all that this life asked
