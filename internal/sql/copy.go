@@ -146,9 +146,6 @@ func (c *CopyIn) tag() string { return "COPY " + itoa(c.rows) }
 // column. The line is 0 and the column is empty if the error is not about one.
 func (c *CopyIn) Failed() (line int, column string) { return c.failedLine, c.failedColumn }
 
-// Rows is how many are in. Unless it is a COPY in parts, they go again when the transaction fails.
-func (c *CopyIn) Rows() int { return c.rows }
-
 // Told is an error, with what it has left.
 func (c *CopyIn) Told(err error) error {
 	var said *sqlstate.Error

@@ -14,7 +14,6 @@ import (
 	"graven/internal/sql/syntax"
 	"graven/internal/sql/tables"
 	"graven/internal/sql/types"
-	"graven/internal/sql/vtable"
 )
 
 // timing is a FOR SYSTEM_TIME clause that is answered from a table's lineage. The zero value selects the rows of a
@@ -137,7 +136,7 @@ type timedRows struct {
 	subquery bool // a bound has one
 }
 
-// ScanWhole implements [vtable.Whole].
+// ScanWhole implements [engine.Whole].
 func (r *timedRows) ScanWhole() bool { return r.subquery }
 
 // withoutBounds is the plan for a join order in which the bounds are not known yet.
@@ -151,7 +150,7 @@ func (r *timedRows) Choose(q engine.Question) engine.Choice {
 	for i := range r.args {
 		at := slices.Index(q.Limits, engine.Limit{Column: r.width() + i, Op: "="})
 		if at < 0 {
-			return vtable.Impossible(withoutBounds)
+			return engine.Impossible(withoutBounds)
 		}
 		c.Uses = append(c.Uses, at)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"graven/internal/sql/builtin"
 	"graven/internal/sql/ctype"
+	"graven/internal/sql/engine"
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/syntax"
 	"graven/internal/sql/tables"
@@ -19,7 +20,7 @@ import (
 type Binder struct {
 	host     Host
 	resolver Resolver
-	conn     Conn
+	conn     *engine.Conn
 	Env      *builtin.Env
 	text     string // of the statement, for the places of errors
 	Catalog  *tables.Catalog
@@ -70,7 +71,7 @@ type Shown struct {
 }
 
 // New returns a binder that gives names the meaning that they have in a catalogue.
-func New(h Host, conn Conn, r Resolver, c *tables.Catalog, text string) Binder {
+func New(h Host, conn *engine.Conn, r Resolver, c *tables.Catalog, text string) Binder {
 	b := Binder{host: h, conn: conn, resolver: r, Env: &builtin.Env{Host: h}, text: text, Catalog: c, calls: map[string]int64{}}
 	if c != nil {
 		b.Ctype = c.Ctype

@@ -2,7 +2,6 @@ package bind
 
 import (
 	"graven/internal/sql/builtin"
-	"graven/internal/sql/engine"
 	"graven/internal/sql/fastpath"
 	"graven/internal/sql/hashjoin"
 	"graven/internal/sql/syntax"
@@ -38,13 +37,6 @@ type Host interface {
 	Switches() *fastpath.Switches
 	// Arguments returns the parameters of the running statement, as the engine has them.
 	Arguments() []any
-}
-
-// Conn registers the functions and tables that the text of a query refers to. See [engine.Conn].
-type Conn interface {
-	Func(f engine.Func) int64
-	Table(columns string, t engine.Table) (name string, number int64, err error)
-	Lookup(name string) (t engine.Table, columns string)
 }
 
 // Resolver binds what depends on the ledger, the user's rights or locks. It calls back into the binder.

@@ -12,7 +12,6 @@ import (
 	"graven/internal/sql/sqlstate"
 	"graven/internal/sql/syntax"
 	"graven/internal/sql/types"
-	"graven/internal/sql/vtable"
 )
 
 // setCall is a call of such a function in a statement.
@@ -130,7 +129,7 @@ func (b *Binder) set(calls []*setCall, ordinal bool) (text string, columns []*At
 		names = append(names, "c"+itoa(len(names)+1))
 		columns = append(columns, &Attribute{Name: "ordinality", Typ: types.Of(types.Int8), Text: names[len(names)-1], NotNull: true})
 	}
-	t.packed = len(args) > vtable.MaxExact
+	t.packed = len(args) > engine.MaxExact
 	if t.packed {
 		pack := b.conn.Func(func(all []driver.Value) (driver.Value, error) { return packed.Append(nil, all), nil })
 		b.Numbers, args = append(b.Numbers, pack), []string{"x(" + itoa(int(pack)) + "," + strings.Join(args, ",") + ")"}
@@ -157,7 +156,7 @@ type setTable struct {
 	packed  bool // all arguments are in one, because the engine would compare some with =, which fails for NULL
 }
 
-// ScanWhole implements [vtable.Whole].
+// ScanWhole implements [engine.Whole].
 func (t *setTable) ScanWhole() bool { return true }
 
 // Choose implements [engine.Table].
@@ -166,7 +165,7 @@ func (t *setTable) Choose(q engine.Question) engine.Choice {
 	for i := range t.args {
 		at := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Op == "=" && l.Column == t.columns+i })
 		if at < 0 { // a table whose columns are arguments comes later: not this way
-			return vtable.Impossible("")
+			return engine.Impossible("")
 		}
 		c.Uses = append(c.Uses, at)
 	}

@@ -22,11 +22,7 @@ type Source interface {
 	Get(at uint64, key []byte) (ledger.Entry, error)
 	List(at uint64, prefix []byte) iter.Seq2[ledger.Entry, error]
 	Bytes(e ledger.Entry) ([]byte, error)
-}
-
-// A Differ is a [Source] that can compare two positions without listing all their keys.
-type Differ interface {
-	// Diff yields what [ledger.Diff] yields for the two lists of a prefix.
+	// Diff yields what [ledger.Diff] yields for the two lists of a prefix, without listing all their keys.
 	Diff(from, to uint64, prefix []byte) iter.Seq2[ledger.Change, error]
 }
 

@@ -71,6 +71,10 @@ func (d *database) List(at uint64, prefix []byte) iter.Seq2[ledger.Entry, error]
 	}
 }
 
+func (d *database) Diff(from, to uint64, prefix []byte) iter.Seq2[ledger.Change, error] {
+	return ledger.Diff(d.List(from, prefix), d.List(to, prefix))
+}
+
 func (d *database) Bytes(e ledger.Entry) ([]byte, error) {
 	v, err := d.at(e.Seq).Value(e)
 	if err != nil {
@@ -127,8 +131,14 @@ func (d *database) ops(seq uint64) []record.Op {
 func (d *database) wantRecord(seq uint64, want ...string) {
 	d.t.Helper()
 	decoder := changes.NewDecoder(d)
-	list, err := decoder.Transaction(seq, d.ops(seq))
+	list, err := decoder.Outline(seq, d.ops(seq))
 	d.check(err)
+	for _, table := range list {
+		for c, err := range decoder.Rows(&table) {
+			d.check(err)
+			list = append(list, c)
+		}
+	}
 	var got []string
 	for _, c := range list {
 		got = append(got, d.describe(decoder, c))

@@ -15,25 +15,9 @@ import (
 	"graven/internal/sql/proven"
 )
 
-// Transaction describes what the ops of record seq changed in SQL: definitions first, tables before
+// Outline describes what the ops of record seq changed in SQL: definitions first, tables before
 // other objects, and then rows in the order of the ops. It reads nothing if no op writes to SQL.
-//
-// The list ends with the rows that [Decoder.Rows] finds, which may be all rows of a table. To keep them out of
-// memory, use [Decoder.Outline].
-func (d *Decoder) Transaction(seq uint64, ops []record.Op) ([]Change, error) {
-	list, err := d.Outline(seq, ops)
-	for _, table := range list {
-		for c, err := range d.Rows(&table) {
-			if err != nil {
-				return nil, err
-			}
-			list = append(list, c)
-		}
-	}
-	return list, err
-}
-
-// Outline is [Decoder.Transaction] without the rows of [Decoder.Rows]. Its cost does not depend on the size of tables.
+// It leaves out the rows that [Decoder.Rows] finds, so its cost does not depend on the size of tables.
 func (d *Decoder) Outline(seq uint64, ops []record.Op) ([]Change, error) {
 	if seq == 0 || !slices.ContainsFunc(ops, func(op record.Op) bool { return writesSQL(&op) }) {
 		return nil, nil
@@ -161,7 +145,7 @@ func splitKey(key []byte) (table, index int64, ok bool) {
 }
 
 // Resolve looks up the previous version of a row that a transaction changed. It sets c.Before, and
-// turns [Write] into [Insert] or [Update]. This costs one read, which is why [Decoder.Transaction]
+// turns [Write] into [Insert] or [Update]. This costs one read, which is why [Decoder.Outline]
 // leaves it to the caller.
 func (d *Decoder) Resolve(c *Change) error {
 	if c.prev == 0 {

@@ -2,7 +2,7 @@
 //
 // SQL keeps everything as keys of one space (docs/format.md, section 19). A row's key holds the
 // table's number and the encoded primary key, so it means nothing without the catalogue of its time. A
-// [Decoder] reads that catalogue from a [Source] and describes one transaction ([Decoder.Transaction])
+// [Decoder] reads that catalogue from a [Source] and describes one transaction ([Decoder.Outline])
 // or the difference between two positions ([Decoder.Diff]) as a list of [Change] values.
 //
 // Tables are identified by their first number, never by name, so changes stay correct across renames and after a
@@ -15,7 +15,7 @@
 // change: nothing that SQL could read as data is hidden.
 //
 //	d := changes.NewDecoder(source)
-//	list, err := d.Transaction(seq, ops)
+//	list, err := d.Outline(seq, ops)
 //	for i := range list {
 //		err = d.Resolve(&list[i])
 //		fmt.Println(list[i].String()) // UPDATE orders (id=7)

@@ -96,8 +96,8 @@ func (d *Decoder) Rows(table *Change) iter.Seq2[Change, error] {
 // changedRows yields the rows that differ between two versions of a table, either of which may be nil.
 func (d *Decoder) changedRows(from, to uint64, was, now *definition) iter.Seq2[Change, error] {
 	pairs := ledger.Diff(d.rows(from, was), d.rows(to, now))
-	if differ, ok := d.source.(Differ); ok && was != nil && now != nil && !now.replaces(was) {
-		pairs = differ.Diff(from, to, proven.RowPrefix(now.number))
+	if was != nil && now != nil && !now.replaces(was) {
+		pairs = d.source.Diff(from, to, proven.RowPrefix(now.number))
 	}
 	if rereads(was, now) {
 		pairs = d.unequalRows(from, to, was, now)

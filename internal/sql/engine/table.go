@@ -3,6 +3,7 @@ package engine
 import (
 	"database/sql/driver"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -97,6 +98,24 @@ func (m module) Connect(ctx vtab.Context, args []string) (vtab.Table, error) {
 func (t *table) Disconnect() error { return nil }
 func (t *table) Destroy() error    { return nil }
 
+// MaxExact is the number of limits of a plan that SQLite can do without testing.
+const MaxExact = 16
+
+// Whole is a table that takes arguments, such as a function in FROM. If ScanWhole returns true, the table is not scanned
+// once for each alternative of an OR. For such scans SQLite computes the arguments again, compares them with =, and leaves
+// out those that have a subquery.
+type Whole interface{ ScanWhole() bool }
+
+// Impossible is the choice of a table whose arguments are not known yet. The driver cannot tell SQLite so. Its rows make
+// such a join order lose, because the table with the arguments must follow. A higher cost would not: in a join around
+// this table, SQLite raises the cost of scanning the others to it.
+func Impossible(plan string) Choice {
+	return Choice{Plan: plan, Rows: math.MaxInt64, Cost: 1 << 40}
+}
+
+// Possible reports whether a choice is not [Impossible].
+func Possible(c Choice) bool { return c.Rows != math.MaxInt64 }
+
 var ops = map[vtab.ConstraintOp]string{
 	vtab.OpEQ: "=", vtab.OpLT: "<", vtab.OpLE: "<=", vtab.OpGT: ">", vtab.OpGE: ">=", vtab.OpISNULL: "is null", vtab.OpIS: "is",
 	vtab.OpISNOTNULL: "is not null",
@@ -107,7 +126,7 @@ func (t *table) BestIndex(info *vtab.IndexInfo) (err error) {
 	q := Question{Columns: info.ColUsed}
 	var at []int // of each limit, where it stands
 	first := 0
-	if w, is := t.is.(interface{ ScanWhole() bool }); is && w.ScanWhole() {
+	if w, is := t.is.(Whole); is && w.ScanWhole() {
 		first = t.ofAlternative(info.Constraints) // without them, several scans cost more than one
 	}
 	for i, c := range info.Constraints {

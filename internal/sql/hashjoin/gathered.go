@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"graven/internal/sql/engine"
-	"graven/internal/sql/vtable"
 )
 
 // Gathered is a table with the rows of a subquery that gives the same rows throughout a statement.
@@ -51,10 +50,10 @@ func (g *Gathered) Choose(q engine.Question) engine.Choice {
 			return engine.Choice{Plan: "gathered", Uses: []int{i}, Exact: true, Rows: 1 << 20, Cost: 1 << 21}
 		}
 	}
-	return vtable.Impossible("")
+	return engine.Impossible("")
 }
 
-// ScanWhole implements [vtable.Whole].
+// ScanWhole implements [engine.Whole].
 func (g *Gathered) ScanWhole() bool { return true }
 
 // Scan implements [engine.Table].

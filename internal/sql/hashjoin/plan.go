@@ -7,7 +7,6 @@ import (
 
 	"graven/internal/sql/engine"
 	"graven/internal/sql/fastpath"
-	"graven/internal/sql/vtable"
 )
 
 // plan is a way to the rows with at least one equality that a hash table could serve.
@@ -109,7 +108,7 @@ func (t *Table) ask(q engine.Question, keep func(engine.Limit) bool) engine.Choi
 // Choose implements [engine.Table].
 func (t *Table) Choose(q engine.Question) engine.Choice {
 	c := t.ask(q, func(l engine.Limit) bool { return l.Column < t.Width })
-	if !vtable.Possible(c) {
+	if !engine.Possible(c) {
 		return c
 	}
 	p := &plan{inner: c.Plan, own: len(c.Uses), columns: q.Columns, unique: c.Unique, exact: c.Exact}

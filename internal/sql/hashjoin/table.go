@@ -6,7 +6,6 @@ import (
 
 	"graven/internal/sql/engine"
 	"graven/internal/sql/sqlstate"
-	"graven/internal/sql/vtable"
 )
 
 // Hash returns the same number for values that compare as equal. It is not called for NULL.
@@ -58,9 +57,9 @@ type Table struct {
 	Estimates Estimates
 }
 
-// ScanWhole implements [vtable.Whole].
+// ScanWhole implements [engine.Whole].
 func (t *Table) ScanWhole() bool {
-	source, is := t.Source.(vtable.Whole)
+	source, is := t.Source.(engine.Whole)
 	return is && source.ScanWhole()
 }
 

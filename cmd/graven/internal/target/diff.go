@@ -143,7 +143,7 @@ func listOf(entries []ledger.Entry) iter.Seq2[ledger.Entry, error] {
 	}
 }
 
-// Diff implements [graven/internal/sql/changes.Differ].
+// Diff implements [graven/internal/sql/changes.Source].
 func (t storedTables) Diff(from, to uint64, prefix []byte) iter.Seq2[ledger.Change, error] {
 	before, err1 := t.view.At(from)
 	after, err2 := t.view.At(to)
@@ -166,7 +166,7 @@ type writeLister interface {
 	KeysWritten(first, last uint64) (keys []string, known bool, err error)
 }
 
-// Diff implements [graven/internal/sql/changes.Differ], in the way of [diffByLog].
+// Diff implements [graven/internal/sql/changes.Source], in the way of [diffByLog].
 func (t remoteTables) Diff(from, to uint64, prefix []byte) iter.Seq2[ledger.Change, error] {
 	return func(yield func(ledger.Change, error) bool) {
 		w := t.written
