@@ -290,7 +290,7 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 // fixtureSession is the [server.Options.SQLSession] of serveFixture, for a caller who may write all tables.
 func fixtureSession(ctx context.Context, guest *server.Guest, conn net.Conn) {
 	wire.New(wire.Options{Logger: slog.Default()}).ServeTunnel(ctx, conn, guest.Vault(), func() (*wire.Guest, error) {
-		v, actor, err := guest.Enter(ctx, true)
+		v, actor, _, err := guest.EnterTables(ctx, true)
 		if err != nil {
 			return nil, err
 		}

@@ -31,11 +31,10 @@ type node struct {
 // withoutPeers is the part of a node that is alone in its region, and takes no pushes.
 type withoutPeers struct{}
 
-func (withoutPeers) RegisterService(string, http.Handler)                  {}
-func (withoutPeers) Peers(string) map[string]http.RoundTripper             { return nil }
-func (withoutPeers) Incomplete() bool                                      { return false }
-func (withoutPeers) CatchUpAll(context.Context) (map[string]string, error) { return nil, nil }
-func (withoutPeers) Mirror(string, delta.Options) delta.Target             { return nil }
+func (withoutPeers) RegisterService(string, http.Handler)      {}
+func (withoutPeers) Peers(string) map[string]http.RoundTripper { return nil }
+func (withoutPeers) Incomplete() bool                          { return false }
+func (withoutPeers) Mirror(string, delta.Options) delta.Target { return nil }
 
 func (withoutPeers) MirrorNode(context.Context, string) (string, context.Context, error) {
 	return "", nil, base.ErrInvalid
@@ -70,6 +69,11 @@ func (n *node) Barrier(ctx context.Context, name string) (*vault.Vault, error) {
 func (n *node) Recent(ctx context.Context, name string, age time.Duration) (*vault.Vault, error) {
 	n.note(age.String())
 	return n.Store.Vault(ctx, name)
+}
+
+func (n *node) CatchUpAll(context.Context) (map[string]string, error) {
+	n.note("all")
+	return nil, nil
 }
 
 func (n *node) CreateVault(ctx context.Context, o base.CreateOptions) error {
@@ -138,8 +142,8 @@ func testConsistency(t *testing.T) {
 		{"POST", ledgerAPI + "Commit", `{"vault":"main","ops":[{"delete":{"key":"k"}}]}`, nil, 200, "1s"},
 		{"POST", ledgerAPI + "Commit", `{"vault":"main","ops":[{"put":{"key":"l","text":"v"}}]}`, []string{"Graven-Consistency", "eventual"}, 200, "1s"},
 		{"DELETE", "/values/main/l", "", []string{"Graven-Consistency", "bounded=1m"}, 200, "1s"},
-		{"POST", ledgerAPI + "ListVaults", `{}`, nil, 200, "any"},
-		{"POST", ledgerAPI + "ListVaults", `{}`, []string{"Graven-Consistency", "linearizable"}, 200, "newest"},
+		{"POST", ledgerAPI + "ListVaults", `{}`, nil, 200, "all any"},
+		{"POST", ledgerAPI + "ListVaults", `{}`, []string{"Graven-Consistency", "linearizable"}, 200, "all any"}, // once for the list, not for each vault
 		{"PUT", "/values/main/m", "v", []string{"Graven-Consistency", "linearizable"}, 200, "newest newest"},
 		{"POST", adminAPI + "CreateVault", `{"name":"new"}`, nil, 200, "create newest"},
 	} {

@@ -98,8 +98,8 @@ func fail(w http.ResponseWriter, err error) {
 	case errors.Is(err, retention.ErrNoKey): // until the operator restores or unlocks the keyring
 		status = http.StatusServiceUnavailable
 	}
-	if of := stater(nil); errors.As(err, &of) {
-		status, code = ofSQL(of.SQLState())
+	if of, is := errors.AsType[*sqlstate.Error](err); is {
+		status, code = ofSQL(of.Code)
 	}
 	h := w.Header()
 	for name := range h { // of the answer that it did not become
@@ -136,11 +136,10 @@ func refuse(w http.ResponseWriter, status int, code connect.Code, err error) {
 	errkind.SetRefusal(w.Header(), err)
 	w.WriteHeader(status)
 	said := map[string]any{"code": code.String(), "message": err.Error()}
-	if of := stater(nil); errors.As(err, &of) {
-		said["sqlstate"] = of.SQLState()
-	}
-	if e, is := errors.AsType[*sqlstate.Error](err); is && e.Constraint != "" {
-		said["constraint"] = e.Constraint
+	if of, is := errors.AsType[*sqlstate.Error](err); is {
+		if said["sqlstate"] = of.Code; of.Constraint != "" {
+			said["constraint"] = of.Constraint
+		}
 	}
 	if reason, erased := retentionwire.Reason(err); reason != "" {
 		if said["reason"] = reason; erased != nil {
@@ -152,9 +151,6 @@ func refuse(w http.ResponseWriter, status int, code connect.Code, err error) {
 	}
 	_ = json.NewEncoder(w).Encode(said) // who has gone hears nothing
 }
-
-// stater is an error of SQL.
-type stater interface{ SQLState() string }
 
 // sqlStates are the codes of PostgreSQL, or their classes, that are not the caller's mistake.
 var sqlStates = map[string]struct {

@@ -87,9 +87,10 @@ type TableLimits struct {
 	Proofs bool
 }
 
-// EnterTables is [Guest.Enter] for SQL. It also admits a guest who has rights on tables, or the role append
-// without the role read. For such a guest it returns limits, whatever writes says, and the caller must enforce
-// them on every statement. It is safe for concurrent use.
+// EnterTables returns the vault and the guest's name in its records, if the guest may read all of it, and write it if
+// writes is set. The vault shows all that was acknowledged before the call. It also admits a guest who has rights on
+// tables, or the role append without the role read. For such a guest it returns limits, whatever writes says, and the
+// caller must enforce them on every statement. It is safe for concurrent use.
 func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *vault.Vault, actor string, limits *TableLimits, err error) {
 	d, err := g.desk(ctx)
 	if err != nil {

@@ -136,18 +136,6 @@ func (s *Server) getRows(w http.ResponseWriter, r *http.Request) {
 	send(w, r, plainUTF8, []byte(said.Rows[0][0]))
 }
 
-// Enter returns the vault if the guest may read all of it, and write if he wants to, with his name in the records that he
-// writes. It shows all that was acknowledged before the call.
-func (g *Guest) Enter(ctx context.Context, writes bool) (v *vault.Vault, actor string, err error) {
-	d, err := g.desk(ctx)
-	if err != nil {
-		return nil, "", err
-	}
-	d.tells = g.body == nil
-	v, err = d.enter(writes)
-	return v, d.actor(), err
-}
-
 // enter returns the vault if the caller may read all of it, and write it if writes is set.
 func (d *desk) enter(writes bool) (*vault.Vault, error) {
 	if writes {

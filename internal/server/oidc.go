@@ -46,13 +46,8 @@ func (o *OIDC) SignIn(secret string) *idtoken.SignIn { return o.verifier.SignIn(
 // LastFetch is [idtoken.Verifier.LastFetch].
 func (o *OIDC) LastFetch() (succeeded time.Time, err error) { return o.verifier.LastFetch() }
 
-// Verify returns the credential of whoever shows an ID token. The error is [base.ErrBusy] if the
-// provider's keys are wanted for that, and cannot be had.
-func (o *OIDC) Verify(ctx context.Context, token string) (credential string, err error) {
-	id, err := o.verify(ctx, token)
-	return id.credential, err
-}
-
+// verify returns the identity of whoever shows an ID token. The error is [base.ErrBusy] if the
+// provider's keys are needed for that, and cannot be had.
 func (o *OIDC) verify(ctx context.Context, token string) (identity, error) {
 	claims, err := o.verifier.Verify(ctx, token)
 	if errors.Is(err, idtoken.ErrUnavailable) {

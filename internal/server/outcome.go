@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+
+	"graven/internal/sql/sqlstate"
 )
 
 // Failures are logged at this rate at most, so that a client that repeats one cannot fill the disk.
@@ -31,8 +33,8 @@ func answeredCode(err error) connect.Code {
 	if e, ok := errors.AsType[*connect.Error](err); ok {
 		return e.Code()
 	}
-	if of := stater(nil); errors.As(err, &of) {
-		_, code := ofSQL(of.SQLState())
+	if of, is := errors.AsType[*sqlstate.Error](err); is {
+		_, code := ofSQL(of.Code)
 		return code
 	}
 	return codeOf(err)

@@ -226,7 +226,10 @@ func (r *running) try(t *testing.T, as, route, vault string, e entry) (end said)
 
 // enters answers any SQL of whoever may read the vault.
 func enters(ctx context.Context, who *server.Guest, _ []byte) (any, error) {
-	_, _, err := who.Enter(ctx, false)
+	_, _, limits, err := who.EnterTables(ctx, false)
+	if limits != nil {
+		err = base.ErrDenied
+	}
 	return map[string]any{"rows": [][]string{{"done"}}}, err
 }
 

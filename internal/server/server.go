@@ -100,7 +100,7 @@ type Options struct {
 	// its job must be among those of Timestamps.
 	Anchors *anchors.Service
 	// SQL answers the body of a request to /sql/ with what becomes JSON; nil: there is no SQL
-	// here. Its errors may have a method SQLState, for the code that PostgreSQL has for them. It
+	// here. Its errors may be a [*sqlstate.Error], with the code that PostgreSQL has for them. It
 	// counts its answers by [Guest.Keep].
 	SQL func(ctx context.Context, who *Guest, body []byte) (answer any, err error)
 	// SQLSession answers PostgreSQL's protocol on conn for a guest of /sql/VAULT/sessions, and closes conn; nil: there

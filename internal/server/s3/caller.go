@@ -44,4 +44,6 @@ type Caller interface {
 type Value interface {
 	io.ReaderAt
 	io.Closer
+	// Expect announces that a range will be read in order, which makes that faster.
+	Expect(off, size int64)
 }

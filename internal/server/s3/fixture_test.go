@@ -83,11 +83,13 @@ func (c *caller) Show(reads.Event, *reads.Items) error {
 
 func (c *caller) Value(v *vault.Vault, e ledger.Entry) (Value, error) {
 	value, err := v.View().Value(e)
-	return struct {
-		io.ReaderAt
-		io.Closer
-	}{value, io.NopCloser(nil)}, err
+	return openValue{value}, err
 }
+
+type openValue struct{ io.ReaderAt }
+
+func (openValue) Close() error      { return nil }
+func (openValue) Expect(_, _ int64) {}
 
 func (c *caller) Reserve(n int64) error {
 	c.reserved += n

@@ -151,9 +151,6 @@ func (q *request) selected(info *object.Info) (span, error) {
 	return span{offset, size, size > 0}, nil
 }
 
-// rangeExpecter is a [Value] that reads a range faster if it knows the range beforehand.
-type rangeExpecter interface{ Expect(off, size int64) }
-
 // getObject answers GetObject and HeadObject.
 func (q *request) getObject() error {
 	v, err := q.read(q.bucket, q.key, q.query)
@@ -184,9 +181,7 @@ func (q *request) getObject() error {
 		return err
 	}
 	defer value.Close()
-	if reader, is := value.(rangeExpecter); is {
-		reader.Expect(s.offset, s.size)
-	}
+	value.Expect(s.offset, s.size)
 	// Once the answer has begun, an error can only cut it off. So the first bytes are read before.
 	body, buf := io.NewSectionReader(value, s.offset, s.size), make([]byte, min(s.size, 256<<10))
 	if _, err := io.ReadFull(body, buf); err != nil {

@@ -27,12 +27,9 @@ type Archive struct {
 	spools  map[*spool]bool // the open ones
 }
 
-// Tar is the [Archive] that [NewTar] returns.
-type Tar = Archive
-
 // NewTar returns a sink that writes a tar stream to w. An archive takes one file at a time, so the few large files that
 // grow while others are written wait in tempDir, encrypted and without a name. An empty tempDir is the system's.
-func NewTar(w io.Writer, tempDir string) *Tar {
+func NewTar(w io.Writer, tempDir string) *Archive {
 	out, modTime := tar.NewWriter(w), time.Now().Truncate(time.Second)
 	begin := func(name string, size int64) (io.WriteCloser, error) {
 		return tarFile{out}, out.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: size, Mode: 0o644, ModTime: modTime})

@@ -91,7 +91,7 @@ func (u *unpacker) copy(name string, size int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// isSparse reports whether a short entry would expand to a large file. [Tar] needs no PAX record but the size and the path.
+// isSparse reports whether a short entry would expand to a large file. [NewTar] needs no PAX record but the size and the path.
 func isSparse(h *tar.Header) bool {
 	return h.PAXRecords["GNU.sparse.major"] != "" || h.PAXRecords["GNU.sparse.map"] != "" || h.PAXRecords["GNU.sparse.numblocks"] != ""
 }
