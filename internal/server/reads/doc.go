@@ -13,5 +13,5 @@
 // In a cluster every node records its own answers in the same ledger; see [OpenOnNode].
 //
 // docs/format.md has the documents, section 20. Vault and read ledger hold each other's checkpoints: who cuts one shows it in
-// the other, and [Check] finds it.
+// the other, and [Compare] finds it.
 package reads

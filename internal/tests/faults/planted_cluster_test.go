@@ -27,8 +27,8 @@ var clusterBugs = subsystem{name: "cluster", fromCI: []row{
 	},
 	{
 		"", "", "internal/cluster/exchange.go",
-		`if err := engine(v).Ledger().DataKeys.FinishShreds(); err != nil {`,
-		`if BUG { } else if err := engine(v).Ledger().DataKeys.FinishShreds(); err != nil {`,
+		`if err := v.Ledger().DataKeys.FinishShreds(); err != nil {`,
+		`if BUG { } else if err := v.Ledger().DataKeys.FinishShreds(); err != nil {`,
 	},
 	{
 		"members change without the authority's signature", "internal/cluster TestLeaderWithoutSignature", "internal/cluster/groups/guard.go",
