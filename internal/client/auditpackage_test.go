@@ -27,7 +27,9 @@ func (s *stamped) export(c *client.Client, r client.PackageRequest) (*verify.Res
 	folder, err := export.CreateFolder(filepath.Join(s.t.TempDir(), "package"))
 	s.Must(err)
 	defer func() { s.Must(folder.Abort()) }()
-	return c.AuditPackage(s.t.Context(), r, func(archive io.Reader) (fs.FS, error) { return folder.FS(), export.Unpack(archive, folder) })
+	return c.AuditPackage(s.t.Context(), r, func(archive io.Reader) (fs.FS, error) {
+		return folder.FS(), export.Unpack(s.t.Context(), archive, folder, nil)
+	})
 }
 
 // edit lets change alter the query of each request for a package, or the archive.

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+
+	"graven/internal/cluster/groups"
+	"graven/internal/engine/base"
 )
 
 // TestTrio lets three nodes found a cluster and a vault, write, lose their leader, and agree.
@@ -41,4 +44,29 @@ func TestTrio(t *testing.T) {
 		}
 		l.stop()
 	})
+}
+
+// Leader says which node takes the writes of a vault now; an ID of 0: nobody.
+func (n *Node) Leader(name string) (Member, error) {
+	p, ok := n.directory.place(name)
+	if !ok {
+		return Member{}, fmt.Errorf("vault %q: %w", name, base.ErrNoVault)
+	}
+	now, err := n.watchdog.groups()
+	if err != nil {
+		return Member{}, err
+	}
+	var s groups.Status
+	for _, g := range now.groups {
+		if g.Group == p.Shard {
+			s = g
+		}
+	}
+	plan, _, _ := n.directory.snapshot()
+	for _, m := range plan.Nodes {
+		if m.ID == s.Leader || !s.Known && m.Region == p.Region {
+			return m, nil
+		}
+	}
+	return Member{}, nil
 }

@@ -95,17 +95,6 @@ func (s *Server) bearer(ctx context.Context, token string) (caller, *lease, erro
 	return who, term, err
 }
 
-// Credential is what a client has shown that only TLS and the provider of ID tokens can tell: for a
-// gateway, see [Options.Gateway]. Empty: nothing. The error is [base.ErrBusy] if the provider does
-// not answer. With [GatewayCredential] instead, streams also end when the credential expires.
-func Credential(r *http.Request, o *OIDC) (string, error) {
-	id, err := shownIdentity(r, o)
-	if id.check(time.Now()) != nil {
-		return "", nil
-	}
-	return id.credential, err
-}
-
 // Refuse answers like a server that does not know who asks: where a gateway has no server to ask.
 func Refuse(w http.ResponseWriter, r *http.Request) { refuseAs(w, r, errNobody) }
 

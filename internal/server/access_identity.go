@@ -117,9 +117,10 @@ func tokenIdentity(ctx context.Context, token string, o *OIDC) (identity, error)
 	return id, err
 }
 
-// GatewayCredential is like [Credential], but the result also says when the ID token or certificate
-// expires. The server that gets it in the header [Options.Gateway] ends the request at that time.
-// The result also has the token's claims, which grants to groups and addresses require.
+// GatewayCredential is what a client has shown that only TLS and the provider of ID tokens can tell.
+// Empty: nothing. The error is [base.ErrBusy] if the provider does not answer. The result says when the
+// ID token or certificate expires, and the server that gets it in the header [Options.Gateway] ends the
+// request at that time. It also has the token's claims, which grants to groups and addresses require.
 func GatewayCredential(r *http.Request, o *OIDC) (string, error) {
 	id, err := shownIdentity(r, o)
 	return id.encode(), err

@@ -54,7 +54,7 @@ type Options struct {
 	// OIDC knows people by tokens of their identity provider; nil: there is none.
 	OIDC *OIDC
 	// Gateway is a header in which all that may reach this server says what the caller has shown
-	// to it: see [Credential]. Empty: callers come here themselves.
+	// to it: see [GatewayCredential]. Empty: callers come here themselves.
 	Gateway string
 	// TrustedProxies are the addresses whose X-Forwarded-For header is believed. Anonymous readers
 	// are limited by the address that it gives. With Gateway set, the gateway is trusted too, and

@@ -28,7 +28,7 @@ import (
 	"graven/internal/engine/base"
 )
 
-// Options are the settings of [Parse] and [Lines].
+// Options are the settings of [Parse].
 type Options struct {
 	JSON  bool // the request is in JSON, and not in protobuf
 	Limit int  // of all lines together, in bytes
@@ -97,24 +97,6 @@ func (r *Request) Each(ctx context.Context, add func(line []byte) error) error {
 	w := lineWriter{pass: pass{ctx: ctx}, output: output{buffer: buffer}, fromJSON: r.fromJSON}
 	w.emit = func(start, end int) error { return add(buffer[start:end]) }
 	return w.request(r.data)
-}
-
-// Lines returns the records of a request, and may change its bytes. Its errors are those of [Parse].
-func Lines(request []byte, o Options) ([]byte, error) {
-	ctx := context.Background()
-	r, err := Parse(ctx, request, o)
-	if err != nil || r.Size == 0 {
-		return nil, err
-	}
-	if err := o.Reserve(r.Size); err != nil {
-		return nil, err
-	}
-	text := make([]byte, 0, r.Size)
-	err = r.Each(ctx, func(line []byte) error {
-		text = append(text, line...)
-		return nil
-	})
-	return text, err
 }
 
 // Response returns the answer to a request, in JSON or in protobuf. A warning that is not empty becomes a partial success, which a

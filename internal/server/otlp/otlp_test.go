@@ -2,6 +2,7 @@ package otlp
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -90,4 +91,22 @@ func TestAWarningIsAPartialSuccess(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Lines returns the records of a request, and may change its bytes. Its errors are those of [Parse].
+func Lines(request []byte, o Options) ([]byte, error) {
+	ctx := context.Background()
+	r, err := Parse(ctx, request, o)
+	if err != nil || r.Size == 0 {
+		return nil, err
+	}
+	if err := o.Reserve(r.Size); err != nil {
+		return nil, err
+	}
+	text := make([]byte, 0, r.Size)
+	err = r.Each(ctx, func(line []byte) error {
+		text = append(text, line...)
+		return nil
+	})
+	return text, err
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"graven/internal/sql/jsonb"
-	"graven/internal/sql/types"
 	"graven/internal/util/jsontext"
 )
 
@@ -36,7 +35,7 @@ func outcomeOf(v any, err error) string {
 }
 
 func TestJSONBAgreesWithTrees(t *testing.T) {
-	r, tree := rand.New(rand.NewPCG(81, 4)), types.ReadJSON
+	r, tree := rand.New(rand.NewPCG(81, 4)), treeRead
 	for range 3000 {
 		text := randomDocument(r)
 		a, b := outcomeOf(jsonb.Format(text)), outcomeOf(jsonb.Format(randomDocument(r)))
@@ -51,14 +50,14 @@ func TestJSONBAgreesWithTrees(t *testing.T) {
 		_, _ = pretty(&laidOut, jsontext.Of(a)), treePretty(&treeLaidOut, tree(a), "\n") // both are short
 		decides := func(name any) bool { return name != nil && treeHasName(tree(a), name) != flag }
 		for name, pair := range map[string][2]any{
-			"format":   {a, outcomeOf(types.FormatJSON(tree(text)))},
+			"format":   {a, outcomeOf(treeFormat(tree(text)))},
 			"order":    {jsonb.Compare(a, b), cmp.Compare(treeOrderJSON(tree(a), tree(b), true), 0)},
 			"contains": {outcomeOf(jsonb.Contains(t.Context(), a, b)), fmt.Sprint(treeContains(tree(a), tree(b), true))},
 			"within":   {outcomeOf(jsonb.Contains(t.Context(), b, a)), fmt.Sprint(treeContains(tree(b), tree(a), true))},
 			"names":    {hasNames(a, path, flag), slices.ContainsFunc(path, decides) != flag},
 			"minus":    {outcomeOf(withoutNames(a, path)), outcomeOf(treeWithoutNames(a, path))},
 			"join":     {outcomeOf(joinJSON(nil, []any{a, b})), outcomeOf(treeJoinJSON(nil, []any{a, b}))},
-			"strip":    {outcomeOf(withoutNulls(a)), outcomeOf(types.FormatJSON(treeWithoutNulls(tree(a))))},
+			"strip":    {outcomeOf(withoutNulls(a)), outcomeOf(treeFormat(treeWithoutNulls(tree(a))))},
 			"set":      {outcomeOf(changed(a, path, setting(b, flag))), outcomeOf(treeChanged(a, path, treeSetting(tree(b), flag)))},
 			"insert":   {outcomeOf(changed(a, path, insertion(b, flag))), outcomeOf(treeChanged(a, path, treeInsertion(tree(b), flag)))},
 			"remove":   {outcomeOf(changed(a, path, removal)), outcomeOf(treeChanged(a, path, treeRemoval))},
@@ -73,7 +72,7 @@ func TestJSONBAgreesWithTrees(t *testing.T) {
 
 func TestJSONBNumbersAreThoseOfNumeric(t *testing.T) {
 	for text := range strings.FieldsSeq("1e131071 1e131072 0.1e131072 0e131072 0e131073 1e-16383 1.0e-16383 1e-16384 -0.00 1e99999999999999999999") {
-		if got, expected := outcomeOf(jsonb.Format(text)), outcomeOf(types.FormatJSON(types.ReadJSON(text))); got != expected {
+		if got, expected := outcomeOf(jsonb.Format(text)), outcomeOf(treeFormat(treeRead(text))); got != expected {
 			t.Errorf("%s gives %.80s, expected %.80s", text, got, expected)
 		}
 	}
@@ -83,7 +82,7 @@ func TestJSONBNumbersAreThoseOfNumeric(t *testing.T) {
 	}
 	for _, a := range numbers {
 		for _, b := range numbers {
-			if got := jsonb.Compare(a, b); got != treeOrderJSON(types.ReadJSON(a), types.ReadJSON(b), true) {
+			if got := jsonb.Compare(a, b); got != treeOrderJSON(treeRead(a), treeRead(b), true) {
 				t.Errorf("%s and %s compare as %d", a, b, got)
 			}
 		}

@@ -3,6 +3,7 @@ package builtin
 // This file is the oracle for the functions of jsonb: it works on the trees of encoding/json.
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -26,12 +27,12 @@ func treeHasName(v, name any) bool {
 
 func treeWithoutNames(doc string, names []any) (any, error) {
 	gone := func(v any) bool { return v != nil && slices.ContainsFunc(names, func(n any) bool { return n == v }) }
-	switch x := types.ReadJSON(doc).(type) {
+	switch x := treeRead(doc).(type) {
 	case map[string]any:
 		maps.DeleteFunc(x, func(name string, _ any) bool { return gone(name) })
-		return types.FormatJSON(x)
+		return treeFormat(x)
 	case []any:
-		return types.FormatJSON(slices.DeleteFunc(x, gone))
+		return treeFormat(slices.DeleteFunc(x, gone))
 	}
 	return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot delete from scalar")
 }
@@ -109,14 +110,14 @@ func treeContains(a, b any, top bool) bool {
 }
 
 func treeJoinJSON(_ *Env, a []any) (any, error) {
-	x, y := types.ReadJSON(a[0].(string)), types.ReadJSON(a[1].(string))
+	x, y := treeRead(a[0].(string)), treeRead(a[1].(string))
 	m, ok1 := x.(map[string]any)
 	n, ok2 := y.(map[string]any)
 	if ok1 && ok2 {
 		for name, e := range n {
 			m[name] = e
 		}
-		return types.FormatJSON(m)
+		return treeFormat(m)
 	}
 	list := func(v any) []any {
 		if l, ok := v.([]any); ok {
@@ -124,7 +125,7 @@ func treeJoinJSON(_ *Env, a []any) (any, error) {
 		}
 		return []any{v}
 	}
-	return types.FormatJSON(append(list(x), list(y)...))
+	return treeFormat(append(list(x), list(y)...))
 }
 
 func treePretty(b *strings.Builder, v any, line string) error {
@@ -144,7 +145,7 @@ func treePretty(b *strings.Builder, v any, line string) error {
 		b.WriteString(line + "]")
 	case map[string]any:
 		b.WriteByte('{')
-		for i, name := range types.MemberNames(x) {
+		for i, name := range treeNames(x) {
 			begin(i)
 			types.WriteJSONString(b, name)
 			b.WriteString(": ")
@@ -154,7 +155,7 @@ func treePretty(b *strings.Builder, v any, line string) error {
 		}
 		b.WriteString(line + "}")
 	default:
-		text, err := types.FormatJSON(v)
+		text, err := treeFormat(v)
 		b.WriteString(text)
 		return err
 	}
@@ -225,7 +226,7 @@ var treeRemoval = treeEdit{func(x map[string]any, name string) error {
 }}
 
 func treeChanged(doc string, path []any, c treeEdit) (any, error) {
-	v := types.ReadJSON(doc)
+	v := treeRead(doc)
 	switch v.(type) {
 	case map[string]any, []any:
 	default:
@@ -235,7 +236,7 @@ func treeChanged(doc string, path []any, c treeEdit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return types.FormatJSON(v)
+	return treeFormat(v)
 }
 
 func (c treeEdit) at(v any, path []any, made int) (_ any, err error) {
@@ -313,7 +314,7 @@ func treeOrderJSON(a, b any, top bool) int {
 		if len(x) != len(y) {
 			return len(x) - len(y)
 		}
-		names, theirs := types.MemberNames(x), types.MemberNames(y)
+		names, theirs := treeNames(x), treeNames(y)
 		for i, name := range names {
 			if c := strings.Compare(name, theirs[i]); c != 0 {
 				return c
@@ -340,4 +341,76 @@ func kindOfJSON(v any) int {
 		return 5
 	}
 	return 0
+}
+
+// treeFormat writes a document that was decoded with numbers as they stand, as PostgreSQL writes a jsonb:
+// members by the length of their names, then by bytes.
+func treeFormat(v any) (string, error) {
+	var b strings.Builder
+	err := treeWrite(&b, v)
+	return b.String(), err
+}
+
+func treeWrite(b *strings.Builder, v any) error {
+	if b.Len() > 64<<20 { // 1e1000000 takes a million bytes
+		return sqlstate.New(sqlstate.LimitExceeded, "the JSON value would exceed 64 MiB")
+	}
+	switch x := v.(type) {
+	case nil:
+		b.WriteString("null")
+	case bool:
+		b.WriteString(strconv.FormatBool(x))
+	case json.Number:
+		d, err := types.ParseDecimal(x.String())
+		if err != nil {
+			return err
+		}
+		b.WriteString(d.String())
+	case string:
+		if strings.Contains(x, "\x00") {
+			return sqlstate.New("22P05", "\\u0000 cannot be converted to text")
+		}
+		types.WriteJSONString(b, x)
+	case []any:
+		b.WriteByte('[')
+		for i, e := range x {
+			if i > 0 {
+				b.WriteString(", ")
+			}
+			if err := treeWrite(b, e); err != nil {
+				return err
+			}
+		}
+		b.WriteByte(']')
+	case map[string]any:
+		b.WriteByte('{')
+		for i, name := range treeNames(x) {
+			if i > 0 {
+				b.WriteString(", ")
+			}
+			types.WriteJSONString(b, name)
+			b.WriteString(": ")
+			if err := treeWrite(b, x[name]); err != nil {
+				return err
+			}
+		}
+		b.WriteByte('}')
+	}
+	return nil
+}
+
+// treeNames are the names of an object's members, in the order of a jsonb.
+func treeNames(x map[string]any) []string {
+	return slices.SortedFunc(maps.Keys(x), func(a, b string) int {
+		return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
+	})
+}
+
+// treeRead decodes a document with its numbers as they stand.
+func treeRead(s string) any {
+	dec := json.NewDecoder(strings.NewReader(s))
+	dec.UseNumber()
+	var v any
+	_ = dec.Decode(&v) // a value of this type was checked when it was read
+	return v
 }

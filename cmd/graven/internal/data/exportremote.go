@@ -28,7 +28,7 @@ func downloadPackage(ctx context.Context, a *cli.App, v *target.Remote, r *packa
 	request.Verified, request.VerifiedShare = bar.Files, bar.Share
 	result, err := v.Client.AuditPackage(ctx, request, func(archive io.Reader) (fs.FS, error) {
 		arrives()
-		return folder.FS(), folder.Unpack(ctx, archive, r.options.Progress)
+		return folder.FS(), export.Unpack(ctx, archive, folder, r.options.Progress)
 	})
 	if err = target.Answered(err); errors.Is(err, base.ErrReadOnly) {
 		return nil, cli.WithHint(err, "If the server has only a mirror, add --unsigned; the proofs are the same, and the recipient verifies\nthe package with --allow-unsigned.")

@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/format/record/retention"
 	"graven/internal/oversight/pack"
+	"graven/internal/oversight/pack/layout"
 	"graven/internal/oversight/pack/verify"
 )
 
@@ -17,7 +18,7 @@ func TestAVerifierKnowsThatAHoldOnDatesGoesByOwnDates(t *testing.T) {
 		m, report := f.export(pack.Selection{Hold: matter}, 0)
 		result, err := f.verify(m, verify.Options{})
 		f.Must(err)
-		if slices.Contains(result.Says, OwnDatesNote) != want || slices.Contains(report.Notes, OwnDatesNote) != want {
+		if slices.Contains(result.Says, layout.OwnDatesNote) != want || slices.Contains(report.Notes, layout.OwnDatesNote) != want {
 			t.Errorf("of the matter %q, the verifier says %q", matter, result.Says)
 		}
 	}

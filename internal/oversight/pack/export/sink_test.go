@@ -3,6 +3,7 @@ package export
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -43,7 +44,7 @@ func TestStreamToFolder(t *testing.T) {
 		for _, cut := range []int{0, 700, stream.Len() / 2 &^ 511, stream.Len() - 2048} {
 			folder, err := CreateFolder(dir)
 			f.Must(err)
-			if err := Unpack(bytes.NewReader(stream.Bytes()[:cut]), folder); !errors.Is(err, ErrStream) {
+			if err := Unpack(context.Background(), bytes.NewReader(stream.Bytes()[:cut]), folder, nil); !errors.Is(err, ErrStream) {
 				t.Errorf("a stream that ends after %d bytes gives %v", cut, err)
 			}
 			f.Must(folder.Abort())
@@ -51,7 +52,7 @@ func TestStreamToFolder(t *testing.T) {
 		}
 		folder, err := CreateFolder(dir)
 		f.Must(err)
-		f.Must(errors.Join(Unpack(bytes.NewReader(stream.Bytes()), folder), folder.Commit(), folder.Abort()))
+		f.Must(errors.Join(Unpack(context.Background(), bytes.NewReader(stream.Bytes()), folder, nil), folder.Commit(), folder.Abort()))
 		_, err = verify.Package(ctx, os.DirFS(dir), verifier, verify.Options{})
 		f.Must(err)
 		for _, taken := range []string{dir, filepath.Join(dir, pack.ReportFile)} {
@@ -83,7 +84,7 @@ func TestUnpackRefusesWhatNoPackageHas(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := Unpack(&stream, folder); !errors.Is(err, ErrStream) && !errors.Is(err, fs.ErrExist) {
+		if err := Unpack(context.Background(), &stream, folder, nil); !errors.Is(err, ErrStream) && !errors.Is(err, fs.ErrExist) {
 			t.Errorf("%q gives %v", h.Name, err)
 		}
 		if err := folder.Abort(); err != nil || names(t, parent) != "" {
@@ -109,7 +110,7 @@ func TestSpoolIsEncryptedAndNameless(t *testing.T) {
 		t.Errorf("the spool is %.20q in %q: %v", onDisk, names(t, temp), err)
 	}
 	m := memory{}
-	if err := errors.Join(w.Close(), sink.Commit(), Unpack(&stream, m)); err != nil {
+	if err := errors.Join(w.Close(), sink.Commit(), Unpack(context.Background(), &stream, m, nil)); err != nil {
 		t.Fatal(err)
 	}
 	if got, _ := fs.ReadFile(fstest.MapFS(m), pack.ReportFile); !bytes.Equal(got, bytes.Repeat(piece, 5)) {

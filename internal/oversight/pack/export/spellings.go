@@ -6,11 +6,7 @@ import (
 
 	"graven/internal/format/record/retention"
 	"graven/internal/format/spelling"
-	"graven/internal/oversight/pack/layout"
 )
-
-// OwnDatesNote is among the notes of a package that selects by own dates, or whose matter has a hold with dates.
-const OwnDatesNote = layout.OwnDatesNote
 
 // RespelledNote is among the notes of a matter's package that has a held key in another Unicode spelling.
 const RespelledNote = "The package also has keys that look like those of a hold, but have another Unicode spelling. " +

@@ -17,15 +17,9 @@ import (
 var ErrStream = errors.New("the stream is not a complete audit package")
 
 // Unpack copies the tar stream of a package to a sink. It accepts only regular files with names that a package can
-// have, and requires the report as the last one. It does not verify them.
-func Unpack(r io.Reader, to Sink) error { return unpack(context.Background(), r, to, nil) }
-
-// Unpack is the function [Unpack] with a context. progress is as in [Options], and may be nil.
-func (f *Folder) Unpack(ctx context.Context, r io.Reader, progress func(files int, bytes int64)) error {
-	return unpack(ctx, r, f, progress)
-}
-
-func unpack(ctx context.Context, r io.Reader, to Sink, progress func(files int, bytes int64)) error {
+// have, and requires the report as the last one. It does not verify them. progress is as in [Options],
+// and may be nil.
+func Unpack(ctx context.Context, r io.Reader, to Sink, progress func(files int, bytes int64)) error {
 	return batch.Run(ctx, writeMemory, func(q *queue) error {
 		u := &unpacker{ctx: ctx, in: tar.NewReader(r), to: to, writes: q, buffer: make([]byte, 256<<10)}
 		return u.run(progress)

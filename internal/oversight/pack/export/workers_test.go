@@ -84,7 +84,7 @@ func TestWorkersWriteTheSamePackage(t *testing.T) {
 	f.Must(err)
 	unpacked, err := CreateFolder(t.TempDir())
 	f.Must(err)
-	f.Must(errors.Join(f.writeWith(2, selection, tarSink), tarSink.Commit(), unpacked.Unpack(pipeline.WithWorkers(ctx, 16), &tarred, nil)))
+	f.Must(errors.Join(f.writeWith(2, selection, tarSink), tarSink.Commit(), Unpack(pipeline.WithWorkers(ctx, 16), &tarred, unpacked, nil)))
 	f.Must(errors.Join(f.writeWith(16, selection, zipSink), zipSink.Commit(), f.writeWith(16, selection, folder)))
 	unzipped, err := zip.NewReader(bytes.NewReader(zipped.Bytes()), int64(zipped.Len()))
 	f.Must(err)

@@ -202,14 +202,6 @@ func (b *Body) setDigests(r *http.Request, mayHaveTrailer bool) (err error) {
 // Size returns the declared size of the payload in bytes, or -1 if it is unknown.
 func (b *Body) Size() int64 { return b.size }
 
-// Algorithm returns the algorithm of the request's checksum, or "" if it has none.
-func (b *Body) Algorithm() Algorithm { return b.want.Algorithm }
-
-// HasDigest reports whether the request has a Content-MD5 or a checksum, in a header or a trailer.
-func (b *Body) HasDigest() bool {
-	return b.wantMD5 != nil || b.want.Sum != nil || b.chunks != nil && b.chunks.trailer != ""
-}
-
 // Require makes the body compute a checksum even if the client sends none, and returns an error if the
 // client uses another algorithm. Call it before Read. An empty algorithm requires nothing.
 func (b *Body) Require(a Algorithm) error {

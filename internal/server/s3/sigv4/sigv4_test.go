@@ -453,3 +453,11 @@ func BenchmarkVerify(b *testing.B) {
 		}
 	}
 }
+
+// Algorithm returns the algorithm of the request's checksum, or "" if it has none.
+func (b *Body) Algorithm() Algorithm { return b.want.Algorithm }
+
+// HasDigest reports whether the request has a Content-MD5 or a checksum, in a header or a trailer.
+func (b *Body) HasDigest() bool {
+	return b.wantMD5 != nil || b.want.Sum != nil || b.chunks != nil && b.chunks.trailer != ""
+}
