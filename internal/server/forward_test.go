@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/cluster"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/format/record/retention"
 	"graven/internal/local"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/server"
@@ -22,7 +22,6 @@ import (
 // regionNode is one of two nodes that share a store. A request to the other one is a function call.
 type regionNode struct {
 	server.Cluster
-	server.Region // a node that is not running, which can copy staged values
 	*server.Server
 	store      *store.Store
 	name       string
@@ -84,11 +83,11 @@ func twoNodes(t *testing.T) (a, b *regionNode) {
 	v, err := store.CreateVault(t.Context(), base.CreateOptions{Vault: "main"})
 	check(nil, err)
 	grant := server.Grant{Credential: "cert:dns:app.example", Actor: "app", Roles: []string{"append", "read"}}
-	check(grant.Put(t.Context(), v, "admin"))
+	check(grant.Put(t.Context(), v, retention.Change{Actor: "admin"}))
 	a, b = &regionNode{name: "node-a.eu"}, &regionNode{name: "b"}
 	a.other, b.other = b, a
 	for _, n := range []*regionNode{a, b} {
-		n.Region, n.store, n.services = new(cluster.Node), store, map[string]http.Handler{}
+		n.store, n.services = store, map[string]http.Handler{}
 		n.Server, err = server.New(store, server.Options{Token: server.NewToken(), Cluster: n, MaxGrantAge: server.NoGrantAge})
 		check(nil, err)
 		t.Cleanup(n.Close)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/record/retention"
 	"graven/internal/server"
 	"graven/internal/wire/ledgerpb"
 )
@@ -225,7 +226,10 @@ func (r *running) try(t *testing.T, as, route, vault string, e entry) (end said)
 
 // enters answers any SQL of whoever may read the vault.
 func enters(ctx context.Context, who *server.Guest, _ []byte) (any, error) {
-	_, _, err := who.Enter(ctx, false)
+	_, _, limits, err := who.EnterTables(ctx, false)
+	if limits != nil {
+		err = base.ErrDenied
+	}
 	return map[string]any{"rows": [][]string{{"done"}}}, err
 }
 
@@ -269,7 +273,7 @@ func TestRights(t *testing.T) {
 		somebody{"append with rights on tables", r.grant(t, server.Grant{Actor: "an app", Roles: []string{"append"}, Tables: everyTable}), "append", false, true},
 	)
 	gone := r.grant(t, server.Grant{Actor: "gone", Roles: []string{"admin"}})
-	if _, err := server.Revoke(t.Context(), r.vault, "a test", server.TokenCredential(gone)); err != nil {
+	if _, err := server.Revoke(t.Context(), r.vault, retention.Change{Actor: "a test"}, server.TokenCredential(gone)); err != nil {
 		t.Fatal(err)
 	}
 	all = append(all, somebody{name: "who was dismissed", token: gone})

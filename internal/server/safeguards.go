@@ -87,9 +87,7 @@ func (a *assessor) situation(ctx context.Context, v *vault.Vault, st vault.Statu
 	}
 	at.Faults = a.machine.recent().obstacles(true)
 	if s.opts.Certificates != nil {
-		for _, c := range s.opts.Certificates() {
-			at.Certificates = append(at.Certificates, safeguards.Certificate(c))
-		}
+		at.Certificates = append(at.Certificates, s.opts.Certificates()...)
 	}
 	if status, err := s.stampStatus(ctx, v); err == nil { // the status has these errors among its warnings
 		at.Stamps = status
@@ -139,9 +137,9 @@ func (a *assessor) withLeader(ctx context.Context, v *vault.Vault, at safeguards
 	defer cancel()
 	at.Witnesses = a.s.opts.Cosigning.LeaderStatus(ctx, v)
 	report := safeguards.Assess(v, at)
-	if a.s.region != nil {
+	if a.s.opts.Cluster != nil {
 		peers := map[string]safeguards.Peer{}
-		for node, peer := range a.s.region.Peers(safeguardService) {
+		for node, peer := range a.s.opts.Cluster.Peers(safeguardService) {
 			peers[node] = func(ctx context.Context) *ledgerpb.Safeguards { return askForSafeguards(ctx, peer, v.Name()) }
 		}
 		safeguards.AskLeader(ctx, peers, report)

@@ -30,6 +30,7 @@ import (
 	"graven/internal/oversight/timestamps"
 	"graven/internal/oversight/witness"
 	"graven/internal/server"
+	"graven/internal/server/safeguards"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
@@ -124,8 +125,8 @@ func (g *guarded) start() {
 			}
 			return h
 		},
-		Certificates: func() []server.Certificate {
-			return []server.Certificate{{Name: "it", Expires: time.Now().AddDate(0, 0, 31), Err: g.reach(g.T.Context(), "certificates")}}
+		Certificates: func() []safeguards.Certificate {
+			return []safeguards.Certificate{{Name: "it", Expires: time.Now().AddDate(0, 0, 31), Err: g.reach(g.T.Context(), "certificates")}}
 		},
 		Retention: beforeEachShred(func(ctx context.Context) error { return g.reach(ctx, "schedules") }),
 	})

@@ -34,6 +34,7 @@ import (
 	"graven/internal/server/budget"
 	"graven/internal/server/reads"
 	"graven/internal/server/routes"
+	"graven/internal/server/safeguards"
 	"graven/internal/server/uploads"
 	"graven/internal/wire/accesskey"
 	"graven/internal/wire/ledgerpb"
@@ -54,7 +55,7 @@ type Options struct {
 	// OIDC knows people by tokens of their identity provider; nil: there is none.
 	OIDC *OIDC
 	// Gateway is a header in which all that may reach this server says what the caller has shown
-	// to it: see [Credential]. Empty: callers come here themselves.
+	// to it: see [GatewayCredential]. Empty: callers come here themselves.
 	Gateway string
 	// TrustedProxies are the addresses whose X-Forwarded-For header is believed. Anonymous readers
 	// are limited by the address that it gives. With Gateway set, the gateway is trusted too, and
@@ -87,7 +88,7 @@ type Options struct {
 	Machine func() Health
 	// Certificates returns those that the server depends on, for its status and metrics. It is called concurrently, and may
 	// be nil. See [TLS.Certificates].
-	Certificates func() []Certificate
+	Certificates func() []safeguards.Certificate
 	// Cosigning asks the witnesses of vaults; nil: nobody does. It stays the caller's, who closes
 	// it behind the server and before the store.
 	Cosigning *cosign.Collector
@@ -100,7 +101,7 @@ type Options struct {
 	// its job must be among those of Timestamps.
 	Anchors *anchors.Service
 	// SQL answers the body of a request to /sql/ with what becomes JSON; nil: there is no SQL
-	// here. Its errors may have a method SQLState, for the code that PostgreSQL has for them. It
+	// here. Its errors may be a [*sqlstate.Error], with the code that PostgreSQL has for them. It
 	// counts its answers by [Guest.Keep].
 	SQL func(ctx context.Context, who *Guest, body []byte) (answer any, err error)
 	// SQLSession answers PostgreSQL's protocol on conn for a guest of /sql/VAULT/sessions, and closes conn; nil: there
@@ -139,7 +140,6 @@ const admin = "admin"
 type Server struct {
 	store   Store
 	opts    Options
-	region  Region // nil unless opts.Cluster is one
 	token   [sha256.Size]byte
 	mux     *http.ServeMux
 	now     func() time.Time
@@ -221,7 +221,6 @@ func New(store Store, o Options) (*Server, error) {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{store: store, opts: o, token: sha256.Sum256([]byte(o.Token)), mux: http.NewServeMux(), now: time.Now, pause: bodyPause}
-	s.region, _ = o.Cluster.(Region)
 	s.grantAge = startGrantAge(store, o.Cluster, o.MaxGrantAge)
 	s.rechecks = rate.NewLimiter(rechecksPerSecond, recheckBurst)
 	s.uploads = uploads.New(s.uploadHost())
@@ -259,9 +258,9 @@ func New(store Store, o Options) (*Server, error) {
 		s.followVaults()
 		s.startSchedules()
 	}
-	if s.region != nil {
+	if s.opts.Cluster != nil {
 		s.offerServices()
-		s.region.RegisterService(safeguardService, s.assessor)
+		s.opts.Cluster.RegisterService(safeguardService, s.assessor)
 	}
 	return s, nil
 }
