@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
 	"graven/internal/format/retain"
@@ -156,7 +155,7 @@ func TestRulesFollowTables(t *testing.T) {
 	_, err := retentionadmin.New(k.vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfTable, Value: "t"}, retentiontest.By)
 	k.fixture.Must(err)
 	k.must(`ALTER TABLE t RENAME TO u; ALTER TABLE u ADD PRIMARY KEY (id); TRUNCATE u; INSERT INTO u VALUES (1); DROP TABLE u; CREATE TABLE t AS SELECT 1`)
-	w, rows := (*ledger.View)(k.vault.View()), 0
+	w, rows := k.vault.View(), 0
 	facts, err := w.Retention()
 	k.fixture.Must(err)
 	r, err := retain.NewReader(w.Facts(), facts.Classes)

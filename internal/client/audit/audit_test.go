@@ -19,7 +19,6 @@ import (
 	"graven/internal/client/audit"
 	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
-	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/proof"
 	"graven/internal/local"
@@ -117,7 +116,7 @@ func TestFollow(t *testing.T) {
 				t.Fatal(err, ctx.Err())
 			}
 			passes(t, o)
-			must((*store.Store)(l.store).Retire("late"))
+			must(l.store.Retire("late"))
 			finds(t, o, audit.Rollback, "late")
 		})
 	}

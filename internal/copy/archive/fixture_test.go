@@ -15,7 +15,6 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/store"
-	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
@@ -81,7 +80,7 @@ func (f *fixture) put(key, class string, size int) {
 // settle waits for the records of full blocks, so that the vault does not grow by itself.
 func (f *fixture) settle() {
 	f.T.Helper()
-	v := (*vault.Vault)(f.Vault)
+	v := f.Vault
 	f.Must(v.Publish())
 	f.Must(v.SealBlocks(ctx, nil))
 }

@@ -7,7 +7,6 @@ import (
 
 	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record"
@@ -29,7 +28,7 @@ func TestANewHoldAddsWhatTheWholeLogGives(t *testing.T) {
 		{retention.Scope{Kind: retention.OfClass, Value: "people"}, true},
 	} {
 		f := retentiontest.New(t, base.Options{})
-		endBlocks := func() { f.Must((*vault.Vault)(f.Vault).SealBlocks(t.Context(), []string{"main", "people"})) }
+		endBlocks := func() { f.Must(f.Vault.SealBlocks(t.Context(), []string{"main", "people"})) }
 		f.Class("people", "none", retention.Governance, true)
 		f.Put("people/ann/before the binding", []byte("0"), "", "")
 		endBlocks()
@@ -51,7 +50,7 @@ func TestANewHoldAddsWhatTheWholeLogGives(t *testing.T) {
 		f.Must(err)
 		endBlocks()
 		keepsSince := func(since uint64) (map[string]backupwire.Keep, bool) {
-			keeps, whole, err := backup.KeepsOf(t.Context(), (*ledger.View)(f.Vault.View()), f.Clock.Now(), since)
+			keeps, whole, err := backup.KeepsOf(t.Context(), f.Vault.View(), f.Clock.Now(), since)
 			f.Must(err)
 			return keeps, whole
 		}

@@ -7,7 +7,6 @@ import (
 
 	"graven/internal/copy/backup"
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/record"
@@ -37,7 +36,7 @@ func TestALaterHoldLocksTheWholeRecord(t *testing.T) {
 	placed, err := retentionadmin.New(f.Vault).PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfKey, Value: "file"}, retentiontest.By)
 	f.Must(err)
 	for _, since := range []uint64{0, placed} {
-		keeps, whole, err := backup.KeepsOf(t.Context(), (*ledger.View)(f.Vault.View()), f.Clock.Now(), since)
+		keeps, whole, err := backup.KeepsOf(t.Context(), f.Vault.View(), f.Clock.Now(), since)
 		f.Must(err)
 		held := 0
 		for _, keep := range keeps {
@@ -65,7 +64,7 @@ func TestALaterRoundLocksWhatAHoldWasMeantToKeep(t *testing.T) {
 	}
 	locksSince := func(since uint64, want int) {
 		t.Helper()
-		keeps, whole, err := backup.KeepsOf(t.Context(), (*ledger.View)(f.Vault.View()), f.Clock.Now(), since)
+		keeps, whole, err := backup.KeepsOf(t.Context(), f.Vault.View(), f.Clock.Now(), since)
 		f.Must(err)
 		maps.DeleteFunc(keeps, func(_ string, keep backupwire.Keep) bool { return !keep.Hold })
 		if len(keeps) != want || whole {

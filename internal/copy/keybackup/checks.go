@@ -22,11 +22,10 @@ import (
 // Unsaved names the keys of a vault that no key backup has and no signer holds, or returns "". signingCopied says
 // that the ledger's backup has the files of the signing keys. readAll is as for [Vanished]. A mirror needs no keys.
 func Unsaved(ctx context.Context, v *vault.Vault, signingCopied, readAll bool) (string, error) {
-	e := (*vault.Vault)(v)
-	if e.Mirror() != "" {
+	if v.Mirror() != "" {
 		return "", nil
 	}
-	keys := e.Ledger().DataKeys
+	keys := v.Ledger().DataKeys
 	ring, err := keys.Describe()
 	if err != nil {
 		return "", err
@@ -36,7 +35,7 @@ func Unsaved(ctx context.Context, v *vault.Vault, signingCopied, readAll bool) (
 	_, signing := recovery.SigningKeys(v)
 	signingGone, dataGone := Vanished(ctx, v, nil, OpenRecorded, readAll)
 	if signing = signing && !signingGone || signingCopied; !signing {
-		if signing, err = held(e, v.VKeys()[0]); err != nil {
+		if signing, err = held(v, v.VKeys()[0]); err != nil {
 			return "", err
 		}
 	}
@@ -45,11 +44,10 @@ func Unsaved(ctx context.Context, v *vault.Vault, signingCopied, readAll bool) (
 
 // CanSign reports whether a vault has a file for the log's signing key, or a signer that holds the key.
 func CanSign(v *vault.Vault) (bool, error) {
-	e := (*vault.Vault)(v)
-	if there, err := e.Ledger().Dir.Exists(vaultdir.LogKey); there || err != nil {
+	if there, err := v.Ledger().Dir.Exists(vaultdir.LogKey); there || err != nil {
 		return there, err
 	}
-	return held(e, v.VKeys()[0])
+	return held(v, v.VKeys()[0])
 }
 
 // NameKeys returns the words for the kinds of keys that are set.
@@ -95,7 +93,7 @@ func HasUsersFiles(dir string) bool {
 // CheckDestroyed refuses with [base.ErrConflict] a backup that a vault knows under a name, and that still has its data
 // keys. The backup of another copy, whose shred marks the vault has refused, may stay.
 func CheckDestroyed(ctx context.Context, v *vault.Vault, name string, getenv func(string) string) error {
-	known := (*vault.Vault)(v).Ledger().DataKeys.Copy(name)
+	known := v.Ledger().DataKeys.Copy(name)
 	if known.Name == "" || known.Refused != "" {
 		return nil
 	}

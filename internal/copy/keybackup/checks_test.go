@@ -14,7 +14,6 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
-	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record/retention"
 	"graven/internal/testkit/retentiontest"
@@ -24,7 +23,7 @@ func TestARotationDirectlyAfterTheCopiedLedger(t *testing.T) {
 	f := newFixture(t)
 	copied := f.Vault.View().Size()
 	must(f.Vault.Rotate(f.ctx))
-	at := (*vault.Vault)(f.Vault).View().Authority().Seq
+	at := f.Vault.View().Authority().Seq
 	if at != copied {
 		t.Fatalf("the rotation is record %d, expected %d", at, copied)
 	}
@@ -123,7 +122,7 @@ func TestOneBadKeyFileAmongMany(t *testing.T) {
 			if got := vanished(place, true); got != [2]bool{false, true} {
 				t.Errorf("%s is %s, and the signing and data keys have vanished: %v", name, kind, got)
 			}
-			if ring := must((*vault.Vault)(f.Vault).Ledger().DataKeys.Describe()); ring.Unbacked == 0 {
+			if ring := must(f.Vault.Ledger().DataKeys.Describe()); ring.Unbacked == 0 {
 				t.Errorf("%s is %s, and the keyring has not recorded that", name, kind)
 			}
 			f.save()
@@ -159,10 +158,10 @@ func TestARecoveryKeyIsDroppedOnlyOnRequest(t *testing.T) {
 func TestDropRemoved(t *testing.T) {
 	f := newFixture(t)
 	f.save()
-	before := string((*vault.Vault)(f.Vault).View().Note())
+	before := string(f.Vault.View().Note())
 	f.add("cy")
 	f.save()
-	end := retention.End{Vault: "main", ID: f.Vault.ID().String(), Removed: f.Vault.View().Size(), Checkpoint: string((*vault.Vault)(f.Vault).View().Note())}
+	end := retention.End{Vault: "main", ID: f.Vault.ID().String(), Removed: f.Vault.View().Size(), Checkpoint: string(f.Vault.View().Note())}
 	shorter, mirror, other := end, end, end
 	other.Checkpoint = "another.example/" + end.Checkpoint
 	shorter.Checkpoint, mirror.Removed = before, 0
@@ -202,7 +201,7 @@ func TestDropRemoved(t *testing.T) {
 
 func TestALaggingNodeAdvisesNoWriteOff(t *testing.T) {
 	f := newFixture(t)
-	for _, id := range must((*vault.Vault)(f.Vault).Ledger().DataKeys.Batches()) {
+	for _, id := range must(f.Vault.Ledger().DataKeys.Batches()) {
 		f.Must(f.dir().Discard(id.Path()))
 	}
 	for _, want := range []error{errNoBatch, errBatchLags} {

@@ -42,7 +42,7 @@ func MayBeUnmounted(note recovery.BackedUp, dir string) bool {
 
 // WasFilled is [MayBeUnmounted] for an open vault, which also knows what a server has archived. dir is an absolute path.
 func WasFilled(v *vault.Vault, dir string) bool {
-	note, _ := recovery.ReadBackedUp((*vault.Vault)(v).Ledger().Host.Disk) // a user who cannot read it can still back up
+	note, _ := recovery.ReadBackedUp(v.Ledger().Host.Disk) // a user who cannot read it can still back up
 	return recovery.Filled(v, dir) || MayBeUnmounted(note, dir)
 }
 

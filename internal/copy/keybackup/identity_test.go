@@ -9,7 +9,6 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/store"
-	"graven/internal/engine/vault"
 	"graven/internal/format/backupwire"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/storage/fsx"
@@ -37,7 +36,7 @@ func (b shared) copied(id fsx.Identity, others fsx.Occupant) *fixture {
 	files := b.Disk.(*fsx.Mem)
 	b.Disk = placedDisk{Mem: files, id: fsx.Identity{Inode: 1, Path: "/live", Machine: "a", Mounts: "a", Created: b.Clock.Now()}}
 	b.Reopen()
-	(*vault.Vault)(b.Vault).Ledger().NoteNodeFolder() // it counts only in a cluster
+	b.Vault.Ledger().NoteNodeFolder() // it counts only in a cluster
 	b.shred("bob")
 	b.saveFrom(b.fixture, nil)
 	b.Clock.Pass(time.Hour)
@@ -155,7 +154,7 @@ func TestARecoveryTakesNoMarkFromTheBackupOfACopy(t *testing.T) {
 	}
 }
 
-func (f *fixture) dataKeys() *datakeys.Ring { return (*vault.Vault)(f.Vault).Ledger().DataKeys.Ring }
+func (f *fixture) dataKeys() *datakeys.Ring { return f.Vault.Ledger().DataKeys.Ring }
 
 func TestTheOwnBackupOfASnapshotIsForeign(t *testing.T) {
 	inBothFormats(t, func(_ *testing.T, b shared) {

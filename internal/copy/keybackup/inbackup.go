@@ -56,7 +56,7 @@ func SaveInBackup(ctx context.Context, v *vault.Vault, place Place, to Recipient
 		advice.Name = place.String()
 		return saved, notice.Replace(err, datakeys.TakeOverAdvice, advice.TakeOverAdvice())
 	}
-	if (*vault.Vault)(v).View().Authority().Seq >= size {
+	if v.View().Authority().Seq >= size {
 		return saved, ErrRotated
 	}
 	return saved, nil

@@ -17,9 +17,9 @@ func BackUpLedger(ctx context.Context, s *store.Store, name, dir string, o backu
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	r, err := backup.RunWith(ctx, (*store.Store)(s), name, disk, backup.Options{Progress: o.Progress, Verify: o.Verify}, beforeCommit)
+	r, err := backup.RunWith(ctx, s, name, disk, backup.Options{Progress: o.Progress, Verify: o.Verify}, beforeCommit)
 	if err = errors.Join(err, disk.Close()); err != nil {
 		err = fmt.Errorf("%s: %w", dir, err)
 	}
-	return (*backup.Report)(r), err
+	return r, err
 }

@@ -43,7 +43,7 @@ func OpenRecorded(name string) Place {
 // for its name, and open for the others.
 func recordedPlaces(v *vault.Vault, own Place, open Opener) map[string]Place {
 	names := recovery.Places(v)
-	for _, c := range (*vault.Vault)(v).Ledger().DataKeys.Copies() {
+	for _, c := range v.Ledger().DataKeys.Copies() {
 		if c.Files > 0 {
 			names = append(names, c.Name)
 		}
@@ -61,7 +61,7 @@ func recordedPlaces(v *vault.Vault, own Place, open Opener) map[string]Place {
 
 // SeparatePlaces returns the names of the key backups that a vault has recorded, apart from those in backups of its ledger.
 func SeparatePlaces(v *vault.Vault) []string {
-	keys := (*vault.Vault)(v).Ledger().DataKeys
+	keys := v.Ledger().DataKeys
 	return slices.DeleteFunc(recovery.Places(v), func(name string) bool { return keys.Copy(name).InBackup || isInBackup(folder(name)) })
 }
 
@@ -69,7 +69,7 @@ func SeparatePlaces(v *vault.Vault) []string {
 // record of a place that cannot be reached is trusted. own is the caller's key backup, or nil. Without readAll, it
 // reads a sample of the data keys. Damage is recorded, so that the status and later samples know of it.
 func Vanished(ctx context.Context, v *vault.Vault, own Place, open Opener, readAll bool) (signing, data bool) {
-	keys, id := (*vault.Vault)(v).Ledger().DataKeys, v.ID().String()
+	keys, id := v.Ledger().DataKeys, v.ID().String()
 	places, recorded, found := recordedPlaces(v, own, open), 0, 0
 	signing = len(places) > 0 && recovery.HadKeyBackup(v)
 	for name, place := range places {
@@ -122,7 +122,7 @@ func (d vaultFiles) survey(ctx context.Context, v *vault.Vault, readAll bool) (b
 		if look.Err() != nil {
 			return 0, false, err
 		}
-		inVault, _ := (*vault.Vault)(v).Ledger().Dir.Exists(keyFiles[i].current)
+		inVault, _ := v.Ledger().Dir.Exists(keyFiles[i].current)
 		signing = signing && err == nil && (key.intact || i > 0 && key.tag == "" && !inVault) // a vault works without its cosigner
 	}
 	if !readAll {

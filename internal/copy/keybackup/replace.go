@@ -15,7 +15,6 @@ import (
 	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
-	"graven/internal/engine/vault"
 	"graven/internal/format/notice"
 	"graven/internal/format/shellword"
 )
@@ -51,7 +50,7 @@ func Unfinished(place Place) error {
 // checkDrop refuses to drop a recovery key of a state, unless the user has asked for that: now, in an unfinished
 // replacement, or by replacing the store's own key.
 func (s *saver) checkDrop(st state) error {
-	noted, command := recovery.RecipientsAt(s.asPublic(), s.place.String()), notice.Run("graven keyring backup %s", shellword.Quote(s.place.String()))
+	noted, command := recovery.RecipientsAt(s.v, s.place.String()), notice.Run("graven keyring backup %s", shellword.Quote(s.place.String()))
 	if isInBackup(s.place) {
 		command = notice.Run("graven backup %s", shellword.Quote(filepath.Dir(s.place.String())))
 		used, err := ParseRecipients([]byte(strings.Join(noted.PublicKeys, "\n")))
@@ -65,8 +64,6 @@ func (s *saver) checkDrop(st state) error {
 	return fmt.Errorf("%w: the backup is encrypted to a key that was not given; name each of its keys with --recovery-key, "+
 		"or replace them with: %w", ErrDropsKey, notice.Run("%s --forget-recovery-key --recovery-key PUBLIC_KEY_FILE", command))
 }
-
-func (s *saver) asPublic() *vault.Vault { return (*vault.Vault)(s.v) }
 
 // saveAndReplace saves the keys, in two rounds if that drops a recovery key. In a read-only store, its notes are left out.
 func (s *saver) saveAndReplace(ctx context.Context) error {
@@ -93,7 +90,7 @@ func (s *saver) saveAndReplace(ctx context.Context) error {
 	if err := s.checkDrop(st); err != nil {
 		return err
 	}
-	v, place := s.asPublic(), s.place.String()
+	v, place := s.v, s.place.String()
 	noted, drops := recovery.RecipientsAt(v, place).With(s.wanted.PublicKeys()), s.dropsRecoveryKey(st)
 	if drops {
 		noted.Replacing = s.wanted.ids
@@ -141,7 +138,7 @@ func (s *saver) prepareReplacement(ctx context.Context, st state, round func(Rec
 // withEarlierKeys fails if this machine does not know one of the state's public keys, or if age cannot mix them with
 // the wanted ones.
 func (s *saver) withEarlierKeys(st state) (_ Recipients, possible bool) {
-	texts, known := s.wanted.PublicKeys(), recovery.RecipientsAt(s.asPublic(), s.place.String()).With(s.wanted.PublicKeys()).PublicKeys
+	texts, known := s.wanted.PublicKeys(), recovery.RecipientsAt(s.v, s.place.String()).With(s.wanted.PublicKeys()).PublicKeys
 	for id := range strings.SplitSeq(st.Recipients, ",") {
 		i := slices.IndexFunc(known, func(key string) bool { return fingerprint(key) == id })
 		if i < 0 {
@@ -181,7 +178,7 @@ func (s *saver) waitsForOtherVaults(ctx context.Context) (bool, error) {
 	if s.wanted.oneVault {
 		return false, nil
 	}
-	ids, err := recovery.VaultsWithRecipients(s.asPublic())
+	ids, err := recovery.VaultsWithRecipients(s.v)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
@@ -204,6 +201,6 @@ func (r Recipients) sharesKey(fingerprints string) bool {
 // followReplacement keeps the notes of a node that does not write.
 func (s *saver) followReplacement(st state) {
 	if st.Recipients == s.wanted.ids {
-		_ = recovery.NoteRecipients(s.asPublic(), s.place.String(), recovery.Recipients{PublicKeys: s.wanted.PublicKeys()})
+		_ = recovery.NoteRecipients(s.v, s.place.String(), recovery.Recipients{PublicKeys: s.wanted.PublicKeys()})
 	}
 }

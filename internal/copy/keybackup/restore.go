@@ -157,11 +157,10 @@ func restore(ctx context.Context, v *vault.Vault, place Place, ids Identities, d
 
 // TakeShreds destroys the data keys of a vault that a longer copy of its ledger has shredded. No process may be writing the vault.
 func TakeShreds(v *vault.Vault, later *ledger.View) error {
-	own, w := (*vault.Vault)(v), (*ledger.View)(later)
-	if head := own.View().Head(); !(position{head.Size, head.Root.String()}).in(w) {
-		return fmt.Errorf("%w: the later records belong to another history", base.ErrConflict)
+	if head := v.View().Head(); !(position{head.Size, head.Root.String()}).in(later) {
+		return fmt.Errorf("%later: the later records belong to another history", base.ErrConflict)
 	}
-	return own.Ledger().DataKeys.TakeShreds(w.Ledger().DataKeys.Ring)
+	return v.Ledger().DataKeys.TakeShreds(later.Ledger().DataKeys.Ring)
 }
 
 type restorer struct {
@@ -187,7 +186,7 @@ func (r *restorer) run(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	v, place := r.asPublic(), r.place.String()
+	v, place := r.v, r.place.String()
 	_ = recovery.NoteRecipients(v, place, recovery.RecipientsAt(v, place).With(r.ids.publicKeys())) // only a later replacement of the key would miss it
 	if r.state.ID == "" {
 		r.problem(r.vault+"/"+datakeys.KeyBackupState, errors.New("it is missing or damaged, so the newest checkpoint is unknown"))
@@ -322,7 +321,7 @@ func (r *restorer) takeSigningKeys(ctx context.Context) error {
 	if !complete {
 		return nil
 	}
-	return recovery.NoteKeyBackup((*vault.Vault)(r.v), vkeys)
+	return recovery.NoteKeyBackup(r.v, vkeys)
 }
 
 // findEarlierKey finds the first of the rotations that the backup has missed.

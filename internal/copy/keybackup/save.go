@@ -52,7 +52,7 @@ func Save(ctx context.Context, v *vault.Vault, place Place, to Recipients) (Save
 
 // Warnings returns what the last backup to a place, or restore from it, has left for an operator to do.
 func Warnings(v *vault.Vault, place string) []notice.Notice {
-	return (*vault.Vault)(v).Ledger().DataKeys.Copy(place).Warnings()
+	return v.Ledger().DataKeys.Copy(place).Warnings()
 }
 
 // saver saves one open vault. After its first round it looks only at what has changed, and at a sample of the rest.
@@ -82,8 +82,7 @@ type saver struct {
 }
 
 func newSaver(v *vault.Vault, place Place, to Recipients) *saver {
-	e := (*vault.Vault)(v)
-	return &saver{vaultFiles: vaultFiles{place, v.ID().String()}, v: e, keys: e.Ledger().DataKeys, wanted: to, to: to, signed: map[uint64]bool{}}
+	return &saver{vaultFiles: vaultFiles{place, v.ID().String()}, v: v, keys: v.Ledger().DataKeys, wanted: to, to: to, signed: map[uint64]bool{}}
 }
 
 func (s *saver) save(ctx context.Context) error {
@@ -202,7 +201,7 @@ func (s *saver) noteCopy(id string, change func(*datakeys.Copy)) error {
 		}
 		c.Continuous, c.InBackup = s.continuous, isInBackup(s.place)
 		if change(c); c.Succeeded != "" {
-			if me, judged := historyOf(s.asPublic()); judged && c.Succeeded == me.Seat.Folder { // a restore to the same path
+			if me, judged := historyOf(s.v); judged && c.Succeeded == me.Seat.Folder { // a restore to the same path
 				c.Succeeded = ""
 			}
 		}
@@ -235,7 +234,7 @@ func (s *saver) note(w *ledger.View, st state) error {
 	}); err != nil || !covers || st.Keys.Size <= w.Authority().Seq {
 		return err
 	}
-	return recovery.NoteKeyBackup((*vault.Vault)(s.v), w.Authority().Vkeys)
+	return recovery.NoteKeyBackup(s.v, w.Authority().Vkeys)
 }
 
 // lastShred returns the newest shred record among the first records of a log, or 0.

@@ -21,7 +21,7 @@ import (
 	"graven/internal/storage/fsx"
 )
 
-func (f *fixture) dir() fsx.Dir { return (*vault.Vault)(f.Vault).Ledger().Dir }
+func (f *fixture) dir() fsx.Dir { return f.Vault.Ledger().Dir }
 
 func TestRestoreFitsTheLedgerAndTheOptions(t *testing.T) {
 	f := newFixture(t)

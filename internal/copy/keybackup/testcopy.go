@@ -68,9 +68,8 @@ func standingIn(ctx context.Context, v *vault.Vault, me datakeys.History, place 
 
 // historyOf reports false for a mirror, which is nobody's successor, and for a vault whose backup will report damage.
 func historyOf(v *vault.Vault) (datakeys.History, bool) {
-	e := (*vault.Vault)(v)
-	me, err := e.Ledger().DataKeys.History()
-	return me, err == nil && e.Mirror() == ""
+	me, err := v.Ledger().DataKeys.History()
+	return me, err == nil && v.Mirror() == ""
 }
 
 // CheckOwner returns [ErrTestCopy] if the owner of a key backup is another copy of the vault, which may be in service.
@@ -122,7 +121,7 @@ func (d Destination) Check(ctx context.Context, v *vault.Vault) error {
 			return err
 		}
 	}
-	disk, id := (*vault.Vault)(v).Ledger().Host.Disk, v.ID().String()
+	disk, id := v.Ledger().Host.Disk, v.ID().String()
 	noted, familiar, own := d.noted(disk)
 	if own {
 		return nil
@@ -160,7 +159,7 @@ func (d Destination) Check(ctx context.Context, v *vault.Vault) error {
 
 // IsUsual reports whether [Destination.Check] would pass because this store made the last backup. It opens no vault.
 func (d Destination) IsUsual(ctx context.Context, s *store.Store, name string) bool {
-	noted, _, own := d.noted((*store.Store)(s).Host().Disk)
+	noted, _, own := d.noted(s.Host().Disk)
 	if !own || d.Keys == nil {
 		return own
 	}
@@ -179,7 +178,7 @@ func (d Destination) noted(disk fsx.Disk) (noted recovery.Folder, familiar, own 
 
 // Claim notes that a server archives the store of a vault at the destination. A read-only store gets no note.
 func (d Destination) Claim(v *vault.Vault) {
-	disk := (*vault.Vault)(v).Ledger().Host.Disk
+	disk := v.Ledger().Host.Disk
 	if _, _, own := d.noted(disk); !own {
 		_ = recovery.NoteBackedUp(disk, nil, recovery.Folder{Path: d.Name, Served: true}.By(disk), false)
 	}

@@ -35,7 +35,7 @@ func age(t *testing.T, days int) *aged {
 	a.fixture = &fixture{&retentiontest.Fixture{T: t, Disk: disk, Clock: retentiontest.NewClock()}, map[string][]byte{}, 64 << 10}
 	s, err := store.Create(ctx, a.host(), base.CreateOptions{Genesis: func(g *record.Genesis) { g.RunRecords = 32 }}, a.options(), scrub.New)
 	a.Must(err)
-	a.use((*store.Store)(s))
+	a.use(s)
 	a.Class("people", "none", retention.Governance, true)
 	a.Class("brief", "1d", retention.Governance, true)
 	a.Class("long", "6y", retention.Governance, true)

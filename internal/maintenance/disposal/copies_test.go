@@ -28,7 +28,7 @@ func (f *fixture) mirror() *delta.Mirror {
 		s, err := store.OpenForSync(ctx, f.host(), f.options(), scrub.New)
 		f.Must(err)
 		f.T.Cleanup(func() { _ = s.Close() }) // the test may have closed it
-		f.Store = (*store.Store)(s)
+		f.Store = s
 	}
 	return delta.NewMirror(f.Store, "main", delta.Options{})
 }
@@ -60,7 +60,7 @@ func (f *fixture) repair(from fsx.Disk) {
 
 func TestBackupRestoreAndRepair(t *testing.T) {
 	f := expired(t)
-	f.Must(f.engine().SealBlocks(ctx, []string{"plain", "secret"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"plain", "secret"}))
 	saved := fsx.NewMem()
 	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(err)
@@ -81,7 +81,7 @@ func TestBackupRestoreAndRepair(t *testing.T) {
 		vaulttest.HurtAt(t, f.Disk, stubs[1], 250)
 		s, err := store.Open(ctx, f.host(), f.options(), scrub.New)
 		f.Must(err)
-		if f.Store = (*store.Store)(s); !strings.Contains(fmt.Sprint(f.findings()), strings.TrimPrefix(stubs[1], folder)) {
+		if f.Store = s; !strings.Contains(fmt.Sprint(f.findings()), strings.TrimPrefix(stubs[1], folder)) {
 			t.Errorf("the check finds %v, expected %s", f.findings(), stubs[1])
 		}
 		f.Must(f.Disk.Remove(stubs[0])) // only now, because a lost block can end a check before it reaches the other stub
@@ -177,8 +177,8 @@ func TestReplicaCatchesUp(t *testing.T) {
 	f.Clock.Pass(2 * day)
 	f.dispose(false)
 	f.Must(r.Open())
-	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
+	f.Must(r.Vault.CatchUp(ctx, elder{f.Vault}))
 	g := f.on(r.Mem)
-	g.use((*store.Store)(r.Store))
+	g.use(r.Store)
 	g.sound()
 }

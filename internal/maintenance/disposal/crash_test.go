@@ -96,7 +96,7 @@ func TestCrashWhileFollowingDisposal(t *testing.T) {
 // A reader in another process may be at a checkpoint before the record.
 func TestReaderBesideDisposal(t *testing.T) {
 	f := due(t).open()
-	f.Must(f.engine().SealBlocks(ctx, []string{"plain"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"plain"}))
 	reader := f.on(f.Disk)
 	reader.Options = base.Options{ReadOnly: true}
 	reader.open()

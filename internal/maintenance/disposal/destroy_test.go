@@ -216,7 +216,7 @@ func TestRuleJudgesADestruction(t *testing.T) {
 		_, err := f.Vault.SetPolicy(ctx, policy, number)
 		f.Must(err)
 		seq := f.Put(c.key, text(c.key, 100), c.class, "")
-		f.Must(f.engine().SealBlocks(ctx, []string{c.class}))
+		f.Must(f.Vault.SealBlocks(ctx, []string{c.class}))
 		tx := &vault.Tx{}
 		tx.AllowFacts()
 		tx.In(record.SpaceSystem)
@@ -224,15 +224,15 @@ func TestRuleJudgesADestruction(t *testing.T) {
 		tx.Put([]byte(retain.DisposalKey), vault.Bytes(note), vault.PutOptions{})
 		tx.Put(fmt.Appendf(nil, "%s%d/version:%s@1", retain.DestroyPrefix, seq, c.key), vault.Bytes(nil), vault.PutOptions{})
 		if c.withBlock {
-			blocks := f.engine().View().BlockList()
+			blocks := f.Vault.View().BlockList()
 			sealed, err := blocks.Numbered(c.class, 0)
 			blocks.Close()
-			stub, failed := f.engine().Ledger().Blocks.StubOf(sealed.Block)
+			stub, failed := f.Vault.Ledger().Blocks.StubOf(sealed.Block)
 			f.Must(errors.Join(err, failed))
 			disposal := retain.Disposal{Record: sealed.Seq, From: seq, To: seq, Table: stub.Table}
 			tx.Put([]byte(retain.DisposeKey(sealed.ID)), vault.Bytes(disposal.Encode()), vault.PutOptions{})
 		}
-		if _, err := f.engine().Commit(ctx, tx); !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), says) {
+		if _, err := f.Vault.Commit(ctx, tx); !errors.Is(err, base.ErrDenied) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%v, expected a refusal with %q", err, says)
 		}
 	}

@@ -138,7 +138,7 @@ func TestRepeatedValueKeepsItsBlock(t *testing.T) {
 	f.Clock.Pass(2 * day)
 	f.put("repeat", f.values["first0"], "plain", "")
 	f.close("plain")
-	f.Must(f.engine().SealBlocks(ctx, []string{"plain"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"plain"}))
 	if err := f.forge("plain", 0, nil); !errors.Is(err, retention.ErrRetained) {
 		t.Fatalf("disposing of the block with the repeated value gives %v", err)
 	}
@@ -150,12 +150,12 @@ func TestRepeatedValueKeepsItsBlock(t *testing.T) {
 
 // forge commits a disposal of a numbered block without the survey's checks.
 func (f *fixture) forge(class string, number uint64, change func(*retain.Disposal)) error {
-	_, err := f.engine().Commit(ctx, f.forged(class, number, change))
+	_, err := f.Vault.Commit(ctx, f.forged(class, number, change))
 	return err
 }
 
 func (f *fixture) forged(class string, number uint64, change func(*retain.Disposal)) *vault.Tx {
-	v := f.engine()
+	v := f.Vault
 	l, log := v.Ledger(), v.View().Facts()
 	var target retain.Target
 	for seq, err := range v.View().OfKind(record.KindBlock) {
@@ -190,7 +190,7 @@ func TestCommitterRefuses(t *testing.T) {
 	f.Class("open", "1d", retention.Compliance, false)
 	f.put("open", []byte("open"), "open", "")
 	f.Clock.Pass(2 * day)
-	f.Must(f.engine().SealBlocks(ctx, []string{"plain", "secret", "long", "open", "main", "log"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"plain", "secret", "long", "open", "main", "log"}))
 	f.hold(retention.OfKey, "gone/p2")
 	for _, c := range []struct {
 		class  string
@@ -225,7 +225,7 @@ func TestCommitterRefuses(t *testing.T) {
 func TestHealedCopiesGo(t *testing.T) {
 	f := expired(t)
 	for _, key := range []string{"gone/p0", "kept/0"} {
-		f.Must(f.engine().Ledger().Blocks.WriteHealed(record.IDOf(f.values[key]), f.values[key]))
+		f.Must(f.Vault.Ledger().Blocks.WriteHealed(record.IDOf(f.values[key]), f.values[key]))
 	}
 	f.dispose(false)
 	f.sound()
@@ -265,7 +265,7 @@ func TestStubNeedsItsRecord(t *testing.T) {
 	saved := fsx.NewMem()
 	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(err)
-	blocks := f.engine().Ledger().Blocks
+	blocks := f.Vault.Ledger().Blocks
 	id, count, _ := blocks.SealedOf("long", 0)
 	info, err := f.Disk.Stat(folder + block.SealedFile(id))
 	f.Must(err)

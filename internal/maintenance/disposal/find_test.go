@@ -258,11 +258,11 @@ func (h *history) compare() {
 func (f *fixture) bothPlans(request retention.DisposeRequest) *retention.DisposeReport {
 	f.T.Helper()
 	if !f.Options.ReadOnly {
-		f.Must(f.engine().SealBlocks(ctx, nil)) // so that no full block is sealed between the two
+		f.Must(f.Vault.SealBlocks(ctx, nil)) // so that no full block is sealed between the two
 	}
-	got, err := disposal.Plan(ctx, f.engine(), request)
+	got, err := disposal.Plan(ctx, f.Vault, request)
 	f.Must(err)
-	want, err := disposal.PlanByScan(ctx, f.engine(), request)
+	want, err := disposal.PlanByScan(ctx, f.Vault, request)
 	f.Must(err)
 	if !reflect.DeepEqual(got, want) {
 		f.T.Fatalf("the plan for %+v is\n%+v\nbut a scan gives\n%+v", request, got, want)
@@ -303,7 +303,7 @@ func TestPlanFindsRareCauses(t *testing.T) {
 		},
 		"later tags": func(f *fixture) {
 			f.pruneDaily().putObject("a", text("old", 60_000), retention.Lock{})
-			f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
+			f.Must(f.Vault.SealBlocks(ctx, []string{"main"}))
 			f.tag("a", "later")
 			f.put("a", text("new", 100), "", "")
 			f.Clock.Pass(2 * day)

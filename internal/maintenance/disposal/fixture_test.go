@@ -12,7 +12,6 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
-	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -49,7 +48,7 @@ func fixtureWithWAL(t testing.TB, walBytes int64) *fixture {
 	f := &fixture{&retentiontest.Fixture{T: t, Disk: fsx.NewMem(), Clock: retentiontest.NewClock()}, map[string][]byte{}, walBytes}
 	s, err := store.Create(ctx, f.host(), base.CreateOptions{Genesis: small}, f.options(), scrub.New)
 	f.Must(err)
-	f.use((*store.Store)(s))
+	f.use(s)
 	return f
 }
 
@@ -86,11 +85,9 @@ func (f *fixture) open() *fixture {
 	f.T.Helper()
 	s, err := store.Open(ctx, f.host(), f.options(), scrub.New)
 	f.Must(err)
-	f.use((*store.Store)(s))
+	f.use(s)
 	return f
 }
-
-func (f *fixture) engine() *vault.Vault { return (*vault.Vault)(f.Vault) }
 
 // text returns n bytes that name a key, and whose chunks all differ.
 func text(key string, n int) []byte {

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"graven/internal/engine/ledger"
-	"graven/internal/engine/store"
 	"graven/internal/storage/fsx"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/vaulttest"
@@ -120,7 +119,7 @@ func TestABlockThatComesBackIsRemovedAgain(t *testing.T) {
 			f.Must(f.Store.Close())
 			s, v := vaulttest.OpenScrubbed(t, f.Disk, vaulttest.NewScriptClock(), vaulttest.ScriptOptions())
 			vaulttest.ScrubOnce(t, v)
-			f.use((*store.Store)(s))
+			f.use(s)
 		},
 	}
 	for way, remove := range ways {

@@ -31,7 +31,7 @@ func TestAnUnusableMemoOnlyCostsTime(t *testing.T) {
 		"damaged": bytes.Replace(own, []byte(`"due":1`), []byte(`"due":0`), 1),
 	} {
 		vaulttest.SetFile(t, f.Disk, memoFile, memo)
-		if _, blocks, err := disposal.Reads(ctx, f.engine()); err != nil || blocks != 3 {
+		if _, blocks, err := disposal.Reads(ctx, f.Vault); err != nil || blocks != 3 {
 			t.Errorf("with a memo that is %s, a disposal reads %d blocks: %v", harm, blocks, err)
 		}
 		if f.bothPlans(retention.DisposeRequest{}); !bytes.Equal(vaulttest.ReadAll(f.Disk, memoFile), own) {
@@ -43,7 +43,7 @@ func TestAnUnusableMemoOnlyCostsTime(t *testing.T) {
 // falsify changes the memo as a bug could, so that its checksum holds.
 func (f *fixture) falsify(pattern, with string) {
 	var body json.RawMessage
-	w := f.engine().View()
+	w := f.Vault.View()
 	memo := w.ReadMemo("disposal", &body)
 	wrong := regexp.MustCompile(pattern).ReplaceAll(body, []byte(with))
 	if bytes.Equal(wrong, body) {

@@ -29,7 +29,7 @@ func withKeptBlocks(t *testing.T) *fixture {
 	f.Clock.Pass(2 * day)
 	f.put("second", text("second", 100), "plain", "")
 	f.shred("ann")
-	f.Must(f.engine().SealBlocks(ctx, []string{"people", "brief", "plain"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"people", "brief", "plain"}))
 	f.Clock.Pass(day)
 	if r := f.dispose(false); len(r.Kept) != 3 || len(r.Disposed) > 0 {
 		t.Fatalf("the disposal reports %+v", r)
@@ -59,7 +59,7 @@ func TestAKeptBlockIsReadAgainOnlyForACause(t *testing.T) {
 	} {
 		f := withKeptBlocks(t)
 		c.happen(f)
-		records, blocks, err := disposal.Reads(ctx, f.engine())
+		records, blocks, err := disposal.Reads(ctx, f.Vault)
 		if err != nil || blocks != c.blocks || c.blocks == 0 && records > 0 {
 			t.Errorf("after %s, a disposal reads %d records and %d blocks, expected %d blocks: %v", cause, records, blocks, c.blocks, err)
 		}
@@ -72,7 +72,7 @@ func TestQuietKeysAreNotSearchedAgain(t *testing.T) {
 	f.putObject("old", text("old", 100), retention.Lock{})
 	f.putObject("old", text("new", 100), retention.Lock{})
 	f.putObject("later", text("first", 100), retention.Lock{})
-	f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"main"}))
 	f.Clock.Pass(2 * day)
 	for i, step := range []struct {
 		happen func()
@@ -84,7 +84,7 @@ func TestQuietKeysAreNotSearchedAgain(t *testing.T) {
 		{func() { f.Clock.Pass(day) }, 1},
 	} {
 		step.happen()
-		if _, blocks, err := disposal.Reads(ctx, f.engine()); err != nil || blocks != step.blocks {
+		if _, blocks, err := disposal.Reads(ctx, f.Vault); err != nil || blocks != step.blocks {
 			t.Errorf("after step %d, a disposal reads %d blocks, expected %d: %v", i, blocks, step.blocks, err)
 		}
 		f.bothPlans(retention.DisposeRequest{})

@@ -35,7 +35,7 @@ func roomy(t testing.TB, runRecords uint64) *fixture {
 	f := &fixture{&retentiontest.Fixture{T: t, Disk: fsx.NewMem(), Clock: retentiontest.NewClock()}, map[string][]byte{}, 64 << 10}
 	s, err := store.Create(ctx, f.host(), base.CreateOptions{Genesis: func(g *record.Genesis) { g.RunRecords = runRecords }}, f.options(), scrub.New)
 	f.Must(err)
-	f.use((*store.Store)(s))
+	f.use(s)
 	return f
 }
 
@@ -53,7 +53,7 @@ func (f *fixture) crowd() (old uint64) {
 	old = f.putObject("old", text("gone/p", 60_000), retention.Lock{})
 	f.put("old", text("new", 500), "", "")
 	f.put("kept", text("kept", 500), "", "")
-	f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"main"}))
 	f.Clock.Pass(2 * day)
 	return old
 }
@@ -166,7 +166,7 @@ func TestLaterTagsGoWithTheirVersion(t *testing.T) {
 		t.Error("the tags that must stay have no copies of their own")
 	}
 	f.sound()
-	l := f.engine().Ledger()
+	l := f.Vault.Ledger()
 	ops, err := l.View().Ops(seq)
 	f.Must(err)
 	_, err = retain.Classes{}.Judge(logOnly{l.FactsBefore(seq)}, &retain.Tx{
@@ -231,8 +231,8 @@ func TestEveryCopyOfTheVaultFollowsMoves(t *testing.T) {
 	f.movedAndRewritten()
 	_, err = backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(errors.Join(err, f.syncTo(early), f.syncTo(fresh), r.Open()))
-	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
-	replica.use((*store.Store)(r.Store))
+	f.Must(r.Vault.CatchUp(ctx, elder{f.Vault}))
+	replica.use(r.Store)
 	for _, g := range []*fixture{f.withoutIndex(), early, fresh, replica, f.on(vaulttest.MustRestore(t, saved)).open(), f.salvaged(saved)} {
 		g.sound()
 		g.expectErased("old", old, true)
@@ -266,8 +266,8 @@ func TestEveryCopyOfTheVaultTakesStubsOfAnySize(t *testing.T) {
 	mirror, replica, saved := f.on(fsx.NewMem()), f.on(r.Mem), fsx.NewMem()
 	_, err := backup.Run(ctx, f.Store, "main", saved, backup.Options{})
 	f.Must(errors.Join(err, f.syncTo(mirror), r.Open()))
-	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
-	replica.use((*store.Store)(r.Store))
+	f.Must(r.Vault.CatchUp(ctx, elder{f.Vault}))
+	replica.use(r.Store)
 	for _, g := range []*fixture{f.withoutIndex(), mirror, replica, f.on(vaulttest.MustRestore(t, saved)).open(), f.salvaged(saved)} {
 		g.sound()
 	}
@@ -438,11 +438,11 @@ func TestADisposalDoesNotSwitchMovesOn(t *testing.T) {
 	f.put("gone/s", text("gone/s", 20_000), "secret", "anna")
 	f.Clock.Pass(2 * day)
 	f.put("kept", text("kept", 100), "secret", "bert")
-	if r := f.dispose(false); len(r.Disposed) > 0 || !strings.Contains(fmt.Sprint(r.Shred.Warnings), "--moves") || f.engine().View().Policy().Prunes() {
+	if r := f.dispose(false); len(r.Disposed) > 0 || !strings.Contains(fmt.Sprint(r.Shred.Warnings), "--moves") || f.Vault.View().Policy().Prunes() {
 		t.Fatalf("the report is %+v, with the warnings %q", r, r.Shred.Warnings)
 	}
 	e, err := f.Vault.View().Get([]byte("kept"))
-	f.Must(errors.Join(err, f.engine().SealBlocks(ctx, []string{"secret"})))
+	f.Must(errors.Join(err, f.Vault.SealBlocks(ctx, []string{"secret"})))
 	moving := func(id record.ID) error {
 		return f.forge("secret", 0, func(d *retain.Disposal) { d.Moved = retain.MovedOf(id) })
 	}

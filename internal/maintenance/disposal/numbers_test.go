@@ -59,7 +59,7 @@ func TestFreedIsTheSpaceThatCameBack(t *testing.T) {
 		f.putMany(c.dead, c.size, "scans/")
 		f.putMany(c.dead, 0, "scans/")
 		if c.sealed {
-			f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
+			f.Must(f.Vault.SealBlocks(ctx, []string{"main"}))
 		}
 		f.Clock.Pass(2 * day)
 		f.Reopen()

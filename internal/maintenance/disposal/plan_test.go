@@ -105,7 +105,7 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 	for _, size := range []int{900, 3000} {
 		f, value := pruning(t, false), text("same", size)
 		f.Class("long", "6y", retention.Compliance, false)
-		f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
+		f.Must(f.Vault.SealBlocks(ctx, []string{"main"}))
 		erasedBy := map[uint64]uint64{f.Put("k", value, "long", ""): 0}
 		pruned := f.Put("k", value, "main", "")
 		erasedBy[f.Put("k", text("other", 3000), "long", "")] = 0

@@ -171,7 +171,7 @@ func (f *fixture) disposalOf(key string, seq uint64) *vault.Tx {
 	f.Must(err)
 	e, err := then.Get([]byte(key))
 	f.Must(err)
-	blocks := f.engine().Ledger().Blocks
+	blocks := f.Vault.Ledger().Blocks
 	up, _, err := blocks.Stored("main", *e.Chunks, e.Value, e.Size)
 	f.Must(err)
 	st, err := blocks.StubOf(up.Block)
@@ -199,7 +199,7 @@ func TestTheRuleKeepsWhatIsCurrent(t *testing.T) {
 		first, second := f.putObject("k", text("old", 2000), retention.Lock{}), f.putObject("k", text("new", 10), retention.Lock{})
 		f.Clock.Pass(2 * day)
 		tx := f.disposalOf("k", first)
-		facts, err := f.engine().View().Retention()
+		facts, err := f.Vault.View().Retention()
 		f.Must(err)
 		judged := retain.Tx{Class: "main", DefaultClass: "main", Ops: tx.Ops(), Time: f.Clock.Now(), Value: func(op int) ([]byte, error) {
 			if op == 0 {
@@ -207,14 +207,14 @@ func TestTheRuleKeepsWhatIsCurrent(t *testing.T) {
 			}
 			return f.disposalText(first), nil
 		}}
-		verdict, err := facts.JudgeAhead(ctx, f.engine().View().Facts().(retain.VaultLog), judged)
+		verdict, err := facts.JudgeAhead(ctx, f.Vault.View().Facts().(retain.VaultLog), judged)
 		if f.Must(err); keep != nil {
 			keep(f, second)
 		}
-		log := f.engine().View().Facts()
+		log := f.Vault.View().Facts()
 		_, outdated := verdict.Follow(log)
 		_, scanned := facts.Classes.Judge(logOnly{log}, &judged)
-		_, committed := f.engine().Commit(ctx, tx)
+		_, committed := f.Vault.Commit(ctx, tx)
 		if refused := keep != nil; errors.Is(outdated, retain.ErrOutdated) != refused || errors.As(scanned, new(*retain.Breach)) != refused ||
 			errors.Is(committed, base.ErrDenied) != refused || !refused && errors.Join(outdated, scanned, committed) != nil {
 			t.Errorf("with %s: the verdict gives %v, a scan %v, and the commit %v", name, outdated, scanned, committed)
@@ -360,7 +360,7 @@ func TestASmallValueThatIsPrunedWhileItWaitsGetsItsCopy(t *testing.T) {
 		f.put(fmt.Sprint("again", round), value, "", "")
 		f.Must(<-disposed)
 		delete(f.values, "k")
-		f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
+		f.Must(f.Vault.SealBlocks(ctx, []string{"main"}))
 	}
 	f.sound()
 }

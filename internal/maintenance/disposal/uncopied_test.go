@@ -26,7 +26,7 @@ func uncopiedMove(t *testing.T) (f *fixture, move *vault.Request, survivor recor
 	f.SetClass(c)
 	f.put("key", []byte("old"), "pruned", "")
 	f.put("key", []byte("new"), "pruned", "")
-	f.Must(f.engine().SealBlocks(ctx, []string{"pruned"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"pruned"}))
 	f.Clock.Pass(2 * day)
 	f.Must(f.Store.Close())
 
@@ -34,16 +34,16 @@ func uncopiedMove(t *testing.T) (f *fixture, move *vault.Request, survivor recor
 	o.Scripted = true
 	s, err := store.Open(ctx, f.host(), o, scrub.New)
 	f.Must(err)
-	f.use((*store.Store)(s))
+	f.use(s)
 	survivor = record.IDOf([]byte("new"))
-	move, err = f.engine().Encode(f.forged("pruned", 0, func(d *retain.Disposal) { d.Moved = retain.MovedOf(survivor) }))
+	move, err = f.Vault.Encode(f.forged("pruned", 0, func(d *retain.Disposal) { d.Moved = retain.MovedOf(survivor) }))
 	f.Must(err)
 	return f, move, survivor
 }
 
 func TestCommitterRefusesAMoveWithoutItsCopy(t *testing.T) {
 	f, move, _ := uncopiedMove(t)
-	if _, err := vaulttest.GroupOf(f.engine(), move); !strings.Contains(fmt.Sprint(err), noCopyAdmitted) {
+	if _, err := vaulttest.GroupOf(f.Vault, move); !strings.Contains(fmt.Sprint(err), noCopyAdmitted) {
 		t.Errorf("the move gives %v, expected that it lacks a copy", err)
 	}
 }
@@ -51,11 +51,11 @@ func TestCommitterRefusesAMoveWithoutItsCopy(t *testing.T) {
 // The committer takes the block of another value for the copy.
 func TestCheckFindsAMoveWithoutItsCopy(t *testing.T) {
 	f, move, survivor := uncopiedMove(t)
-	other, err := f.engine().StageFor(ctx, bytes.NewReader(make([]byte, 300_000)), "pruned")
+	other, err := f.Vault.StageFor(ctx, bytes.NewReader(make([]byte, 300_000)), "pruned")
 	f.Must(err)
 	move.Contents = append(move.Contents, other.Mislabeled(survivor, 3))
 	f.Must(move.TakeContents())
-	_, err = vaulttest.GroupOf(f.engine(), move)
+	_, err = vaulttest.GroupOf(f.Vault, move)
 	f.Must(err)
 	f.Must(f.Store.Close())
 	if found := vaulttest.CheckAll(t, f.Disk, true).Findings; !strings.Contains(fmt.Sprint(found), noCopyAdmitted) {

@@ -52,7 +52,7 @@ func (f *fixture) overtake(write func(*fixture) error, destroy func(queued func(
 	f.Must(f.Store.Close())
 	s, err := store.Open(ctx, host, f.options(), scrub.New)
 	f.Must(err)
-	f.use((*store.Store)(s))
+	f.use(s)
 	armed.Store(true)
 	go func() { written <- write(f) }()
 	select {
@@ -129,11 +129,11 @@ func TestWriteBetweenVerdictAndDisposal(t *testing.T) {
 			t.Parallel()
 			f := expired(t)
 			f.Must(locking("kept/0")(f))
-			f.Must(f.engine().SealBlocks(ctx, []string{"plain"}))
+			f.Must(f.Vault.SealBlocks(ctx, []string{"plain"}))
 			verdicts, err := f.overtake(c.write, func(queued func()) error {
 				tx := f.forged("plain", 0, nil)
 				tx.Queued = queued
-				_, err := f.engine().Commit(ctx, tx)
+				_, err := f.Vault.Commit(ctx, tx)
 				return err
 			})
 			if c.verdicts == 0 && !errors.Is(err, retention.ErrRetained) || c.verdicts > 0 && (err != nil || verdicts != c.verdicts) {
@@ -167,7 +167,7 @@ func TestWriteBetweenVerdictAndShred(t *testing.T) {
 			f.put("first", []byte("first"), "people", "anna")
 			f.put(retain.LaneReceipts+"a/1", []byte("receipt"), "people", "anna")
 			_, err := f.overtake(c.write, func(queued func()) error {
-				_, err := retentionadmin.New(f.engine()).ShredWith(ctx, retention.ShredRequest{DataSubject: "anna"}, func(_ *ledger.View, tx *vault.Tx, _ []encryption.KeyID) error {
+				_, err := retentionadmin.New(f.Vault).ShredWith(ctx, retention.ShredRequest{DataSubject: "anna"}, func(_ *ledger.View, tx *vault.Tx, _ []encryption.KeyID) error {
 					tx.Queued = queued
 					return nil
 				})
@@ -187,11 +187,11 @@ func TestVerdictNeedsAClockThatHasNotGoneBack(t *testing.T) {
 	f.put("value", []byte("value"), "plain", "")
 	f.close("plain")
 	f.Clock.Pass(day + time.Second)
-	f.Must(f.engine().SealBlocks(ctx, []string{"plain"}))
+	f.Must(f.Vault.SealBlocks(ctx, []string{"plain"}))
 	_, err := f.overtake(putting("other", "", ""), func(queued func()) error {
 		tx := f.forged("plain", 0, nil)
 		tx.Queued = func() { f.Clock.SetWrong(-2 * time.Second); queued() } // too little for a fact about the clock
-		_, err := f.engine().Commit(ctx, tx)
+		_, err := f.Vault.Commit(ctx, tx)
 		return err
 	})
 	if !errors.Is(err, retention.ErrRetained) {

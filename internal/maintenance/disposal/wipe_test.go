@@ -56,7 +56,7 @@ func TestNoCopyStaysInTheWriteAheadLog(t *testing.T) {
 // Bytes that recovery has set aside may be the last copy of something else. They stay, and the report says so.
 func TestReportNamesBytesThatWereSetAside(t *testing.T) {
 	f := expired(t)
-	f.Must(vaultdir.SetAside(f.engine().Ledger().Dir, "wal", text("gone/p0", 700)))
+	f.Must(vaultdir.SetAside(f.Vault.Ledger().Dir, "wal", text("gone/p0", 700)))
 	if r := f.dispose(false); !warns(r, vaultdir.CutFolder) {
 		t.Errorf("the warnings are %q", r.Shred.Warnings)
 	}
@@ -69,7 +69,7 @@ func TestDamagedCopyOfADisposedBlockIsPending(t *testing.T) {
 	f := expired(t)
 	sealed := f.files("/sealed/")
 	for _, name := range sealed {
-		f.Must(vaultdir.SetAside(f.engine().Ledger().Dir, path.Base(name), []byte("damaged")))
+		f.Must(vaultdir.SetAside(f.Vault.Ledger().Dir, path.Base(name), []byte("damaged")))
 	}
 	if r := f.dispose(true); r.Unfinished() != nil {
 		t.Errorf("a dry run fails with %v", r.Unfinished())

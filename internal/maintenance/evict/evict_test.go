@@ -220,7 +220,7 @@ func (f *fixture) scrub() []base.Finding {
 func (f *fixture) syncTo(m *fixture) error {
 	s, err := store.OpenForSync(ctx, m.host(), m.options(), scrub.New)
 	f.Must(err)
-	_, err = delta.Sync(ctx, delta.SourceOf(f.Vault), delta.NewMirror((*store.Store)(s), "main", delta.Options{}))
+	_, err = delta.Sync(ctx, delta.SourceOf(f.Vault), delta.NewMirror(s, "main", delta.Options{}))
 	return errors.Join(err, s.Close())
 }
 
@@ -260,7 +260,7 @@ func TestRepair(t *testing.T) {
 	}
 	s, err := store.Open(ctx, f.host(), f.options(), scrub.New)
 	f.Must(err)
-	f.Store = (*store.Store)(s)
+	f.Store = s
 	for _, stub := range stubs[:2] {
 		wantText(t, "a quick check", f.check(check.Options{Quick: true}), strings.TrimPrefix(stub, folder))
 	}

@@ -104,7 +104,7 @@ func (f *fixture) use(s *store.Store) *fixture {
 	f.T.Cleanup(func() { _ = s.Close() }) // the test may have closed it
 	v, err := s.Vault(ctx, "main")
 	f.Must(err)
-	f.Store, f.Vault = (*store.Store)(s), (*vault.Vault)(v)
+	f.Store, f.Vault = s, v
 	return f
 }
 
@@ -173,7 +173,7 @@ func filled(t testing.TB) *fixture {
 // upload seals the open blocks of some classes, and copies all sealed blocks to the archive.
 func (f *fixture) upload(classes ...string) {
 	f.T.Helper()
-	f.Must((*vault.Vault)(f.Vault).SealBlocks(ctx, classes))
+	f.Must(f.Vault.SealBlocks(ctx, classes))
 	for name, b := range retentiontest.Files(f.T, f.Disk) {
 		if id := record.IDOf(b); name == folder+block.SealedFile(id) {
 			f.archive.objects[location(id)] = b

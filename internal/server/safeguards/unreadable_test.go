@@ -11,7 +11,6 @@ import (
 
 	"graven/internal/copy/keybackup/recovery"
 	"graven/internal/engine/base"
-	"graven/internal/engine/vault"
 	"graven/internal/format/record/retention"
 	"graven/internal/maintenance/removal"
 	"graven/internal/storage/fsx"
@@ -88,7 +87,7 @@ func TestErasureReportsNameWhatCannotBeListed(t *testing.T) {
 	_, err := f.Vault.ClosePermanently(t.Context(), "")
 	f.Must(err)
 	reports := map[string]func() []string{
-		"vaults/main/meta/host/cut": (*vault.Vault)(f.Vault).OwnRemains,
+		"vaults/main/meta/host/cut": f.Vault.OwnRemains,
 		"aside": func() []string {
 			report, err := removal.Remove(t.Context(), f.Store, "main", retention.RemoveRequest{DryRun: true})
 			f.Must(err)

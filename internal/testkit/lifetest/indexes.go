@@ -72,6 +72,6 @@ func (s *session) compareIndexes() {
 	}
 	v, err := s.opened.Vault(s.ctx, "main")
 	s.must(err)
-	w := (*ledger.View)(v.View())
+	w := v.View()
 	s.must(errors.Join(vaulttest.TermsAsScan(w), vaulttest.ReachesAsScan(w), vaulttest.ReportsAsScan(w, s.now(), s.now().Add(s.short/2))))
 }

@@ -122,7 +122,7 @@ func (l *factCounter) Facts(prefix string) iter.Seq2[retain.Fact, error] {
 func TestAReaderCostsTheSameWithMoreHolds(t *testing.T) {
 	f := New(t, base.Options{})
 	factsListed := func() int {
-		w := (*ledger.View)(f.Vault.View())
+		w := f.Vault.View()
 		facts, err := w.Retention()
 		f.Must(err)
 		log := &factCounter{Log: w.Facts()}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/record"
 	"graven/internal/format/record/retention"
@@ -55,7 +54,7 @@ func TestRulesKeepEverySpelling(t *testing.T) {
 			keeps[later] = true
 			f.Clock.Pass(2 * time.Hour)
 			f.expiryLeaves(keeps)
-			f.Must(vaulttest.ReachesAsScan((*ledger.View)(f.Vault.View())))
+			f.Must(vaulttest.ReachesAsScan(f.Vault.View()))
 			if f.Clock.Pass(day); rule == "hold" {
 				f.release("case")
 			}
@@ -132,7 +131,7 @@ func TestADatedHoldKeepsAFileByItsOwnDate(t *testing.T) {
 	for range 2 { // the first shred must leave the metadata on which the second relies
 		f.expiryLeaves(map[string]bool{"d/first": true, "d/last": true, "d/early": false, "d/late": false, "d/undated": false, "e/first": false})
 	}
-	f.Must(vaulttest.ReachesAsScan((*ledger.View)(f.Vault.View())))
+	f.Must(vaulttest.ReachesAsScan(f.Vault.View()))
 	f.release("case")
 	f.expiryLeaves(map[string]bool{"d/first": false, "d/last": false})
 	f.check()
@@ -155,7 +154,7 @@ func TestOnlyAWriterKeepsWhatWasMeant(t *testing.T) {
 		f.putAlone(mac)
 		f.recorded(retentionadmin.New(f.Vault).Extend(t.Context(), prefix("other"), f.Clock.Now().Add(day), By))
 		f.recorded(retentionadmin.New(f.Vault).PlaceHold(t.Context(), "dates", prefix("").During(year2020), By))
-		log := func() retain.VaultLog { return (*vault.Vault)(f.Vault).View().Facts().(retain.VaultLog) }
+		log := func() retain.VaultLog { return f.Vault.View().Facts().(retain.VaultLog) }
 		tx := f.shredOf(mac, log())
 		classes, err := retain.ReadClasses(log())
 		f.Must(err)

@@ -135,5 +135,5 @@ func TestAnEventCannotShareARecordWithItsReopening(t *testing.T) {
 	for _, prefix := range []string{retain.EventPrefix, retain.ReopenPrefix} {
 		tx.Put([]byte(prefix+retain.ScopeText(s)), vault.Bytes(note), vault.PutOptions{Type: "application/json"})
 	}
-	f.refuses("both facts", errreason.PeriodFixed, func() error { return errOf((*vault.Vault)(f.Vault).Commit(ctx, tx)) })
+	f.refuses("both facts", errreason.PeriodFixed, func() error { return errOf(f.Vault.Commit(ctx, tx)) })
 }

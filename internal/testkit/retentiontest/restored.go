@@ -26,13 +26,13 @@ func (f *Fixture) Backup() fsx.Disk {
 
 // BackupWithKeys is [Fixture.Backup] for an open store.
 func BackupWithKeys(ctx context.Context, s *store.Store, to fsx.Disk) error {
-	_, err := backup.Run(ctx, (*store.Store)(s), "main", to, backup.Options{WithKeys: true})
+	_, err := backup.Run(ctx, s, "main", to, backup.Options{WithKeys: true})
 	return err
 }
 
 // CopyKeyring writes the keyring backup without a recovery key of release 0.5.0, and records it under a name.
 func CopyKeyring(ctx context.Context, v *vault.Vault, to fsx.Disk, name string) (retention.KeyringBackup, error) {
-	l := (*vault.Vault)(v).Ledger()
+	l := v.Ledger()
 	lacking, err := l.DataKeys.Lacking()
 	if err != nil {
 		return retention.KeyringBackup{}, err

@@ -210,7 +210,7 @@ func TestAVerifierLetsALaterValueExpire(t *testing.T) {
 	f.recorded(retentionadmin.New(f.Vault).Event(ctx, underPrefix("a/"), By))
 	f.putAlone("a/1")
 	f.Clock.Pass(time.Hour)
-	log := (*vault.Vault)(f.Vault).View().Facts().(retain.VaultLog)
+	log := f.Vault.View().Facts().(retain.VaultLog)
 	classes, err := retain.ReadClasses(log)
 	f.Must(err)
 	tx := f.shredOf("a/1", log)

@@ -47,7 +47,7 @@ func (f *Fixture) dataKeyOf(key string) *encryption.DataKey {
 	f.Must(err)
 	id, err := encryption.ParseKeyID(versions[0].DataKey)
 	f.Must(err)
-	data, err := (*vault.Vault)(f.Vault).Ledger().DataKeys.Key(id)
+	data, err := f.Vault.Ledger().DataKeys.Key(id)
 	f.Must(err)
 	return data
 }

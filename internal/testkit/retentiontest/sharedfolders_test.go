@@ -40,7 +40,7 @@ func TestSharedFoldersGiveTheSameHolds(t *testing.T) {
 		}
 		views = append(views, f.Vault.View())
 		for _, w := range []*ledger.View{views[step], views[random.IntN(len(views))]} {
-			plain := (*ledger.View)(w)
+			plain := w
 			facts, err := plain.Retention()
 			f.Must(err)
 			for _, key := range keys {

@@ -77,7 +77,7 @@ func TestOnlyAWriterKeepsFileMetadata(t *testing.T) {
 	f.Class("papers", "none", retention.Governance, true)
 	f.Class("long", "1y", retention.Governance, true)
 	f.Put("file", []byte("1"), "papers", "")
-	log := func() retain.VaultLog { return (*vault.Vault)(f.Vault).View().Facts().(retain.VaultLog) }
+	log := func() retain.VaultLog { return f.Vault.View().Facts().(retain.VaultLog) }
 	part := f.putPart("", 1, "ann", "file")
 	tx := f.shredOf(part, log())
 	classes, err := retain.ReadClasses(log())

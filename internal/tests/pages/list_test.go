@@ -85,7 +85,7 @@ func TestSmallListsOfThePastNeedNoReplay(t *testing.T) {
 		}
 		compare(c, s, random.IntN(2) == 0)
 	}
-	past := &(*ledger.View)(w).Ledger().Past
+	past := &w.Ledger().Past
 	if built := past.Before(last).Commit; built != 0 {
 		t.Errorf("the server has built the state of commit %d", built)
 	}

@@ -26,12 +26,12 @@ type Backup struct {
 
 // NoteBackup records that a backup has a vault's first size records.
 func NoteBackup(v *vault.Vault, kind string, size uint64) error {
-	return noteBackup(dirOf(v), Backup{kind, size, (*vault.Vault)(v).Ledger().Host.Now().UTC()})
+	return noteBackup(dirOf(v), Backup{kind, size, v.Ledger().Host.Now().UTC()})
 }
 
 // NoteCopy is [NoteBackup] for a command that has not opened the vault.
 func NoteCopy(s *store.Store, name string, size uint64, now time.Time) error {
-	return noteBackup((*store.Store)(s).VaultDir(name), Backup{Copied, size, now.UTC()})
+	return noteBackup(s.VaultDir(name), Backup{Copied, size, now.UTC()})
 }
 
 // keepsNotes is false for a vault that is itself a backup or a plain copy.
@@ -75,7 +75,7 @@ func LastBackup(v *vault.Vault) *Backup {
 // known to have those that are in force.
 func SigningKeys(v *vault.Vault) (here, saved bool) {
 	note, files := read[savedKeys](dirOf(v), keysFile), hashOfFiles(dirOf(v))
-	return files != "", files != "" && (note.Files == files || note.VKeys == hashOf((*vault.Vault)(v).View().Authority().Vkeys))
+	return files != "", files != "" && (note.Files == files || note.VKeys == hashOf(v.View().Authority().Vkeys))
 }
 
 // HadKeyBackup reports whether a vault's keys were ever saved to a recovery key from this machine.

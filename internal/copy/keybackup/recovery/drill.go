@@ -76,7 +76,7 @@ func (d *Drills) add(last Drill, found bool) {
 
 // NoteDrill records a drill. found says that its source has a backup of the vault. It does not open the vault.
 func NoteDrill(s *store.Store, name string, last Drill, found bool) error {
-	dir := (*store.Store)(s).VaultDir(name)
+	dir := s.VaultDir(name)
 	if keeps, err := keepsNotes(dir); !keeps {
 		return err
 	}

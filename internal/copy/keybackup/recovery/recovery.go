@@ -52,7 +52,7 @@ type Point struct {
 	AgeSeconds float64 `json:"ageSeconds"`
 }
 
-func dirOf(v *vault.Vault) fsx.Dir { return (*vault.Vault)(v).Ledger().Dir }
+func dirOf(v *vault.Vault) fsx.Dir { return v.Ledger().Dir }
 
 var errGarbled = errors.New("the note is garbled")
 
@@ -100,8 +100,7 @@ func PointOf(v *vault.Vault) *Point {
 
 // Point compares the note with the vault's log.
 func (n Note) Point(v *vault.Vault) *Point {
-	e := (*vault.Vault)(v)
-	w := e.View()
+	w := v.View()
 	size := min(n.Size, w.Size()) // the server may be ahead of this reader
 	n.SameDisk, n.ArchiveSameDisk, n.Filled = false, false, false
 	p := &Point{Note: n, Behind: w.Size() - size}
@@ -110,7 +109,7 @@ func (n Note) Point(v *vault.Vault) *Point {
 	}
 	if p.Behind > 0 {
 		oldest, _ := w.TimeOf(size) // an unreadable record counts as old
-		p.AgeSeconds = max(0, e.Ledger().Host.Now().Sub(oldest).Round(time.Millisecond).Seconds())
+		p.AgeSeconds = max(0, v.Ledger().Host.Now().Sub(oldest).Round(time.Millisecond).Seconds())
 	}
 	if p.AgeSeconds > 2*n.EverySeconds+60 {
 		p.HeldBack = cmp.Or(p.HeldBack, "no backup has finished since; check that a server runs with --archive and --key-backup")
@@ -162,7 +161,7 @@ func NoteKeyBackup(v *vault.Vault, vkeys []string) error {
 // NoteKeysSaved records that a command has completed a key backup.
 func NoteKeysSaved(v *vault.Vault) error {
 	saved := read[savedKeys](dirOf(v), keysFile)
-	saved.Time = (*vault.Vault)(v).Ledger().Host.Now().UTC()
+	saved.Time = v.Ledger().Host.Now().UTC()
 	return write(dirOf(v), keysFile, saved)
 }
 
@@ -171,7 +170,7 @@ func KeysSaved(v *vault.Vault) time.Time { return read[savedKeys](dirOf(v), keys
 
 // MissesRotation reports whether a vault's authority has changed, and no key backup is known to have the keys in force.
 func MissesRotation(v *vault.Vault) bool {
-	now := (*vault.Vault)(v).View().Authority()
+	now := v.View().Authority()
 	return now.Before != nil && read[savedKeys](dirOf(v), keysFile).VKeys != hashOf(now.Vkeys)
 }
 
@@ -207,15 +206,14 @@ func Warnings(v *vault.Vault) []notice.Notice {
 
 // lacksDataKeys reports whether a vault is a mirror whose source has a keyring, and that has none itself.
 func lacksDataKeys(v *vault.Vault) bool {
-	e := (*vault.Vault)(v)
-	if e.Mirror() == "" {
+	if v.Mirror() == "" {
 		return false
 	}
-	first, err := e.Ledger().DataKeys.PseudonymKey() // which every keyring has
+	first, err := v.Ledger().DataKeys.PseudonymKey() // which every keyring has
 	if err != nil {
 		return false
 	}
-	there, err := e.Ledger().Dir.Exists(datakeys.BatchOf(first).Path())
+	there, err := v.Ledger().Dir.Exists(datakeys.BatchOf(first).Path())
 	return err == nil && !there
 }
 
@@ -224,7 +222,7 @@ func outdated(v *vault.Vault) []notice.Notice {
 	if here, saved := SigningKeys(v); !here || saved {
 		return nil
 	}
-	now := (*vault.Vault)(v).View().Authority()
+	now := v.View().Authority()
 	note, err := load[savedKeys](dirOf(v), keysFile)
 	if exceptGarbled(err) != nil { // the check of the key backup reports it
 		return nil

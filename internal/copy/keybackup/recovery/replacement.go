@@ -64,7 +64,7 @@ func NoteRecipients(v *vault.Vault, place string, r Recipients) error {
 
 // Unfinished returns the places in which a replacement is unfinished, except those that the keyring has forgotten.
 func Unfinished(v *vault.Vault) (places []string) {
-	keys := (*vault.Vault)(v).Ledger().DataKeys
+	keys := v.Ledger().DataKeys
 	for place, r := range read[recipientsNote](dirOf(v), recipientsFile).Places {
 		if r.Replacing == "" {
 			continue
@@ -80,7 +80,7 @@ func Unfinished(v *vault.Vault) (places []string) {
 // LacksStoreKey returns a folder that "graven backup" has saved a vault's keys to, if no place has them under all of
 // the store's recovery keys. Otherwise it returns "". Other key backups may have recovery keys of their own.
 func LacksStoreKey(v *vault.Vault) (folder string) {
-	l := (*vault.Vault)(v).Ledger()
+	l := v.Ledger()
 	known, _ := readKeyNote(topOf(l.Host.Disk)) // the report on the store names a note that cannot be read
 	_, noKeyring := l.DataKeys.PseudonymKey()
 	for place, r := range read[recipientsNote](dirOf(v), recipientsFile).Places {
@@ -103,7 +103,7 @@ func UnfinishedWarning(place string) string {
 
 // VaultsWithRecipients returns the ids of those vaults in the store of v that have [Recipients].
 func VaultsWithRecipients(v *vault.Vault) (ids []string, _ error) {
-	vaults := fsx.NewDir((*vault.Vault)(v).Ledger().Host.Disk, nil).Sub("vaults")
+	vaults := fsx.NewDir(v.Ledger().Host.Disk, nil).Sub("vaults")
 	entries, err := vaults.ReadDir(".")
 	for _, e := range entries {
 		if id := read[recipientsNote](vaults.Sub(e.Name), recipientsFile).Vault; id != "" {

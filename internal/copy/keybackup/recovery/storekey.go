@@ -29,7 +29,7 @@ func topOf(disk fsx.Disk) fsx.Dir {
 	return fsx.NewDir(disk, fsx.Rules{{Pattern: KeyFile, Verbs: fsx.Replace | fsx.Discard}, {Pattern: BackedUpFile, Verbs: fsx.Replace}})
 }
 
-func storeTop(s *store.Store) fsx.Dir { return topOf((*store.Store)(s).Host().Disk) }
+func storeTop(s *store.Store) fsx.Dir { return topOf(s.Host().Disk) }
 
 func readKeyNote(top fsx.Dir) ([]string, error) {
 	text, err := top.ReadFile(KeyFile, 1<<20)
@@ -56,7 +56,7 @@ func SetPublicKeys(s *store.Store, keys []string) error {
 		if err := storeTop(s).Discard(KeyFile); err != nil {
 			return err
 		}
-		return (*store.Store)(s).Host().Disk.SyncDir(".")
+		return s.Host().Disk.SyncDir(".")
 	}
 	text, err := json.Marshal(keyNote{1, keys})
 	if err != nil {
@@ -67,19 +67,19 @@ func SetPublicKeys(s *store.Store, keys []string) error {
 
 // KnowsKey reports whether a vault's store knows a recovery key.
 func KnowsKey(v *vault.Vault) (bool, error) {
-	keys, err := readKeyNote(topOf((*vault.Vault)(v).Ledger().Host.Disk))
+	keys, err := readKeyNote(topOf(v.Ledger().Host.Disk))
 	return len(keys) > 0, err
 }
 
 // SaveCommand returns the command that saves a vault's keys with its ledger.
 func SaveCommand(v *vault.Vault) notice.Notice {
 	knows, _ := KnowsKey(v) // the command for an unknown key also replaces a damaged note
-	return datakeys.SaveCommand((*vault.Vault)(v).Ledger().DataKeys.Copies(), knows)
+	return datakeys.SaveCommand(v.Ledger().DataKeys.Copies(), knows)
 }
 
 // TakeOverCommands returns a command for each backup of the ledger whose keys belong to another copy of the vault.
 func TakeOverCommands(v *vault.Vault) (commands []notice.Notice) {
-	for _, c := range (*vault.Vault)(v).Ledger().DataKeys.Copies() {
+	for _, c := range v.Ledger().DataKeys.Copies() {
 		if c.InBackup && c.Foreign {
 			commands = notice.Add(commands, c.TakeOverCommand())
 		}
