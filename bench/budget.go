@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 )
@@ -34,7 +35,7 @@ func spreadLoad(vaults int) func(context.Context, task) ([]metric, error) {
 			vaultOf := func(entry uint64) *vault.Vault { return all[entry/batchSize%uint64(len(all))] }
 			start := time.Now()
 			if err := eachPiece(loaders, t.N, batchSize, func(from, to uint64) error {
-				return commitTo(ctx, vaultOf(from), batch(loadedKeys, from, to), vault.PutOptions{})
+				return commitTo(ctx, vaultOf(from), batch(loadedKeys, from, to), graven.PutOptions{})
 			}); err != nil {
 				return nil, err
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -94,7 +95,7 @@ func longestCommit(ctx context.Context, v *vault.Vault, from *supply, work func(
 	go func() { done <- work() }()
 	for err == nil && (longest == 0 || len(done) == 0) {
 		e, began := from.entry(), time.Now()
-		err = commitTo(ctx, v, []Entry{e}, vault.PutOptions{})
+		err = commitTo(ctx, v, []Entry{e}, graven.PutOptions{})
 		longest = max(longest, time.Since(began))
 		time.Sleep(time.Millisecond)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
@@ -56,19 +57,20 @@ func openGraven(o base.Options) func(ctx context.Context, dir string) (*gravenPe
 }
 
 func (p *gravenPeer) Commit(ctx context.Context, entries []Entry) error {
-	return commitTo(ctx, p.vault, entries, vault.PutOptions{})
+	return commitTo(ctx, p.vault, entries, graven.PutOptions{})
 }
 
 func (p *gravenPeer) CommitAbsent(ctx context.Context, e Entry) error {
-	return commitTo(ctx, p.vault, []Entry{e}, vault.PutOptions{If: &record.Cond{Kind: record.Absent}})
+	return commitTo(ctx, p.vault, []Entry{e}, graven.PutOptions{If: &record.Cond{Kind: record.Absent}})
 }
 
-func commitTo(ctx context.Context, v *vault.Vault, entries []Entry, o vault.PutOptions) error {
-	tx := &vault.Tx{}
+// commitTo uses the public library, whose transactions are converted at the commit.
+func commitTo(ctx context.Context, v *vault.Vault, entries []Entry, o graven.PutOptions) error {
+	tx := &graven.Tx{}
 	for _, e := range entries {
-		tx.Put(e.Key, vault.Bytes(e.Value), o)
+		tx.Put(e.Key, graven.Bytes(e.Value), o)
 	}
-	_, err := v.Commit(ctx, tx)
+	_, err := (*graven.Vault)(v).Commit(ctx, tx)
 	return err
 }
 
@@ -80,7 +82,7 @@ func (p *gravenPeer) Split(ctx context.Context, n int) (commits []func(context.C
 			return nil, err
 		}
 		commits = append(commits, func(ctx context.Context, entries []Entry) error {
-			return commitTo(ctx, v, entries, vault.PutOptions{})
+			return commitTo(ctx, v, entries, graven.PutOptions{})
 		})
 	}
 	return commits, nil
@@ -89,9 +91,9 @@ func (p *gravenPeer) Split(ctx context.Context, n int) (commits []func(context.C
 // Append has nothing to wait for once the commit returns: the receipt holds the
 // signed checkpoint over the record.
 func (p *gravenPeer) Append(ctx context.Context, record []byte) error {
-	tx := &vault.Tx{}
-	tx.Append(vault.Bytes(record), "")
-	_, err := p.vault.Commit(ctx, tx)
+	tx := &graven.Tx{}
+	tx.Append(graven.Bytes(record), "")
+	_, err := (*graven.Vault)(p.vault).Commit(ctx, tx)
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"time"
 
+	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
@@ -85,7 +86,7 @@ func (c *stampContest) write(ctx context.Context, v *vault.Vault, stamp bool, su
 		}
 		stamped <- err
 	}()
-	b, err := writeFor(ctx, c.every/turns, c.writers, c.from, func(_ int, e Entry) error { return commitTo(ctx, v, []Entry{e}, vault.PutOptions{}) })
+	b, err := writeFor(ctx, c.every/turns, c.writers, c.from, func(_ int, e Entry) error { return commitTo(ctx, v, []Entry{e}, graven.PutOptions{}) })
 	if err = errors.Join(err, <-stamped); err != nil {
 		return err
 	}

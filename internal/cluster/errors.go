@@ -17,7 +17,7 @@ import (
 	"graven/internal/wire/errkind"
 )
 
-// Errors of this package are those of package graven, so that whoever serves a vault need not
+// Errors of this package are those of package base, so that whoever serves a vault need not
 // know whether a cluster holds it.
 var (
 	errClosed = fmt.Errorf("this node: %w", base.ErrClosed)

@@ -122,7 +122,7 @@ func (g *Guest) Close() error {
 	return g.err
 }
 
-// Do sends a request and returns its reply. The errors match those of package graven. If the guest
+// Do sends a request and returns its reply. The errors match those of package base. If the guest
 // fails, or ctx ends, while a commit is on its way, the error is [base.ErrUnknown]. The caller must
 // then not change the request, which may still be sent.
 func (g *Guest) Do(ctx context.Context, m wire.Message) (wire.Message, error) {

@@ -13,14 +13,14 @@
 //
 // The way of a request:
 //
-//	ServeHTTP ─▶ admit.go ───────▶ access.go ───────▶ reads.go, commit.go, values.go … ─▶ package graven
+//	ServeHTTP ─▶ admit.go ───────▶ access.go ───────▶ reads.go, commit.go, values.go … ─▶ the engine
 //	             who, how fast,    desk.vault: may     what was asked for                  errors.go ◀─ error
 //	             how much          he do this here?                                        code
 //
 // Who calls shows a token, a client certificate, or an ID token. What that lets him do stands in
 // the vault itself (grants.go), and one function, desk.vault, decides; the actor in a record is
 // who the grant says he is. A server has no rules of its own about the ledger: it turns requests
-// into calls of package graven, and the errors of these into codes.
+// into calls of the engine, and the errors of these into codes.
 //
 // # Invariants
 //

@@ -302,7 +302,7 @@ func hinted(code, message, hint string) error {
 	return e
 }
 
-// refusedFitting rewords an error of SQL for a caller that knows only those of package graven.
+// refusedFitting rewords an error of SQL for a caller that knows only those of package base.
 func refusedFitting(what string, err error) error {
 	e, is := errors.AsType[*sqlstate.Error](err)
 	switch {

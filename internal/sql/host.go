@@ -50,7 +50,7 @@ var setFunctions = sync.OnceValue(func() builtin.Registry {
 	return m
 })
 
-// host is a session as the binder and the built-in functions see it. It keeps their methods out of the public API of [Session].
+// host is a session as the binder and the built-in functions see it. It keeps their methods out of [Session].
 type host struct{ session *Session }
 
 func (h host) Context() context.Context { return h.session.ctx }

@@ -51,11 +51,17 @@ type RestoreOptions struct {
 	// Inspect is called with the verified vault. The view is valid only during the call. It may be nil.
 	Inspect func(*ledger.View)
 
-	// Package graven documents these.
-	Salvage     bool // the source must be [Ranges]
+	// Salvage restores what is intact of a damaged folder or archive: the newest signed checkpoint whose log is
+	// complete, and every value that has its hash. The others read as damaged. A loss is no error: see
+	// [RestoreReport.LostValues] and [RestoreReport.Newest]. The source must be [Ranges].
+	Salvage bool
+	// Checkpoints are signed checkpoints that a salvage may use besides those of the backup.
 	Checkpoints [][]byte
-	Lost        func(seq uint64, op *record.Op)
-	LeaveBlocks bool // the source must be an [Archive]
+	// Lost is called for each op whose value a salvage has lost, in the order of the log. It may be nil.
+	Lost func(seq uint64, op *record.Op)
+	// LeaveBlocks leaves sealed blocks of values in their bucket, as if they were evicted. Their values are not
+	// verified. The source must be an [Archive].
+	LeaveBlocks bool
 
 	OtherOrigins bool // VKey applies only to the log whose origin it names
 }

@@ -29,7 +29,7 @@ import (
 // Remote is a vault of a server: a [delta.Source] for who may audit it, and if it is a mirror, or
 // not there yet, a [delta.Target] for its edge. It is safe for concurrent use.
 //
-// What the server refuses wraps the error of package graven that it has met. A server that cannot be
+// What the server refuses wraps the error of package base that it has met. A server that cannot be
 // reached, is busy or falls silent is [base.ErrInterrupted].
 type Remote struct {
 	URL   string // of the server
@@ -168,7 +168,7 @@ func onTheWay(err error) bool {
 	return errors.As(err, new(*brokenLine)) || ok && e.status != 0 && errors.Is(err, base.ErrInterrupted)
 }
 
-// refused is what a server has said, and what that is in package graven.
+// refused is what a server has said, and what that is in package base.
 type refused struct {
 	text string
 	kind error

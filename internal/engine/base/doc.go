@@ -1,4 +1,4 @@
 // Package base has what every package of the engine shares: errors, findings, options and the interfaces to the host.
 //
-// It imports no other engine package. Package graven declares the public forms of these types, and converts them.
+// It imports no other engine package. Package graven exports the errors that programs need.
 package base

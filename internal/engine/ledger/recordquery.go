@@ -11,14 +11,19 @@ import (
 	"graven/internal/storage/valueindex"
 )
 
-// RecordQuery is documented in package graven.
+// RecordQuery selects those of the records from First to Last that any of its other fields selects.
 type RecordQuery struct {
-	First, Last    uint64
-	Reverse        bool
-	Actors         []string
-	MatchActor     func(actor string) bool
+	First, Last uint64
+	// Reverse asks for the newest record first.
+	Reverse bool
+	// Actors selects their transactions.
+	Actors []string
+	// MatchActor, unless it is nil, selects the transactions of the actors that it accepts.
+	MatchActor func(actor string) bool
+	// Keys and Prefixes select the transactions that put or delete such a key in the view's space.
 	Keys, Prefixes [][]byte
-	Kinds          []string
+	// Kinds selects the records of these kinds.
+	Kinds []string
 }
 
 // Candidates yields records up to the view's position, among which are all that a query selects. It asks the indexes for

@@ -18,26 +18,35 @@ import (
 	"graven/internal/format/record"
 )
 
-// NewOriginOptions are documented at [vault.NewOriginOptions].
+// NewOriginOptions describe the loss after which a vault continues under a new origin.
 type NewOriginOptions struct {
-	Reason              string
-	Origin              string
-	Newest              [][]byte
-	Keys                []string
+	// Reason is published with the statement. It has 1 to [record.MaxLossReason] bytes.
+	Reason string
+	// Origin must never have been used, also not by another restore of the same backup. If it is empty, the vault's
+	// first origin gets a random suffix.
+	Origin string
+	// Newest are signed checkpoints of the vault that others hold. The statement names the largest one as lost.
+	Newest [][]byte
+	// Keys are old signing keys that the vault lacks. They are not stored. Keys of other logs are ignored.
+	Keys []string
+	// LogKey and CosignerKey are the verifier keys of new keys that a signer holds. Their name is the new origin. If
+	// LogKey is empty, keys are generated in the vault.
 	LogKey, CosignerKey string
-	Propose             bool
-	Proposal            *proof.Proposal
+	// Propose returns the statement for other authority keys to sign, and leaves the vault read-only.
+	Propose bool
+	// Proposal is such a statement, signed. With it, all other fields but Keys are ignored.
+	Proposal *proof.Proposal
 }
 
-// NewOriginReport is documented at [vault.NewOriginReport].
+// NewOriginReport describes a vault that continues under a new origin.
 type NewOriginReport struct {
 	Vault     string
-	Proposal  *proof.Proposal
-	Head      proof.Checkpoint
+	Proposal  *proof.Proposal  // the answer to Propose; then only Vault and Notes are also set
+	Head      proof.Checkpoint // the first checkpoint of the new origin
 	Epoch     uint64
-	VKeys     []string
+	VKeys     []string // the new verifier keys, the log's first
 	Loss      record.Predecessor
-	Witnessed bool
+	Witnessed bool // the vault has witnesses, which need the new key
 	Notes     []notice.Notice
 }
 

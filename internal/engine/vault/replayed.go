@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// Only the leader knows whether a forwarded transaction repeats an earlier one. [base.Shared.Forward] belongs to the
-// public API and returns only the record, so that answer travels in its context.
+// Only the leader knows whether a forwarded transaction repeats an earlier one. [base.Shared.Forward] returns
+// only the record, so that answer travels in its context.
 
 type replayedKey struct{}
 

@@ -104,7 +104,7 @@ type Value struct {
 	Bytes []byte
 }
 
-// Failure is the reply to a request that failed. It matches the error of package graven that its code stands for.
+// Failure is the reply to a request that failed. It matches the error of package base that its code stands for.
 type Failure struct {
 	Code    uint8
 	Message string

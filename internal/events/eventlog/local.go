@@ -112,7 +112,7 @@ func (l *local) entriesOf(list []*proof.Present) ([]ledger.Entry, error) {
 	return entries, nil
 }
 
-// Classify gives the errors of package events their kinds in package graven.
+// Classify gives the errors of package events their kinds in package base.
 func Classify(err error) error {
 	switch {
 	case errors.Is(err, events.ErrMisfiled):

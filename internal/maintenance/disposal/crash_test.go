@@ -64,7 +64,7 @@ func TestCrashDuringDisposal(t *testing.T) {
 	f.Disk.(*fsx.Mem).Mark("disposed")
 	f.Must(f.Store.Close())
 	eachCrash(t, f, 100, func(g *fixture, acknowledged bool) error {
-		if fact, err := g.open().engine().View().Facts().Fact("retention/disposal"); err != nil || fact.Live || acknowledged {
+		if fact, err := g.open().Vault.View().Facts().Fact("retention/disposal"); err != nil || fact.Live || acknowledged {
 			return errors.Join(err, g.unsound())
 		}
 		for key, want := range g.values {

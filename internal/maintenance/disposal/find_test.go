@@ -121,7 +121,7 @@ func (h *history) step() {
 			h.compare()
 		}
 	case n < 19:
-		h.Must(h.engine().SealBlocks(ctx, append(slices.Compact(slices.Clone(h.classes)), "main")))
+		h.Must(h.Vault.SealBlocks(ctx, append(slices.Compact(slices.Clone(h.classes)), "main")))
 	case n < 21:
 		h.toggleHold(key)
 	case n < 22:
@@ -175,7 +175,7 @@ func (h *history) toggleHold(key string) {
 
 // loseIndexFile leaves a gap in an index, as an earlier release does, until the next run ends.
 func (h *history) loseIndexFile() {
-	l := h.engine().Ledger()
+	l := h.Vault.Ledger()
 	names, err := l.Indexes.Names()
 	if h.Must(err); len(names) > 0 {
 		h.Must(l.Dir.Discard(names[h.random.IntN(len(names))]))
@@ -240,7 +240,7 @@ func (h *history) compare() {
 		request.Class = h.classes[h.random.IntN(len(h.classes))]
 	}
 	report := h.bothPlans(request)
-	disposed, err := h.engine().View().Facts().Fact(retain.DisposalKey)
+	disposed, err := h.Vault.View().Facts().Fact(retain.DisposalKey)
 	h.Must(err)
 	switch {
 	case len(report.Disposed) > 0:
@@ -323,14 +323,14 @@ func TestPlanLeavesDisposedValuesUnread(t *testing.T) {
 	h.class(retention.Class{Name: "drafts", PruneAfter: oneDay})
 	h.Put("draft", text("old", 3000), "drafts", "")
 	h.Put("draft", text("new", 100), "drafts", "")
-	h.Must(h.engine().SealBlocks(ctx, []string{"drafts"}))
+	h.Must(h.Vault.SealBlocks(ctx, []string{"drafts"}))
 	h.expire().dispose(false)
 	for i := range 100 {
 		h.Put(fmt.Sprint("later/", i), text(fmt.Sprint(i), 100), []string{"long", "secret", "drafts", ""}[i%4], "")
 	}
 	for _, h.Options.ReadOnly = range []bool{false, true} {
 		h.Reopen()
-		if n, blocks, err := disposal.Reads(ctx, h.engine()); err != nil || n > 4 || blocks > 0 {
+		if n, blocks, err := disposal.Reads(ctx, h.Vault); err != nil || n > 4 || blocks > 0 {
 			t.Errorf("the plan reads %d of %d records and %d blocks: %v", n, h.Vault.View().Size(), blocks, err)
 		}
 	}

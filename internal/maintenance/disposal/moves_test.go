@@ -427,7 +427,7 @@ func TestAVaultThatPrunesKeepsItsFormat(t *testing.T) {
 	policy.Features = slices.Sorted(slices.Values(append(policy.Features, retain.PruneFeature)))
 	_, err := f.Vault.SetPolicy(ctx, policy, number)
 	f.Must(err)
-	if f.pruneDaily().engine().View().Policy().Moves() {
+	if f.pruneDaily().Vault.View().Policy().Moves() {
 		t.Error("a rule has switched moves on")
 	}
 }

@@ -34,28 +34,31 @@ import (
 	"graven/internal/storage/fsx"
 )
 
-// Copy is a block in an archive.
+// Copy is a copy of a sealed block in an archive.
 type Copy struct {
-	Location    string
-	LockedUntil time.Time
-	Held        bool
+	Location    string    // for [base.Host.Archive]: at most 4,096 printable ASCII characters, without spaces
+	LockedUntil time.Time // the archive refuses to delete it before then
+	Held        bool      // the archive refuses to delete it while a legal hold lasts
 }
 
-// Options say what a run evicts. Package graven documents the fields.
+// Options say what [Evictor.Run] evicts.
 type Options struct {
-	Above         int64
-	Locate        func(ctx context.Context, block record.ID) (Copy, error)
+	// Above is how many bytes of sealed blocks of values may stay on the disk.
+	Above int64
+	// Locate returns the archive's copy of a block, or an error that matches [io/fs.ErrNotExist] if there is none yet.
+	Locate func(ctx context.Context, block record.ID) (Copy, error)
+	// AllowUnlocked also evicts blocks whose copies are neither locked nor held.
 	AllowUnlocked bool
 }
 
-// Report says what a run did. Package graven documents the fields.
+// Report says what [Evictor.Run] did.
 type Report struct {
-	Evicted    int
-	Freed      int64
-	Local      int64
-	Unarchived int
-	Unlocked   int
-	Staying    int
+	Evicted    int   // blocks
+	Freed      int64 // bytes
+	Local      int64 // bytes of the sealed blocks of values that are still on the disk
+	Unarchived int   // blocks that would have gone if the archive had them
+	Unlocked   int   // blocks that would have gone if their copies were locked or held; each is asked for once a minute
+	Staying    int   // blocks that stay because their stubs would take more than half of their space
 }
 
 // Evictor evicts the blocks of one open vault. It is not safe for concurrent use.

@@ -116,7 +116,7 @@ func errorDocument(w http.ResponseWriter, r *http.Request, err error) (status in
 	return status, document
 }
 
-// WriteError answers with an error in the form that S3 uses. It knows a [*sigv4.Error], and the errors of package graven.
+// WriteError answers with an error in the form that S3 uses. It knows a [*sigv4.Error], and the errors of package base.
 // If w has a method NoteFailure(error), it gets the cause of an internal error.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	status, document := errorDocument(w, r, err)

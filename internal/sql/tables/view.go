@@ -18,7 +18,7 @@ import (
 // View is a vault at one position, and a space of its keys: all that SQL reads. What it gives may be the ledger's own
 // file, or proven by a server that nobody has to trust.
 //
-// Errors are those of package graven: [base.ErrNotFound] for a key without a value.
+// Errors are those of package base: [base.ErrNotFound] for a key without a value.
 type View interface {
 	// Seq is the newest record that is visible.
 	Seq() uint64

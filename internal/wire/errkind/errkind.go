@@ -76,7 +76,7 @@ var kinds = []kind{
 	{"sql", errOther, connect.CodeInternal, nil},                                       // the SQLSTATE says more
 }
 
-// errOther stands for errors that package graven has no value for.
+// errOther stands for errors that package base has no value for.
 var errOther = errors.New("failed")
 
 func temporary(err error) error { return errors.Join(err, base.ErrBusy) }
